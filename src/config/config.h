@@ -21,8 +21,8 @@ struct NodeConfig {
   std::string region;
   std::string data_dir = "/var/lib/godwit";
   std::string ca_file;
-  Duration drain = std::chrono::seconds(20);
-  std::size_t event_loops = 0;  ///< 0: one per CPU
+  Duration drain = std::chrono::seconds(20);  ///< how long a shutdown waits for the targets
+  std::size_t event_loops = 0;                ///< 0: one per CPU
 };
 
 /// [api]: the admin API and the metrics.
@@ -35,7 +35,7 @@ struct ApiConfig {
   Duration request_timeout = std::chrono::seconds(60);
   std::uint32_t rate_limit = 0;  ///< requests per second per caller; 0: unlimited
   std::uint32_t rate_burst = 0;  ///< 0: twice `rate_limit`
-  std::string metrics_alias;
+  std::string metrics_alias;     ///< name prefix for additional series; see `metrics_text`
   std::string certificate_file;
   std::string key_file;
 };
@@ -65,7 +65,7 @@ struct DetectConfig {
   bool scan = false;
   bool inotify = false;
   bool has_primary = true;
-  Duration scan_interval{};                 ///< 0: `Changes` picks the interval
+  Duration scan_interval{};                 ///< 0: the default interval
   Duration settle{};                        ///< how long a file must be unchanged before import
   std::string hook_secret;                  ///< never printed
   std::map<std::string, StoreSpec> places;  ///< this node's stores, by their name in the group
@@ -112,6 +112,7 @@ struct SectionInfo {
   std::string name;  ///< "stores.NAME"
   std::vector<KeyInfo> keys;
 };
+/// Returns all tables with their keys, in the order of the reference documentation.
 [[nodiscard]] std::vector<SectionInfo> config_sections();
 /// Returns the environment variable for a key of [node], [api] or [log]: "GODWIT_API_LISTEN".
 [[nodiscard]] std::string variable_of(const std::string& section, const std::string& key);
@@ -119,10 +120,10 @@ struct SectionInfo {
 /// Returns the search path for godwit.toml. "~" is the home and "." the working directory.
 [[nodiscard]] const std::vector<std::string>& config_places();
 
-/// Loads `named` if given, else $GODWIT_CONFIG, else the first existing file in config_places().
+/// Loads `explicit_path`, or else $GODWIT_CONFIG, or else the first file of `config_places`.
 /// `overrides` take precedence over the file, and the file over the environment.
 /// Errors: invalid_argument with file, line and key, and a suggestion for an unknown key.
-[[nodiscard]] Result<Config> load_config(World& world, const std::string& named,
+[[nodiscard]] Result<Config> load_config(World& world, const std::string& explicit_path,
                                          const std::string& working_directory,
                                          const Overrides& overrides = {});
 

@@ -1,3 +1,5 @@
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -7,36 +9,38 @@
 namespace godwit::config {
 namespace {
 
-/// Applies a variable with `take` and revalidates `group`. Ignores an unset or empty variable.
-template <class Take>
-Result<void> take_variable(World& world, const std::string& name, const ReplicationConfig& group,
-                           Take take) {
+/// Applies a variable with `apply` and revalidates `group`. Ignores an unset or empty variable.
+template <class Apply>
+Result<void> apply_variable(World& world, const std::string& name, const ReplicationConfig& group,
+                            Apply apply) {
   auto text = world.environment(name);
   if (!text || text->empty()) return {};
-  Result<void> taken = take(Value{world, *std::move(text), true});
-  if (taken) taken = group.validate();
-  if (!taken) return fail(std::move(taken).error().with_context("$" + name));
+  Result<void> applied = apply(Value::untyped(world, *std::move(text)));
+  if (applied) applied = group.validate();
+  if (!applied) return fail(std::move(applied).error().with_context("$" + name));
   return {};
 }
 
-struct Side {
+struct EnvironmentStore {
   std::string region;
   StoreSpec spec;
 };
 
-Result<Side> side_of(World& world, const std::string& prefix) {
+/// Reads the variables PREFIX_REGION, PREFIX_BUCKET and PREFIX_ENDPOINT, and the shared keys.
+Result<EnvironmentStore> store_from_environment(World& world, const std::string& prefix) {
   const auto text = [&world, &prefix](const char* name) {
     return world.environment(prefix + name).value_or("");
   };
-  Side side{.region = text("_REGION")};
-  side.spec.scheme = "s3";
-  side.spec.name = text("_BUCKET");
+  EnvironmentStore store{.region = text("_REGION")};
+  store.spec.scheme = "s3";
+  store.spec.name = text("_BUCKET");
   const std::string endpoint = text("_ENDPOINT");
-  if (side.spec.name.empty())
-    return fail(Code::invalid_argument, "$" + prefix + "_BUCKET is empty");
-  if (side.region.empty()) return fail(Code::invalid_argument, "$" + prefix + "_REGION is empty");
-  side.spec.options["region"] = side.region;
-  if (!endpoint.empty()) side.spec.options["endpoint"] = endpoint;
+  if (store.spec.name.empty())
+    return fail(Code::invalid_argument, fmt::format("${}_BUCKET is empty", prefix));
+  if (store.region.empty())
+    return fail(Code::invalid_argument, fmt::format("${}_REGION is empty", prefix));
+  store.spec.options["region"] = store.region;
+  if (!endpoint.empty()) store.spec.options["endpoint"] = endpoint;
   const std::string access_key = world.environment("DO_SPACES_KEY").value_or("");
   const std::string secret_key = world.environment("DO_SPACES_SECRET").value_or("");
   if (access_key.empty() != secret_key.empty()) {
@@ -45,19 +49,20 @@ Result<Side> side_of(World& world, const std::string& prefix) {
             .with_hint("set both, or neither"));
   }
   if (!access_key.empty()) {
-    side.spec.secrets = {{"access_key", access_key}, {"secret_key", secret_key}};
+    store.spec.secrets = {{"access_key", access_key}, {"secret_key", secret_key}};
   }
-  auto legal = parse_store_url(side.spec.to_url(), "/");
-  if (!legal) return fail(std::move(legal).error().with_context("$" + prefix + "_BUCKET"));
-  return side;
+  auto parsed = parse_store_url(store.spec.to_url(), "/");
+  if (!parsed)
+    return fail(std::move(parsed).error().with_context(fmt::format("${}_BUCKET", prefix)));
+  return store;
 }
 
 /// Backup tools write directly to the primary. A webhook, if configured, reports their writes
 /// immediately, and scans find them well before the lag alert would fire.
-DetectConfig detection_for(const Config& config, Duration most_lag) {
+DetectConfig detection_for(const Config& config, Duration max_lag) {
   return {.webhook = true,
           .scan = true,
-          .scan_interval = std::max<Duration>(most_lag / 5, std::chrono::seconds(1)),
+          .scan_interval = std::max<Duration>(max_lag / 5, std::chrono::seconds(1)),
           .places = config.stores};
 }
 
@@ -83,14 +88,15 @@ const std::vector<KeyInfo>& group_variables() {
 }
 
 Result<void> add_group_of_environment(World& world, Config& config) {
-  const bool set = world.environment("PRIMARY_BUCKET") || world.environment("SECONDARY_BUCKET");
-  if (!config.groups.empty() || !set) return {};
-  GODWIT_TRY(const Side primary, side_of(world, "PRIMARY"));
-  GODWIT_TRY(const Side secondary, side_of(world, "SECONDARY"));
+  const bool has_bucket =
+      world.environment("PRIMARY_BUCKET") || world.environment("SECONDARY_BUCKET");
+  if (!config.groups.empty() || !has_bucket) return {};
+  GODWIT_TRY(const EnvironmentStore primary, store_from_environment(world, "PRIMARY"));
+  GODWIT_TRY(const EnvironmentStore secondary, store_from_environment(world, "SECONDARY"));
   config.stores = {{"primary", primary.spec}, {"secondary", secondary.spec}};
   ReplicationConfig group;
   group.name = "backups";
-  group.data_dir = config.node.data_dir + "/" + group.name;
+  group.data_dir = fmt::format("{}/{}", config.node.data_dir, group.name);
   group.region = config.node.region;
   group.ca_file = config.node.ca_file;
   group.primary = {.name = "primary",
@@ -117,9 +123,9 @@ Result<void> add_group_of_environment(World& world, Config& config) {
   const auto lag = [&](const Value& value) {
     return read_units(value, std::chrono::seconds(1), *group.alerts.lag);
   };
-  GODWIT_CHECK(take_variable(world, "REPLICATION_MAX_WORKERS", group, workers));
-  GODWIT_CHECK(take_variable(world, "REPLICATION_RETRY_MAX", group, attempts));
-  GODWIT_CHECK(take_variable(world, "REPLICATION_LAG_THRESHOLD", group, lag));
+  GODWIT_CHECK(apply_variable(world, "REPLICATION_MAX_WORKERS", group, workers));
+  GODWIT_CHECK(apply_variable(world, "REPLICATION_RETRY_MAX", group, attempts));
+  GODWIT_CHECK(apply_variable(world, "REPLICATION_LAG_THRESHOLD", group, lag));
   config.detect[group.name] = detection_for(config, *group.alerts.lag);
   config.groups.push_back(std::move(group));
   return {};

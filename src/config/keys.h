@@ -16,7 +16,7 @@ template <class T>
 struct Key {
   KeyInfo info;
   /// Parses a value into the config. Null for a key that holds nested tables.
-  std::function<Result<void>(T&, const Value&)> take;
+  std::function<Result<void>(T&, const Value&)> parse;
   /// Returns the resolved secret. Null if the key is not a secret.
   std::function<std::string(T&)> secret;
 };
@@ -55,17 +55,18 @@ struct GroupDraft {
   std::string primary_node;
 };
 
-[[nodiscard]] const Keys<NodeConfig>& node_keys();
-[[nodiscard]] const Keys<ApiConfig>& api_keys();
-[[nodiscard]] const Keys<S3Config>& s3_keys();
-[[nodiscard]] const Keys<gateway::AccessKey>& access_key_keys();
-[[nodiscard]] const Keys<gateway::BucketPlace>& bucket_keys();
-[[nodiscard]] const Keys<LogConfig>& log_keys();
-[[nodiscard]] const Keys<StoreDraft>& store_keys();
-[[nodiscard]] const Keys<GroupDraft>& group_keys();
-[[nodiscard]] const Keys<TargetDraft>& target_keys();
-[[nodiscard]] const Keys<ReplicaDraft>& replica_keys();
-[[nodiscard]] const Keys<patroni::ClusterConfig>& cluster_keys();
+// Each function returns the keys of one table, in the order of the reference documentation.
+[[nodiscard]] Keys<NodeConfig> node_keys();
+[[nodiscard]] Keys<ApiConfig> api_keys();
+[[nodiscard]] Keys<S3Config> s3_keys();
+[[nodiscard]] Keys<gateway::AccessKey> access_key_keys();
+[[nodiscard]] Keys<gateway::BucketPlace> bucket_keys();
+[[nodiscard]] Keys<LogConfig> log_keys();
+[[nodiscard]] Keys<StoreDraft> store_keys();
+[[nodiscard]] Keys<GroupDraft> group_keys();
+[[nodiscard]] Keys<TargetDraft> target_keys();
+[[nodiscard]] Keys<ReplicaDraft> replica_keys();
+[[nodiscard]] Keys<patroni::ClusterConfig> cluster_keys();
 
 /// Returns migration advice if `name` is a key that has been removed.
 [[nodiscard]] std::optional<std::string> removed_key_hint(const std::string& name);

@@ -1,8 +1,7 @@
 #include "config/value.h"
 
 #include <charconv>
-#include <cmath>
-#include <limits>
+#include <utility>
 
 #include "base/bytes.h"
 #include "base/duration.h"
@@ -11,8 +10,8 @@
 namespace godwit::config {
 namespace {
 
-constexpr Bytes kLargestSecret = 64 * kKiB;
-constexpr Bytes kLargestPem = 4 * kMiB;
+constexpr Bytes kMaxSecretSize = 64 * kKiB;
+constexpr Bytes kMaxPemSize = 4 * kMiB;
 
 /// Maximum duration in the config, to prevent arithmetic overflow.
 constexpr double kMaxSeconds = 100.0 * 365 * 24 * 3600;
@@ -21,52 +20,45 @@ std::unexpected<Error> must_be(const std::string& what) {
   return fail(Code::invalid_argument, "must be " + what);
 }
 
+/// Parses an integer or a double. `expected` describes the valid values in the error message.
 template <class T>
-Result<T> read_number(const Value& value, const std::string& what) {
-  if (const auto* number = std::get_if<std::int64_t>(&value.any)) {
-    if (std::in_range<T>(*number)) return static_cast<T>(*number);
-    return must_be(what);
+Result<void> read_number(const Value& value, const char* expected, T& into) {
+  if (const auto* integer = std::get_if<std::int64_t>(&value.any)) {
+    if constexpr (std::integral<T>) {
+      if (!std::in_range<T>(*integer)) return must_be(expected);
+    }
+    into = static_cast<T>(*integer);
+    return {};
   }
   const auto* text = std::get_if<std::string>(&value.any);
-  if (text == nullptr || !value.plain_text) return must_be(what);
-  T number{};
-  const auto read = std::from_chars(text->data(), text->data() + text->size(), number);
-  if (read.ec != std::errc() || read.ptr != text->data() + text->size()) return must_be(what);
-  return number;
-}
-
-Result<double> read_fraction(const Value& value) {
-  if (const auto* whole = std::get_if<std::int64_t>(&value.any)) return static_cast<double>(*whole);
-  if (const auto* number = std::get_if<double>(&value.any)) return *number;
-  const auto* text = std::get_if<std::string>(&value.any);
-  double number = 0;
-  if (text == nullptr || !value.plain_text) return must_be("a number");
-  const auto read = std::from_chars(text->data(), text->data() + text->size(), number);
-  if (read.ec != std::errc() || read.ptr != text->data() + text->size()) return must_be("a number");
-  return number;
+  if (text == nullptr || !value.is_untyped) return must_be(expected);
+  const char* const end = text->data() + text->size();
+  const auto parsed = std::from_chars(text->data(), end, into);
+  if (parsed.ec != std::errc() || parsed.ptr != end) return must_be(expected);
+  return {};
 }
 
 /// An empty secret is an error because it would disable authentication.
-std::unexpected<Error> is_empty(const std::string& place) {
-  return fail(Error(Code::invalid_argument, place + " is empty")
+std::unexpected<Error> empty_secret(const std::string& location) {
+  return fail(Error(Code::invalid_argument, location + " is empty")
                   .with_hint("store the secret there, or remove the key"));
 }
 
-Result<std::string> secret_of_variable(World& world, const std::string& name) {
+Result<std::string> secret_from_variable(World& world, const std::string& name) {
   auto found = world.environment(name);
   if (!found) {
-    return fail(
-        Error(Code::invalid_argument, "$" + name + " is not set").with_hint("set the variable"));
+    return fail(Error(Code::invalid_argument, fmt::format("${} is not set", name))
+                    .with_hint("set the variable"));
   }
-  if (found->empty()) return is_empty("$" + name);
+  if (found->empty()) return empty_secret("$" + name);
   return *std::move(found);
 }
 
-/// Resolves a relative name as a systemd credential.
-Result<std::string> path_of_file(World& world, const std::string& name) {
+/// Returns an absolute path. A relative `name` is the name of a systemd credential.
+Result<std::string> resolve_path(World& world, const std::string& name) {
   if (name.starts_with('/')) return name;
   const auto directory = world.environment("CREDENTIALS_DIRECTORY");
-  if (directory && directory->starts_with('/')) return *directory + "/" + name;
+  if (directory && directory->starts_with('/')) return fmt::format("{}/{}", *directory, name);
   return fail(Error(Code::invalid_argument, name + " is not an absolute path")
                   .with_hint("relative paths require $CREDENTIALS_DIRECTORY, which is not set"));
 }
@@ -75,14 +67,14 @@ std::unexpected<Error> does_not_exist(const std::string& path) {
   return fail(Error(Code::invalid_argument, path + " does not exist").with_hint("check the path"));
 }
 
-Result<std::string> secret_of_file(World& world, const std::string& name) {
-  GODWIT_TRY(const std::string path, path_of_file(world, name));
+Result<std::string> secret_from_file(World& world, const std::string& name) {
+  GODWIT_TRY(const std::string path, resolve_path(world, name));
   // Skip the permission check for a systemd credential, which its directory protects.
   const auto read = name.starts_with('/') ? read_secret_if_there : read_file_if_there;
-  GODWIT_TRY(auto content, read(world.disk(), path, kLargestSecret));
+  GODWIT_TRY(auto content, read(world.disk(), path, kMaxSecretSize));
   if (!content) return does_not_exist(path);
   while (content->ends_with('\n') || content->ends_with('\r')) content->pop_back();
-  if (content->empty()) return is_empty(path);
+  if (content->empty()) return empty_secret(path);
   return *std::move(content);
 }
 
@@ -115,8 +107,9 @@ Result<void> read_value(const Value& value, bool& into) {
     return {};
   }
   const auto* text = std::get_if<std::string>(&value.any);
-  const bool known = text != nullptr && value.plain_text && (*text == "true" || *text == "false");
-  if (!known) return must_be("true or false");
+  const bool is_boolean =
+      text != nullptr && value.is_untyped && (*text == "true" || *text == "false");
+  if (!is_boolean) return must_be("true or false");
   into = *text == "true";
   return {};
 }
@@ -129,18 +122,15 @@ Result<void> read_value(const Value& value, Duration& into) {
 }
 
 Result<void> read_value(const Value& value, int& into) {
-  GODWIT_TRY(into, read_number<int>(value, "an integer"));
-  return {};
+  return read_number(value, "an integer", into);
 }
 
 Result<void> read_value(const Value& value, std::uint32_t& into) {
-  GODWIT_TRY(into, read_number<std::uint32_t>(value, "a non-negative integer"));
-  return {};
+  return read_number(value, "a non-negative integer", into);
 }
 
 Result<void> read_value(const Value& value, std::uint64_t& into) {
-  GODWIT_TRY(into, read_number<std::uint64_t>(value, "a non-negative integer"));
-  return {};
+  return read_number(value, "a non-negative integer", into);
 }
 
 Result<void> read_size(const Value& value, Bytes& into) {
@@ -152,7 +142,12 @@ Result<void> read_size(const Value& value, Bytes& into) {
 }
 
 Result<void> read_units(const Value& value, Duration unit, Duration& into) {
-  GODWIT_TRY(const double number, read_fraction(value));
+  double number = 0;
+  if (const auto* fraction = std::get_if<double>(&value.any)) {
+    number = *fraction;
+  } else {
+    GODWIT_CHECK(read_number(value, "a number", number));
+  }
   const double seconds = number * std::chrono::duration<double>(unit).count();
   if (!(seconds >= 0 && seconds <= kMaxSeconds))
     return must_be("a non-negative number within the supported range");
@@ -160,15 +155,15 @@ Result<void> read_units(const Value& value, Duration unit, Duration& into) {
   return {};
 }
 
-Result<void> read_secret(const Value& value, SecretIn where, std::string& into) {
+Result<void> read_secret(const Value& value, SecretSource source, std::string& into) {
   std::string text;
   GODWIT_CHECK(read_value(value, text));
-  if (where == SecretIn::variable) {
-    GODWIT_TRY(into, secret_of_variable(value.world, text));
-  } else if (where == SecretIn::file) {
-    GODWIT_TRY(into, secret_of_file(value.world, text));
+  if (source == SecretSource::variable) {
+    GODWIT_TRY(into, secret_from_variable(value.world, text));
+  } else if (source == SecretSource::file) {
+    GODWIT_TRY(into, secret_from_file(value.world, text));
   } else if (text.empty()) {
-    return is_empty("it");
+    return empty_secret("it");
   } else {
     into = std::move(text);
   }
@@ -180,52 +175,34 @@ Result<void> read_path(const Value& value, std::string& into) {
   if (into.empty()) return {};
   // A systemd credential is protected by its directory, not by its own permissions.
   const bool is_credential = !into.starts_with('/');
-  GODWIT_TRY(into, path_of_file(value.world, into));
-  const auto text = read_file_if_there(value.world.disk(), into, kLargestPem);
+  GODWIT_TRY(into, resolve_path(value.world, into));
+  const auto text = read_file_if_there(value.world.disk(), into, kMaxPemSize);
   if (text && !*text) return does_not_exist(into);
   // Ignore read errors: a CLI user may lack access to the daemon's directories.
   const bool has_key = text && (*text)->find("PRIVATE KEY-----") != std::string::npos;
   if (!has_key || is_credential) return {};
-  GODWIT_CHECK(read_secret_if_there(value.world.disk(), into, kLargestPem));
+  GODWIT_CHECK(read_secret_if_there(value.world.disk(), into, kMaxPemSize));
   return {};
 }
 
 std::string show_value(const std::string& value) { return value; }
 std::string show_value(const std::vector<std::string>& value) {
-  std::string text;
-  for (const std::string& each : value) text += (text.empty() ? "" : ", ") + each;
-  return text;
+  return fmt::to_string(fmt::join(value, ", "));
 }
-std::string show_value(bool value) { return value ? "true" : "false"; }
 std::string show_value(Duration value) {
   using std::chrono::milliseconds;
   const auto ms = std::chrono::duration_cast<milliseconds>(value).count();
   constexpr std::int64_t kDay = 86'400'000;
-  if (ms % kDay == 0 && ms != 0) return std::to_string(ms / kDay) + "d";
-  if (ms % 60'000 == 0 && ms != 0) return std::to_string(ms / 60'000) + "m";
-  if (ms % 1000 == 0) return std::to_string(ms / 1000) + "s";
-  return std::to_string(ms) + "ms";
+  if (ms % kDay == 0 && ms != 0) return fmt::format("{}d", ms / kDay);
+  if (ms % 60'000 == 0 && ms != 0) return fmt::format("{}m", ms / 60'000);
+  if (ms % 1000 == 0) return fmt::format("{}s", ms / 1000);
+  return fmt::format("{}ms", ms);
 }
-std::string show_value(int value) { return std::to_string(value); }
-std::string show_value(std::uint32_t value) { return std::to_string(value); }
-std::string show_value(std::uint64_t value) { return std::to_string(value); }
 
 std::string show_size(Bytes value) {
   std::string text = format_bytes(value);
   std::erase(text, ' ');
   return text;
 }
-
-std::string show_units(Duration value, Duration unit) {
-  return std::to_string(value.count() / unit.count());
-}
-
-std::string values_of(const std::string&) { return "text"; }
-std::string values_of(const std::vector<std::string>&) { return "list of texts"; }
-std::string values_of(bool) { return "`true`, `false`"; }
-std::string values_of(Duration) { return "duration"; }
-std::string values_of(int) { return "number"; }
-std::string values_of(std::uint32_t) { return "number"; }
-std::string values_of(std::uint64_t) { return "number"; }
 
 }  // namespace godwit::config

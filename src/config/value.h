@@ -1,5 +1,8 @@
 #pragma once
 
+#include <fmt/format.h>
+
+#include <concepts>
 #include <cstdint>
 #include <string>
 #include <type_traits>
@@ -17,7 +20,12 @@ struct Value {
   using Any = std::variant<std::string, std::int64_t, double, bool, std::vector<std::string>>;
   World& world;  ///< for resolving references to variables and files
   Any any;
-  bool plain_text = false;  ///< from the environment or a flag, so strings may be parsed as numbers
+  bool is_untyped = false;  ///< the string in `any` may also be parsed as a number or a boolean
+
+  /// Returns the value of an environment variable or a flag.
+  [[nodiscard]] static Value untyped(World& world, std::string text) {
+    return {.world = world, .any = std::move(text), .is_untyped = true};
+  }
 };
 
 // Each overload parses a value, or fails with invalid_argument describing the expected form. Sizes
@@ -36,7 +44,7 @@ template <class E>
   const std::string* text = std::get_if<std::string>(&value.any);
   auto found = parse_enum<E>("value", text == nullptr ? "" : *text);
   if (!found) {
-    const std::string given = text == nullptr ? std::string("the value") : "'" + *text + "'";
+    const std::string given = text == nullptr ? "the value" : fmt::format("'{}'", *text);
     return fail(Error(Code::invalid_argument, given + " is not an allowed value")
                     .with_hint(found.error().hint()));
   }
@@ -49,10 +57,10 @@ template <class E>
 [[nodiscard]] Result<void> read_units(const Value& value, Duration unit, Duration& into);
 
 /// The location of a secret.
-enum class SecretIn : std::uint8_t { value, variable, file };
+enum class SecretSource : std::uint8_t { value, variable, file };
 /// Resolves a secret given inline, by variable name or by file name. A relative file name is
 /// resolved against systemd's $CREDENTIALS_DIRECTORY.
-[[nodiscard]] Result<void> read_secret(const Value& value, SecretIn where, std::string& into);
+[[nodiscard]] Result<void> read_secret(const Value& value, SecretSource source, std::string& into);
 
 /// Resolves a file name as `read_secret` does and checks that the file exists. An empty name is
 /// allowed. Rejects a private key file that other users can read.
@@ -61,33 +69,27 @@ enum class SecretIn : std::uint8_t { value, variable, file };
 /// Formats a value in config syntax, for the defaults in the reference.
 [[nodiscard]] std::string show_value(const std::string& value);
 [[nodiscard]] std::string show_value(const std::vector<std::string>& value);
-[[nodiscard]] std::string show_value(bool value);
 [[nodiscard]] std::string show_value(Duration value);
-[[nodiscard]] std::string show_value(int value);
-[[nodiscard]] std::string show_value(std::uint32_t value);
-[[nodiscard]] std::string show_value(std::uint64_t value);
+[[nodiscard]] std::string show_value(std::integral auto value) { return fmt::to_string(value); }
 template <class E>
   requires std::is_enum_v<E>
 [[nodiscard]] std::string show_value(E value) {
   return std::string(enum_name(value));
 }
 [[nodiscard]] std::string show_size(Bytes value);
-[[nodiscard]] std::string show_units(Duration value, Duration unit);
 
 /// Describes the values that a key of this type accepts, for the reference.
-[[nodiscard]] std::string values_of(const std::string& value);
-[[nodiscard]] std::string values_of(const std::vector<std::string>& value);
-[[nodiscard]] std::string values_of(bool value);
-[[nodiscard]] std::string values_of(Duration value);
-[[nodiscard]] std::string values_of(int value);
-[[nodiscard]] std::string values_of(std::uint32_t value);
-[[nodiscard]] std::string values_of(std::uint64_t value);
+[[nodiscard]] inline std::string values_of(const std::string&) { return "text"; }
+[[nodiscard]] inline std::string values_of(const std::vector<std::string>&) {
+  return "list of texts";
+}
+[[nodiscard]] inline std::string values_of(bool) { return "`true`, `false`"; }
+[[nodiscard]] inline std::string values_of(Duration) { return "duration"; }
+[[nodiscard]] std::string values_of(std::integral auto) { return "number"; }
 template <class E>
   requires std::is_enum_v<E>
 [[nodiscard]] std::string values_of(E /*value*/) {
-  std::string text;
-  for (const std::string& name : enum_names<E>()) text += (text.empty() ? "`" : ", `") + name + "`";
-  return text;
+  return fmt::format("`{}`", fmt::join(enum_names<E>(), "`, `"));
 }
 
 }  // namespace godwit::config
