@@ -1,12 +1,12 @@
 // Client for the daemon's HTTP API.
 
 const kTokenName = 'godwit.token';
-const kPatience = 10_000;
+const kDefaultTimeout = 10_000;
 /** Idle timeout of a stream, in ms. The daemon sends a keep-alive every 15 s. */
-const kSilence = 40_000;
+const kStreamIdleTimeout = 40_000;
 
 /** The daemon responded with an error. */
-export class Refused extends Error {
+export class ApiError extends Error {
   constructor(status, error) {
     super(error.message);
     this.status = status;
@@ -16,7 +16,7 @@ export class Refused extends Error {
 }
 
 /** The daemon is unreachable. */
-export class Away extends Error {}
+export class UnreachableError extends Error {}
 
 // The token is kept in sessionStorage, so it is private to this tab and discarded with the tab.
 export const token = {
@@ -33,29 +33,33 @@ async function send(path, options) {
   try {
     return await fetch(path, {cache: 'no-store', credentials: 'omit', ...options});
   } catch (error) {
-    throw new Away(error.name === 'TimeoutError' ? 'the request timed out' : 'the connection failed');
+    throw new UnreachableError(
+        error.name === 'TimeoutError' ? 'the request timed out' : 'the connection failed');
   }
 }
 
-async function refusal(response) {
+async function errorOf(response) {
   const body = await response.json().catch(() => ({}));
-  return new Refused(response.status, body.error ?? {message: `status ${response.status}`});
+  return new ApiError(response.status, body.error ?? {message: `status ${response.status}`});
 }
 
-/** Calls the API and returns the response body, or null if empty. Throws Refused or Away. */
-export async function call(method, path, body, patience = kPatience) {
+/**
+ * Calls the API and returns the response body, or null if empty. `timeout` is in ms; 0 disables it.
+ * Throws ApiError or UnreachableError.
+ */
+export async function call(method, path, body, timeout = kDefaultTimeout) {
   const response = await send(path, {
     method,
     headers: headers(),
     body: body === undefined ? undefined : JSON.stringify(body),
-    signal: patience ? AbortSignal.timeout(patience) : undefined,
+    signal: timeout ? AbortSignal.timeout(timeout) : undefined,
   });
-  if (!response.ok) throw await refusal(response);
+  if (!response.ok) throw await errorOf(response);
   if (response.status === 204) return null;
   try {
     return await response.json();
   } catch {
-    throw new Away('the response was incomplete');
+    throw new UnreachableError('the response was incomplete');
   }
 }
 
@@ -64,7 +68,7 @@ export function get(path) {
 }
 
 /** POSTs without a timeout, for operations that may wait for stores. */
-export function order(path, body = {}) {
+export function post(path, body = {}) {
   return call('POST', path, body, 0);
 }
 
@@ -77,30 +81,32 @@ export function targetPath(group, target, rest = '') {
 }
 
 /**
- * Calls `take` for each server-sent event until `signal` is aborted. Uses fetch, because an
- * EventSource cannot send the token. Throws Refused, or Away if the stream ends or goes idle.
+ * Calls `onEvent` for each server-sent event until `signal` is aborted. Uses fetch, because an
+ * EventSource cannot send the token. Throws ApiError, or UnreachableError if the stream ends or
+ * goes idle.
  */
-export async function follow(path, take, signal) {
-  const silence = new AbortController();
-  let timer = setTimeout(() => silence.abort(), kSilence);
-  const either = AbortSignal.any([signal, silence.signal]);
+export async function follow(path, onEvent, signal) {
+  const idle = new AbortController();
+  let timer = setTimeout(() => idle.abort(), kStreamIdleTimeout);
+  const either = AbortSignal.any([signal, idle.signal]);
   try {
     const response = await send(path, {headers: headers(), signal: either});
-    if (!response.ok) throw await refusal(response);
+    if (!response.ok) throw await errorOf(response);
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
     let rest = '';
     for (;;) {
       const {value, done} = await reader.read();
-      if (done) throw new Away('the connection was closed');
+      if (done) throw new UnreachableError('the connection was closed');
       clearTimeout(timer);
-      timer = setTimeout(() => silence.abort(), kSilence);
+      timer = setTimeout(() => idle.abort(), kStreamIdleTimeout);
       const blocks = (rest + value).split('\n\n');
       rest = blocks.pop();
-      blocks.map(dataOf).filter(Boolean).forEach((data) => take(JSON.parse(data)));
+      blocks.map(dataOf).filter(Boolean).forEach((data) => onEvent(JSON.parse(data)));
     }
   } catch (error) {
-    if (error instanceof Refused || error instanceof Away) throw error;
-    throw new Away(silence.signal.aborted ? 'the event stream timed out' : 'the connection was lost');
+    if (error instanceof ApiError || error instanceof UnreachableError) throw error;
+    throw new UnreachableError(
+        idle.signal.aborted ? 'the event stream timed out' : 'the connection was lost');
   } finally {
     clearTimeout(timer);
   }

@@ -11,7 +11,7 @@ import {listenToDialog} from './dialog.js';
 import {byId, fill, h} from './dom.js';
 import {eventsPanel} from './events.js';
 import {jobsPanel} from './jobs.js';
-import {choose, chosenGroup, hurry, live, state} from './live.js';
+import {choose, chosenGroup, pollNow, live, state} from './live.js';
 import {movesPanel} from './moves.js';
 import {postgresPanel} from './postgres.js';
 import {reviewPanel} from './review.js';
@@ -40,9 +40,9 @@ function show() {
 }
 
 function showSession() {
-  const may = state.role === 'operate';
+  const canOperate = state.role === 'operate';
   fill(byId('session'),
-       state.groups && !may ? h('span', {class: 'chip plain'}, 'read-only') : null,
+       state.groups && !canOperate ? h('span', {class: 'chip plain'}, 'read-only') : null,
        token.get()
          ? h('button', {type: 'button', 'data-action': 'logout'}, 'Forget the token') : null);
 }
@@ -66,6 +66,6 @@ addEventListener('hashchange', () => {
   choose(location.hash.slice(1));
   show();
 });
-listen(hurry);
+listen(pollNow);
 listenToDialog();
 live(show);

@@ -9,19 +9,20 @@ import {redraw} from './live.js';
 const kToReview = {dead_letters: 'dead_letter', conflicts: 'conflict', removals_held: 'removal'};
 
 export function showAttention(state) {
-  const found = [...state.groups ?? [], ...state.clusters].flatMap((group) =>
-    (group.attention ?? []).map((each) => ({group: group.name, ...each})));
-  const title = titleOf(state, found.length);
+  const problems = [...state.groups ?? [], ...state.clusters].flatMap((group) =>
+    (group.attention ?? []).map((problem) => ({group: group.name, ...problem})));
+  const title = titleOf(state, problems.length);
   // Screen readers announce the title, so update it only on a change and omit volatile numbers.
   if (byId('attention-title').textContent !== title) byId('attention-title').textContent = title;
-  byId('attention-title').className = state.away || found.length ? 'bad' : 'good';
-  document.title = `${found.length ? `(${found.length}) ` : ''}godwit`;
-  fill(byId('attention'), found.length > 0 && h('ul', {class: 'attention'}, found.map((each) => row(each, state))));
+  byId('attention-title').className = state.unreachable || problems.length ? 'bad' : 'good';
+  document.title = `${problems.length ? `(${problems.length}) ` : ''}godwit`;
+  fill(byId('attention'), problems.length > 0 && h('ul', {class: 'attention'},
+       problems.map((problem) => row(problem, state))));
 }
 
 function titleOf(state, count) {
-  if (state.groups === null) return state.away ? 'The daemon is unreachable' : 'Connecting to the daemon …';
-  if (state.away) return 'Current status unknown';
+  if (state.groups === null) return state.unreachable ? 'The daemon is unreachable' : 'Connecting to the daemon …';
+  if (state.unreachable) return 'Current status unknown';
   if (count === 0) return 'All is well';
   return `${plural(count, 'thing needs', 'things need')} attention`;
 }
@@ -47,22 +48,23 @@ actions.set('review', async ({kind}) => {
 
 export function showGroups(state) {
   const groups = state.groups ?? [];
-  const one = (group) => {
-    const troubles = group.attention?.length ?? 0;
+  const groupLink = (group) => {
+    const problemCount = group.attention?.length ?? 0;
     return h('li', {'data-key': group.name},
              h('a', {
                href: `#${group.name}`,
                'aria-current': group.name === state.chosen ? 'true' : null,
-             }, group.name, h('span', {class: troubles ? 'chip bad' : 'chip good'},
-                              troubles ? plural(troubles, 'problem', 'problems') : 'healthy')));
+             }, group.name, h('span', {class: problemCount ? 'chip bad' : 'chip good'},
+                              problemCount ? plural(problemCount, 'problem', 'problems') : 'healthy')));
   };
-  fill(byId('groups'), groups.length > 1 && h('ul', null, groups.map(one)));
+  fill(byId('groups'), groups.length > 1 && h('ul', null, groups.map(groupLink)));
 }
 
 export function showConnection(state) {
-  const away = state.away && `The daemon has been unreachable since ${clock(state.away.since)}: ` +
-      `${state.away.why}. Retrying; the data below may be stale.`;
-  const text = away || (state.trouble && `Some data could not be loaded: ${state.trouble}.`);
+  const unreachable = state.unreachable &&
+      `The daemon has been unreachable since ${clock(state.unreachable.since)}: ` +
+      `${state.unreachable.why}. Retrying; the data below may be stale.`;
+  const text = unreachable || (state.lastError && `Some data could not be loaded: ${state.lastError}.`);
   fill(byId('connection'), text ? h('p', {class: 'notice bad'}, text) : null);
-  byId('content').classList.toggle('stale', Boolean(state.away) && state.groups !== null);
+  byId('content').classList.toggle('stale', Boolean(state.unreachable) && state.groups !== null);
 }

@@ -8,23 +8,25 @@ import {clock, count, duration, plural, rate} from './format.js';
 // The built-in legend sets styles that the Content Security Policy forbids. We use a text legend.
 Dygraph.PLUGINS = Dygraph.PLUGINS.filter((plugin) => plugin !== Dygraph.Plugins.Legend);
 
-// `least` is the minimum range of the y axis, and `width` is the width of its labels.
+// `minRange` is the minimum range of the y axis, and `width` is the width of its labels.
 const kCharts = [
-  {field: 'lag_ms', title: 'Lag', show: duration, axis: duration, width: 44, least: 1000},
+  {field: 'lag_ms', title: 'Lag', show: duration, axis: duration, width: 44, minRange: 1000},
   {field: 'tasks', title: 'Queue', show: (value) => plural(value, 'write', 'writes'),
-   axis: count, width: 44, least: 10},
-  {field: 'bytes_per_second', title: 'Bytes', show: rate, width: 64, least: 1024,
+   axis: count, width: 44, minRange: 10},
+  {field: 'bytes_per_second', title: 'Bytes', show: rate, width: 64, minRange: 1024,
    axis: (value) => rate(value).replace(/\.0+ /, ' ')},
   {field: 'writes_per_second', title: 'Writes', show: perSecond, axis: perSecond, width: 44,
-   least: 10},
+   minRange: 10},
 ];
 // Dash patterns distinguish the series without relying on colour.
 const kPatterns = [null, [7, 3], [2, 2], [9, 3, 2, 3]];
 const kColours = 4;
 
-const kShortest = 60_000;
-const kNoSeconds = 240_000;
+// Lengths of the time axis, in ms: the minimum, and the maximum whose labels include seconds.
+const kMinTimeSpan = 60_000;
+const kMaxSpanWithSeconds = 240_000;
 
+/** The graph of each chart, by field, with the inputs that it was last drawn from. */
 const drawn = new Map();
 
 function perSecond(value) {
@@ -33,15 +35,15 @@ function perSecond(value) {
 
 export function showCharts(group, history, colours) {
   const names = [...history.targets.keys()];
-  const from = Math.max(0, history.at.findIndex((at) => at >= since(history)));
+  const from = Math.max(0, history.at.findIndex((at) => at >= axisStart(history)));
   fill(byId('charts'), kCharts.map((chart) => figure(group, chart, names, history, from)));
   for (const chart of kCharts) draw(group, chart, names, history, colours);
 }
 
 /** Returns the start of the time axis, which is shortened while there is little history. */
-function since(history) {
+function axisStart(history) {
   const until = history.at.at(-1) ?? 0;
-  const first = Math.min(history.at[0] ?? 0, until - kShortest);
+  const first = Math.min(history.at[0] ?? 0, until - kMinTimeSpan);
   return Math.max(until - Number(byId('range').value), first);
 }
 
@@ -59,10 +61,10 @@ function legend(chart, name, i, history, from) {
   const last = series[chart.field].at(-1) ?? null;
   const missing = (series.tasks.at(-1) ?? null) === null ? 'not a target now' : 'no data yet';
   const now = last === null ? missing : chart.show(last);
-  const most = values.length ? `, most ${chart.show(Math.max(...values))}` : '';
+  const peak = values.length ? `, most ${chart.show(Math.max(...values))}` : '';
   return h('li', {'data-key': name},
            h('span', {class: `swatch series-${i % kColours}`, 'aria-hidden': 'true'}), name,
-           ` ${now}`, h('span', {class: 'quiet'}, most));
+           ` ${now}`, h('span', {class: 'quiet'}, peak));
 }
 
 function plotId(group, chart) {
@@ -71,19 +73,19 @@ function plotId(group, chart) {
 
 function draw(group, chart, names, history, colours) {
   const id = plotId(group, chart);
-  const place = byId(id);
-  const known = drawn.get(chart.field);
+  const container = byId(id);
+  const previous = drawn.get(chart.field);
   const key = `${id} ${names.join('\n')} ${colours.join(' ')}`;
   const options = optionsOf(chart, names, history, colours);
-  if (known?.key === key && known.place === place) {
-    if (known.last !== history.last || known.range !== byId('range').value) {
-      known.graph.updateOptions(options);
+  if (previous?.key === key && previous.container === container) {
+    if (previous.last !== history.last || previous.range !== byId('range').value) {
+      previous.graph.updateOptions(options);
     }
   } else {
-    known?.graph.destroy();
+    previous?.graph.destroy();
     drawn.delete(chart.field);
     if (names.length === 0 || history.at.length === 0) return;
-    drawn.set(chart.field, {key, place, graph: new Dygraph(place, options.file, options)});
+    drawn.set(chart.field, {key, container, graph: new Dygraph(container, options.file, options)});
   }
   Object.assign(drawn.get(chart.field), {last: history.last, range: byId('range').value});
 }
@@ -91,17 +93,17 @@ function draw(group, chart, names, history, colours) {
 function optionsOf(chart, names, history, colours) {
   const series = names.map((name) => history.targets.get(name)[chart.field]);
   const until = history.at.at(-1);
-  const most = Math.max(chart.least, ...series.flat().filter((value) => value !== null));
+  const peak = Math.max(chart.minRange, ...series.flat().filter((value) => value !== null));
   const [grid, ...lines] = colours;
-  const digits = until - since(history) < kNoSeconds ? 8 : 5;
+  const digits = until - axisStart(history) < kMaxSpanWithSeconds ? 8 : 5;
   return {
     file: history.at.map((at, i) => [new Date(at), ...series.map((values) => values[i])]),
     labels: ['time', ...names],
     colors: names.map((_, i) => lines[i % lines.length]),
     series: Object.fromEntries(names.map((name, i) =>
       [name, {strokePattern: kPatterns[i % kPatterns.length]}])),
-    dateWindow: [since(history), until],
-    valueRange: [0, 1.1 * most],
+    dateWindow: [axisStart(history), until],
+    valueRange: [0, 1.1 * peak],
     strokeWidth: 2,
     // A single sample draws no line, so draw points until there are more.
     drawPoints: history.at.length < 3,

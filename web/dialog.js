@@ -3,7 +3,7 @@
 import {byId, fill, h} from './dom.js';
 import {explain} from './actions.js';
 
-let closed = () => {};
+let resolveChoice = () => {};
 
 /**
  * Shows the dialog and resolves to the `value` of the pressed button, or '' for Escape. Each choice
@@ -18,7 +18,7 @@ export function ask({title, body, choices}) {
        h('div', {id: 'dialog-body'}, body), h('p', {class: 'buttons'}, buttons));
   if (!dialog.open) dialog.showModal();
   byId('dialog-title').focus();
-  return new Promise((resolve) => { closed = resolve; });
+  return new Promise((resolve) => { resolveChoice = resolve; });
 }
 
 /** Asks for confirmation. If confirmed, returns true and leaves the dialog open, like `ask`. */
@@ -40,13 +40,13 @@ export function close() {
   byId('dialog').close();
 }
 
-export async function tell(title, body) {
+export async function showMessage(title, body) {
   await ask({title, body, choices: [{value: 'close', label: 'Close'}]});
   close();
 }
 
 export function showError(error) {
-  return tell('The action failed', h('p', {role: 'alert', class: 'bad'}, explain(error)));
+  return showMessage('The action failed', h('p', {role: 'alert', class: 'bad'}, explain(error)));
 }
 
 /** Installs the dialog's event listeners. Call once. */
@@ -54,7 +54,7 @@ export function listenToDialog() {
   const dialog = byId('dialog');
   dialog.addEventListener('click', (event) => {
     const button = event.target.closest('[data-choice]');
-    if (button) closed(button.value);
+    if (button) resolveChoice(button.value);
   });
-  dialog.addEventListener('close', () => closed(''));
+  dialog.addEventListener('close', () => resolveChoice(''));
 }

@@ -7,11 +7,11 @@ export function h(tag, attributes, ...children) {
     if (value === null || value === undefined || value === false) continue;
     element.setAttribute(name, value === true ? '' : value);
   }
-  element.append(...clean(children));
+  element.append(...flatChildren(children));
   return element;
 }
 
-function clean(children) {
+function flatChildren(children) {
   return children.flat(Infinity)
       .filter((child) => child !== null && child !== undefined && child !== false);
 }
@@ -22,28 +22,28 @@ function clean(children) {
  * The contents of data-opaque elements are managed elsewhere and left alone.
  */
 export function fill(parent, ...wanted) {
-  const nodes = clean(wanted)
+  const nodes = flatChildren(wanted)
       .map((child) => (child instanceof Node ? child : document.createTextNode(child)));
   const keys = new Set(nodes.map(keyOf).filter(Boolean));
   for (const child of [...parent.children]) {
     if (keyOf(child) && !keys.has(keyOf(child))) child.remove();
   }
   const keyed = new Map([...parent.children].map((child) => [keyOf(child), child]));
-  let at = parent.firstChild;
+  let cursor = parent.firstChild;
   for (const node of nodes) {
-    const known = keyOf(node) ? keyed.get(keyOf(node)) : at;
-    if (!known || known.nodeName !== node.nodeName || keyOf(known) !== keyOf(node)) {
-      parent.insertBefore(node, at);
+    const existing = keyOf(node) ? keyed.get(keyOf(node)) : cursor;
+    if (!existing || existing.nodeName !== node.nodeName || keyOf(existing) !== keyOf(node)) {
+      parent.insertBefore(node, cursor);
       continue;
     }
-    if (known === at) at = at.nextSibling;
-    else parent.insertBefore(known, at);
-    sync(known, node);
+    if (existing === cursor) cursor = cursor.nextSibling;
+    else parent.insertBefore(existing, cursor);
+    patchNode(existing, node);
   }
-  while (at) {
-    const next = at.nextSibling;
-    at.remove();
-    at = next;
+  while (cursor) {
+    const next = cursor.nextSibling;
+    cursor.remove();
+    cursor = next;
   }
 }
 
@@ -51,19 +51,19 @@ function keyOf(node) {
   return node.dataset?.key;
 }
 
-function sync(have, wanted) {
-  if (have.nodeType === Node.TEXT_NODE) {
-    if (have.data !== wanted.data) have.data = wanted.data;
+function patchNode(existing, wanted) {
+  if (existing.nodeType === Node.TEXT_NODE) {
+    if (existing.data !== wanted.data) existing.data = wanted.data;
     return;
   }
-  for (const {name} of [...have.attributes]) {
+  for (const {name} of [...existing.attributes]) {
     // Keep aria-busy: actions.js sets it during an action, and panels do not know about it.
-    if (!wanted.hasAttribute(name) && name !== 'aria-busy') have.removeAttribute(name);
+    if (!wanted.hasAttribute(name) && name !== 'aria-busy') existing.removeAttribute(name);
   }
   for (const {name, value} of [...wanted.attributes]) {
-    if (have.getAttribute(name) !== value) have.setAttribute(name, value);
+    if (existing.getAttribute(name) !== value) existing.setAttribute(name, value);
   }
-  if (!('opaque' in have.dataset)) fill(have, ...wanted.childNodes);
+  if (!('opaque' in existing.dataset)) fill(existing, ...wanted.childNodes);
 }
 
 export function byId(id) {
@@ -71,9 +71,9 @@ export function byId(id) {
 }
 
 /** Shows a temporary message and announces it to screen readers. */
-export function say(text) {
-  const said = byId('said');
-  said.textContent = text;
-  clearTimeout(said.timer);
-  said.timer = setTimeout(() => { said.textContent = ''; }, 8000);
+export function announce(text) {
+  const status = byId('said');
+  status.textContent = text;
+  clearTimeout(status.timer);
+  status.timer = setTimeout(() => { status.textContent = ''; }, 8000);
 }

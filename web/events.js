@@ -3,13 +3,13 @@
 import {h} from './dom.js';
 import {clock, words} from './format.js';
 
-const kMostShown = 50;
+const kMaxRows = 50;
 const kGood = ['target_healthy', 'primary_healthy', 'write_replicated', 'sync_started', 'sync_completed',
                'primary_moved'];
 
-export function eventsPanel(state, eachWrite) {
-  const {events: news, arrivals} = state.detail;
-  const events = [...(news ?? []).slice(-kMostShown), ...eachWrite ? arrivals.slice(-kMostShown) : []]
+export function eventsPanel(state, includeWrites) {
+  const {events: groupEvents, arrivals} = state.detail;
+  const events = [...(groupEvents ?? []).slice(-kMaxRows), ...includeWrites ? arrivals.slice(-kMaxRows) : []]
       .sort((a, b) => b.number - a.number);
   if (events.length === 0) return h('p', {class: 'quiet'}, 'None yet.');
   return h('ol', {class: 'events'}, events.map(row));

@@ -42,8 +42,8 @@ export function count(value) {
   return value.toLocaleString('en-US', {maximumFractionDigits: digits});
 }
 
-export function plural(number, one, many) {
-  return `${count(number)} ${number === 1 ? one : many}`;
+export function plural(number, singular, pluralForm) {
+  return `${count(number)} ${number === 1 ? singular : pluralForm}`;
 }
 
 /** Formats a time in the local time zone, with the date unless it is today. */

@@ -1,23 +1,24 @@
 // The jobs panel: lists running and finished sync, verify and repair jobs, and starts new jobs.
 
-import {groupPath, order} from './api.js';
-import {actions, whyNot} from './actions.js';
-import {byId, h, say} from './dom.js';
+import {groupPath, post} from './api.js';
+import {actions, actionsDisabledReason} from './actions.js';
+import {byId, h, announce} from './dom.js';
 import {clock, count, duration, plural, words} from './format.js';
 
-const kMostShown = 10;
+const kMaxRows = 10;
 const kCounts = ['total', 'same', 'missing', 'different', 'extra', 'metadata_only', 'unreadable',
                  'unproven', 'in_flight', 'replicated', 'skipped', 'repaired', 'unchanged',
                  'pending', 'failed'];
 
 export function jobsPanel(group, state) {
-  const jobs = state.jobs.filter((job) => job.group === group.name).slice(0, kMostShown);
+  const jobs = state.jobs.filter((job) => job.group === group.name).slice(0, kMaxRows);
   // A daemon compares only its own stores. A group without a primary needs two local stores.
-  const own = group.targets.filter((target) => !target.remote);
-  const canCompare = own.length >= (group.primary ? 1 : 2);
-  const no = canCompare ? whyNot(state) : 'This daemon serves no store to compare, so it cannot start jobs.';
+  const localTargets = group.targets.filter((target) => !target.remote);
+  const canCompare = localTargets.length >= (group.primary ? 1 : 2);
+  const disabledReason = canCompare ? actionsDisabledReason(state)
+    : 'This daemon serves no store to compare, so it cannot start jobs.';
   return [
-    no ? h('p', {class: 'quiet'}, no) : form(group, own),
+    disabledReason ? h('p', {class: 'quiet'}, disabledReason) : form(group, localTargets),
     jobs.length === 0 ? h('p', {class: 'quiet'}, 'No jobs since the daemon started.')
       : h('ul', {class: 'rows'}, jobs.map(row)),
   ];
@@ -52,7 +53,7 @@ function bar(job) {
 }
 
 /** Formats progress as "1,200 of about 2,400 done", omitting unknown values. */
-function howFar(job) {
+function progressText(job) {
   if (job.state !== 'running' || job.done === undefined) return [];
   if (job.total === undefined) return [`${count(job.done)} done`];
   const about = job.total_is_estimate ? 'about ' : '';
@@ -72,7 +73,7 @@ function detail(job) {
   if (job.error) parts.push(job.error);
   const broken = (job.report?.targets ?? []).filter((target) => target.error);
   parts.push(...broken.map((target) => `${target.target}: ${target.error}`));
-  return [...parts, ...howFar(job), ...counts(job.report)].join('; ');
+  return [...parts, ...progressText(job), ...counts(job.report)].join('; ');
 }
 
 /** Formats the report's non-zero counts. In a repair report, `found` holds the verify counts. */
@@ -84,6 +85,6 @@ function counts(report) {
 actions.set('job', async ({group}) => {
   const kind = byId('job-kind').value;
   const target = byId('job-target').value;
-  await order(groupPath(group, '/jobs'), {kind, target});
-  say(`The ${kind} of ${target} has started.`);
+  await post(groupPath(group, '/jobs'), {kind, target});
+  announce(`The ${kind} of ${target} has started.`);
 });

@@ -1,41 +1,41 @@
 // Holds the page's state and keeps it current by polling and by following the event stream.
 // If the daemon becomes unreachable, reports that immediately and retries until it is back.
 
-import {Away, Refused, follow, get, groupPath} from './api.js';
-import {none, merge} from './history.js';
+import {UnreachableError, ApiError, follow, get, groupPath} from './api.js';
+import {emptyHistory, merge} from './history.js';
 import {askToken} from './login.js';
 
-const kInterval = 2000;
-const kFirstPause = 500;
-const kLongestPause = 5000;
-/** Applies separately to successful writes and to other events, so writes never evict the rest. */
-const kMostEvents = 200;
+const kPollInterval = 2000;
+const kInitialBackoff = 500;
+const kMaxBackoff = 5000;
+/** Maximum number of write events kept, and of other events. Writes never evict other events. */
+const kMaxEvents = 200;
 /**
  * Refresh interval of the review list while its counts are unchanged. A refresh lists every store.
  */
 const kReviewInterval = 60_000;
 /** Maximum number of review items of each kind. */
-export const kMostToReview = 100;
-/** In display order. Writes that are missing from a region come first. */
+export const kMaxReviewItems = 100;
+/** The kinds of review item in display order: writes that a region lacks come first. */
 const kReviewKinds = ['dead_letter', 'removal', 'conflict'];
 
 export const state = {
-  groups: null,   // from /api/v1/groups; null until the first response
-  chosen: '',     // name of the displayed group
+  groups: null,       // from /api/v1/groups; null until the first response
+  chosen: '',         // name of the displayed group
   role: 'read',
-  clusters: [],   // from /api/v1/postgres
+  clusters: [],       // from /api/v1/postgres
   jobs: [],
-  away: null,     // {since, why} while the daemon is unreachable
-  trouble: '',    // the last error that the daemon returned
-  detail: fresh(),
+  unreachable: null,  // {since, why} while the daemon is unreachable
+  lastError: '',      // the last error that the daemon returned
+  detail: emptyDetail(),
 };
 
-function fresh() {
+function emptyDetail() {
   return {
-    history: none(), kpis: null, metrics: null, events: null, arrivals: [],
-    review: null,    // {items, skipped, error?}; null until loaded
-    reviewed: null,  // {at, counts, isOver} of the last review request
-    versions: null,  // {key, found} of the last version lookup
+    history: emptyHistory(), kpis: null, metrics: null, events: null, arrivals: [],
+    review: null,         // {items, skipped, error?}; null until loaded
+    reviewRequest: null,  // {at, counts, isFinished} of the last review request
+    versions: null,       // {key, found} of the last version lookup
   };
 }
 
@@ -43,7 +43,7 @@ let render = () => {};
 let wake = () => {};
 
 /** Triggers an immediate poll. */
-export function hurry() {
+export function pollNow() {
   wake();
 }
 
@@ -58,15 +58,15 @@ export function chosenGroup() {
 
 /** Selects the group to display. An unknown name selects the first group. */
 export function choose(name) {
-  const known = state.groups?.some((group) => group.name === name);
-  const wanted = known ? name : state.groups?.[0]?.name ?? '';
+  const exists = state.groups?.some((group) => group.name === name);
+  const wanted = exists ? name : state.groups?.[0]?.name ?? '';
   if (wanted === state.chosen) return;
   state.chosen = wanted;
-  state.detail = fresh();
-  hurry();
+  state.detail = emptyDetail();
+  pollNow();
 }
 
-/** Sleeps for `ms`, or until `hurry` is called or the signal is aborted. */
+/** Sleeps for `ms`, or until `pollNow` is called or the signal is aborted. */
 function pause(ms, signal) {
   return new Promise((resolve, reject) => {
     const end = (settle) => {
@@ -87,12 +87,12 @@ async function refreshGroup(group, detail) {
     get(path('/kpis')),
     get(path('/metrics')),
     get(path(`/history?after=${detail.history.last}`)),
-    detail.events ?? get(path('/events?writes=false')).then((answer) => answer.events),
+    detail.events ?? get(path('/events?writes=false')).then((response) => response.events),
   ]);
   detail.kpis = kpis;
   detail.metrics = metrics;
   detail.history = merge(detail.history, history);
-  detail.events ??= events.slice(-kMostEvents);
+  detail.events ??= events.slice(-kMaxEvents);
 }
 
 /** Returns a string that changes whenever the number of review items changes. */
@@ -102,22 +102,22 @@ function reviewCounts(group, detail) {
 }
 
 function isReviewDue(group, detail) {
-  if (detail.reviewed === null) return true;
-  const {at, counts, isOver} = detail.reviewed;
-  return isOver && (counts !== reviewCounts(group, detail) || Date.now() - at > kReviewInterval);
+  if (detail.reviewRequest === null) return true;
+  const {at, counts, isFinished} = detail.reviewRequest;
+  return isFinished && (counts !== reviewCounts(group, detail) || Date.now() - at > kReviewInterval);
 }
 
 /** Fetches and renders the review list. Never throws. */
-export async function findReview() {
+export async function refreshReview() {
   const {detail} = state;
   const group = chosenGroup();
   if (!group?.open) return;
-  const look = detail.reviewed = {at: Date.now(), counts: reviewCounts(group, detail), isOver: false};
+  const request = detail.reviewRequest = {at: Date.now(), counts: reviewCounts(group, detail), isFinished: false};
   // Fetch each kind separately, so that many items of one kind cannot hide the other kinds.
   const pages = await Promise.allSettled(kReviewKinds.map((kind) =>
-    get(groupPath(group.name, `/review?kind=${kind}&limit=${kMostToReview}`))));
-  if (detail.reviewed !== look) return;  // superseded by a later request
-  look.isOver = true;
+    get(groupPath(group.name, `/review?kind=${kind}&limit=${kMaxReviewItems}`))));
+  if (detail.reviewRequest !== request) return;  // superseded by a later request
+  request.isFinished = true;
   const before = (kind) => detail.review?.items.filter((item) => item.kind === kind) ?? [];
   detail.review = {
     items: pages.flatMap((page, i) => page.value?.items ?? before(kReviewKinds[i])),
@@ -138,47 +138,47 @@ async function refresh() {
     const group = chosenGroup();
     if (group?.open) await refreshGroup(group, state.detail);
     // Not awaited, because a store may respond slowly.
-    if (group?.open && isReviewDue(group, state.detail)) findReview();
-    state.trouble = '';
+    if (group?.open && isReviewDue(group, state.detail)) refreshReview();
+    state.lastError = '';
   } catch (error) {
     // The daemon is not ready or is overloaded. Show its message and retry at the next poll.
-    if (!(error instanceof Refused) || error.status === 401) throw error;
-    state.trouble = error.message;
+    if (!(error instanceof ApiError) || error.status === 401) throw error;
+    state.lastError = error.message;
   }
   render();
 }
 
 async function poll(signal) {
   for (;;) {
-    await pause(kInterval, signal);
+    await pause(kPollInterval, signal);
     if (!document.hidden) await refresh();
   }
 }
 
-function take(event) {
+function recordEvent(event) {
   if (event.group !== state.chosen || !state.detail.events) return;
   const isArrival = event.event === 'write_replicated';
   const events = isArrival ? state.detail.arrivals : state.detail.events;
-  if (events.some((known) => known.number === event.number)) return;
+  if (events.some((seen) => seen.number === event.number)) return;
   events.push(event);
-  if (events.length > kMostEvents) events.shift();
-  if (!isArrival) hurry();
+  if (events.length > kMaxEvents) events.shift();
+  if (!isArrival) pollNow();
 }
 
 /** Follows the event stream. Per-write events are opt-in, as there may be thousands per second. */
 async function followEvents(signal) {
-  const box = document.getElementById('writes');
+  const checkbox = document.getElementById('writes');
   for (;;) {
-    const other = new AbortController();
-    const change = () => other.abort();
-    box.addEventListener('change', change, {once: true});
+    const toggled = new AbortController();
+    const change = () => toggled.abort();
+    checkbox.addEventListener('change', change, {once: true});
     try {
-      const path = `/api/v1/events?writes=${box.checked}`;
-      await follow(path, take, AbortSignal.any([signal, other.signal]));
+      const path = `/api/v1/events?writes=${checkbox.checked}`;
+      await follow(path, recordEvent, AbortSignal.any([signal, toggled.signal]));
     } catch (error) {
-      if (!other.signal.aborted || signal.aborted) throw error;
+      if (!toggled.signal.aborted || signal.aborted) throw error;
     } finally {
-      box.removeEventListener('change', change);
+      checkbox.removeEventListener('change', change);
     }
   }
 }
@@ -187,9 +187,9 @@ async function followEvents(signal) {
 async function session(signal) {
   state.role = (await get('/api/v1/role')).role;
   // The daemon may have restarted, which resets its history and event numbers.
-  state.detail = fresh();
+  state.detail = emptyDetail();
   await refresh();
-  state.away = null;
+  state.unreachable = null;
   render();
   await Promise.all([followEvents(signal), poll(signal)]);
 }
@@ -197,26 +197,26 @@ async function session(signal) {
 /** Keeps the state current and calls `show` to render it. Never returns. */
 export async function live(show) {
   render = show;
-  document.addEventListener('visibilitychange', hurry);
-  let wait = kFirstPause;
+  document.addEventListener('visibilitychange', pollNow);
+  let backoff = kInitialBackoff;
   for (;;) {
-    const ending = new AbortController();
+    const sessionEnd = new AbortController();
     try {
-      await session(ending.signal);
+      await session(sessionEnd.signal);
     } catch (error) {
-      const lost = state.away === null;
-      ending.abort();
+      const wasReachable = state.unreachable === null;
+      sessionEnd.abort();
       if (error.status === 401) {
-        await askToken(error);
+        await askToken();
         continue;
       }
-      const known = error instanceof Away || error instanceof Refused;
-      if (!known) console.error(error);
-      state.away ??= {since: Date.now()};
-      state.away.why = known ? error.message : `this page failed (${error.message})`;
+      const isExpected = error instanceof UnreachableError || error instanceof ApiError;
+      if (!isExpected) console.error(error);
+      state.unreachable ??= {since: Date.now()};
+      state.unreachable.why = isExpected ? error.message : `this page failed (${error.message})`;
       render();
-      wait = lost ? kFirstPause : Math.min(2 * wait, kLongestPause);
-      await pause(wait);
+      backoff = wasReachable ? kInitialBackoff : Math.min(2 * backoff, kMaxBackoff);
+      await pause(backoff);
     }
   }
 }

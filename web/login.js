@@ -4,14 +4,14 @@ import {token} from './api.js';
 import {actions} from './actions.js';
 import {byId, fill, h} from './dom.js';
 
-let answered = () => {};
+let resolveLogin = () => {};
 
-/** Resolves once the user has entered a token. `refused` explains why the last request failed. */
-export function askToken(refused) {
-  const wrong = token.get() !== '';
+/** Discards the stored token and resolves once the user has entered a new one. */
+export function askToken() {
+  const wasRejected = token.get() !== '';
   token.forget();
-  show(wrong ? 'The daemon does not know this token.' : '', refused);
-  return new Promise((resolve) => { answered = resolve; });
+  show(wasRejected ? 'The daemon does not know this token.' : '');
+  return new Promise((resolve) => { resolveLogin = resolve; });
 }
 
 function show(problem) {
@@ -38,7 +38,7 @@ actions.set('login', async () => {
   token.set(byId('token').value.trim());
   byId('login').hidden = true;
   byId('content').hidden = false;
-  answered();
+  resolveLogin();
 });
 
 actions.set('logout', async () => {

@@ -1,11 +1,11 @@
 // The review panel: dead letters, held deletions and the losing versions of conflicts.
 
-import {Refused, groupPath, order} from './api.js';
-import {actions, whyNot} from './actions.js';
+import {ApiError, groupPath, post} from './api.js';
+import {actions, actionsDisabledReason} from './actions.js';
 import {busy, close, confirm} from './dialog.js';
-import {byId, h, say} from './dom.js';
+import {byId, h, announce} from './dom.js';
 import {bytes, clock, plural, words} from './format.js';
-import {findReview, kMostToReview, state as current} from './live.js';
+import {refreshReview, kMaxReviewItems, state as current} from './live.js';
 import {chip} from './targets.js';
 
 const code = (key) => h('code', null, key);
@@ -57,29 +57,29 @@ export function reviewPanel(state, kind) {
   const {review} = state.detail;
   if (review === null) return h('p', {class: 'quiet'}, 'Loading …');
   const items = review.items.filter((item) => kind === '' || item.kind === kind);
-  const no = whyNot(state);
+  const disabledReason = actionsDisabledReason(state);
   const dead = items.filter((item) => item.kind === 'dead_letter').length;
   return [
-    dead > 1 && !no && h('p', {class: 'buttons', 'data-key': 'all'},
+    dead > 1 && !disabledReason && h('p', {class: 'buttons', 'data-key': 'all'},
       h('button', {type: 'button', 'data-action': 'retry-all'}, `Retry these ${dead} dead letters`)),
-    items.length > 0 && h('ul', {class: 'rows', 'data-key': 'rows'}, items.map((item) => row(item, !no))),
-    notes(review, items, kind, no).map((text) => h('p', {class: 'quiet'}, text)),
+    items.length > 0 && h('ul', {class: 'rows', 'data-key': 'rows'}, items.map((item) => row(item, !disabledReason))),
+    notes(review, items, kind, disabledReason).map((text) => h('p', {class: 'quiet'}, text)),
   ];
 }
 
-function notes(review, items, kind, no) {
-  const isCut = Object.keys(kActions)
-      .some((each) => items.filter((item) => item.kind === each).length === kMostToReview);
+function notes(review, items, kind, disabledReason) {
+  const isTruncated = Object.keys(kActions)
+      .some((name) => items.filter((item) => item.kind === name).length === kMaxReviewItems);
   return [
     items.length === 0 && (kind ? `No ${words(kind)} needs review.` : 'Nothing needs review.'),
-    isCut && `Showing the first ${kMostToReview} of each kind. "godwit review" lists all items.`,
+    isTruncated && `Showing the first ${kMaxReviewItems} of each kind. "godwit review" lists all items.`,
     review.skipped.length > 0 && `Conflicts may be missing: no response from ${review.skipped.join(', ')}.`,
     review.error && `This list may be out of date: ${review.error}.`,
-    items.length > 0 && no,
+    items.length > 0 && disabledReason,
   ].filter(Boolean);
 }
 
-function row(item, may) {
+function row(item, canOperate) {
   // Several stores keep a losing version, so show the region that wrote it instead of a store.
   const [word, where] = item.kind === 'conflict' && item.region ? ['from', item.region] : ['at', item.store];
   const button = ([action, {label, question}]) => h('button', {
@@ -92,7 +92,7 @@ function row(item, may) {
                code(item.key), ` ${word} `, h('strong', null, where)),
              h('p', {class: 'quiet'}, item.reason),
              h('p', {class: 'quiet'}, factsOf(item))),
-           may && h('p', {class: 'buttons'}, Object.entries(kActions[item.kind]).map(button)));
+           canOperate && h('p', {class: 'buttons'}, Object.entries(kActions[item.kind]).map(button)));
 }
 
 /** Formats a version as "12 KiB, written 14:03:07 in fra1", omitting unknown values. */
@@ -112,15 +112,15 @@ function factsOf(item) {
 }
 
 function resolve(group, id, action) {
-  return order(groupPath(group, '/review/resolve'), {id, action});
+  return post(groupPath(group, '/review/resolve'), {id, action});
 }
 
 /** Runs `work`, then refreshes the list even if `work` failed. */
-async function change(work) {
+async function runAndRefresh(work) {
   try {
     await work();
   } finally {
-    await findReview();
+    await refreshReview();
   }
   close();
   // The pressed button disappears with its row, so move the focus to the title.
@@ -129,31 +129,31 @@ async function change(work) {
 
 actions.set('resolve', async ({id, how}) => {
   const group = current.chosen;
-  const item = current.detail.review.items.find((each) => each.id === id);
+  const item = current.detail.review.items.find((candidate) => candidate.id === id);
   const {question, done} = kActions[item.kind][how];
   if (question) {
     if (!await confirm(question(item))) return;
     busy(how === 'drop' ? 'Dropping …' : 'Restoring …');
   }
-  await change(() => resolve(group, id, how));
-  say(done(item));
+  await runAndRefresh(() => resolve(group, id, how));
+  announce(done(item));
 });
 
 actions.set('retry-all', async () => {
   const group = current.chosen;
   const dead = current.detail.review.items.filter((item) => item.kind === 'dead_letter');
   let failed = 0;
-  await change(async () => {
+  await runAndRefresh(async () => {
     for (const {id} of dead) {
       try {
         await resolve(group, id, 'retry');
       } catch (error) {
         // The refreshed list shows the reason. A 404 means that the write was delivered in the
         // meantime.
-        if (!(error instanceof Refused)) throw error;
+        if (!(error instanceof ApiError)) throw error;
         if (error.status !== 404) ++failed;
       }
     }
   });
-  say(`${dead.length - failed} of ${dead.length} were delivered.`);
+  announce(`${dead.length - failed} of ${dead.length} were delivered.`);
 });

@@ -1,19 +1,19 @@
 // The stores of a group: the primary, the targets, and the group's metrics against their limits.
 
-import {order, targetPath} from './api.js';
-import {actions, whyNot} from './actions.js';
-import {h, say} from './dom.js';
+import {post, targetPath} from './api.js';
+import {actions, actionsDisabledReason} from './actions.js';
+import {h, announce} from './dom.js';
 import {bytes, clock, count, decimalRate, duration, plural} from './format.js';
 
 export const kHealth = {healthy: 'good', degraded: 'warn', unhealthy: 'bad', unknown: 'warn'};
 const kState = {active: 'good', paused: 'warn', syncing: 'warn', failed: 'bad', removed: 'bad'};
 
 export function targetsPanel(group, state) {
-  const may = whyNot(state) === '';
+  const canOperate = actionsDisabledReason(state) === '';
   return [
     figures(state.detail.kpis),
     h('ul', {class: 'cards'}, group.primary ? primaryCard(group, state.detail.metrics) : null,
-      group.targets.map((target) => targetCard(group, target, may))),
+      group.targets.map((target) => targetCard(group, target, canOperate))),
   ];
 }
 
@@ -21,18 +21,18 @@ export function chip(kind, text) {
   return h('span', {class: `chip ${kind}`}, text);
 }
 
-function head(name, region, ...chips) {
+function cardHeading(name, region, ...chips) {
   return h('h3', null, h('span', {class: 'who'}, name), h('span', {class: 'chips'}, chips),
            region && region !== name ? h('span', {class: 'region'}, region) : null);
 }
 
 function primaryCard(group, metrics) {
-  const home = group.primary === group.configured_primary;
+  const isConfiguredPrimary = group.primary === group.configured_primary;
   return h('li', {'data-key': 'primary', class: 'card primary-card'},
-           head(group.primary, group.primary_region, chip('plain', 'primary'),
+           cardHeading(group.primary, group.primary_region, chip('plain', 'primary'),
                 chip(kHealth[group.primary_health], group.primary_health)),
            h('p', null, 'Accepts writes.',
-             home ? null : ` The configured primary is ${group.configured_primary}.`),
+             isConfiguredPrimary ? null : ` The configured primary is ${group.configured_primary}.`),
            pairs([
              ['Epoch', group.epoch],
              metrics && ['Writes accepted', count(metrics.writes_to_primary)],
@@ -44,11 +44,11 @@ function primaryCard(group, metrics) {
            ]));
 }
 
-function targetCard(group, target, may) {
+function targetCard(group, target, canOperate) {
   return h('li', {'data-key': `target ${target.name}`, class: 'card'},
-           head(target.name, target.region, chip(kHealth[target.health], target.health),
+           cardHeading(target.name, target.region, chip(kHealth[target.health], target.health),
                 chip(kState[target.state], target.state),
-                found(target.last_comparison)),
+                differenceChip(target.last_comparison)),
            h('p', null, sentence(target.note)),
            pairs([
              ['Lag', target.lag_ms === null ? 'unknown' : duration(target.lag_ms)],
@@ -61,18 +61,18 @@ function targetCard(group, target, may) {
              (group.primary || target.last_comparison) && ['Compared', target.compared],
              target.round_trip_ms !== undefined && ['Round trip', duration(target.round_trip_ms)],
            ]),
-           actionsOf(group, target, may));
+           actionsOf(group, target, canOperate));
 }
 
 /** Returns the action buttons of a target. A daemon can act only on its own stores. */
-function actionsOf(group, target, may) {
+function actionsOf(group, target, canOperate) {
   if (target.remote) return h('p', {class: 'quiet'}, `To pause this target, use the daemon of ${target.name}.`);
-  const isThere = ['active', 'syncing', 'paused'].includes(target.state);
-  return may && isThere ? h('p', {class: 'buttons'}, pauseButton(group, target)) : null;
+  const canPause = ['active', 'syncing', 'paused'].includes(target.state);
+  return canOperate && canPause ? h('p', {class: 'buttons'}, pauseButton(group, target)) : null;
 }
 
 /** Returns a badge for the unrepaired differences from the last comparison, or null. */
-function found(comparison) {
+function differenceChip(comparison) {
   if (comparison?.differ > 0) return chip('bad', `${count(comparison.differ)} differ`);
   return comparison?.extra > 0 ? chip('warn', `${count(comparison.extra)} extra`) : null;
 }
@@ -114,11 +114,11 @@ function figures(kpis) {
 }
 
 actions.set('pause', async ({group, target}) => {
-  await order(targetPath(group, target, '/pause'));
-  say(`${target} is paused.`);
+  await post(targetPath(group, target, '/pause'));
+  announce(`${target} is paused.`);
 });
 
 actions.set('resume', async ({group, target}) => {
-  await order(targetPath(group, target, '/resume'));
-  say(`${target} is resumed.`);
+  await post(targetPath(group, target, '/resume'));
+  announce(`${target} is resumed.`);
 });

@@ -321,7 +321,7 @@ def test_number_formatting_and_history_merging(page, daemon):
         """
         const answer = (last, at, name, tasks) => ({last, at_ms: at, targets: [
           {name, lag_ms: tasks, tasks, bytes_per_second: tasks, writes_per_second: tasks}]});
-        const one = m.merge(m.none(), answer(2, [10, 20], 'b', [1, 2]));
+        const one = m.merge(m.emptyHistory(), answer(2, [10, 20], 'b', [1, 2]));
         const two = m.merge(one, answer(3, [30], 'c', [5]));
         const anew = m.merge(two, answer(1, [40], 'b', [7]));
         return [two.at, two.targets.get('c').tasks, two.targets.has('b'), anew.at,
