@@ -1,11 +1,12 @@
 #include "base/bytes.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <cctype>
 #include <charconv>
 #include <cmath>
-#include <cstdio>
 #include <limits>
 
 #include "base/text.h"
@@ -36,7 +37,7 @@ constexpr std::array<SizeUnit, 14> kSizeUnits = {{
 }};
 
 std::unexpected<Error> not_a_size(std::string_view text) {
-  return fail(Error(Code::invalid_argument, "'" + std::string(text) + "' is not a size")
+  return fail(Error(Code::invalid_argument, fmt::format("'{}' is not a size", text))
                   .with_hint("write a number and a unit, such as 512, 64KiB, 8MiB, 1.5GiB, 100MB"));
 }
 
@@ -73,10 +74,8 @@ std::string format_bytes(Bytes bytes) {
     ++unit;
   }
   const bool whole = unit == 0 || value >= 100 || value == std::floor(value);
-  std::array<char, 32> text{};
-  std::snprintf(text.data(), text.size(), "%.*f %s", whole ? 0 : (value >= 10 ? 1 : 2), value,
-                kNames[unit]);
-  return text.data();
+  const int decimals = whole ? 0 : (value >= 10 ? 1 : 2);
+  return fmt::format("{:.{}f} {}", value, decimals, kNames[unit]);
 }
 
 }  // namespace godwit

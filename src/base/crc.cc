@@ -63,7 +63,7 @@ U run_tables(const Tables<U>& tables, U state, ByteSpan bytes) {
 }
 
 #ifdef __x86_64__
-__attribute__((target("sse4.2"))) std::uint32_t run_processor(std::uint32_t state, ByteSpan bytes) {
+__attribute__((target("sse4.2"))) std::uint32_t run_sse42(std::uint32_t state, ByteSpan bytes) {
   std::uint64_t wide = state;
   for (; bytes.size() >= kStep; bytes = bytes.subspan(kStep)) {
     wide = _mm_crc32_u64(wide, load(bytes.data()));
@@ -80,9 +80,9 @@ __attribute__((target("sse4.2"))) std::uint32_t run_processor(std::uint32_t stat
 
 void Crc32c::update(ByteSpan bytes) {
 #ifdef __x86_64__
-  static const bool able = __builtin_cpu_supports("sse4.2") != 0;
-  if (able) {
-    state_ = run_processor(state_, bytes);
+  static const bool has_sse42 = __builtin_cpu_supports("sse4.2") != 0;
+  if (has_sse42) {
+    state_ = run_sse42(state_, bytes);
     return;
   }
 #endif

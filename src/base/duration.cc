@@ -1,9 +1,10 @@
 #include "base/duration.h"
 
+#include <fmt/format.h>
+
 #include <array>
 #include <charconv>
 #include <cmath>
-#include <cstdio>
 #include <optional>
 
 namespace godwit {
@@ -25,15 +26,8 @@ constexpr std::array<TimeUnit, 7> kTimeUnits = {{{"ns", 1e0},
                                                  {"d", 86400e9}}};
 constexpr double kLongest = 100 * 365.25 * 86400e9;
 
-std::optional<double> unit_of(std::string_view name) {
-  for (const TimeUnit& unit : kTimeUnits) {
-    if (unit.name == name) return unit.nanoseconds;
-  }
-  return std::nullopt;
-}
-
 std::unexpected<Error> not_a_duration(std::string_view text) {
-  return fail(Error(Code::invalid_argument, "'" + std::string(text) + "' is not a duration")
+  return fail(Error(Code::invalid_argument, fmt::format("'{}' is not a duration", text))
                   .with_hint("write a number and a unit, such as 250ms, 30s, 5m, 1h30m, 7d"));
 }
 
@@ -51,9 +45,9 @@ Result<Duration> parse_duration(std::string_view text) {
     if (error != std::errc() || number < 0) return not_a_duration(text);
     rest = std::string_view(after, end);
     const std::size_t length = std::min(rest.find_first_of("0123456789."), rest.size());
-    const std::optional<double> unit = unit_of(rest.substr(0, length));
-    if (!unit) return not_a_duration(text);
-    total += number * *unit;
+    const auto unit = std::ranges::find(kTimeUnits, rest.substr(0, length), &TimeUnit::name);
+    if (unit == kTimeUnits.end()) return not_a_duration(text);
+    total += number * unit->nanoseconds;
     rest.remove_prefix(length);
   }
   if (!(total <= kLongest)) return not_a_duration(text);
@@ -62,17 +56,12 @@ Result<Duration> parse_duration(std::string_view text) {
 
 std::string format_duration(Duration duration) {
   const double seconds = std::chrono::duration<double>(duration).count();
-  std::array<char, 32> text{};
-  const auto print = [&text](const char* format, auto... values) {
-    std::snprintf(text.data(), text.size(), format, values...);
-    return std::string(text.data());
-  };
-  if (seconds < 0.9995) return print("%.0fms", seconds * 1e3);
-  if (seconds < 59.95) return print("%.1fs", seconds);
-  const long long whole = std::llround(seconds);
-  if (whole < 3600) return print("%lldm %02llds", whole / 60, whole % 60);
-  if (whole < 86400) return print("%lldh %02lldm", whole / 3600, whole % 3600 / 60);
-  return print("%lldd %02lldh", whole / 86400, whole % 86400 / 3600);
+  if (seconds < 0.9995) return fmt::format("{:.0f}ms", seconds * 1e3);
+  if (seconds < 59.95) return fmt::format("{:.1f}s", seconds);
+  const long long rounded = std::llround(seconds);
+  if (rounded < 3600) return fmt::format("{}m {:02}s", rounded / 60, rounded % 60);
+  if (rounded < 86400) return fmt::format("{}h {:02}m", rounded / 3600, rounded % 3600 / 60);
+  return fmt::format("{}d {:02}h", rounded / 86400, rounded % 86400 / 3600);
 }
 
 }  // namespace godwit

@@ -1,6 +1,10 @@
 #include "godwit/error.h"
 
+#include <fmt/format.h>
+
 #include <utility>
+
+#include "base/enum_names.h"
 
 namespace godwit {
 namespace {
@@ -83,44 +87,27 @@ Error&& Error::at(Where where) && {
 }
 
 Error&& Error::with_context(std::string_view context) && {
-  detail_->message = std::string(context) + ": " + detail_->message;
+  detail_->message = fmt::format("{}: {}", context, detail_->message);
   return std::move(*this);
 }
 
 std::string Error::to_string() const {
-  const Where& place = detail_->where;
+  const auto& [region, store, operation, key] = detail_->where;
   std::string line;
-  if (!place.store.empty()) line += place.store + ": ";
-  if (!place.operation.empty()) {
-    line += place.operation;
-    if (!place.key.empty()) line += " '" + place.key + "'";
-    line += ": ";
-  } else if (!place.key.empty()) {
-    line += "'" + place.key + "': ";
-  }
+  if (!store.empty()) line += store + ": ";
+  line += operation;
+  if (!key.empty()) line += fmt::format("{}'{}'", operation.empty() ? "" : " ", key);
+  if (!operation.empty() || !key.empty()) line += ": ";
   line += detail_->message;
-  if (!detail_->hint.empty()) line += " (" + detail_->hint + ")";
+  if (!detail_->hint.empty()) line += fmt::format(" ({})", detail_->hint);
   return line;
 }
 
-std::string_view to_string(Code code) {
-  switch (code) {
-    case Code::invalid_argument: return "invalid_argument";
-    case Code::not_found: return "not_found";
-    case Code::precondition_failed: return "precondition_failed";
-    case Code::permission_denied: return "permission_denied";
-    case Code::throttled: return "throttled";
-    case Code::unavailable: return "unavailable";
-    case Code::timed_out: return "timed_out";
-    case Code::cancelled: return "cancelled";
-    case Code::corrupted: return "corrupted";
-    case Code::no_space: return "no_space";
-    case Code::unsupported: return "unsupported";
-    case Code::limit_exceeded: return "limit_exceeded";
-    case Code::internal: return "internal";
-  }
-  std::unreachable();
-}
+BOOST_DESCRIBE_ENUM(Code, invalid_argument, not_found, precondition_failed, permission_denied,
+                    throttled, unavailable, timed_out, cancelled, corrupted, no_space, unsupported,
+                    limit_exceeded, internal)
+
+std::string_view to_string(Code code) { return enum_name(code); }
 
 std::string_view to_string(Outcome outcome) {
   switch (outcome) {

@@ -1,5 +1,7 @@
 #include "base/suggest.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <vector>
 
@@ -42,12 +44,9 @@ std::optional<std::string> nearest(std::string_view word, std::span<const std::s
 }
 
 std::string suggest(std::string_view word, std::span<const std::string> candidates) {
-  if (const auto near = nearest(word, candidates)) return "did you mean '" + *near + "'?";
-  std::string known = "known:";
-  for (const std::string& candidate : candidates) known += " " + candidate + ",";
-  known.back() = known.back() == ',' ? ' ' : known.back();
-  if (known.back() == ' ') known.pop_back();
-  return known;
+  if (const auto near = nearest(word, candidates)) return fmt::format("did you mean '{}'?", *near);
+  if (candidates.empty()) return "known:";
+  return fmt::format("known: {}", fmt::join(candidates, ", "));
 }
 
 }  // namespace godwit
