@@ -14,7 +14,7 @@ namespace godwit {
 namespace {
 
 void until_all_rest(BlockingPool& pool) {
-  ASSERT_TRUE(test::eventually([&] { return pool.resting() >= pool.threads(); }));
+  ASSERT_TRUE(test::eventually([&] { return pool.idle_threads() >= pool.threads(); }));
 }
 
 std::thread::id done_by(BlockingPool& pool) {

@@ -5,7 +5,7 @@
 namespace godwit {
 namespace {
 
-// Most bodies that are read whole are small: responses, records, small objects.
+// `read_all` starts with a small buffer, because it mostly reads responses and records.
 constexpr std::size_t kReadAllFirst = 4 * kKiB;
 constexpr std::size_t kReadAllStep = 64 * kKiB;
 
@@ -39,7 +39,7 @@ Result<void> ViewBody::rewind() {
   return {};
 }
 
-Task<std::string> read_all(Body& body, Bytes most) {
+Task<std::string> read_all(Body& body, Bytes max_size) {
   std::string all;
   for (;;) {
     const std::size_t before = all.size();
@@ -48,8 +48,8 @@ Task<std::string> read_all(Body& body, Bytes most) {
     GODWIT_CO_TRY(const std::size_t count, co_await body.read(space));
     all.resize(before + count);
     if (count == 0) break;
-    if (all.size() > most) {
-      co_return fail(Code::limit_exceeded, "a body is larger than " + format_bytes(most));
+    if (all.size() > max_size) {
+      co_return fail(Code::limit_exceeded, "a body is larger than " + format_bytes(max_size));
     }
   }
   // Release the spare capacity, because callers may keep a small body for a long time.
@@ -57,18 +57,19 @@ Task<std::string> read_all(Body& body, Bytes most) {
   co_return all;
 }
 
-Task<std::string> read_up_to(Body& body, std::string begun, Bytes most) {
+Task<std::string> read_up_to(Body& body, std::string prefix, Bytes max_size) {
   constexpr Bytes kFirst = 8 * kKiB;
   constexpr Bytes kMaxGrowthStep = 256 * kKiB;
-  while (begun.size() < most) {
-    const std::size_t there = begun.size();
-    begun.resize(there + std::min(std::clamp<Bytes>(there, kFirst, kMaxGrowthStep), most - there));
-    const MutableByteSpan room = std::as_writable_bytes(std::span(begun)).subspan(there);
-    GODWIT_CO_TRY(const std::size_t got, co_await read_full(body, room));
-    begun.resize(there + got);
-    if (got < room.size()) break;
+  while (prefix.size() < max_size) {
+    const std::size_t filled = prefix.size();
+    prefix.resize(filled +
+                  std::min(std::clamp<Bytes>(filled, kFirst, kMaxGrowthStep), max_size - filled));
+    const MutableByteSpan space = std::as_writable_bytes(std::span(prefix)).subspan(filled);
+    GODWIT_CO_TRY(const std::size_t got, co_await read_full(body, space));
+    prefix.resize(filled + got);
+    if (got < space.size()) break;
   }
-  co_return begun;
+  co_return prefix;
 }
 
 Task<std::size_t> read_full(Body& body, MutableByteSpan into) {

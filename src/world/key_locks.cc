@@ -3,10 +3,10 @@
 namespace godwit {
 
 Task<KeyLocks::Held> KeyLocks::acquire(const Context& context, const std::string& key) {
-  const auto [place, is_free] = keys_.try_emplace(key);
+  const auto [entry, is_free] = keys_.try_emplace(key);
   if (is_free) co_return Held(*this, key);
   CancelSource turn;
-  place->second.push_back(&turn);
+  entry->second.push_back(&turn);
   {
     const CancelScope until(context, turn.token());
     (void)co_await world_.sleep_until(context.deadline(), until.context().cancel());

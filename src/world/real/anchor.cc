@@ -1,6 +1,7 @@
 #include "world/real/anchor.h"
 
 #include <fcntl.h>
+#include <fmt/format.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -14,12 +15,9 @@ namespace {
 /// number is left out because a remount can change it.
 std::string name_of(int directory) {
   struct statx found{};
-  const int told = ::statx(directory, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &found);
-  if (told != 0) return "";
-  std::string name = std::to_string(found.stx_ino);
-  if ((found.stx_mask & STATX_BTIME) == 0) return name;
-  return name + "." + std::to_string(found.stx_btime.tv_sec) + "." +
-         std::to_string(found.stx_btime.tv_nsec);
+  if (::statx(directory, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &found) != 0) return "";
+  if ((found.stx_mask & STATX_BTIME) == 0) return std::to_string(found.stx_ino);
+  return fmt::format("{}.{}.{}", found.stx_ino, found.stx_btime.tv_sec, found.stx_btime.tv_nsec);
 }
 
 }  // namespace

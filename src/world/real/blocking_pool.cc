@@ -5,7 +5,7 @@
 
 namespace godwit {
 
-BlockingPool::BlockingPool(std::size_t most) : max_threads_(most) { begin_worker(); }
+BlockingPool::BlockingPool(std::size_t max_threads) : max_threads_(max_threads) { start_worker(); }
 
 BlockingPool::~BlockingPool() {
   {
@@ -20,14 +20,14 @@ void BlockingPool::post(Work work) {
   Worker* chosen = nullptr;
   {
     const std::lock_guard lock(mutex_);
-    waiting_.push_back(std::move(work));
-    if (!resting_.empty()) {
-      chosen = resting_.back();
-      resting_.pop_back();
-      chosen->rests = false;
+    queue_.push_back(std::move(work));
+    if (!idle_.empty()) {
+      chosen = idle_.back();
+      idle_.pop_back();
+      chosen->is_idle = false;
     } else if (workers_.size() < max_threads_ && !ended_) {
       try {
-        begin_worker();
+        start_worker();
       } catch (const std::system_error&) {
         // No new thread could start. The existing threads will run the work.
         if (workers_.empty()) throw;
@@ -43,23 +43,23 @@ std::size_t BlockingPool::threads() {
   return workers_.size();
 }
 
-std::size_t BlockingPool::resting() {
+std::size_t BlockingPool::idle_threads() {
   const std::lock_guard lock(mutex_);
-  return resting_.size();
+  return idle_.size();
 }
 
-void BlockingPool::begin_worker() {
+void BlockingPool::start_worker() {
   auto worker = std::make_unique<Worker>();
-  worker->thread = RealThread([this, self = worker.get()] { live(*self); });
+  worker->thread = RealThread([this, self = worker.get()] { run_worker(*self); });
   workers_.push_back(std::move(worker));
 }
 
-void BlockingPool::live(Worker& worker) {
+void BlockingPool::run_worker(Worker& worker) {
   std::unique_lock lock(mutex_);
   while (true) {
-    if (!waiting_.empty()) {
-      Work work = std::move(waiting_.front());
-      waiting_.pop_front();
+    if (!queue_.empty()) {
+      Work work = std::move(queue_.front());
+      queue_.pop_front();
       lock.unlock();
       work();
       work = nullptr;
@@ -67,9 +67,9 @@ void BlockingPool::live(Worker& worker) {
     } else if (ended_) {
       return;
     } else {
-      worker.rests = true;
-      resting_.push_back(&worker);
-      worker.woken.wait(lock, [&] { return !worker.rests || ended_; });
+      worker.is_idle = true;
+      idle_.push_back(&worker);
+      worker.woken.wait(lock, [&] { return !worker.is_idle || ended_; });
     }
   }
 }

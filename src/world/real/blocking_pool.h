@@ -19,34 +19,35 @@ class BlockingPool {
  public:
   using Work = std::move_only_function<void()>;
 
-  /// Throws if the first thread cannot start. Tolerates failures to start more, up to `most`.
-  explicit BlockingPool(std::size_t most);
+  /// Throws if the first thread cannot start. Tolerates failures to start more, up to
+  /// `max_threads`.
+  explicit BlockingPool(std::size_t max_threads);
   BlockingPool(BlockingPool&&) = delete;
   /// Runs the queued work and joins the threads.
   ~BlockingPool();
 
   /// Queues `work`, which must not throw. Work starts in FIFO order.
   void post(Work work);
-  /// Returns the number of threads, between 1 and `most`.
+  /// Returns the number of threads, between 1 and `max_threads`.
   [[nodiscard]] std::size_t threads();
   /// Returns the number of idle threads.
-  [[nodiscard]] std::size_t resting();
+  [[nodiscard]] std::size_t idle_threads();
 
  private:
   struct Worker {
     std::condition_variable woken;
-    bool rests = false;
+    bool is_idle = false;
     RealThread thread;
   };
 
-  void begin_worker();
-  void live(Worker& worker);
+  void start_worker();
+  void run_worker(Worker& worker);
 
   const std::size_t max_threads_;
   std::mutex mutex_;
   bool ended_ = false;
-  std::deque<Work> waiting_;
-  std::vector<Worker*> resting_;                  ///< idle workers, most recently active last
+  std::deque<Work> queue_;
+  std::vector<Worker*> idle_;                     ///< idle workers, most recently active last
   std::vector<std::unique_ptr<Worker>> workers_;  ///< declared last, so destroyed first
 };
 

@@ -1,5 +1,6 @@
 #include "world/real/directory_watch.h"
 
+#include <fmt/format.h>
 #include <poll.h>
 #include <sys/inotify.h>
 #include <sys/stat.h>
@@ -26,7 +27,7 @@ std::unexpected<Error> failed(const std::string& what, int error) {
   const Code code = error == ENOENT || error == ENOTDIR  ? Code::not_found
                     : error == ENOSPC || error == EMFILE ? Code::unavailable
                                                          : Code::internal;
-  return fail(code, what + ": " + std::generic_category().message(error));
+  return fail(code, fmt::format("{}: {}", what, std::generic_category().message(error)));
 }
 
 }  // namespace

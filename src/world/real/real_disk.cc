@@ -2,6 +2,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <fmt/format.h>
 #include <linux/fs.h>
 #include <sys/file.h>
 #include <sys/ioctl.h>
@@ -68,11 +69,11 @@ std::unexpected<Error> failed(std::string_view what, const std::string& path) {
   const int number = errno;
   if (number == ESTALE) {
     return fail(Error(Code::unavailable,
-                      std::string(what) + " " + path + ": the directory is missing or was replaced")
+                      fmt::format("{} {}: the directory is missing or was replaced", what, path))
                     .with_hint("mount the disk, or restore the original directory"));
   }
   Error error(code_of(number),
-              std::string(what) + " " + path + ": " + std::generic_category().message(number));
+              fmt::format("{} {}: {}", what, path, std::generic_category().message(number)));
   if (number == EMFILE || number == ENFILE) {
     return fail(std::move(error).with_hint("raise the limit of open files (ulimit -n)"));
   }
@@ -142,14 +143,14 @@ Result<std::optional<std::string>> read_attribute(const std::string& path, F get
   return large;
 }
 
-/// Some containers have no /proc.
+/// Returns true if /proc is mounted, which is not the case in some containers.
 bool has_proc() {
   static const bool there = ::access("/proc/self/fd", X_OK) == 0;
   return there;
 }
 
 /// Returns true if extended attributes are unsupported, or this user may not read the attribute.
-bool is_for_others(const Error& error) {
+bool is_attribute_inaccessible(const Error& error) {
   return error.code() == Code::unsupported || error.code() == Code::permission_denied;
 }
 
@@ -158,7 +159,7 @@ class RealFile final : public File {
   RealFile(Descriptor descriptor, std::string path)
       : descriptor_(std::move(descriptor)), path_(std::move(path)) {}
 
-  [[nodiscard]] int descriptor() const { return fd(); }
+  [[nodiscard]] int fd() const { return descriptor_.get(); }
 
   Result<std::size_t> read_at(Bytes offset, MutableByteSpan into) override {
     std::size_t filled = 0;
@@ -243,7 +244,8 @@ class RealFile final : public File {
     if (::fsetxattr(fd(), name.c_str(), value.data(), value.size(), 0) == 0) return {};
     // File systems limit the total size of a file's attributes; ext4 allows one block.
     if (errno == ENOSPC || errno == E2BIG || errno == ERANGE) {
-      return fail(Code::unsupported, "write attribute of " + path_ + ": the value is too large");
+      return fail(Code::unsupported,
+                  fmt::format("write attribute of {}: the value is too large", path_));
     }
     return failed("write attribute of", path_);
   }
@@ -262,27 +264,27 @@ class RealFile final : public File {
     const bool grouped = wanted.group == group || ::fchown(fd(), keep, wanted.group) == 0;
     const mode_t narrowed = grouped ? wanted.mode : without_group(wanted.mode);
     // Set the mode first: after changing the owner, chmod may no longer be permitted.
-    if (narrowed != mode && ::fchmod(fd(), narrowed) != 0 && !may_not()) {
+    if (narrowed != mode && ::fchmod(fd(), narrowed) != 0 && !is_not_permitted()) {
       return failed("set the mode of", path_);
     }
-    if (wanted.owner != owner && ::fchown(fd(), wanted.owner, keep) != 0 && !may_not()) {
+    if (wanted.owner != owner && ::fchown(fd(), wanted.owner, keep) != 0 && !is_not_permitted()) {
       return failed("set the owner of", path_);
     }
     return {};
   }
 
  private:
-  [[nodiscard]] int fd() const { return descriptor_.get(); }
-
   /// Returns true if errno shows that the process or file system cannot make the requested change.
-  static bool may_not() { return errno == EPERM || errno == EINVAL || errno == EOPNOTSUPP; }
+  static bool is_not_permitted() {
+    return errno == EPERM || errno == EINVAL || errno == EOPNOTSUPP;
+  }
 
   /// Limits the group bits to the bits of other users. Used when the group could not be set.
   static mode_t without_group(mode_t mode) { return mode & (07707U | (mode & 07U) << 3); }
 
   static std::unexpected<Error> ended_early(const std::string& path) {
     return fail(Code::precondition_failed,
-                "read " + path + ": the file was truncated concurrently");
+                fmt::format("read {}: the file was truncated concurrently", path));
   }
 
   /// Returns the next data (non-hole) range in [offset, end), or an empty range at `end` if only a
@@ -337,11 +339,11 @@ bool is_open_twice(const Descriptor& file) {
   if (::fstat(file.get(), &wanted) != 0) return false;
   int found = 0;
   std::error_code error;
-  for (std::filesystem::directory_iterator each("/proc/self/fd", error), end; !error && each != end;
-       each.increment(error)) {
+  for (std::filesystem::directory_iterator entry("/proc/self/fd", error), end;
+       !error && entry != end; entry.increment(error)) {
     struct stat open{};
-    const bool is_same = ::stat(each->path().c_str(), &open) == 0 && open.st_dev == wanted.st_dev &&
-                         open.st_ino == wanted.st_ino;
+    const bool is_same = ::stat(entry->path().c_str(), &open) == 0 &&
+                         open.st_dev == wanted.st_dev && open.st_ino == wanted.st_ino;
     if (is_same) ++found;
   }
   return found > 1;
@@ -448,8 +450,7 @@ Result<std::unique_ptr<File>> RealDisk::open_unnamed(const std::string& director
 }
 
 Result<void> RealDisk::link(File& file, const std::string& path) {
-  const std::string from =
-      "/proc/self/fd/" + std::to_string(dynamic_cast<RealFile&>(file).descriptor());
+  const std::string from = fmt::format("/proc/self/fd/{}", dynamic_cast<RealFile&>(file).fd());
   const Place to = place(path);
   if (to.at == -1) return failed("link", path);
   if (::linkat(AT_FDCWD, from.c_str(), to.at, to.c_str(), AT_SYMLINK_FOLLOW) == 0) return {};
@@ -500,7 +501,7 @@ Result<Inspection> RealDisk::inspect(const std::string& directory,
   found.entries.reserve(names.size());
   // Kernels before 6.13 have no getxattrat(2), so reach the open directory through /proc.
   const std::string here =
-      has_proc() ? "/proc/self/fd/" + std::to_string(descriptor.get()) + "/" : directory + "/";
+      has_proc() ? fmt::format("/proc/self/fd/{}/", descriptor.get()) : directory + "/";
   const auto get = links_ == Links::follow ? ::getxattr : ::lgetxattr;
   const auto facts_of = [&](const std::string& name) -> Result<FileFacts> {
     if (::fstatat(descriptor.get(), name.c_str(), &raw, link_flag()) != 0) {
@@ -512,7 +513,7 @@ Result<Inspection> RealDisk::inspect(const std::string& directory,
     auto value = read_attribute(directory + "/" + name, [&](char* buffer, std::size_t size) {
       return get(path.c_str(), attribute.c_str(), buffer, size);
     });
-    if (!value && !is_for_others(value.error())) return fail(std::move(value).error());
+    if (!value && !is_attribute_inaccessible(value.error())) return fail(std::move(value).error());
     if (value) facts.attribute = *std::move(value);
     return facts;
   };
@@ -528,11 +529,11 @@ Result<void> RealDisk::make_directory(const std::string& path, Access access) {
     GODWIT_TRY(const FileStat found, this->stat(path));
     if (found.type == FileType::directory) return {};
     return fail(Code::precondition_failed,
-                "make directory " + path + ": the path exists and is not a directory");
+                fmt::format("make directory {}: the path exists and is not a directory", path));
   }
   if (errno == ENOTDIR || errno == ELOOP) {
     return fail(Code::precondition_failed,
-                "make directory " + path + ": a parent is a file or a symbolic link");
+                fmt::format("make directory {}: a parent is a file or a symbolic link", path));
   }
   const std::size_t slash = path.find_last_of('/');
   if (errno != ENOENT || slash == 0 || slash == std::string::npos) {
@@ -600,11 +601,12 @@ Result<void> RealDisk::sync_all(const std::string& path) {
 
 Result<DiskSpace> RealDisk::space(const std::string& path) {
   const Descriptor descriptor(open_path(path, O_RDONLY));
-  struct statvfs told{};
-  if (descriptor.get() < 0 || ::fstatvfs(descriptor.get(), &told) != 0) {
+  struct statvfs usage{};
+  if (descriptor.get() < 0 || ::fstatvfs(descriptor.get(), &usage) != 0) {
     return failed("statvfs", path);
   }
-  return DiskSpace{.free = told.f_bavail * told.f_frsize, .total = told.f_blocks * told.f_frsize};
+  return DiskSpace{.free = usage.f_bavail * usage.f_frsize,
+                   .total = usage.f_blocks * usage.f_frsize};
 }
 
 Result<std::shared_ptr<void>> RealDisk::lock(const std::string& path) {
@@ -612,8 +614,8 @@ Result<std::shared_ptr<void>> RealDisk::lock(const std::string& path) {
   if (held->get() < 0) return failed("open", path);
   if (::flock(held->get(), LOCK_EX | LOCK_NB) != 0) {
     if (errno != EWOULDBLOCK) return failed("lock", path);
-    const std::string who = is_open_twice(*held) ? "this" : "another";
-    return fail(Code::precondition_failed, path + " is locked by " + who + " process");
+    const char* const owner = is_open_twice(*held) ? "this" : "another";
+    return fail(Code::precondition_failed, fmt::format("{} is locked by {} process", path, owner));
   }
   return held;
 }

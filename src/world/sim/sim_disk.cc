@@ -1,21 +1,25 @@
 #include "world/sim/sim_disk.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cctype>
 #include <deque>
+#include <ranges>
 #include <utility>
 
+#include "base/text.h"
 #include "world/sim/sim_errors.h"
 #include "world/sim/sim_file.h"
 
 namespace godwit {
 
+using sim_storage::disk_full;
 using sim_storage::failed;
-using sim_storage::full;
 using sim_storage::Inode;
 using sim_storage::InodePtr;
 using sim_storage::io_error;
-using sim_storage::not_there;
+using sim_storage::no_such_file;
 using sim_storage::stat_of;
 
 namespace {
@@ -23,15 +27,11 @@ namespace {
 constexpr std::size_t kLongestName = 255;
 constexpr std::size_t kMaxSymlinkDepth = 40;
 
-void split(std::string_view path, std::deque<std::string>& before) {
-  std::vector<std::string> names;
-  while (!path.empty()) {
-    const std::size_t slash = path.find('/');
-    if (slash != 0) names.emplace_back(path.substr(0, slash));
-    if (slash == std::string_view::npos) break;
-    path.remove_prefix(slash + 1);
-  }
-  before.insert(before.begin(), names.begin(), names.end());
+/// Inserts the components of `path` at the front of `rest`.
+void prepend_components(std::string_view path, std::deque<std::string>& rest) {
+  std::vector<std::string_view> names = split(path, '/');
+  std::erase(names, std::string_view());
+  for (const std::string_view name : std::views::reverse(names)) rest.emplace_front(name);
 }
 
 bool lies_below(const std::string& path, const std::string& top) {
@@ -41,15 +41,12 @@ bool lies_below(const std::string& path, const std::string& top) {
 
 template <class Entries>
 auto find_folded(Entries& entries, const std::string& name) {
-  const auto same_letter = [](unsigned char a, unsigned char b) {
-    return std::tolower(a) == std::tolower(b);
-  };
-  return std::ranges::find_if(entries, [&](const auto& entry) {
-    return std::ranges::equal(entry.first, name, same_letter);
-  });
+  return std::ranges::find_if(
+      entries, [&](const auto& entry) { return equals_ignoring_case(entry.first, name); });
 }
 
-constexpr std::uint64_t kOtherName = std::uint64_t{1} << 32U;
+/// Added to the inode number of a file that is looked up in a different case.
+constexpr std::uint64_t kOtherCaseInodeOffset = std::uint64_t{1} << 32U;
 
 Bytes bytes_in(const Inode& inode) {
   Bytes sum = inode.live.bytes.size();
@@ -64,66 +61,53 @@ class SimDisk::WithoutLinks final : public Disk {
   explicit WithoutLinks(SimDisk& disk) : disk_(disk) {}
 
   Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) override {
-    const Refusing refusing(disk_);
-    return disk_.open(path, mode);
+    return Refusing(disk_)->open(path, mode);
   }
   Result<std::unique_ptr<File>> open_unnamed(const std::string& directory) override {
-    const Refusing refusing(disk_);
-    return disk_.open_unnamed(directory);
+    return Refusing(disk_)->open_unnamed(directory);
   }
   Result<void> link(File& file, const std::string& path) override {
-    const Refusing refusing(disk_);
-    return disk_.link(file, path);
+    return Refusing(disk_)->link(file, path);
   }
-  Result<FileStat> stat(const std::string& path) override {
-    const Refusing refusing(disk_);
-    return disk_.stat(path);
-  }
+  Result<FileStat> stat(const std::string& path) override { return Refusing(disk_)->stat(path); }
   Result<std::vector<DirectoryEntry>> list(const std::string& directory) override {
-    const Refusing refusing(disk_);
-    return disk_.list(directory);
+    return Refusing(disk_)->list(directory);
   }
   Result<Inspection> inspect(const std::string& directory, std::span<const std::string> names,
                              const std::string& attribute) override {
-    const Refusing refusing(disk_);
-    return disk_.inspect(directory, names, attribute);
+    return Refusing(disk_)->inspect(directory, names, attribute);
   }
   Result<void> make_directory(const std::string& path, Access access) override {
-    const Refusing refusing(disk_);
-    return disk_.make_directory(path, access);
+    return Refusing(disk_)->make_directory(path, access);
   }
   Result<void> rename(const std::string& from, const std::string& to,
                       OnExisting on_existing) override {
-    const Refusing refusing(disk_);
-    return disk_.rename(from, to, on_existing);
+    return Refusing(disk_)->rename(from, to, on_existing);
   }
   Result<void> remove_file(const std::string& path) override {
-    const Refusing refusing(disk_);
-    return disk_.remove_file(path);
+    return Refusing(disk_)->remove_file(path);
   }
   Result<void> remove_directory(const std::string& path) override {
-    const Refusing refusing(disk_);
-    return disk_.remove_directory(path);
+    return Refusing(disk_)->remove_directory(path);
   }
   Result<void> sync_directory(const std::string& directory) override {
-    const Refusing refusing(disk_);
-    return disk_.sync_directory(directory);
+    return Refusing(disk_)->sync_directory(directory);
   }
   Result<void> sync_all(const std::string& path) override {
-    const Refusing refusing(disk_);
-    return disk_.sync_all(path);
+    return Refusing(disk_)->sync_all(path);
   }
   Result<std::shared_ptr<void>> lock(const std::string& path) override {
-    const Refusing refusing(disk_);
-    return disk_.lock(path);
+    return Refusing(disk_)->lock(path);
   }
 
  private:
+  /// Makes the disk refuse symbolic links for the duration of one call.
   class Refusing {
    public:
     explicit Refusing(SimDisk& disk) : disk_(disk) { disk_.links_ = Links::refuse; }
     Refusing(Refusing&&) = delete;
     ~Refusing() { disk_.links_ = Links::follow; }
+    SimDisk* operator->() const { return &disk_; }
 
    private:
     SimDisk& disk_;
@@ -194,7 +178,7 @@ Result<void> SimDisk::begin(const std::string& path, double DiskFaults::* fault,
   GODWIT_CHECK(begin(path));
   if (!strikes(path, fault)) return {};
   if (fault != &DiskFaults::no_descriptors) return io_error(what, path);
-  return fail(Error(Code::unavailable, std::string(what) + " " + path + ": Too many open files")
+  return fail(Error(Code::unavailable, fmt::format("{} {}: Too many open files", what, path))
                   .with_hint("raise the limit of open files (ulimit -n)"));
 }
 
@@ -229,12 +213,13 @@ bool SimDisk::has_room(const std::string& path, Bytes more) const {
 
 Result<SimDisk::Place> SimDisk::find(const std::string& path, Last last) const {
   std::deque<std::string> rest;
-  split(path, rest);
+  prepend_components(path, rest);
   std::vector<InodePtr> above = {root_};
   std::size_t links = 0;
   Place place{root_, "", root_};
   while (!rest.empty()) {
-    if (place.inode == nullptr || place.inode->type != FileType::directory) return not_there(path);
+    if (place.inode == nullptr || place.inode->type != FileType::directory)
+      return no_such_file(path);
     const std::string name = std::move(rest.front());
     rest.pop_front();
     if (name.size() > kLongestName) {
@@ -257,7 +242,7 @@ Result<SimDisk::Place> SimDisk::find(const std::string& path, Last last) const {
         return failed(Code::not_found, "find", path, "Too many levels of symbolic links");
       }
       if (place.inode->link.starts_with('/')) above = {root_};
-      split(place.inode->link, rest);
+      prepend_components(place.inode->link, rest);
       place = {above.back(), "", above.back()};
       continue;
     }
@@ -268,13 +253,13 @@ Result<SimDisk::Place> SimDisk::find(const std::string& path, Last last) const {
 
 Result<InodePtr> SimDisk::existing(const std::string& path, Last last) const {
   GODWIT_TRY(const Place place, find(path, last));
-  if (!place.inode) return not_there(path);
+  if (!place.inode) return no_such_file(path);
   return place.inode;
 }
 
 Result<InodePtr> SimDisk::directory_at(const std::string& path) const {
   GODWIT_TRY(InodePtr inode, existing(path, Last::leads_on));
-  if (inode->type != FileType::directory) return not_there(path);
+  if (inode->type != FileType::directory) return no_such_file(path);
   return inode;
 }
 
@@ -287,11 +272,11 @@ Result<std::unique_ptr<File>> SimDisk::open(const std::string& path, OpenMode mo
   GODWIT_TRY(Place place, find(path, makes ? Last::stays : Last::leads_on));
   if (makes && place.inode) return failed(Code::precondition_failed, "open", path, "File exists");
   if (makes) {
-    if (strikes(path, &DiskFaults::no_space)) return full(path);
+    if (strikes(path, &DiskFaults::no_space)) return disk_full(path);
     place.inode = make_inode(FileType::regular);
     names_.apply({{{place.directory, place.name, place.inode}}, nullptr});
   }
-  if (!place.inode) return not_there(path);
+  if (!place.inode) return no_such_file(path);
   if (mode == OpenMode::write_existing && place.inode->type == FileType::directory) {
     return failed(Code::precondition_failed, "open", path, "Is a directory");
   }
@@ -304,7 +289,7 @@ Result<std::unique_ptr<File>> SimDisk::open_unnamed(const std::string& directory
   if (faults_of(directory).no_unnamed) {
     return failed(Code::unsupported, "open a file in", directory, "Operation not supported");
   }
-  if (strikes(directory, &DiskFaults::no_space)) return full(directory);
+  if (strikes(directory, &DiskFaults::no_space)) return disk_full(directory);
   return std::make_unique<SimFile>(*this, make_inode(FileType::regular), directory + "/(unnamed)");
 }
 
@@ -312,7 +297,7 @@ Result<void> SimDisk::link(File& file, const std::string& path) {
   GODWIT_CHECK(begin(path));
   GODWIT_TRY(const Place place, find(path, Last::stays));
   if (place.inode) return failed(Code::precondition_failed, "link", path, "File exists");
-  if (strikes(path, &DiskFaults::no_space)) return full(path);
+  if (strikes(path, &DiskFaults::no_space)) return disk_full(path);
   const InodePtr inode = dynamic_cast<SimFile&>(file).inode();
   inode->changed = now_();
   names_.apply({{{place.directory, place.name, inode}}, nullptr});
@@ -323,11 +308,11 @@ Result<FileStat> SimDisk::stat(const std::string& path) {
   GODWIT_CHECK(begin(path));
   const Last last = links_ == Links::follow ? Last::leads_on : Last::stays;
   GODWIT_TRY(const Place place, find(path, last));
-  if (!place.inode) return not_there(path);
+  if (!place.inode) return no_such_file(path);
   FileStat found = stat_of(*place.inode);
   // FUSE gives each name of a file its own inode number.
   const std::string asked = path.substr(0, path.find_last_not_of('/') + 1);
-  if (folds_case_ && !asked.ends_with(place.name)) found.inode += kOtherName;
+  if (folds_case_ && !asked.ends_with(place.name)) found.inode += kOtherCaseInodeOffset;
   return found;
 }
 
@@ -381,7 +366,7 @@ Result<void> SimDisk::make_directory(const std::string& path, Access access) {
   if (place.inode) {
     return failed(Code::precondition_failed, "make directory", path, "File exists");
   }
-  if (strikes(path, &DiskFaults::no_space)) return full(path);
+  if (strikes(path, &DiskFaults::no_space)) return disk_full(path);
   InodePtr made = make_inode(FileType::directory);
   made->permissions.mode = access == Access::shared ? 0755 : 0700;
   names_.apply({{{place.directory, place.name, std::move(made)}}, nullptr});
@@ -390,7 +375,7 @@ Result<void> SimDisk::make_directory(const std::string& path, Access access) {
 
 Result<void> SimDisk::check_rename(const Place& from, const Place& to, OnExisting on_existing,
                                    const std::string& name) const {
-  if (!from.inode || from.name.empty() || to.name.empty()) return not_there(name);
+  if (!from.inode || from.name.empty() || to.name.empty()) return no_such_file(name);
   if (!to.inode) return {};
   const auto refused = [&](Code code, std::string_view why) {
     return failed(code, "rename to", name, why);
@@ -418,7 +403,7 @@ Result<void> SimDisk::rename(const std::string& from, const std::string& to,
   GODWIT_TRY(const Place target, find(to, Last::stays));
   GODWIT_CHECK(check_rename(source, target, on_existing, to));
   if (source.inode == target.inode) return {};
-  if (strikes(to, &DiskFaults::no_space)) return full(to);
+  if (strikes(to, &DiskFaults::no_space)) return disk_full(to);
   source.inode->changed = now_();
   const bool replaces_directory = target.inode && target.inode->type == FileType::directory;
   names_.apply(
@@ -430,7 +415,7 @@ Result<void> SimDisk::rename(const std::string& from, const std::string& to,
 Result<void> SimDisk::remove_file(const std::string& path) {
   GODWIT_CHECK(begin(path));
   GODWIT_TRY(const Place place, find(path, Last::stays));
-  if (!place.inode) return not_there(path);
+  if (!place.inode) return no_such_file(path);
   if (place.inode->type == FileType::directory) {
     return failed(Code::precondition_failed, "remove", path, "Is a directory");
   }
@@ -442,7 +427,7 @@ Result<void> SimDisk::remove_directory(const std::string& path) {
   GODWIT_CHECK(begin(path));
   GODWIT_TRY(const Place place, find(path, Last::stays));
   if (!place.inode || place.inode->type != FileType::directory || place.name.empty()) {
-    return not_there(path);
+    return no_such_file(path);
   }
   if (!place.inode->entries.empty()) {
     return failed(Code::precondition_failed, "remove", path, "Directory not empty");

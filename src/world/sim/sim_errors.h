@@ -1,5 +1,7 @@
 #pragma once
 
+#include <fmt/format.h>
+
 #include <string>
 #include <string_view>
 
@@ -10,17 +12,17 @@ namespace godwit::sim_storage {
 
 [[nodiscard]] inline std::unexpected<Error> failed(Code code, std::string_view what,
                                                    const std::string& path, std::string_view why) {
-  return fail(code, std::string(what) + " " + path + ": " + std::string(why));
+  return fail(code, fmt::format("{} {}: {}", what, path, why));
 }
 [[nodiscard]] inline std::unexpected<Error> io_error(std::string_view what,
                                                      const std::string& path) {
-  return fail(Error(Code::unavailable, std::string(what) + " " + path + ": Input/output error")
+  return fail(Error(Code::unavailable, fmt::format("{} {}: Input/output error", what, path))
                   .with(Retry::never));
 }
-[[nodiscard]] inline std::unexpected<Error> not_there(const std::string& path) {
+[[nodiscard]] inline std::unexpected<Error> no_such_file(const std::string& path) {
   return failed(Code::not_found, "find", path, "No such file or directory");
 }
-[[nodiscard]] inline std::unexpected<Error> full(const std::string& path) {
+[[nodiscard]] inline std::unexpected<Error> disk_full(const std::string& path) {
   return failed(Code::no_space, "write", path, "No space left on device");
 }
 

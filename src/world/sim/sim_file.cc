@@ -7,9 +7,9 @@
 
 namespace godwit {
 
+using sim_storage::disk_full;
 using sim_storage::failed;
 using sim_storage::FileChange;
-using sim_storage::full;
 using sim_storage::InodePtr;
 using sim_storage::io_error;
 
@@ -31,19 +31,17 @@ Result<std::size_t> SimFile::read_at(Bytes offset, MutableByteSpan into) {
 Result<void> SimFile::write_at(Bytes offset, ByteSpan bytes) {
   GODWIT_CHECK(begin());
   const bool error = disk_.strikes(path_, &DiskFaults::write_error);
-  const bool no_room = !fits(offset + bytes.size()) || disk_.strikes(path_, &DiskFaults::no_space);
-  if (error || no_room) bytes = bytes.first(bytes.empty() ? 0 : disk_.random_() % bytes.size());
-  if (error || no_room) {
+  const bool is_full = !fits(offset + bytes.size()) || disk_.strikes(path_, &DiskFaults::no_space);
+  if (error || is_full) {
+    bytes = bytes.first(bytes.empty() ? 0 : disk_.random_() % bytes.size());
     while (!bytes.empty() && !fits(offset + bytes.size())) bytes = bytes.first(bytes.size() / 2);
   }
   if (!bytes.empty()) {
-    change({.kind = FileChange::Kind::write,
-            .offset = offset,
-            .bytes = std::string(as_text(bytes)),
-            .name = {}});
+    change(
+        {.kind = FileChange::Kind::write, .offset = offset, .bytes = std::string(as_text(bytes))});
   }
   if (error) return io_error("write", path_);
-  if (no_room) return full(path_);
+  if (is_full) return disk_full(path_);
   return {};
 }
 
@@ -59,8 +57,8 @@ Result<void> SimFile::sync() {
 
 Result<void> SimFile::truncate(Bytes size) {
   GODWIT_CHECK(begin(&DiskFaults::write_error, "truncate"));
-  if (!fits(size)) return full(path_);
-  change({.kind = FileChange::Kind::truncate, .offset = size, .bytes = {}, .name = {}});
+  if (!fits(size)) return disk_full(path_);
+  change({.kind = FileChange::Kind::truncate, .offset = size});
   return {};
 }
 
@@ -94,16 +92,15 @@ Result<std::optional<std::string>> SimFile::attribute(const std::string& name) {
 Result<void> SimFile::set_attribute(const std::string& name, const std::string& value) {
   GODWIT_CHECK(begin(&DiskFaults::write_error, "write attribute of"));
   if (!disk_.faults_of(path_).attributes) return no_attributes();
-  if (value.size() > kLargestAttribute) return full(path_);
-  change({.kind = FileChange::Kind::attribute, .offset = 0, .bytes = value, .name = name});
+  if (value.size() > kLargestAttribute) return disk_full(path_);
+  change({.kind = FileChange::Kind::attribute, .bytes = value, .name = name});
   return {};
 }
 
 Result<void> SimFile::set_modified(WallTime modified) {
   GODWIT_CHECK(begin(&DiskFaults::write_error, "set the time of"));
   inode_->changed = disk_.now_();
-  inode_->change(
-      {.kind = FileChange::Kind::time, .offset = 0, .bytes = {}, .name = {}, .modified = modified});
+  inode_->change({.kind = FileChange::Kind::time, .modified = modified});
   return {};
 }
 

@@ -32,9 +32,9 @@ void apply_torn(Contents& contents, const FileChange& change, const Random& rand
                 double survival) {
   const std::string_view text = change.bytes;
   for (Bytes at = 0; at < text.size();) {
-    const Bytes place = change.offset + at;
-    const Bytes length = std::min<Bytes>(kSector - place % kSector, text.size() - at);
-    if (strikes(random, survival)) write(contents.bytes, place, text.substr(at, length));
+    const Bytes position = change.offset + at;
+    const Bytes length = std::min<Bytes>(kSector - position % kSector, text.size() - at);
+    if (strikes(random, survival)) write(contents.bytes, position, text.substr(at, length));
     at += length;
   }
 }
@@ -148,9 +148,10 @@ void NameLog::sync(const InodePtr& directory) {
   while (!unsynced_.empty()) {
     NameChange change = std::move(unsynced_.back());
     unsynced_.pop_back();
-    const bool concerns = std::ranges::any_of(
+    const bool touches_directory = std::ranges::any_of(
         change.steps, [&](const auto& step) { return step.directory == directory; });
-    if (concerns || needed.shares_name_with(change) || needed.empties_directory_of(change)) {
+    if (touches_directory || needed.shares_name_with(change) ||
+        needed.empties_directory_of(change)) {
       needed.add(change);
       now.push_back(std::move(change));
     } else {
@@ -173,8 +174,8 @@ void NameLog::sync_all() {
 void NameLog::lose_power(const Random& random, double survival) {
   Touched lost;
   for (const NameChange& change : std::exchange(unsynced_, {})) {
-    const bool hangs = lost.shares_name_with(change) || lost.touches(change.emptied);
-    if (!hangs && strikes(random, survival)) {
+    const bool depends_on_lost = lost.shares_name_with(change) || lost.touches(change.emptied);
+    if (!depends_on_lost && strikes(random, survival)) {
       sim_storage::apply(change, &Inode::durable_entries);
     } else {
       lost.add(change);

@@ -23,20 +23,20 @@ struct SimWorld::Impl {
 
   std::uint64_t draw() {
     const std::uint64_t drawn = generator();
-    note(drawn);
+    add_to_trace(drawn);
     return drawn;
   }
   [[nodiscard]] WallTime wall() const { return kEpoch + ahead + now.time_since_epoch(); }
 
-  /// Runs at most `most` ready handlers, because handlers can loop forever without time advancing.
-  std::uint64_t run_ready(std::uint64_t most) {
+  /// Runs at most `limit` ready handlers, because handlers can loop forever without time advancing.
+  std::uint64_t run_ready(std::uint64_t limit) {
     io.restart();
     std::uint64_t done = 0;
-    while (done < most && io.poll_one() > 0) ++done;
+    while (done < limit && io.poll_one() > 0) ++done;
     return done;
   }
 
-  void note(std::uint64_t value) {
+  void add_to_trace(std::uint64_t value) {
     // FNV-1a, word-wise.
     trace = (trace ^ value) * 0x100000001b3ULL;
   }
@@ -65,12 +65,12 @@ bool SimWorld::run(asio::awaitable<void> main, std::uint64_t max_events) {
   for (std::uint64_t events = 0; !ended && events < max_events;) {
     const std::uint64_t done = impl_->run_ready(max_events - events);
     events += done;
-    impl_->note(done);
+    impl_->add_to_trace(done);
     if (done > 0 || ended) continue;
     if (impl_->due.empty()) break;
     auto next = impl_->due.extract(impl_->due.begin());
     impl_->now = std::max(impl_->now, next.key().first);
-    impl_->note(static_cast<std::uint64_t>(impl_->now.time_since_epoch().count()));
+    impl_->add_to_trace(static_cast<std::uint64_t>(impl_->now.time_since_epoch().count()));
     next.mapped()();
   }
   if (bug) std::rethrow_exception(bug);
@@ -93,12 +93,12 @@ asio::any_io_executor SimWorld::executor() { return impl_->io.get_executor(); }
 Task<void> SimWorld::sleep_until(MonoTime deadline, CancelToken cancel) {
   if (cancel.cancelled()) co_return fail(Code::cancelled, "cancelled");
   Signal woken(executor());
-  const auto place = std::pair(deadline, impl_->arrived++);
-  impl_->due.emplace(place, [&woken] { woken.notify_all(); });
+  const auto timer_key = std::pair(deadline, impl_->arrived++);
+  impl_->due.emplace(timer_key, [&woken] { woken.notify_all(); });
   bool cancelled = false;
   const CancelRegistration registration = cancel.on_cancel([&] {
     cancelled = true;
-    impl_->due.erase(place);
+    impl_->due.erase(timer_key);
     woken.notify_all();
   });
   co_await woken.wait();
