@@ -18,22 +18,22 @@ class PrivateFiles final : public rocksdb::FileSystemWrapper {
   rocksdb::IOStatus NewWritableFile(const std::string& path, const rocksdb::FileOptions& options,
                                     std::unique_ptr<rocksdb::FSWritableFile>* file,
                                     rocksdb::IODebugContext* debug) override {
-    return close(path, FileSystemWrapper::NewWritableFile(path, options, file, debug));
+    return restrict_to_owner(path, FileSystemWrapper::NewWritableFile(path, options, file, debug));
   }
   rocksdb::IOStatus LockFile(const std::string& path, const rocksdb::IOOptions& options,
                              rocksdb::FileLock** lock, rocksdb::IODebugContext* debug) override {
-    return close(path, FileSystemWrapper::LockFile(path, options, lock, debug));
+    return restrict_to_owner(path, FileSystemWrapper::LockFile(path, options, lock, debug));
   }
 
  private:
   /// Restricts `path` to its owner. Ignores errors, because some file systems have no mode bits.
-  static rocksdb::IOStatus close(const std::string& path, rocksdb::IOStatus made) {
+  static rocksdb::IOStatus restrict_to_owner(const std::string& path, rocksdb::IOStatus status) {
     using std::filesystem::perms;
     std::error_code ignored;
-    if (made.ok()) {
+    if (status.ok()) {
       std::filesystem::permissions(path, perms::owner_read | perms::owner_write, ignored);
     }
-    return made;
+    return status;
   }
 };
 

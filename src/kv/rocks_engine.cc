@@ -1,5 +1,6 @@
 #include "kv/rocks_engine.h"
 
+#include <fmt/format.h>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/write_batch.h>
@@ -57,12 +58,12 @@ rocksdb::Status open_to_write(rocksdb::Options options, const std::string& direc
                               rocksdb::DB** db) {
   constexpr std::size_t kOpenedAnyway = 16;
   const std::size_t tables = count_tables(*options.env, directory);
-  const int most = options.max_open_files;
-  const bool all = tables > kOpenedAnyway && tables < static_cast<std::size_t>(most);
+  const int max_files = options.max_open_files;
+  const bool all = tables > kOpenedAnyway && tables < static_cast<std::size_t>(max_files);
   if (all) options.max_open_files = -1;
   rocksdb::Status status = rocksdb::DB::Open(options, directory, db);
   if (all && status.ok()) {
-    status = (*db)->SetDBOptions({{"max_open_files", std::to_string(most)}});
+    status = (*db)->SetDBOptions({{"max_open_files", std::to_string(max_files)}});
   }
   return status;
 }
@@ -201,8 +202,8 @@ class RocksDatabase final : public Database {
     const rocksdb::Status status = options_.env->GetFreeSpace(directory_, &space);
     const Bytes buffers = options_.write_buffer_manager->buffer_size();
     if (!status.ok() || space >= buffers) return {};
-    return fail(Code::no_space,
-                writing_ + ": less than " + format_bytes(buffers) + " of disk space is free");
+    return fail(Code::no_space, fmt::format("{}: less than {} of disk space is free", writing_,
+                                            format_bytes(buffers)));
   }
 
   const rocksdb::Options options_;

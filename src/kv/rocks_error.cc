@@ -1,5 +1,6 @@
 #include "kv/rocks_error.h"
 
+#include <fmt/format.h>
 #include <rocksdb/status.h>
 
 #include <algorithm>
@@ -15,7 +16,7 @@ constexpr const char* kRecoveryHint =
 
 using Words = std::span<const std::string_view>;
 
-bool says(std::string_view text, Words any) {
+bool contains_any(std::string_view text, Words any) {
   return std::ranges::any_of(
       any, [text](std::string_view word) { return text.find(word) != std::string_view::npos; });
 }
@@ -30,8 +31,8 @@ constexpr std::array<std::string_view, 4> kNewer = {"newer version", "unknown ta
 
 Code code_of_io(const rocksdb::Status& status, std::string_view text) {
   if (status.IsNoSpace() || status.subcode() == rocksdb::Status::kSpaceLimit) return Code::no_space;
-  if (says(text, kLocked)) return Code::precondition_failed;
-  if (says(text, kDenied)) return Code::permission_denied;
+  if (contains_any(text, kLocked)) return Code::precondition_failed;
+  if (contains_any(text, kDenied)) return Code::permission_denied;
   return Code::unavailable;
 }
 
@@ -39,7 +40,7 @@ Code code_of(const rocksdb::Status& status, std::string_view text) {
   switch (status.code()) {
     case rocksdb::Status::kIOError: return code_of_io(status, text);
     case rocksdb::Status::kCorruption:
-      return says(text, kNewer) ? Code::unsupported : Code::corrupted;
+      return contains_any(text, kNewer) ? Code::unsupported : Code::corrupted;
     case rocksdb::Status::kNotSupported:
     case rocksdb::Status::kInvalidArgument: return Code::unsupported;
     default: return Code::unavailable;
@@ -52,8 +53,8 @@ Error error_of(const rocksdb::Status& status, std::string_view doing) {
   const std::string text = status.ToString();
   const Code code = code_of(status, text);
   if (code == Code::corrupted) return damaged(doing, text);
-  Error error(code, std::string(doing) + ": " + text);
-  if (code == Code::precondition_failed && says(text, kLockedHere)) {
+  Error error(code, fmt::format("{}: {}", doing, text));
+  if (code == Code::precondition_failed && contains_any(text, kLockedHere)) {
     return std::move(error).with_hint(
         "this process already has the database open: close the other handle");
   }
@@ -68,8 +69,7 @@ Error error_of(const rocksdb::Status& status, std::string_view doing) {
 }
 
 Error damaged(std::string_view doing, std::string_view what) {
-  return Error(Code::corrupted, std::string(doing) + ": " + std::string(what))
-      .with_hint(kRecoveryHint);
+  return Error(Code::corrupted, fmt::format("{}: {}", doing, what)).with_hint(kRecoveryHint);
 }
 
 }  // namespace godwit::kv

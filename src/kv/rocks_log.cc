@@ -1,5 +1,6 @@
 #include "kv/rocks_log.h"
 
+#include <fmt/format.h>
 #include <rocksdb/env.h>
 
 #include <algorithm>
@@ -21,7 +22,7 @@ namespace {
 constexpr std::size_t kBlock = 32 * kKiB;
 constexpr std::size_t kHead = 7;
 constexpr std::size_t kSequence = 8;
-enum class Part : std::uint8_t { full = 1, first = 2, middle = 3, last = 4 };
+enum class FragmentType : std::uint8_t { full = 1, first = 2, middle = 3, last = 4 };
 
 template <class T>
 T little_endian(std::string_view at) {
@@ -35,13 +36,13 @@ std::uint32_t masked_crc(std::string_view bytes) {
   return std::rotr(crc32c(as_bytes(bytes)), 15) + 0xa282ead8U;
 }
 
-struct Place {
+struct LogPosition {
   std::string file;
   Bytes offset = 0;
 };
 
 struct Record {
-  Part part;
+  FragmentType part;
   std::string_view bytes;
 };
 
@@ -54,19 +55,19 @@ std::optional<Record> record_at(std::string_view block) {
   if (little_endian<std::uint32_t>(block) != masked_crc(block.substr(6, 1 + length))) {
     return std::nullopt;
   }
-  return Record{static_cast<Part>(type), block.substr(kHead, length)};
+  return Record{static_cast<FragmentType>(type), block.substr(kHead, length)};
 }
 
 /// Scans the blocks of each log in turn.
 class Surveyor {
  public:
-  /// `last_wanted` is the sequence number after which `beyond()` locates the first batch.
+  /// `last_wanted` is the sequence number after which `first_unwanted()` locates the first batch.
   explicit Surveyor(std::uint64_t last_wanted) : last_wanted_(last_wanted) {}
 
   void begin_file(std::string name) {
     name_ = std::move(name);
     offset_ = 0;
-    begun_.reset();
+    open_batch_.reset();
   }
 
   void add_block(std::string_view block) {
@@ -77,8 +78,8 @@ class Surveyor {
         at += kHead + record->bytes.size();
       } else {
         // After damage, a record may start at any offset.
-        note_damage(at);
-        at = next_try(block, at);
+        record_damage(at);
+        at = next_candidate(block, at);
       }
     }
     offset_ += block.size();
@@ -86,42 +87,44 @@ class Surveyor {
 
   [[nodiscard]] LogSurvey take() { return std::move(survey_); }
   /// Returns the position of the first batch with a sequence number above `last_wanted`.
-  [[nodiscard]] const std::optional<Place>& beyond() const { return beyond_; }
+  [[nodiscard]] const std::optional<LogPosition>& first_unwanted() const { return first_unwanted_; }
 
  private:
-  static std::size_t next_try(std::string_view block, std::size_t at) {
+  static std::size_t next_candidate(std::string_view block, std::size_t at) {
     // A record is never all zeros, so skip runs of zeros.
-    const std::size_t some = block.find_first_not_of('\0', at + 1);
-    if (some == std::string_view::npos) return block.size();
-    return std::max(at + 1, some - std::min(some, kHead - 1));
+    const std::size_t nonzero = block.find_first_not_of('\0', at + 1);
+    if (nonzero == std::string_view::npos) return block.size();
+    return std::max(at + 1, nonzero - std::min(nonzero, kHead - 1));
   }
 
-  void note_damage(std::size_t at) {
-    begun_.reset();
-    if (survey_.damage.empty()) survey_.damage = name_ + " at byte " + std::to_string(offset_ + at);
+  void record_damage(std::size_t at) {
+    open_batch_.reset();
+    if (survey_.damage.empty()) survey_.damage = fmt::format("{} at byte {}", name_, offset_ + at);
   }
 
   void add_record(const Record& record, std::size_t at) {
-    if (record.part == Part::full || record.part == Part::first) begin_batch(record, at);
-    const bool ends = record.part == Part::full || record.part == Part::last;
-    if (!ends || !begun_) return;
-    survey_.last_sequence = std::max(survey_.last_sequence, *begun_);
-    begun_.reset();
+    if (record.part == FragmentType::full || record.part == FragmentType::first)
+      begin_batch(record, at);
+    const bool ends = record.part == FragmentType::full || record.part == FragmentType::last;
+    if (!ends || !open_batch_) return;
+    survey_.last_sequence = std::max(survey_.last_sequence, *open_batch_);
+    open_batch_.reset();
   }
 
   void begin_batch(const Record& record, std::size_t at) {
-    begun_.reset();
+    open_batch_.reset();
     if (record.bytes.size() < kSequence) return;
-    begun_ = little_endian<std::uint64_t>(record.bytes);
-    if (*begun_ > last_wanted_ && !beyond_) beyond_ = Place{name_, offset_ + at};
+    open_batch_ = little_endian<std::uint64_t>(record.bytes);
+    if (*open_batch_ > last_wanted_ && !first_unwanted_)
+      first_unwanted_ = LogPosition{name_, offset_ + at};
   }
 
   std::uint64_t last_wanted_;
   LogSurvey survey_;
-  std::optional<Place> beyond_;
+  std::optional<LogPosition> first_unwanted_;
   std::string name_;
   Bytes offset_ = 0;
-  std::optional<std::uint64_t> begun_;  // sequence number of the batch being read
+  std::optional<std::uint64_t> open_batch_;  // sequence number of the batch being read
 };
 
 Result<void> survey_file(rocksdb::Env& env, const std::string& path, Surveyor& surveyor) {
@@ -156,10 +159,10 @@ Result<void> survey_all(rocksdb::Env& env, const std::string& directory, Surveyo
   return {};
 }
 
-rocksdb::Status truncate(rocksdb::Env& env, const Place& place) {
+rocksdb::Status truncate(rocksdb::Env& env, const LogPosition& position) {
   std::unique_ptr<rocksdb::WritableFile> file;
-  rocksdb::Status status = env.ReopenWritableFile(place.file, &file, rocksdb::EnvOptions());
-  if (status.ok()) status = file->Truncate(place.offset);
+  rocksdb::Status status = env.ReopenWritableFile(position.file, &file, rocksdb::EnvOptions());
+  if (status.ok()) status = file->Truncate(position.offset);
   if (status.ok()) status = file->Close();
   return status;
 }
@@ -176,10 +179,10 @@ Result<void> cut_logs(rocksdb::Env& env, const std::string& directory,
                       std::uint64_t last_sequence) {
   Surveyor surveyor(last_sequence);
   GODWIT_CHECK(survey_all(env, directory, surveyor));
-  const std::optional<Place>& beyond = surveyor.beyond();
-  if (!beyond) return {};
-  const rocksdb::Status status = truncate(env, *beyond);
-  if (!status.ok()) return fail(error_of(status, "cut " + beyond->file));
+  const std::optional<LogPosition>& first_unwanted = surveyor.first_unwanted();
+  if (!first_unwanted) return {};
+  const rocksdb::Status status = truncate(env, *first_unwanted);
+  if (!status.ok()) return fail(error_of(status, "cut " + first_unwanted->file));
   return {};
 }
 

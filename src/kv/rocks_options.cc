@@ -78,7 +78,7 @@ void set_memory(rocksdb::Options& options, Bytes memory) {
 
 /// Returns the limit on open files: a quarter of the process limit, clamped. A lookup in a table
 /// that is not open costs about 100 us.
-int most_open_files() {
+int open_file_limit() {
   rlimit limit{};
   if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return static_cast<int>(kMinOpenFiles);
   return static_cast<int>(std::clamp(limit.rlim_cur / 4, kMinOpenFiles, kMaxOpenFiles));
@@ -91,7 +91,7 @@ void set_files(rocksdb::Options& options) {
   options.min_blob_size = kLargeValue;
   options.blob_file_size = kValueFile;
   options.enable_blob_garbage_collection = true;
-  options.max_open_files = most_open_files();
+  options.max_open_files = open_file_limit();
   options.max_manifest_file_size = kManifest;
   options.allow_fallocate = false;  // otherwise an empty database occupies 22 MB
   options.bytes_per_sync = options.wal_bytes_per_sync = kWriteBack;
