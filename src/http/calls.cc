@@ -1,5 +1,7 @@
 #include "http/calls.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -29,31 +31,31 @@ std::string_view take_line(std::string_view& lines) {
 }
 
 asio::awaitable<void> respond(Exchange& exchange, unsigned status, std::string body) {
-  Answer answer{.status = status, .headers = {}, .body = std::move(body)};
-  (void)co_await exchange.respond(std::move(answer));
+  Answer response{.status = status, .headers = {}, .body = std::move(body)};
+  (void)co_await exchange.respond(std::move(response));
 }
 
 asio::awaitable<void> send_heartbeats(Context context, Exchange& exchange, const bool* is_reading) {
-  static const std::string sign(1, kHeartbeatByte);
+  static const std::string heartbeat(1, kHeartbeatByte);
   while (true) {
     const auto slept = co_await context.sleep(kHeartbeatInterval);
     if (!slept) co_return;
     if (is_reading != nullptr && *is_reading) continue;
     if (!exchange.answered()) {
       Answer head;
-      const ResponseLength until_its_end;
-      (void)co_await exchange.begin(std::move(head), until_its_end);
+      const ResponseLength unknown_length;
+      (void)co_await exchange.begin(std::move(head), unknown_length);
     }
-    (void)co_await exchange.send(as_bytes(sign));
+    (void)co_await exchange.send(as_bytes(heartbeat));
   }
 }
 
-Task<std::string> read_answer(const Response& answer) {
-  GODWIT_CO_TRY(const std::string told, co_await read_all(*answer.body, kMaxResponseSize));
-  const std::size_t begin = told.find_first_not_of(kHeartbeatByte);
+Task<std::string> read_result(const Response& response) {
+  GODWIT_CO_TRY(const std::string payload, co_await read_all(*response.body, kMaxResponseSize));
+  const std::size_t begin = payload.find_first_not_of(kHeartbeatByte);
   if (begin == std::string::npos) co_return fail(Code::unavailable, "the node sent no response");
-  if (told[begin] == kDone) co_return told.substr(begin + 1);
-  co_return fail(decode_error(std::string_view(told).substr(begin + 1)));
+  if (payload[begin] == kDone) co_return payload.substr(begin + 1);
+  co_return fail(decode_error(std::string_view(payload).substr(begin + 1)));
 }
 
 }  // namespace
@@ -72,13 +74,13 @@ Request RpcClient::request_of(const std::string& call, Body& body, Bytes size) c
   return request;
 }
 
-Task<void> RpcClient::check_status(const Response& answer, const std::string& call) const {
-  if (answer.status == 200) co_return Result<void>();
-  GODWIT_CO_TRY(const std::string told, co_await read_all(*answer.body, kMiB));
-  if (answer.status == 500) co_return fail(decode_error(told));
-  const bool is_refused = answer.status == 401 || answer.status == 404;
+Task<void> RpcClient::check_status(const Response& response, const std::string& call) const {
+  if (response.status == 200) co_return Result<void>();
+  GODWIT_CO_TRY(const std::string payload, co_await read_all(*response.body, kMiB));
+  if (response.status == 500) co_return fail(decode_error(payload));
+  const bool is_refused = response.status == 401 || response.status == 404;
   co_return fail(Error(is_refused ? Code::permission_denied : Code::unavailable,
-                       "the node responded with status " + std::to_string(answer.status))
+                       fmt::format("the node responded with status {}", response.status))
                      .with_hint(is_refused ? "do both nodes have the same token and group?" : "")
                      .at({.store = url(), .operation = call}));
 }
@@ -87,29 +89,29 @@ Task<Response> RpcClient::begin(const Context& context, const std::string& call,
                                 const std::string& arguments) const {
   ViewBody body(as_bytes(arguments));
   Request request = request_of(call, body, arguments.size());
-  GODWIT_CO_TRY(Response answer, co_await transport_.send(context, request));
-  GODWIT_CO_CHECK(co_await check_status(answer, call));
-  co_return answer;
+  GODWIT_CO_TRY(Response response, co_await transport_.send(context, request));
+  GODWIT_CO_CHECK(co_await check_status(response, call));
+  co_return response;
 }
 
 Task<std::string> RpcClient::ask(const Context& context, const std::string& call,
                                  const std::string& arguments) const {
-  GODWIT_CO_TRY(const Response answer, co_await begin(context, call, arguments));
-  co_return co_await read_answer(answer);
+  GODWIT_CO_TRY(const Response response, co_await begin(context, call, arguments));
+  co_return co_await read_result(response);
 }
 
 Task<std::string> RpcClient::send(const Context& context, const std::string& call,
                                   const std::string& arguments, Body& body, Bytes size) const {
   Request request = request_of(call, body, size);
   request.headers.set(kArgumentsHeader, to_base64(as_bytes(arguments)));
-  GODWIT_CO_TRY(const Response answer, co_await transport_.send(context, request));
-  auto taken = co_await check_status(answer, call);
+  GODWIT_CO_TRY(const Response response, co_await transport_.send(context, request));
+  auto taken = co_await check_status(response, call);
   // A proxy may return 502 or 504 even though the node received the call.
-  const Outcome outcome = answer.status < 500 ? Outcome::not_applied : Outcome::unknown;
+  const Outcome outcome = response.status < 500 ? Outcome::not_applied : Outcome::unknown;
   if (!taken) co_return fail(std::move(taken).error().with(outcome));
-  auto told = co_await read_answer(answer);
-  if (!told) co_return fail(std::move(told).error().with(Outcome::unknown));
-  co_return told;
+  auto payload = co_await read_result(response);
+  if (!payload) co_return fail(std::move(payload).error().with(Outcome::unknown));
+  co_return payload;
 }
 
 std::string encode_error(const Error& error) {
@@ -133,35 +135,35 @@ Error decode_error(std::string_view text) {
   return Error(static_cast<Code>(code), std::move(message)).with(retry).with_hint(std::move(hint));
 }
 
-bool matches_token(std::string_view shown, std::string_view tokens) {
-  bool is_one = false;
+bool matches_token(std::string_view presented, std::string_view tokens) {
+  bool is_match = false;
   while (!tokens.empty()) {
     const std::string_view token = take_line(tokens);
-    is_one = is_same_secret(shown, token) || is_one;
+    is_match = is_same_secret(presented, token) || is_match;
   }
-  return is_one;
+  return is_match;
 }
 
 std::string_view first_token(std::string_view tokens) { return take_line(tokens); }
 
 bool is_authorized(const RequestHead& head, const std::string& tokens) {
   constexpr std::string_view kBearer = "Bearer ";
-  const std::string_view shown = head.headers.find("Authorization").value_or("");
-  return tokens.empty() ||
-         (shown.starts_with(kBearer) && matches_token(shown.substr(kBearer.size()), tokens));
+  const std::string_view presented = head.headers.find("Authorization").value_or("");
+  return tokens.empty() || (presented.starts_with(kBearer) &&
+                            matches_token(presented.substr(kBearer.size()), tokens));
 }
 
 asio::awaitable<void> serve_call(World& world, Exchange& exchange, Task<std::string> work,
                                  const bool* is_reading) {
   CancelSource done;
-  TaskGroup signs(world.executor());
-  signs.spawn(send_heartbeats(Context(world).with_cancel(done.token()), exchange, is_reading));
-  const auto told = co_await std::move(work);
+  TaskGroup heartbeats(world.executor());
+  heartbeats.spawn(send_heartbeats(Context(world).with_cancel(done.token()), exchange, is_reading));
+  const auto payload = co_await std::move(work);
   done.cancel();
-  co_await signs.join();
-  std::string answer = told ? kDone + *told : kFailed + encode_error(told.error());
-  if (!exchange.answered()) co_return co_await respond(exchange, 200, std::move(answer));
-  (void)co_await exchange.send(as_bytes(answer));
+  co_await heartbeats.join();
+  std::string response = payload ? kDone + *payload : kFailed + encode_error(payload.error());
+  if (!exchange.answered()) co_return co_await respond(exchange, 200, std::move(response));
+  (void)co_await exchange.send(as_bytes(response));
   (void)co_await exchange.end();
 }
 

@@ -1,5 +1,7 @@
 #include "http/client.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -20,13 +22,13 @@ Result<void> check(const Request& request) {
   for (const auto& [name, value] : request.headers.fields()) {
     // A colon or space would change where the server sees the end of the name.
     if (is_field_name(name)) continue;
-    return fail(Code::invalid_argument, "'" + name + "' is not a valid header name");
+    return fail(Code::invalid_argument, fmt::format("'{}' is not a valid header name", name));
   }
   const auto fits = [](const Headers::Field& field) { return is_one_line(field.second); };
-  const bool sound = is_one_line(request.method) && is_one_line(request.target) &&
-                     is_one_line(request.endpoint.host) &&
-                     std::ranges::all_of(request.headers.fields(), fits);
-  if (sound) return {};
+  const bool is_valid = is_one_line(request.method) && is_one_line(request.target) &&
+                        is_one_line(request.endpoint.host) &&
+                        std::ranges::all_of(request.headers.fields(), fits);
+  if (is_valid) return {};
   return fail(Code::invalid_argument,
               "the request target or a header contains a line break or NUL");
 }
@@ -49,14 +51,14 @@ class AsioClient final : public Client {
       ClientExchange exchange(context, lease, request);
       Result<ResponseHead> head = co_await exchange.run();
       if (head) {
-        const Outcome if_cut = reads ? Outcome::not_applied : Outcome::unknown;
+        const Outcome outcome_on_error = reads ? Outcome::not_applied : Outcome::unknown;
         Response response;
         response.status = head->status;
-        response.body = make_response_body(context, std::move(lease), *head, if_cut);
+        response.body = make_response_body(context, std::move(lease), *head, outcome_on_error);
         response.headers = std::move(head->headers);
         co_return response;
       }
-      const bool stale = lease->uses > 0 && exchange.unanswered() && !exchange.own_failure();
+      const bool stale = lease->uses > 0 && exchange.received_nothing() && !exchange.body_failed();
       // Never resend a request that may have been applied: the caller must see the unknown outcome.
       const bool harmless = reads || head.error().outcome() == Outcome::not_applied;
       const bool again =

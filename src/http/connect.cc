@@ -1,4 +1,5 @@
 // Connection setup for `Pool`: DNS lookup, TCP connect, proxy tunnel and TLS handshake.
+#include <fmt/format.h>
 #include <netdb.h>
 
 #include <algorithm>
@@ -19,7 +20,7 @@ using asio::ip::tcp;
 using boost::system::error_code;
 
 /// Connect timeout for one address while other addresses remain to be tried.
-constexpr Duration kHeadStart = 2s;
+constexpr Duration kAddressTimeout = 2s;
 
 /// Returns a fingerprint of the modification times of the CA, certificate and key files.
 std::string stamp_of(const TlsOptions& options) {
@@ -28,7 +29,7 @@ std::string stamp_of(const TlsOptions& options) {
     if (file.empty()) continue;
     std::error_code none;
     const auto written = std::filesystem::last_write_time(file, none);
-    stamp += std::to_string(written.time_since_epoch().count()) + " ";
+    stamp += fmt::format("{} ", written.time_since_epoch().count());
   }
   return stamp;
 }
@@ -47,16 +48,16 @@ Result<std::vector<tcp::endpoint>> look_up(const Endpoint& endpoint) {
   const std::unique_ptr<addrinfo, AddressesDeleter> list(raw);
   if (result != 0) {
     return fail(Error(Code::unavailable,
-                      "cannot resolve '" + endpoint.host + "': " + ::gai_strerror(result))
+                      fmt::format("cannot resolve '{}': {}", endpoint.host, ::gai_strerror(result)))
                     .with_hint("check the host name of the endpoint"));
   }
   std::vector<tcp::endpoint> addresses;
-  for (const addrinfo* one = list.get(); one != nullptr; one = one->ai_next) {
+  for (const addrinfo* entry = list.get(); entry != nullptr; entry = entry->ai_next) {
     tcp::endpoint address;
-    if (one->ai_addrlen > address.capacity()) continue;
-    std::copy_n(reinterpret_cast<const char*>(one->ai_addr), one->ai_addrlen,
+    if (entry->ai_addrlen > address.capacity()) continue;
+    std::copy_n(reinterpret_cast<const char*>(entry->ai_addr), entry->ai_addrlen,
                 reinterpret_cast<char*>(address.data()));
-    address.resize(one->ai_addrlen);
+    address.resize(entry->ai_addrlen);
     address.port(endpoint.port);
     addresses.push_back(address);
   }
@@ -66,14 +67,14 @@ Result<std::vector<tcp::endpoint>> look_up(const Endpoint& endpoint) {
 /// Shared state of a DNS lookup, which cannot be interrupted and may outlive its caller.
 struct Lookup {
   explicit Lookup(asio::any_io_executor executor) : changed(std::move(executor)) {}
-  std::optional<Result<std::vector<tcp::endpoint>>> answer;
+  std::optional<Result<std::vector<tcp::endpoint>>> response;
   Signal changed;
 };
 
 asio::awaitable<void> run_lookup(World& world, Endpoint endpoint, std::shared_ptr<Lookup> lookup) {
   auto work = [endpoint] { return look_up(endpoint); };
-  auto answer = co_await run_blocking(world, std::move(work));
-  lookup->answer = std::move(answer);
+  auto response = co_await run_blocking(world, std::move(work));
+  lookup->response = std::move(response);
   lookup->changed.notify_all();
 }
 
@@ -93,9 +94,8 @@ asio::awaitable<void> try_address(World& world, tcp::socket& socket, const tcp::
 }
 
 Error refused_by_proxy(const Proxy& proxy, const std::string& name, unsigned status) {
-  Error error(Code::unavailable, "the proxy " + proxy.endpoint.to_string() +
-                                     " refused to connect to " + name + ": status " +
-                                     std::to_string(status));
+  Error error(Code::unavailable, fmt::format("the proxy {} refused to connect to {}: status {}",
+                                             proxy.endpoint.to_string(), name, status));
   if (status == 407) {
     return std::move(error)
         .with(Retry::never)
@@ -108,7 +108,7 @@ Error refused_by_proxy(const Proxy& proxy, const std::string& name, unsigned sta
 
 Task<void> Pool::connect(const Context& context, Lease& lease) {
   const MonoTime limit = world_.mono_now() + options_.connect_timeout;
-  lease->limit = limit < context.deadline() ? Limit::connecting : Limit::deadline;
+  lease->limit = limit < context.deadline() ? TimeoutKind::connecting : TimeoutKind::deadline;
   lease->expires = std::min(limit, context.deadline());
   const Endpoint& to = lease->proxy != nullptr ? lease->proxy->endpoint : lease->endpoint;
   GODWIT_CO_TRY(tcp::socket socket, co_await connect_tcp(to, lease));
@@ -128,10 +128,10 @@ Task<std::vector<tcp::endpoint>> Pool::resolve(const Endpoint& to, Lease& lease)
   const auto lookup = std::make_shared<Lookup>(world_.executor());
   helpers_.spawn(run_lookup(world_, to, lookup));
   lease->interrupt = [lookup] { lookup->changed.notify_all(); };
-  while (!lookup->answer && !lease->aborted) co_await lookup->changed.wait();
+  while (!lookup->response && !lease->aborted) co_await lookup->changed.wait();
   lease->interrupt = nullptr;
   if (lease->aborted) co_return fail(lease.explain("resolve", {}));
-  co_return *std::move(lookup->answer);
+  co_return *std::move(lookup->response);
 }
 
 Task<tcp::socket> Pool::connect_tcp(const Endpoint& to, Lease& lease) {
@@ -146,14 +146,15 @@ Task<tcp::socket> Pool::connect_tcp(const Endpoint& to, Lease& lease) {
     const MonoTime now = world_.mono_now();
     const auto left = static_cast<Duration::rep>(addresses.size() - i);
     // The last address gets all the remaining time. The pool's watchdog enforces that deadline.
-    const MonoTime until =
-        left == 1 ? lease->expires + 1s : now + std::min((lease->expires - now) / left, kHeadStart);
+    const MonoTime until = left == 1
+                               ? lease->expires + 1s
+                               : now + std::min((lease->expires - now) / left, kAddressTimeout);
     co_await try_address(world_, socket, addresses[i], until, error);
   }
   lease->interrupt = nullptr;
   if (error || lease->aborted) {
     const std::string proxy =
-        lease->proxy == nullptr ? "" : " the proxy " + to.to_string() + " for";
+        lease->proxy == nullptr ? "" : fmt::format(" the proxy {} for", to.to_string());
     co_return fail(lease.explain("connect to" + proxy, error));
   }
   socket.set_option(tcp::no_delay(true), error);
@@ -164,9 +165,9 @@ Task<void> Pool::tunnel(Lease& lease, tcp::socket& socket) {
   Endpoint to = lease->endpoint;
   to.scheme = Scheme::http;  // makes authority() include port 443
   const std::string name = to.port == 80 ? to.authority() + ":80" : to.authority();
-  std::string request = "CONNECT " + name + " HTTP/1.1\r\nHost: " + name + "\r\n";
+  std::string request = fmt::format("CONNECT {0} HTTP/1.1\r\nHost: {0}\r\n", name);
   if (!lease->proxy->authorization.empty()) {
-    request += "Proxy-Authorization: " + lease->proxy->authorization + "\r\n";
+    request += fmt::format("Proxy-Authorization: {}\r\n", lease->proxy->authorization);
   }
   request += "\r\n";
   lease->interrupt = [&socket] {
@@ -176,27 +177,27 @@ Task<void> Pool::tunnel(Lease& lease, tcp::socket& socket) {
   error_code error;
   co_await asio::async_write(socket, asio::buffer(request),
                              asio::redirect_error(asio::use_awaitable, error));
-  std::string answer;
-  while (!error && !answer.ends_with("\r\n\r\n") && answer.size() < kMaxHeadSize) {
+  std::string response;
+  while (!error && !response.ends_with("\r\n\r\n") && response.size() < kMaxHeadSize) {
     // Read byte by byte, to avoid consuming any of the TLS stream that follows the response.
     std::array<char, 1> byte{};
     co_await socket.async_read_some(asio::buffer(byte),
                                     asio::redirect_error(asio::use_awaitable, error));
-    if (!error) answer += byte[0];
+    if (!error) response += byte[0];
   }
   lease->interrupt = nullptr;
   if (error || lease->aborted) {
     const std::string proxy = lease->proxy->endpoint.to_string();
-    co_return fail(lease.explain("through the proxy " + proxy + " to", error));
+    co_return fail(lease.explain(fmt::format("through the proxy {} to", proxy), error));
   }
-  GODWIT_CO_TRY(const ResponseHead head, parse_response_head(answer, HeadRequest::yes));
+  GODWIT_CO_TRY(const ResponseHead head, parse_response_head(response, HeadRequest::yes));
   if (head.status >= 200 && head.status < 300) co_return Result<void>();
   co_return fail(refused_by_proxy(*lease->proxy, name, head.status));
 }
 
 Task<void> Pool::secure(Lease& lease, tcp::socket socket) {
   Host& server = *lease->host;
-  GODWIT_CO_CHECK(co_await load_tls(server.asked, *server.tls));
+  GODWIT_CO_CHECK(co_await load_tls(server.requested_tls, *server.tls));
   std::unique_ptr<TlsStream> stream =
       tls_stream(std::move(socket), *server.tls->context, lease->endpoint.host, server.session);
   TlsStream& tls = *stream;
@@ -208,12 +209,12 @@ Task<void> Pool::secure(Lease& lease, tcp::socket socket) {
   co_return shaken;
 }
 
-Task<void> Pool::load_tls(const TlsOptions& asked, TlsContext& tls) {
+Task<void> Pool::load_tls(const TlsOptions& requested_tls, TlsContext& tls) {
   while (tls.loading) co_await tls.loaded.wait();
-  std::string stamp = stamp_of(options_.tls) + stamp_of(asked);
+  std::string stamp = stamp_of(options_.tls) + stamp_of(requested_tls);
   if (tls.context && tls.stamp == stamp) co_return Result<void>();
   tls.loading = true;
-  auto load = [&all = options_.tls, &asked] { return make_tls(all, asked); };
+  auto load = [&all = options_.tls, &requested_tls] { return make_tls(all, requested_tls); };
   Result<std::unique_ptr<asio::ssl::context>> loaded =
       co_await run_blocking(world_, std::move(load));
   tls.loading = false;

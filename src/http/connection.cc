@@ -1,5 +1,7 @@
 #include "http/connection.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <boost/asio/error.hpp>
 #include <utility>
@@ -13,23 +15,17 @@ using boost::system::error_code;
 constexpr Duration kWatchInterval = 200ms;
 constexpr std::size_t kReceiveBuffer = 16 * kKiB;
 
-void wake_the_late(const LaneUse& use, MonoTime now) {
-  for (Waiter* waiter : use.waiters) {
-    if (waiter->deadline <= now) waiter->woken.notify_all();
-  }
-}
-
 }  // namespace
 
-MutableByteSpan Connection::space(std::size_t least) {
+MutableByteSpan Connection::space(std::size_t min_size) {
   if (begin == end) begin = end = 0;
-  if (input.size() - end < least && begin > 0) {
+  if (input.size() - end < min_size && begin > 0) {
     std::copy(input.begin() + static_cast<std::ptrdiff_t>(begin),
               input.begin() + static_cast<std::ptrdiff_t>(end), input.begin());
     end -= std::exchange(begin, 0);
   }
-  if (input.size() - end < least) {
-    input.resize(std::max({kReceiveBuffer, input.size() * 2, end + least}));
+  if (input.size() - end < min_size) {
+    input.resize(std::max({kReceiveBuffer, input.size() * 2, end + min_size}));
   }
   return std::as_writable_bytes(std::span(input)).subspan(end);
 }
@@ -46,7 +42,7 @@ Lease::Lease(std::shared_ptr<Pool> pool, std::unique_ptr<Connection> connection)
 Lease::~Lease() {
   if (!connection_) return;
   cancel_ = CancelRegistration();
-  pool_->give_back(std::move(connection_), keep_);
+  pool_->release(std::move(connection_), keep_);
 }
 
 void Lease::watch_cancel(const Context& context) {
@@ -56,12 +52,12 @@ void Lease::watch_cancel(const Context& context) {
 
 void Lease::extend(MonoTime deadline) {
   const MonoTime idle = pool_->world().mono_now() + pool_->options().idle_timeout;
-  connection_->limit = idle < deadline ? Limit::idle : Limit::deadline;
+  connection_->limit = idle < deadline ? TimeoutKind::idle : TimeoutKind::deadline;
   connection_->expires = std::min(idle, deadline);
 }
 
 Error Lease::explain(std::string_view doing, const error_code& error) const {
-  const std::string where = std::string(doing) + " " + connection_->endpoint.to_string() + ": ";
+  const std::string where = fmt::format("{} {}: ", doing, connection_->endpoint.to_string());
   if (connection_->aborted) {
     return Error(connection_->aborted->code(), where + connection_->aborted->message());
   }
@@ -88,16 +84,17 @@ Pool::Pool(World& world, ClientOptions options)
       returned_(world.executor()) {}
 
 Result<Host*> Pool::host(const Request& request) {
-  static const TlsOptions kAsForAll;
-  const TlsOptions& asked = request.tls == nullptr ? kAsForAll : *request.tls;
+  static const TlsOptions kClientDefaults;
+  const TlsOptions& requested_tls = request.tls == nullptr ? kClientDefaults : *request.tls;
   std::vector<std::unique_ptr<Host>>& known = hosts_[request.endpoint];
   for (const std::unique_ptr<Host>& server : known) {
-    if (server->asked == asked && server->proxying == request.proxying) return server.get();
+    if (server->requested_tls == requested_tls && server->proxying == request.proxying)
+      return server.get();
   }
   auto server = std::make_unique<Host>();
-  server->asked = asked;
+  server->requested_tls = requested_tls;
   server->proxying = request.proxying;
-  server->tls = &tls_.try_emplace(asked, world_.executor()).first->second;
+  server->tls = &tls_.try_emplace(requested_tls, world_.executor()).first->second;
   if (request.proxying == Proxying::as_environment) {
     GODWIT_TRY(server->proxy, proxy_for(world_, request.endpoint));
   }
@@ -117,15 +114,15 @@ Task<Lease> Pool::acquire(const Context& context, const Request& request, Reuse 
   std::unique_ptr<Connection> connection;
   LaneUse& use = server->use(request.lane);
   if (use.used >= options_.connections_per_host) {
-    GODWIT_CO_TRY(connection, co_await wait_turn(context, *server, request.lane));
+    GODWIT_CO_TRY(connection, co_await wait_for_slot(context, *server, request.lane));
   } else {
     ++use.used;
   }
   if (!connection) connection = take_idle(*server);
-  const bool fit = connection && reuse == Reuse::allowed &&
-                   connection->stream->is_idle_and_open() &&
-                   connection->idle_since + options_.keep_alive >= world_.mono_now();
-  if (!fit) {
+  const bool is_reusable = connection && reuse == Reuse::allowed &&
+                           connection->stream->is_idle_and_open() &&
+                           connection->idle_since + options_.keep_alive >= world_.mono_now();
+  if (!is_reusable) {
     connection = std::make_unique<Connection>();
     connection->endpoint = request.endpoint;
     connection->host = server;
@@ -141,27 +138,24 @@ Task<Lease> Pool::acquire(const Context& context, const Request& request, Reuse 
   co_return std::move(lease);
 }
 
-Task<std::unique_ptr<Connection>> Pool::wait_turn(const Context& context, Host& server, Lane lane) {
-  Waiter waiter(world_.executor(), context.deadline());
+Task<std::unique_ptr<Connection>> Pool::wait_for_slot(const Context& context, Host& server,
+                                                      Lane lane) {
+  Waiter waiter;
   std::deque<Waiter*>& waiters = server.use(lane).waiters;
   waiters.push_back(&waiter);
   ++waiting_;
-  const CancelRegistration registration =
-      context.cancel().on_cancel([&waiter] { waiter.woken.notify_all(); });
-  Result<void> wanted;
-  while (!waiter.granted && wanted) {
-    co_await waiter.woken.wait();
-    wanted = context.check();
-  }
+  Result<void> wanted =
+      co_await waiter.woken.wait_until(context, [&waiter] { return waiter.granted; });
+  if (wanted) wanted = context.check();
   if (--waiting_ == 0) returned_.notify_all();
   if (!waiter.granted) std::erase(waiters, &waiter);
   if (wanted) co_return std::move(waiter.connection);
   // The slot was granted just as the request gave up. Pass the slot on so that it does not leak.
-  if (waiter.granted) pass_on(server, lane, std::move(waiter.connection));
+  if (waiter.granted) hand_over_slot(server, lane, std::move(waiter.connection));
   co_return fail(std::move(wanted).error().with_context("waiting for a free connection"));
 }
 
-void Pool::pass_on(Host& server, Lane lane, std::unique_ptr<Connection> connection) {
+void Pool::hand_over_slot(Host& server, Lane lane, std::unique_ptr<Connection> connection) {
   LaneUse& use = server.use(lane);
   if (!use.waiters.empty()) {
     Waiter& next = *use.waiters.front();
@@ -177,49 +171,45 @@ void Pool::pass_on(Host& server, Lane lane, std::unique_ptr<Connection> connecti
   if (!std::exchange(reaping_, true)) helpers_.spawn(reap());
 }
 
-void Pool::give_back(std::unique_ptr<Connection> connection, bool keep) {
-  const auto place = std::ranges::find(in_use_, connection.get());
-  std::swap(*place, in_use_.back());
+void Pool::release(std::unique_ptr<Connection> connection, bool keep) {
+  const auto slot = std::ranges::find(in_use_, connection.get());
+  std::swap(*slot, in_use_.back());
   in_use_.pop_back();
   Host& server = *connection->host;
   const Lane lane = connection->lane;
   // Extra bytes after the response would corrupt the next response, so do not reuse the connection.
-  const bool fit =
+  const bool is_reusable =
       keep && connection->stream && !connection->aborted && connection->unread().empty();
-  if (fit) {
+  if (is_reusable) {
     connection->expires = kNoDeadline;
     connection->idle_since = world_.mono_now();
     ++connection->uses;
   } else {
     connection.reset();
   }
-  pass_on(server, lane, std::move(connection));
+  hand_over_slot(server, lane, std::move(connection));
   if (in_use_.empty()) returned_.notify_all();
 }
 
-std::string Pool::describe(Limit limit) const {
+std::string Pool::describe(TimeoutKind limit) const {
   switch (limit) {
-    case Limit::connecting:
+    case TimeoutKind::connecting:
       return "no connection within " + format_duration(options_.connect_timeout);
-    case Limit::idle: return "no data transferred for " + format_duration(options_.idle_timeout);
-    case Limit::deadline: break;
+    case TimeoutKind::idle:
+      return "no data transferred for " + format_duration(options_.idle_timeout);
+    case TimeoutKind::deadline: break;
   }
   return "the deadline has passed";
 }
 
 asio::awaitable<void> Pool::watch() {
-  while (!in_use_.empty() || waiting_ > 0) {
+  while (!in_use_.empty()) {
     (void)co_await world_.sleep_until(world_.mono_now() + kWatchInterval, stop_.token());
     if (stop_.token().cancelled()) break;
     const MonoTime now = world_.mono_now();
     for (Connection* connection : in_use_) {
       if (connection->expires > now) continue;
       connection->abort(Error(Code::timed_out, describe(connection->limit)));
-    }
-    for (const auto& [endpoint, servers] : hosts_) {
-      for (const std::unique_ptr<Host>& server : servers) {
-        for (const LaneUse& use : server->lanes) wake_the_late(use, now);
-      }
     }
   }
   watching_ = false;

@@ -14,12 +14,13 @@
 #include "http/client.h"
 #include "http/proxy.h"
 #include "http/stream.h"
+#include "world/condition.h"
 #include "world/signal.h"
 
 namespace godwit::http {
 
 /// The kinds of timeout that can abort a connection.
-enum class Limit : std::uint8_t { deadline, connecting, idle };
+enum class TimeoutKind : std::uint8_t { deadline, connecting, idle };
 
 struct Host;
 
@@ -36,15 +37,15 @@ struct Connection {
   std::size_t end = 0;
   std::uint64_t uses = 0;
   MonoTime idle_since{};
-  MonoTime expires = kNoDeadline;  ///< when the pool's watchdog aborts the connection
-  Limit limit = Limit::deadline;   ///< the timeout that `expires` represents
-  std::optional<Error> aborted;    ///< why the connection was closed during an operation
+  MonoTime expires = kNoDeadline;             ///< when the pool's watchdog aborts the connection
+  TimeoutKind limit = TimeoutKind::deadline;  ///< the timeout that `expires` represents
+  std::optional<Error> aborted;               ///< why the connection was closed during an operation
 
   [[nodiscard]] std::string_view unread() const {
     return std::string_view(input).substr(begin, end - begin);
   }
-  /// Returns the free space after the unread bytes, growing the buffer to fit `least` bytes.
-  [[nodiscard]] MutableByteSpan space(std::size_t least);
+  /// Returns the free space after the unread bytes, growing the buffer to fit `min_size` bytes.
+  [[nodiscard]] MutableByteSpan space(std::size_t min_size);
   void abort(Error reason);
 };
 
@@ -92,10 +93,7 @@ struct TlsContext {
 
 /// A request that is waiting for a connection slot.
 struct Waiter {
-  Waiter(asio::any_io_executor executor, MonoTime until)
-      : woken(std::move(executor)), deadline(until) {}
-  Signal woken;
-  MonoTime deadline;
+  ConditionVariable woken;
   bool granted = false;
   std::unique_ptr<Connection> connection;  // null: the waiter must open a new connection
 };
@@ -110,7 +108,7 @@ struct LaneUse {
 struct Host {
   [[nodiscard]] LaneUse& use(Lane lane) { return lanes[static_cast<std::size_t>(lane)]; }
 
-  TlsOptions asked;  // the options given in the request
+  TlsOptions requested_tls;  // the options given in the request
   Proxying proxying = Proxying::as_environment;
   std::optional<Proxy> proxy;
   TlsContext* tls = nullptr;
@@ -145,13 +143,13 @@ class Pool : public std::enable_shared_from_this<Pool> {
   [[nodiscard]] Result<Host*> host(const Request& request);
   [[nodiscard]] std::unique_ptr<Connection> take_idle(Host& server);
   /// Waits for a slot in `lane`. Returns the released connection, or null if it was closed.
-  [[nodiscard]] Task<std::unique_ptr<Connection>> wait_turn(const Context& context, Host& server,
-                                                            Lane lane);
+  [[nodiscard]] Task<std::unique_ptr<Connection>> wait_for_slot(const Context& context,
+                                                                Host& server, Lane lane);
   /// Hands a slot and its connection (may be null) to the oldest waiter in `lane`. Without a
   /// waiter, frees the slot and moves the connection to the idle list.
-  void pass_on(Host& server, Lane lane, std::unique_ptr<Connection> connection);
-  void give_back(std::unique_ptr<Connection> connection, bool keep);
-  [[nodiscard]] std::string describe(Limit limit) const;
+  void hand_over_slot(Host& server, Lane lane, std::unique_ptr<Connection> connection);
+  void release(std::unique_ptr<Connection> connection, bool keep);
+  [[nodiscard]] std::string describe(TimeoutKind limit) const;
 
   // Defined in connect.cc.
   [[nodiscard]] Task<void> connect(const Context& context, Lease& lease);
@@ -160,7 +158,7 @@ class Pool : public std::enable_shared_from_this<Pool> {
   [[nodiscard]] Task<asio::ip::tcp::socket> connect_tcp(const Endpoint& to, Lease& lease);
   [[nodiscard]] Task<void> tunnel(Lease& lease, asio::ip::tcp::socket& socket);
   [[nodiscard]] Task<void> secure(Lease& lease, asio::ip::tcp::socket socket);
-  [[nodiscard]] Task<void> load_tls(const TlsOptions& asked, TlsContext& tls);
+  [[nodiscard]] Task<void> load_tls(const TlsOptions& requested_tls, TlsContext& tls);
 
   asio::awaitable<void> watch();
   asio::awaitable<void> reap();

@@ -1,8 +1,9 @@
 #include "http/exchange.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
-#include <cstdio>
 #include <utility>
 
 namespace godwit::http {
@@ -55,29 +56,30 @@ Task<std::size_t> read_more(const Context& context, Lease& lease) {
   co_return count;
 }
 
-std::unexpected<Error> cut_off(const Lease& lease) {
-  return fail(Error(Code::unavailable, "read from " + lease->endpoint.to_string() +
-                                           ": the server closed the connection in the middle of "
-                                           "the response"));
+std::unexpected<Error> closed_early(const Lease& lease) {
+  return fail(Error(
+      Code::unavailable,
+      fmt::format("read from {}: the server closed the connection in the middle of the response",
+                  lease->endpoint.to_string())));
 }
 
 Task<ResponseHead> ClientExchange::run() {
   const Result<void> sent = co_await send();
-  if (!sent && own_failure_) co_return fail(outcome(Error(sent.error())));
+  if (!sent && body_failed_) co_return fail(outcome(Error(sent.error())));
   // Read even if the send failed: a server that rejects the body or the TLS session reports the
   // reason before it closes the connection.
-  Result<ResponseHead> answer = co_await receive();
-  if (answer) {
-    if (!sent) answer->keep_alive = false;
-    co_return answer;
+  Result<ResponseHead> response = co_await receive();
+  if (response) {
+    if (!sent) response->keep_alive = false;
+    co_return response;
   }
-  const bool says_why = sent || answer.error().retry() == Retry::never;
-  co_return fail(outcome(says_why ? std::move(answer).error() : Error(sent.error())));
+  const bool explains_failure = sent || response.error().retry() == Retry::never;
+  co_return fail(outcome(explains_failure ? std::move(response).error() : Error(sent.error())));
 }
 
 /// Sets the error's outcome. A request that was not sent completely cannot have been applied.
 Error ClientExchange::outcome(Error&& error) const {
-  return std::move(error).with(whole_ ? Outcome::unknown : Outcome::not_applied);
+  return std::move(error).with(sent_completely_ ? Outcome::unknown : Outcome::not_applied);
 }
 
 Task<void> ClientExchange::send() {
@@ -90,8 +92,8 @@ Task<void> ClientExchange::send() {
 Task<void> ClientExchange::send_in_steps() {
   GODWIT_CO_CHECK(co_await write(as_bytes(out_)));
   if (request_.expect == Expect::continue_100) {
-    GODWIT_CO_TRY(const bool go_on, co_await await_continue());
-    if (!go_on) co_return fail(Code::unavailable, "the server rejected the request body");
+    GODWIT_CO_TRY(const bool may_send, co_await await_continue());
+    if (!may_send) co_return fail(Code::unavailable, "the server rejected the request body");
   }
   if (request_.body_size == kUnknownSize) co_return co_await send_chunks();
   co_return co_await send_body();
@@ -104,10 +106,8 @@ Task<void> ClientExchange::send_chunks() {
     const Result<std::size_t> count = co_await request_.body->read(space);
     if (!count) co_return source_failed(count.error());
     size = *count;
-    whole_ = size == 0;
-    std::array<char, 32> head{};
-    const int digits = std::snprintf(head.data(), head.size(), "%zx\r\n", size);
-    std::string chunk(head.data(), static_cast<std::size_t>(digits));
+    sent_completely_ = size == 0;
+    std::string chunk = fmt::format("{:x}\r\n", size);
     chunk.append(piece, 0, size).append("\r\n");
     GODWIT_CO_CHECK(co_await write(as_bytes(chunk)));
   }
@@ -126,7 +126,7 @@ Task<void> ClientExchange::send_inline() {
   } else if (request_.body_size > 0) {
     co_return ended_early(0);
   }
-  whole_ = true;
+  sent_completely_ = true;
   co_return co_await write(as_bytes(out_));
 }
 
@@ -145,7 +145,7 @@ Task<void> ClientExchange::send_body() {
     // Hold back the last bytes until the source confirms that the body is complete and valid.
     if (sent == request_.body_size) {
       GODWIT_CO_CHECK(co_await check_end());
-      whole_ = true;
+      sent_completely_ = true;
     }
     GODWIT_CO_CHECK(co_await write(ByteSpan(buffer.get(), *count)));
   }
@@ -158,20 +158,20 @@ Task<void> ClientExchange::check_end() {
   const Result<std::size_t> more = co_await request_.body->read(beyond);
   if (!more) co_return source_failed(more.error());
   if (*more == 0) co_return Result<void>();
-  own_failure_ = true;
+  body_failed_ = true;
   co_return fail(Code::corrupted,
-                 "the body is longer than its " + std::to_string(request_.body_size) + " bytes");
+                 fmt::format("the body is longer than its {} bytes", request_.body_size));
 }
 
 std::unexpected<Error> ClientExchange::source_failed(const Error& error) {
-  own_failure_ = true;
+  body_failed_ = true;
   return fail(Error(error));
 }
 
 std::unexpected<Error> ClientExchange::ended_early(Bytes got) {
-  own_failure_ = true;
-  return fail(Code::corrupted, "the body ended after " + std::to_string(got) + " of " +
-                                   std::to_string(request_.body_size) + " bytes");
+  body_failed_ = true;
+  return fail(Code::corrupted,
+              fmt::format("the body ended after {} of {} bytes", got, request_.body_size));
 }
 
 Task<void> ClientExchange::write(ByteSpan bytes) {
@@ -186,7 +186,7 @@ Task<void> ClientExchange::write(ByteSpan bytes) {
 /// Returns true if the body should be sent: the server responded with 100 Continue, or was silent
 /// for a second (RFC 9110 §10.1.1).
 Task<bool> ClientExchange::await_continue() {
-  const MonoTime patience = lease_.world().mono_now() + kContinueTimeout;
+  const MonoTime give_up_at = lease_.world().mono_now() + kContinueTimeout;
   lease_.extend(context_.deadline());
   for (;;) {
     GODWIT_CO_TRY(std::optional<ResponseHead> head, take_head());
@@ -200,10 +200,10 @@ Task<bool> ClientExchange::await_continue() {
     const MutableByteSpan space = connection.space(kMinBufferSpace);
     error_code error;
     const std::optional<std::size_t> count =
-        co_await connection.stream->read_before(lease_.world(), patience, space, error);
+        co_await connection.stream->read_before(lease_.world(), give_up_at, space, error);
     if (error) co_return fail(lease_.explain("read from", error));
     if (!count) co_return true;
-    if (*count == 0) co_return cut_off(lease_);
+    if (*count == 0) co_return closed_early(lease_);
     connection.end += *count;
     lease_.stats().received += *count;
   }
@@ -219,7 +219,7 @@ Task<ResponseHead> ClientExchange::receive() {
       continue;
     }
     GODWIT_CO_TRY(const std::size_t count, co_await read_more(context_, lease_));
-    if (count == 0) co_return cut_off(lease_);
+    if (count == 0) co_return closed_early(lease_);
   }
   co_return fail(Code::corrupted, "the server sent too many interim responses");
 }
@@ -228,7 +228,7 @@ Task<ResponseHead> ClientExchange::receive() {
 Result<std::optional<ResponseHead>> ClientExchange::take_head() {
   Connection& connection = *lease_;
   const std::string_view text = connection.unread();
-  answered_ = answered_ || !text.empty();
+  received_any_ = received_any_ || !text.empty();
   const std::size_t end = text.find("\r\n\r\n");
   if (end == std::string_view::npos) {
     if (text.size() <= kMaxHeadSize) return std::nullopt;

@@ -13,7 +13,7 @@ namespace godwit::http {
 [[nodiscard]] Task<std::size_t> read_more(const Context& context, Lease& lease);
 
 /// Returns the error for a connection that closed in the middle of a response.
-[[nodiscard]] std::unexpected<Error> cut_off(const Lease& lease);
+[[nodiscard]] std::unexpected<Error> closed_early(const Lease& lease);
 
 /// Sends one request on one connection. The context, lease and request must outlive the exchange.
 class ClientExchange {
@@ -24,9 +24,9 @@ class ClientExchange {
   /// Sends the request and reads the response head. Call once. Errors: see `Transport::send`.
   [[nodiscard]] Task<ResponseHead> run();
   /// Returns true if no response bytes arrived, as when the server has closed an idle connection.
-  [[nodiscard]] bool unanswered() const { return !answered_ && !lease_->aborted; }
+  [[nodiscard]] bool received_nothing() const { return !received_any_ && !lease_->aborted; }
   /// Returns true if the failure came from the request body, not from the network.
-  [[nodiscard]] bool own_failure() const { return own_failure_; }
+  [[nodiscard]] bool body_failed() const { return body_failed_; }
 
  private:
   Error outcome(Error&& error) const;
@@ -47,9 +47,9 @@ class ClientExchange {
   Lease& lease_;
   Request& request_;
   std::string out_;  // request head, followed by the body if it is small
-  bool whole_ = false;
-  bool answered_ = false;
-  bool own_failure_ = false;
+  bool sent_completely_ = false;
+  bool received_any_ = false;
+  bool body_failed_ = false;
   std::optional<ResponseHead> early_;
 };
 

@@ -43,8 +43,8 @@ struct RequestParser::Impl final : beast::basic_parser<true> {
     if (field == beast::field::expect) expects = equals_ignoring_case(value, "100-continue");
   }
   std::size_t on_body_impl(Text body, Failure& error) override {
-    const std::size_t taken = std::min(body.size(), room.size() - count);
-    std::copy_n(as_bytes(std::string_view(body)).begin(), taken, room.subspan(count).begin());
+    const std::size_t taken = std::min(body.size(), buffer.size() - count);
+    std::copy_n(as_bytes(std::string_view(body)).begin(), taken, buffer.subspan(count).begin());
     count += taken;
     if (taken < body.size()) error = beast::error::need_buffer;
     return taken;
@@ -80,8 +80,8 @@ struct RequestParser::Impl final : beast::basic_parser<true> {
   bool expects = false;
   int lengths = 0;  // number of Content-Length headers
   int codings = 0;
-  MutableByteSpan room;
-  std::size_t count = 0;  // bytes written to `room`
+  MutableByteSpan buffer;
+  std::size_t count = 0;  // bytes written to `buffer`
 };
 
 RequestParser::RequestParser(Bytes max_head) : impl_(std::make_unique<Impl>()) {
@@ -95,7 +95,7 @@ RequestParser::~RequestParser() = default;
 
 Result<std::size_t> RequestParser::put(ByteSpan bytes) {
   const bool had_head = has_head();
-  if (is_done() || (had_head && impl_->count == impl_->room.size())) return 0;
+  if (is_done() || (had_head && impl_->count == impl_->buffer.size())) return 0;
   impl_->eager(had_head);
   boost::system::error_code error;
   const std::size_t used = impl_->put(asio::const_buffer(bytes.data(), bytes.size()), error);
@@ -122,8 +122,8 @@ std::optional<Bytes> RequestParser::length() const {
   return length ? std::optional<Bytes>(*length) : std::nullopt;
 }
 
-void RequestParser::body_into(MutableByteSpan room) {
-  impl_->room = room;
+void RequestParser::body_into(MutableByteSpan buffer) {
+  impl_->buffer = buffer;
   impl_->count = 0;
 }
 

@@ -21,13 +21,13 @@ class EmptyBody final : public Body {
 /// Streams a response body and holds the connection until the body ends.
 class ResponseBody final : public Body {
  public:
-  ResponseBody(Context context, Lease lease, const ResponseHead& head, Outcome if_cut)
+  ResponseBody(Context context, Lease lease, const ResponseHead& head, Outcome outcome_on_error)
       : context_(std::move(context)),
         lease_(std::move(lease)),
         framing_(head.framing),
         left_(head.length),
         keep_alive_(head.keep_alive),
-        if_cut_(if_cut) {}
+        outcome_on_error_(outcome_on_error) {}
 
   /// If the rest of the body is already buffered, skips it so that the connection can be reused.
   ~ResponseBody() override {
@@ -41,7 +41,7 @@ class ResponseBody final : public Body {
   Task<std::size_t> read(MutableByteSpan into) override {
     if (!lease_) co_return std::size_t{0};
     Result<std::size_t> count = co_await read_framed(into);
-    if (!count) co_return fail(std::move(count).error().with(if_cut_));
+    if (!count) co_return fail(std::move(count).error().with(outcome_on_error_));
     co_return count;
   }
 
@@ -79,12 +79,13 @@ class ResponseBody final : public Body {
     co_return count;
   }
 
+  /// Reads from the `left_` bytes that remain in the body or the current chunk.
   Task<std::size_t> read_length(MutableByteSpan into) {
-    const auto most = static_cast<std::size_t>(std::min<Bytes>(into.size(), left_));
-    GODWIT_CO_TRY(const std::size_t count, co_await read_some(into.first(most)));
-    if (count == 0) co_return cut_off(*lease_);
+    const auto limit = static_cast<std::size_t>(std::min<Bytes>(into.size(), left_));
+    GODWIT_CO_TRY(const std::size_t count, co_await read_some(into.first(limit)));
+    if (count == 0) co_return closed_early(*lease_);
     left_ -= count;
-    if (left_ == 0) finish();
+    if (left_ == 0 && framing_ == Framing::length) finish();
     co_return count;
   }
 
@@ -94,10 +95,7 @@ class ResponseBody final : public Body {
       GODWIT_CO_TRY(left_, parse_chunk_size(line));
       if (left_ == 0) co_return co_await end_chunks();
     }
-    const auto most = static_cast<std::size_t>(std::min<Bytes>(into.size(), left_));
-    GODWIT_CO_TRY(const std::size_t count, co_await read_some(into.first(most)));
-    if (count == 0) co_return cut_off(*lease_);
-    left_ -= count;
+    GODWIT_CO_TRY(const std::size_t count, co_await read_length(into));
     if (left_ == 0) {
       GODWIT_CO_TRY(const std::string line, co_await read_line());
       if (!line.empty())
@@ -129,7 +127,7 @@ class ResponseBody final : public Body {
         co_return fail(Code::corrupted, "a line between chunks is too long");
       }
       GODWIT_CO_TRY(const std::size_t count, co_await read_more(context_, *lease_));
-      if (count == 0) co_return cut_off(*lease_);
+      if (count == 0) co_return closed_early(*lease_);
     }
   }
 
@@ -138,16 +136,17 @@ class ResponseBody final : public Body {
   Framing framing_;
   Bytes left_;  // bytes remaining in the body or the current chunk
   bool keep_alive_;
-  Outcome if_cut_;
+  Outcome outcome_on_error_;
 };
 
 }  // namespace
 
 std::unique_ptr<Body> make_response_body(const Context& context, Lease lease,
-                                         const ResponseHead& head, Outcome if_cut) {
+                                         const ResponseHead& head, Outcome outcome_on_error) {
   const bool empty =
       head.framing == Framing::none || (head.framing == Framing::length && head.length == 0);
-  if (!empty) return std::make_unique<ResponseBody>(context, std::move(lease), head, if_cut);
+  if (!empty)
+    return std::make_unique<ResponseBody>(context, std::move(lease), head, outcome_on_error);
   if (head.keep_alive) lease.keep();
   return std::make_unique<EmptyBody>();
 }

@@ -1,8 +1,8 @@
 #include "http/response_head.h"
 
 #include <algorithm>
-#include <charconv>
 
+#include "base/integer.h"
 #include "base/text.h"
 
 namespace godwit::http {
@@ -20,8 +20,7 @@ Result<void> parse_status_line(std::string_view line, ResponseHead& head) {
   if (!known || line.size() < 12 || !is_field_value(line)) {
     return not_http("the first line is not a status line");
   }
-  const auto [end, error] = std::from_chars(line.data() + 9, line.data() + 12, head.status);
-  if (error != std::errc() || end != line.data() + 12 || head.status < 100 ||
+  if (!parse_integer_into(line.substr(9, 3), head.status) || head.status < 100 ||
       (line.size() > 12 && line[12] != ' ')) {
     return not_http("the status is not a three-digit number");
   }
@@ -36,7 +35,7 @@ struct FramingFields {
 };
 
 /// Applies the options of a Connection header. "close" takes precedence.
-void note_connection(std::string_view value, ResponseHead& head) {
+void apply_connection_options(std::string_view value, ResponseHead& head) {
   while (!value.empty()) {
     const std::string_view option = take_until(value, ',');
     if (equals_ignoring_case(trim(option), "keep-alive")) head.keep_alive = true;
@@ -47,15 +46,12 @@ void note_connection(std::string_view value, ResponseHead& head) {
   }
 }
 
-Result<void> note_framing(std::string_view name, std::string_view value, ResponseHead& head,
-                          FramingFields& fields) {
+Result<void> record_framing(std::string_view name, std::string_view value, ResponseHead& head,
+                            FramingFields& fields) {
   if (equals_ignoring_case(name, "content-length")) {
-    Bytes length = 0;
-    const auto [end, error] = std::from_chars(value.data(), value.data() + value.size(), length);
-    if (error != std::errc() || end != value.data() + value.size()) {
-      return not_http("Content-Length is not a number");
-    }
-    if (fields.length && *fields.length != length)
+    const auto length = parse_integer<Bytes>(value);
+    if (!length) return not_http("Content-Length is not a number");
+    if (fields.length && fields.length != length)
       return not_http("conflicting Content-Length headers");
     fields.length = length;
   } else if (equals_ignoring_case(name, "transfer-encoding")) {
@@ -64,7 +60,7 @@ Result<void> note_framing(std::string_view name, std::string_view value, Respons
     }
     fields.chunked = true;
   } else if (equals_ignoring_case(name, "connection")) {
-    note_connection(value, head);
+    apply_connection_options(value, head);
   }
   return {};
 }
@@ -107,7 +103,7 @@ Result<ResponseHead> parse_response_head(std::string_view text, HeadRequest requ
     const std::string_view value = trim(line.substr(colon + 1));
     if (!is_field_value(value)) return not_http("a header has a control character");
     if (head.headers.fields().size() == kMaxHeaderFields) return not_http("too many headers");
-    GODWIT_CHECK(note_framing(name, value, head, framing));
+    GODWIT_CHECK(record_framing(name, value, head, framing));
     head.headers.add(name, std::string(value));
   }
   GODWIT_CHECK(decide_framing(framing, request, head));
@@ -116,12 +112,9 @@ Result<ResponseHead> parse_response_head(std::string_view text, HeadRequest requ
 
 Result<Bytes> parse_chunk_size(std::string_view line) {
   line = trim(line.substr(0, line.find(';')));
-  Bytes size = 0;
-  const auto [end, error] = std::from_chars(line.data(), line.data() + line.size(), size, 16);
-  if (error != std::errc() || end != line.data() + line.size()) {
-    return not_http("a chunk's size is not a number");
-  }
-  return size;
+  const auto size = parse_integer<Bytes>(line, 16);
+  if (!size) return not_http("a chunk's size is not a number");
+  return *size;
 }
 
 }  // namespace godwit::http

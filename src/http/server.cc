@@ -1,5 +1,7 @@
 #include "http/server.h"
 
+#include <fmt/format.h>
+
 #include <boost/asio/ip/address.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/redirect_error.hpp>
@@ -17,21 +19,21 @@ namespace {
 using asio::ip::tcp;
 using boost::system::error_code;
 
-constexpr Duration kStopPollInterval = std::chrono::milliseconds(10);
 constexpr Duration kAcceptPause = std::chrono::milliseconds(100);
 
-Answer plain_refusal(unsigned status, const std::string& why) {
-  Answer answer{.status = status, .body = why + "\n"};
-  answer.headers.set("Content-Type", "text/plain");
-  return answer;
+Answer plain_error_response(unsigned status, const std::string& why) {
+  Answer response{.status = status, .body = why + "\n"};
+  response.headers.set("Content-Type", "text/plain");
+  return response;
 }
 
 /// Eviction order at the connection limit: unauthenticated clients first, then the address with the
 /// most connections, then the connection that has waited longest.
-bool goes_before(const ServerConnection& one, const ServerConnection& other) {
-  const auto rank = [](const ServerConnection& wire) {
-    return std::tuple(wire.is_authenticated, -static_cast<std::int64_t>(*wire.peer_connections),
-                      wire.waits_since);
+bool is_evicted_before(const ServerConnection& one, const ServerConnection& other) {
+  const auto rank = [](const ServerConnection& connection) {
+    return std::tuple(connection.is_authenticated,
+                      -static_cast<std::int64_t>(*connection.peer_connections),
+                      connection.waits_since);
   };
   return rank(one) < rank(other);
 }
@@ -45,26 +47,27 @@ class AsioServer final : public Server {
         acceptor_(world.executor()),
         tasks_(world.executor()),
         watching_(world.executor()) {
-    if (!options_.refuse) options_.refuse = plain_refusal;
+    if (!options_.refuse) options_.refuse = plain_error_response;
   }
 
   [[nodiscard]] Result<void> open();
 
   [[nodiscard]] Endpoint endpoint() const override { return endpoint_; }
-  [[nodiscard]] std::size_t connections() const override { return wires_.size(); }
+  [[nodiscard]] std::size_t connections() const override { return connections_.size(); }
   [[nodiscard]] Result<void> renew_certificate(const TlsOptions& own) override;
   [[nodiscard]] asio::awaitable<void> stop(Duration grace) override;
 
  private:
   static asio::awaitable<void> accept_all(AsioServer& server);
-  static asio::awaitable<void> serve(AsioServer& server, std::unique_ptr<ServerConnection> wire);
+  static asio::awaitable<void> serve(AsioServer& server,
+                                     std::unique_ptr<ServerConnection> connection);
   static asio::awaitable<void> watch(AsioServer& server);
-  [[nodiscard]] std::unique_ptr<ServerConnection> make_wire(tcp::socket socket,
-                                                            const tcp::endpoint& peer);
-  [[nodiscard]] bool make_room();
-  [[nodiscard]] asio::awaitable<void> answer_all(ServerConnection& wire);
-  [[nodiscard]] asio::awaitable<bool> answer_one(ServerConnection& wire);
-  [[nodiscard]] asio::awaitable<void> refuse(ServerConnection& wire, const Error& error);
+  [[nodiscard]] std::unique_ptr<ServerConnection> make_connection(tcp::socket socket,
+                                                                  const tcp::endpoint& peer);
+  [[nodiscard]] bool free_a_slot();
+  [[nodiscard]] asio::awaitable<void> serve_requests(ServerConnection& connection);
+  [[nodiscard]] asio::awaitable<bool> serve_request(ServerConnection& connection);
+  [[nodiscard]] asio::awaitable<void> refuse(ServerConnection& connection, const Error& error);
 
   World& world_;
   ServerOptions options_;
@@ -72,7 +75,7 @@ class AsioServer final : public Server {
   std::unique_ptr<asio::ssl::context> tls_;
   Endpoint endpoint_;
   tcp::acceptor acceptor_;
-  std::set<ServerConnection*> wires_;
+  std::set<ServerConnection*> connections_;
   std::map<std::string, std::size_t> addresses_;  // connection count per client address
   CancelSource stopping_;
   TaskGroup tasks_;
@@ -81,7 +84,7 @@ class AsioServer final : public Server {
 };
 
 Error cannot_listen(const std::string& where, const error_code& error) {
-  const std::string what = "cannot listen on " + where + ": " + error.message();
+  const std::string what = fmt::format("cannot listen on {}: {}", where, error.message());
   if (error == asio::error::address_in_use) {
     return Error(Code::precondition_failed, what).with_hint("is godwit already running?");
   }
@@ -95,8 +98,9 @@ Result<void> AsioServer::open() {
   error_code error;
   const auto address = asio::ip::make_address(options_.address, error);
   if (error) {
-    return fail(Error(Code::invalid_argument, "'" + options_.address + "' is not an IP address")
-                    .with_hint("for example 127.0.0.1, ::1 or 0.0.0.0"));
+    return fail(
+        Error(Code::invalid_argument, fmt::format("'{}' is not an IP address", options_.address))
+            .with_hint("for example 127.0.0.1, ::1 or 0.0.0.0"));
   }
   if (!options_.certificate_file.empty()) {
     const TlsOptions own{.certificate_file = options_.certificate_file,
@@ -106,10 +110,10 @@ Result<void> AsioServer::open() {
   endpoint_ = {.scheme = tls_ ? Scheme::https : Scheme::http,
                .host = options_.address,
                .port = options_.port};
-  const tcp::endpoint place(address, options_.port);
-  acceptor_.open(place.protocol(), error);
+  const tcp::endpoint local_address(address, options_.port);
+  acceptor_.open(local_address.protocol(), error);
   if (!error) acceptor_.set_option(tcp::acceptor::reuse_address(true), error);
-  if (!error) acceptor_.bind(place, error);
+  if (!error) acceptor_.bind(local_address, error);
   if (!error) acceptor_.listen(tcp::acceptor::max_listen_connections, error);
   if (error) return fail(cannot_listen(endpoint_.authority(), error));
   endpoint_.port = acceptor_.local_endpoint(error).port();
@@ -123,20 +127,20 @@ Result<void> AsioServer::renew_certificate(const TlsOptions& own) {
   return {};
 }
 
-std::unique_ptr<ServerConnection> AsioServer::make_wire(tcp::socket socket,
-                                                        const tcp::endpoint& peer) {
+std::unique_ptr<ServerConnection> AsioServer::make_connection(tcp::socket socket,
+                                                              const tcp::endpoint& peer) {
   error_code ignored;
   socket.set_option(tcp::no_delay(true), ignored);
-  auto wire = std::make_unique<ServerConnection>(world_, options_);
-  wire->peer = peer.address().to_string();
+  auto connection = std::make_unique<ServerConnection>(world_, options_);
+  connection->peer = peer.address().to_string();
   if (tls_) {
     auto secured = server_tls_stream(std::move(socket), *tls_);
-    wire->secured = secured.get();
-    wire->stream = std::move(secured);
+    connection->secured = secured.get();
+    connection->stream = std::move(secured);
   } else {
-    wire->stream = plain_stream(std::move(socket));
+    connection->stream = plain_stream(std::move(socket));
   }
-  return wire;
+  return connection;
 }
 
 asio::awaitable<void> AsioServer::accept_all(AsioServer& server) {
@@ -153,46 +157,47 @@ asio::awaitable<void> AsioServer::accept_all(AsioServer& server) {
       continue;
     }
     // Accept up to twice the limit so that excess clients can get a 503. Drop any beyond that.
-    if (server.wires_.size() >= 2 * server.options_.max_connections) continue;
-    server.tasks_.spawn(serve(server, server.make_wire(std::move(socket), peer)));
+    if (server.connections_.size() >= 2 * server.options_.max_connections) continue;
+    server.tasks_.spawn(serve(server, server.make_connection(std::move(socket), peer)));
   }
 }
 
 /// Returns true if a connection slot is available, evicting a connection if necessary.
-bool AsioServer::make_room() {
-  if (wires_.size() < options_.max_connections) return true;
+bool AsioServer::free_a_slot() {
+  if (connections_.size() < options_.max_connections) return true;
   std::size_t taken = 0;
   ServerConnection* last = nullptr;
-  for (ServerConnection* wire : wires_) {
-    if (wire->is_leaving) continue;
+  for (ServerConnection* connection : connections_) {
+    if (connection->is_closing) continue;
     ++taken;
-    const bool may_go = !wire->is_authenticated || wire->idle;
-    if (may_go && (last == nullptr || goes_before(*wire, *last))) last = wire;
+    const bool is_evictable = !connection->is_authenticated || connection->idle;
+    if (is_evictable && (last == nullptr || is_evicted_before(*connection, *last)))
+      last = connection;
   }
   if (taken < options_.max_connections) return true;
   if (last == nullptr) return false;
-  last->is_leaving = true;
+  last->is_closing = true;
   last->stream->close();
   return true;
 }
 
 asio::awaitable<void> AsioServer::serve(AsioServer& server,
-                                        std::unique_ptr<ServerConnection> wire) {
-  wire->is_leaving = !server.make_room();
-  const bool too_many = wire->is_leaving;
-  server.wires_.insert(wire.get());
+                                        std::unique_ptr<ServerConnection> connection) {
+  connection->is_closing = !server.free_a_slot();
+  const bool too_many = connection->is_closing;
+  server.connections_.insert(connection.get());
   if (server.watching_.running() == 0) server.watching_.spawn(watch(server));
-  const auto address = server.addresses_.try_emplace(wire->peer).first;
-  wire->peer_connections = &++address->second;
-  const bool usable = wire->secured == nullptr || co_await wire->tls_handshake();
+  const auto address = server.addresses_.try_emplace(connection->peer).first;
+  connection->peer_connections = &++address->second;
+  const bool usable = connection->secured == nullptr || co_await connection->tls_handshake();
   if (usable && too_many) {
     const Error full(Code::throttled, "too many connections");
-    co_await server.refuse(*wire, full);
+    co_await server.refuse(*connection, full);
   } else if (usable) {
-    co_await server.answer_all(*wire);
+    co_await server.serve_requests(*connection);
   }
-  wire->stream->close();
-  server.wires_.erase(wire.get());
+  connection->stream->close();
+  server.connections_.erase(connection.get());
   if (--address->second == 0) server.addresses_.erase(address);
 }
 
@@ -202,31 +207,31 @@ asio::awaitable<void> AsioServer::watch(AsioServer& server) {
   const ServerOptions& limits = server.options_;
   const Duration shortest = std::min({limits.head_timeout, limits.keep_alive, limits.idle_timeout});
   const Duration pause = std::clamp(shortest / 10, kMinPause, kMaxPause);
-  while (!server.wires_.empty()) {
+  while (!server.connections_.empty()) {
     const MonoTime next = server.world_.mono_now() + until_next(server.world_, pause);
     (void)co_await server.world_.sleep_until(next, server.ended_.token());
     const MonoTime now = server.world_.mono_now();
     // The process was stalled. Read what clients sent in the meantime before timing them out.
     if (now - next > std::chrono::seconds(1)) continue;
-    for (ServerConnection* wire : server.wires_) wire->look(now);
+    for (ServerConnection* connection : server.connections_) connection->check_timeouts(now);
   }
 }
 
-asio::awaitable<void> AsioServer::answer_all(ServerConnection& wire) {
+asio::awaitable<void> AsioServer::serve_requests(ServerConnection& connection) {
   while (!stopping_.token().cancelled()) {
-    if (!co_await answer_one(wire)) break;
+    if (!co_await serve_request(connection)) break;
   }
 }
 
 /// Serves one request. Returns true if the connection can be reused.
-asio::awaitable<bool> AsioServer::answer_one(ServerConnection& wire) {
+asio::awaitable<bool> AsioServer::serve_request(ServerConnection& connection) {
   RequestParser parser(options_.max_head);
-  const Result<bool> asked = co_await wire.read_head(parser);
-  if (!asked) co_await refuse(wire, asked.error());
-  if (!asked || !*asked) co_return false;
+  const Result<bool> has_request = co_await connection.read_head(parser);
+  if (!has_request) co_await refuse(connection, has_request.error());
+  if (!has_request || !*has_request) co_return false;
   RequestHead head = parser.take_head();
-  head.peer = wire.peer;
-  ServerExchange exchange(wire, parser, std::move(head), stopping_.token());
+  head.peer = connection.peer;
+  ServerExchange exchange(connection, parser, std::move(head), stopping_.token());
   co_await exchange.continue_empty_body();
   co_await handler_(exchange);
   if (!exchange.answered()) {
@@ -236,32 +241,31 @@ asio::awaitable<bool> AsioServer::answer_one(ServerConnection& wire) {
   co_return co_await exchange.finish();
 }
 
-asio::awaitable<void> AsioServer::refuse(ServerConnection& wire, const Error& error) {
+asio::awaitable<void> AsioServer::refuse(ServerConnection& connection, const Error& error) {
   const unsigned status = error.code() == Code::limit_exceeded ? 431
                           : error.code() == Code::timed_out    ? 408
                           : error.code() == Code::throttled    ? 503
                           : error.code() == Code::unsupported  ? 501
                                                                : 400;
-  const Answer answer = options_.refuse(status, error.message());
-  const std::string text = write_head(answer, {answer.body.size()}, Next::close) + answer.body;
-  (void)co_await wire.write(as_bytes(text));
-  co_await wire.drain();
+  const Answer response = options_.refuse(status, error.message());
+  const std::string text =
+      write_head(response, {response.body.size()}, Next::close) + response.body;
+  (void)co_await connection.write(as_bytes(text));
+  co_await connection.drain();
 }
 
 asio::awaitable<void> AsioServer::stop(Duration grace) {
   error_code ignored;
   acceptor_.close(ignored);
   stopping_.cancel();
-  for (ServerConnection* wire : wires_) {
-    if (wire->idle) wire->stream->close();
+  for (ServerConnection* connection : connections_) {
+    if (connection->idle) connection->stream->close();
   }
-  const Context grace_context = Context(world_).with_timeout(grace);
-  while (tasks_.running() > 0) {
-    const Result<void> slept = co_await grace_context.sleep(kStopPollInterval);
-    if (!slept) break;
-  }
-  for (ServerConnection* wire : wires_) wire->stream->close();
+  Alarm end_of_grace(world_, world_.mono_now() + grace, [this] {
+    for (ServerConnection* connection : connections_) connection->stream->close();
+  });
   co_await tasks_.join();
+  std::ignore = co_await end_of_grace.stop();
   ended_.cancel();
   co_await watching_.join();
 }

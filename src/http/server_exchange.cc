@@ -1,10 +1,10 @@
 #include "http/server_exchange.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <array>
 #include <boost/asio/error.hpp>
 #include <boost/beast/http/status.hpp>
-#include <cstdio>
 #include <utility>
 
 namespace godwit::http {
@@ -14,9 +14,9 @@ using boost::system::error_code;
 
 constexpr std::size_t kReadSize = 64 * kKiB;
 /// Buffer size of an idle connection: enough for a request head and a small body.
-constexpr std::size_t kHeadRoom = 8 * kKiB;
+constexpr std::size_t kIdleBufferSize = 8 * kKiB;
 /// Response bodies up to this size are sent in the same write as the head.
-constexpr std::size_t kOnePiece = 64 * kKiB;
+constexpr std::size_t kMaxInlineBody = 64 * kKiB;
 /// Maximum amount of unread request data to discard.
 constexpr Bytes kMaxDrainedBytes = 16 * kMiB;
 constexpr Duration kMaxDrainTime = std::chrono::seconds(2);
@@ -34,28 +34,28 @@ void append_clean(std::string& to, std::string_view text) {
 
 asio::awaitable<bool> ServerConnection::tls_handshake() {
   expires = world.mono_now() + options.head_timeout;
-  const Result<void> shaken = co_await secured->handshake();
+  const Result<void> handshake = co_await secured->handshake();
   expires = kNoDeadline;
-  const bool was_late = std::exchange(is_late, false);
-  co_return shaken.has_value() && !was_late;
+  const bool had_timed_out = std::exchange(has_timed_out, false);
+  co_return handshake.has_value() && !had_timed_out;
 }
 
 /// Clears the deadline after an I/O operation. Returns false if the operation timed out.
 bool ServerConnection::finish_io(const error_code& error) {
   expires = kNoDeadline;
-  const bool was_late = std::exchange(is_late, false);
+  const bool had_timed_out = std::exchange(has_timed_out, false);
   // An operation that succeeded just as its deadline passed counts as a success.
-  const bool was_cut = was_late && error;
+  const bool was_cut = had_timed_out && error;
   return !was_cut;
 }
 
-void ServerConnection::look(MonoTime now) {
+void ServerConnection::check_timeouts(MonoTime now) {
   if (expires <= now) {
     // `expires` stays set, so the next poll interrupts again: a write can take several steps.
-    is_late = true;
+    has_timed_out = true;
     stream->interrupt();
   }
-  const bool only_waits = expires == kNoDeadline && is_asked;
+  const bool only_waits = expires == kNoDeadline && awaits_response;
   if (only_waits && (response_deadline <= now || stream->peer_closed())) unwanted.cancel();
 }
 
@@ -80,10 +80,10 @@ Task<bool> ServerConnection::read_head(RequestParser& parser) {
   if (unread().empty()) {
     idle = true;
     begin = end = 0;
-    if (input.size() > kHeadRoom) input = std::vector<char>();
+    if (input.size() > kIdleBufferSize) input = std::vector<char>();
     waits_since = world.mono_now();
-    const Duration patience = has_sent_request ? options.keep_alive : options.head_timeout;
-    const Result<std::size_t> first = co_await read_more(waits_since + patience, kHeadRoom);
+    const Duration timeout = has_sent_request ? options.keep_alive : options.head_timeout;
+    const Result<std::size_t> first = co_await read_more(waits_since + timeout, kIdleBufferSize);
     idle = false;
     if (!first || *first == 0) co_return false;
   }
@@ -93,7 +93,7 @@ Task<bool> ServerConnection::read_head(RequestParser& parser) {
     begin += used;
     has_sent_request = parser.has_head();
     if (has_sent_request) co_return true;
-    const Result<std::size_t> more = co_await read_more(deadline, kHeadRoom);
+    const Result<std::size_t> more = co_await read_more(deadline, kIdleBufferSize);
     if (!more && more.error().code() == Code::timed_out) co_return std::unexpected(more.error());
     if (!more || *more == 0) co_return false;
   }
@@ -118,19 +118,19 @@ asio::awaitable<void> ServerConnection::drain() {
   }
 }
 
-std::string write_head(const Answer& answer, ResponseLength size, Next next) {
+std::string write_head(const Answer& response, ResponseLength size, Next next) {
   const auto reason =
-      boost::beast::http::obsolete_reason(static_cast<boost::beast::http::status>(answer.status));
+      boost::beast::http::obsolete_reason(static_cast<boost::beast::http::status>(response.status));
   std::string text;
-  text.reserve(kTypicalResponseHeadSize + std::min(answer.body.size(), kOnePiece));
-  text.append("HTTP/1.1 ").append(std::to_string(answer.status)).append(" ");
+  text.reserve(kTypicalResponseHeadSize + std::min(response.body.size(), kMaxInlineBody));
+  text.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ");
   text.append(std::string_view(reason)).append("\r\n");
-  for (const auto& [name, value] : answer.headers.fields()) {
+  for (const auto& [name, value] : response.headers.fields()) {
     append_clean(text, name);
     append_clean(text.append(": "), value);
     text += "\r\n";
   }
-  const bool sized = answer.status != 204 && answer.status != 304;
+  const bool sized = response.status != 204 && response.status != 304;
   if (sized && size.bytes) {
     text.append("Content-Length: ").append(std::to_string(*size.bytes)).append("\r\n");
   }
@@ -143,9 +143,9 @@ std::string write_head(const Answer& answer, ResponseLength size, Next next) {
 /// Decides whether to keep the connection. A small unread request body is discarded after the
 /// response; a large one closes the connection.
 Next ServerExchange::next() const {
-  const bool little = parser_.length().value_or(kOnePiece + 1) <= kOnePiece;
-  const bool comes = !parser_.expects_continue() || continued_;
-  const bool at_end = parser_.is_done() || (little && comes);
+  const bool is_small = parser_.length().value_or(kMaxInlineBody + 1) <= kMaxInlineBody;
+  const bool is_being_sent = !parser_.expects_continue() || continued_;
+  const bool at_end = parser_.is_done() || (is_small && is_being_sent);
   return at_end && parser_.keep_alive() && !stopping_.cancelled() ? Next::keep : Next::close;
 }
 
@@ -167,7 +167,7 @@ Task<std::size_t> ServerExchange::read_piece(MutableByteSpan into, Duration most
       co_return fail(Code::invalid_argument, "a chunk header or the trailer is too long");
     }
     const auto room = static_cast<std::size_t>(
-        std::clamp<Bytes>(parser_.length().value_or(kReadSize), kHeadRoom, kReadSize));
+        std::clamp<Bytes>(parser_.length().value_or(kReadSize), kIdleBufferSize, kReadSize));
     GODWIT_CO_TRY(const std::size_t more, co_await connection_.read_more(deadline, room));
     if (more == 0) co_return fail(Code::invalid_argument, "the body ended too early");
   }
@@ -185,11 +185,11 @@ asio::awaitable<void> ServerExchange::continue_empty_body() {
 }
 
 Task<std::size_t> ServerExchange::read(MutableByteSpan into) {
-  const bool is_awaited = !continued_ && !refused_ && parser_.expects_continue();
+  const bool is_awaited = !continued_ && !body_aborted_ && parser_.expects_continue();
   if (is_awaited) GODWIT_CO_CHECK(co_await send_continue());
   Result<std::size_t> count = 0;
-  if (!refused_) count = co_await read_piece(into, connection_.options.idle_timeout);
-  if (refused_) co_return fail(Code::cancelled, "reading of the body was cancelled");
+  if (!body_aborted_) count = co_await read_piece(into, connection_.options.idle_timeout);
+  if (body_aborted_) co_return fail(Code::cancelled, "reading of the body was cancelled");
   co_return count;
 }
 
@@ -207,27 +207,27 @@ Task<std::string> ServerExchange::read_body(Bytes most) {
   }
 }
 
-Task<void> ServerExchange::respond(Answer answer) {
+Task<void> ServerExchange::respond(Answer response) {
   next_ = next();
-  std::string text = write_head(answer, {answer.body.size()}, next_);
-  const bool with_body = has_body(answer.status);
+  std::string text = write_head(response, {response.body.size()}, next_);
+  const bool with_body = has_body(response.status);
   state_ = State::broken;
-  if (with_body && answer.body.size() <= kOnePiece) text += std::exchange(answer.body, {});
+  if (with_body && response.body.size() <= kMaxInlineBody) text += std::exchange(response.body, {});
   GODWIT_CO_CHECK(co_await connection_.write(as_bytes(text)));
-  if (with_body && !answer.body.empty()) {
-    GODWIT_CO_CHECK(co_await pass(as_bytes(answer.body)));
+  if (with_body && !response.body.empty()) {
+    GODWIT_CO_CHECK(co_await write_in_pieces(as_bytes(response.body)));
   }
   state_ = State::ended;
   co_return Result<void>();
 }
 
-Task<void> ServerExchange::begin(Answer answer, ResponseLength size) {
+Task<void> ServerExchange::begin(Answer response, ResponseLength size) {
   next_ = parser_.knows_chunks() || size.bytes ? next() : Next::close;
-  silent_ = !has_body(answer.status);
+  omits_body_ = !has_body(response.status);
   chunked_ = !size.bytes && next_ == Next::keep;
   left_ = size.bytes.value_or(0);
-  connection_.is_asked = false;
-  const std::string text = write_head(answer, size, next_);
+  connection_.awaits_response = false;
+  const std::string text = write_head(response, size, next_);
   state_ = State::broken;
   GODWIT_CO_CHECK(co_await connection_.write(as_bytes(text)));
   state_ = State::streaming;
@@ -235,7 +235,7 @@ Task<void> ServerExchange::begin(Answer answer, ResponseLength size) {
 }
 
 /// Writes `bytes` in pieces, so that the idle timeout applies to each piece.
-Task<void> ServerExchange::pass(ByteSpan bytes) {
+Task<void> ServerExchange::write_in_pieces(ByteSpan bytes) {
   constexpr std::size_t kPiece = 256 * kKiB;
   while (!bytes.empty()) {
     const ByteSpan piece = bytes.first(std::min(bytes.size(), kPiece));
@@ -246,23 +246,20 @@ Task<void> ServerExchange::pass(ByteSpan bytes) {
 }
 
 Task<void> ServerExchange::send(ByteSpan bytes) {
-  if (silent_ || bytes.empty()) co_return Result<void>();
+  if (omits_body_ || bytes.empty()) co_return Result<void>();
   left_ -= std::min<Bytes>(left_, bytes.size());
-  if (!chunked_) co_return co_await pass(bytes);
-  std::array<char, 32> size{};
-  const int digits = std::snprintf(size.data(), size.size(), "%zx\r\n", bytes.size());
-  std::string chunk(size.data(), static_cast<std::size_t>(digits));
-  chunk += as_text(bytes);
-  chunk += "\r\n";
-  co_return co_await pass(as_bytes(chunk));
+  if (!chunked_) co_return co_await write_in_pieces(bytes);
+  std::string chunk = fmt::format("{:x}\r\n", bytes.size());
+  chunk.append(as_text(bytes)).append("\r\n");
+  co_return co_await write_in_pieces(as_bytes(chunk));
 }
 
 Task<void> ServerExchange::end() {
-  if (chunked_ && !silent_) {
+  if (chunked_ && !omits_body_) {
     state_ = State::broken;
     GODWIT_CO_CHECK(co_await connection_.write(as_bytes("0\r\n\r\n")));
   }
-  const bool whole = silent_ || left_ == 0;
+  const bool whole = omits_body_ || left_ == 0;
   state_ = whole ? State::ended : State::broken;
   co_return Result<void>();
 }

@@ -26,7 +26,7 @@ struct ServerConnection {
   [[nodiscard]] asio::awaitable<void> drain();
   /// Interrupts I/O that has timed out, and cancels `unwanted` if the client has disconnected or
   /// `response_deadline` has passed. Called periodically, to avoid a timer per operation.
-  void look(MonoTime now);
+  void check_timeouts(MonoTime now);
 
   [[nodiscard]] ByteSpan unread() const {
     return std::as_bytes(std::span(input)).subspan(begin, end - begin);
@@ -40,14 +40,14 @@ struct ServerConnection {
   bool idle = false;                ///< waiting for a request to start
   bool has_sent_request = false;    ///< a complete request head has been received
   bool is_authenticated = false;    ///< the client has authenticated
-  bool is_leaving = false;          ///< evicted or rejected; not counted against the limit
+  bool is_closing = false;          ///< evicted or rejected; not counted against the limit
   MonoTime waits_since{};           ///< when the wait for the current or next request began
   std::size_t* peer_connections{};  ///< number of connections from the same address
 
-  // State checked by `look`.
+  // State checked by `check_timeouts`.
   MonoTime expires = kNoDeadline;            ///< deadline of the pending read or write
-  bool is_late = false;                      ///< the pending read or write timed out
-  bool is_asked = false;                     ///< a handler is running and has not started streaming
+  bool has_timed_out = false;                ///< the pending read or write timed out
+  bool awaits_response = false;              ///< a handler is running and has not started streaming
   MonoTime response_deadline = kNoDeadline;  ///< set by `Exchange::set_response_deadline`
   CancelSource unwanted;                     ///< source of `Exchange::unwanted`
 
@@ -63,19 +63,22 @@ struct ServerConnection {
 enum class Next : std::uint8_t { keep, close };
 
 /// Serializes a response head, including the final empty line.
-[[nodiscard]] std::string write_head(const Answer& answer, ResponseLength size, Next next);
+[[nodiscard]] std::string write_head(const Answer& response, ResponseLength size, Next next);
 
 class ServerExchange final : public Exchange {
  public:
-  ServerExchange(ServerConnection& wire, RequestParser& parser, RequestHead head,
+  ServerExchange(ServerConnection& connection, RequestParser& parser, RequestHead head,
                  CancelToken stopping)
-      : connection_(wire), parser_(parser), head_(std::move(head)), stopping_(std::move(stopping)) {
-    connection_.is_asked = true;
+      : connection_(connection),
+        parser_(parser),
+        head_(std::move(head)),
+        stopping_(std::move(stopping)) {
+    connection_.awaits_response = true;
     if (connection_.unwanted.token().cancelled()) connection_.unwanted = CancelSource();
   }
   ServerExchange(ServerExchange&&) = delete;
   ~ServerExchange() override {
-    connection_.is_asked = false;
+    connection_.awaits_response = false;
     connection_.response_deadline = kNoDeadline;
   }
 
@@ -84,8 +87,8 @@ class ServerExchange final : public Exchange {
   void mark_authenticated() override { connection_.is_authenticated = true; }
   [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
   [[nodiscard]] Task<std::string> read_body(Bytes most) override;
-  [[nodiscard]] Task<void> respond(Answer answer) override;
-  [[nodiscard]] Task<void> begin(Answer answer, ResponseLength size) override;
+  [[nodiscard]] Task<void> respond(Answer response) override;
+  [[nodiscard]] Task<void> begin(Answer response, ResponseLength size) override;
   [[nodiscard]] Task<void> send(ByteSpan bytes) override;
   [[nodiscard]] Task<void> end() override;
   [[nodiscard]] bool answered() const override { return state_ != State::waiting; }
@@ -97,7 +100,7 @@ class ServerExchange final : public Exchange {
     connection_.response_deadline = deadline;
   }
   void abort_body() override {
-    refused_ = true;
+    body_aborted_ = true;
     connection_.stream->interrupt();
   }
 
@@ -108,7 +111,7 @@ class ServerExchange final : public Exchange {
 
  private:
   enum class State : std::uint8_t { waiting, streaming, ended, broken };
-  [[nodiscard]] Task<void> pass(ByteSpan bytes);
+  [[nodiscard]] Task<void> write_in_pieces(ByteSpan bytes);
   [[nodiscard]] Task<void> send_continue();
   /// Reads part of the body, waiting at most `most`. Returns 0 at the end of the body.
   [[nodiscard]] Task<std::size_t> read_piece(MutableByteSpan into, Duration most);
@@ -123,11 +126,11 @@ class ServerExchange final : public Exchange {
   CancelToken stopping_;
   State state_ = State::waiting;
   Next next_ = Next::close;
-  bool silent_ = false;     // the response has no body (HEAD, 204, 304)
-  bool chunked_ = false;    // the response uses chunked encoding
-  Bytes left_ = 0;          // unsent bytes of a response with a known length
-  bool continued_ = false;  // "100 Continue" was sent
-  bool refused_ = false;    // refuse_body() was called
+  bool omits_body_ = false;    // the response has no body (HEAD, 204, 304)
+  bool chunked_ = false;       // the response uses chunked encoding
+  Bytes left_ = 0;             // unsent bytes of a response with a known length
+  bool continued_ = false;     // "100 Continue" was sent
+  bool body_aborted_ = false;  // `abort_body` was called
 };
 
 }  // namespace godwit::http

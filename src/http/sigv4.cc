@@ -1,5 +1,7 @@
 #include "http/sigv4.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "base/text.h"
@@ -125,7 +127,7 @@ std::string Signer::presigned_query(const Credentials& credentials, SigningInput
   std::string query(input.query);
   if (!query.empty()) query += '&';
   query += "X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=" + uri_encode(signer, Slash::encode);
-  query += "&X-Amz-Date=" + time + "&X-Amz-Expires=" + std::to_string(lifetime.count());
+  query += fmt::format("&X-Amz-Date={}&X-Amz-Expires={}", time, lifetime.count());
   if (!credentials.session_token.empty()) {
     query += "&X-Amz-Security-Token=" + uri_encode(credentials.session_token, Slash::encode);
   }
@@ -133,7 +135,7 @@ std::string Signer::presigned_query(const Credentials& credentials, SigningInput
   input.query = query;
   std::string signed_headers;
   const std::string request = canonical_request(input, signed_headers);
-  return query + "&X-Amz-Signature=" + signature(credentials, request, time);
+  return fmt::format("{}&X-Amz-Signature={}", query, signature(credentials, request, time));
 }
 
 ChunkSigner Signer::chunks(const Credentials& credentials, WallTime time,
@@ -151,17 +153,13 @@ std::string ChunkSigner::sign(ByteSpan chunk) { return sign_digest(sha256(chunk)
 
 std::string ChunkSigner::sign_digest(ByteSpan digest) {
   static const std::string kEmpty = to_hex(sha256({}));
-  std::string to_sign = "AWS4-HMAC-SHA256-PAYLOAD\n";
-  to_sign.append(time_).append("\n").append(scope_).append("\n").append(previous_);
-  to_sign.append("\n").append(kEmpty).append("\n").append(to_hex(digest));
-  return chain(to_sign);
+  return chain(fmt::format("AWS4-HMAC-SHA256-PAYLOAD\n{}\n{}\n{}\n{}\n{}", time_, scope_, previous_,
+                           kEmpty, to_hex(digest)));
 }
 
 std::string ChunkSigner::sign_trailer(std::string_view trailer) {
-  std::string to_sign = "AWS4-HMAC-SHA256-TRAILER\n";
-  to_sign.append(time_).append("\n").append(scope_).append("\n").append(previous_);
-  to_sign.append("\n").append(to_hex(sha256(as_bytes(trailer))));
-  return chain(to_sign);
+  return chain(fmt::format("AWS4-HMAC-SHA256-TRAILER\n{}\n{}\n{}\n{}", time_, scope_, previous_,
+                           to_hex(sha256(as_bytes(trailer)))));
 }
 
 std::string ChunkSigner::chain(const std::string& to_sign) {

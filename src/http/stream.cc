@@ -1,5 +1,6 @@
 #include "http/stream.h"
 
+#include <fmt/format.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 #include <poll.h>
@@ -131,12 +132,13 @@ class AsioTlsStream final : public AsioStream<asio::ssl::stream<tcp::socket>, Tl
     SSL* ssl = socket_.native_handle();
     const bool verifies = SSL_get_verify_mode(ssl) != SSL_VERIFY_NONE;
     const long verified = verifies ? SSL_get_verify_result(ssl) : X509_V_OK;
-    const std::string who = "TLS with " + host_ + ": ";
+    const std::string who = fmt::format("TLS with {}: ", host_);
     if (verified != X509_V_OK) {
       const std::string why = X509_verify_cert_error_string(verified);
-      co_return fail(Error(Code::unavailable, who + "the server's certificate: " + why)
-                         .with(Retry::never)
-                         .with_hint(hint_for(verified)));
+      co_return fail(
+          Error(Code::unavailable, fmt::format("{}the server's certificate: {}", who, why))
+              .with(Retry::never)
+              .with_hint(hint_for(verified)));
     }
     Error failure(Code::unavailable, who + error.message());
     if (!is_tls_error(error)) co_return fail(std::move(failure));
@@ -189,11 +191,11 @@ class AsioServerTlsStream final : public AsioStream<asio::ssl::stream<tcp::socke
 };
 
 std::unexpected<Error> bad_file(const std::string& path, const error_code& error) {
-  return fail(Error(Code::invalid_argument, "TLS file " + path + ": " + error.message())
+  return fail(Error(Code::invalid_argument, fmt::format("TLS file {}: {}", path, error.message()))
                   .with_hint("expected a readable PEM file"));
 }
 
-Result<void> trust(asio::ssl::context& tls, const TlsOptions& options) {
+Result<void> load_cas(asio::ssl::context& tls, const TlsOptions& options) {
   error_code error;
   if (!options.ca_file.empty()) {
     tls.load_verify_file(options.ca_file, error);
@@ -203,7 +205,7 @@ Result<void> trust(asio::ssl::context& tls, const TlsOptions& options) {
   // OpenSSL reads the directory lazily and reports no error if it is missing.
   if (!std::filesystem::is_directory(options.ca_directory)) {
     return fail(Error(Code::invalid_argument,
-                      "TLS directory " + options.ca_directory + " is not a directory")
+                      fmt::format("TLS directory {} is not a directory", options.ca_directory))
                     .with_hint("the directory must hold PEM files named by `openssl rehash`"));
   }
   tls.add_verify_path(options.ca_directory, error);
@@ -211,7 +213,7 @@ Result<void> trust(asio::ssl::context& tls, const TlsOptions& options) {
 }
 
 /// Loads the certificate and private key, if `options` specifies a certificate.
-Result<void> show(asio::ssl::context& tls, const TlsOptions& options) {
+Result<void> load_certificate(asio::ssl::context& tls, const TlsOptions& options) {
   if (options.certificate_file.empty()) return {};
   const std::string& key = options.key_file.empty() ? options.certificate_file : options.key_file;
   error_code error;
@@ -221,8 +223,8 @@ Result<void> show(asio::ssl::context& tls, const TlsOptions& options) {
   if (error) return bad_file(options.certificate_file, error);
   // OpenSSL silently drops a key that does not match the certificate.
   if (SSL_CTX_check_private_key(tls.native_handle()) == 1) return {};
-  return fail(Error(Code::invalid_argument,
-                    "TLS file " + key + ": the key does not match " + options.certificate_file)
+  return fail(Error(Code::invalid_argument, fmt::format("TLS file {}: the key does not match {}",
+                                                        key, options.certificate_file))
                   .with_hint("use the certificate's own private key"));
 }
 
@@ -271,7 +273,7 @@ bool is_tls_error(const error_code& error) {
 Result<std::unique_ptr<asio::ssl::context>> make_server_tls(const TlsOptions& own) {
   auto tls = std::make_unique<asio::ssl::context>(asio::ssl::context::tls_server);
   SSL_CTX_set_min_proto_version(tls->native_handle(), TLS1_2_VERSION);
-  GODWIT_CHECK(show(*tls, own));
+  GODWIT_CHECK(load_certificate(*tls, own));
   return tls;
 }
 
@@ -287,9 +289,9 @@ Result<std::unique_ptr<asio::ssl::context>> make_tls(const TlsOptions& all, cons
   const bool verify = all.verify == VerifyPeer::yes && own.verify == VerifyPeer::yes;
   tls->set_verify_mode(verify ? asio::ssl::verify_peer : asio::ssl::verify_none, error);
   tls->set_default_verify_paths(error);
-  GODWIT_CHECK(trust(*tls, all));
-  GODWIT_CHECK(trust(*tls, own));
-  GODWIT_CHECK(show(*tls, own.certificate_file.empty() ? all : own));
+  GODWIT_CHECK(load_cas(*tls, all));
+  GODWIT_CHECK(load_cas(*tls, own));
+  GODWIT_CHECK(load_certificate(*tls, own.certificate_file.empty() ? all : own));
   return tls;
 }
 

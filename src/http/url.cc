@@ -1,8 +1,10 @@
 #include "http/url.h"
 
-#include <algorithm>
-#include <charconv>
+#include <fmt/format.h>
 
+#include <algorithm>
+
+#include "base/integer.h"
 #include "base/percent.h"
 
 namespace godwit::http {
@@ -18,7 +20,7 @@ constexpr std::string_view kAddressCharacters =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789:.%";
 
 std::unexpected<Error> bad_url(std::string_view text, std::string_view why) {
-  return fail(Code::invalid_argument, "'" + std::string(text) + "': " + std::string(why));
+  return fail(Code::invalid_argument, fmt::format("'{}': {}", text, why));
 }
 
 std::uint16_t default_port(Scheme scheme) {
@@ -53,9 +55,8 @@ Result<void> parse_authority(std::string_view whole, std::string_view authority,
   endpoint.port = default_port(endpoint.scheme);
   if (colon == std::string_view::npos) return {};
   const std::string_view port = authority.substr(colon + 1);
-  const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), endpoint.port);
-  if (error != std::errc() || end != port.data() + port.size() || endpoint.port == 0) {
-    return bad_url(whole, "'" + std::string(port) + "' is not a valid port");
+  if (!parse_integer_into(port, endpoint.port) || endpoint.port == 0) {
+    return bad_url(whole, fmt::format("'{}' is not a valid port", port));
   }
   return {};
 }
@@ -63,7 +64,7 @@ Result<void> parse_authority(std::string_view whole, std::string_view authority,
 }  // namespace
 
 std::string Endpoint::authority() const {
-  std::string text = host.find(':') == std::string::npos ? host : "[" + host + "]";
+  std::string text = host.find(':') == std::string::npos ? host : fmt::format("[{}]", host);
   if (port != default_port(scheme)) text += ":" + std::to_string(port);
   return text;
 }
