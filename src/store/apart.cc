@@ -1,5 +1,7 @@
 #include "store/apart.h"
 
+#include <fmt/format.h>
+
 namespace godwit {
 
 Result<void> check_apart(const StoreIdentity& one, const StoreIdentity& other) {
@@ -8,9 +10,9 @@ Result<void> check_apart(const StoreIdentity& one, const StoreIdentity& other) {
                     .with_hint("name two different buckets, prefixes or directories"));
   }
   if (one.place.starts_with(other.place) || other.place.starts_with(one.place)) {
-    return fail(
-        Error(Code::invalid_argument, "the locations overlap: " + one.url + " and " + other.url)
-            .with_hint("use two locations that share no objects"));
+    return fail(Error(Code::invalid_argument,
+                      fmt::format("the locations overlap: {} and {}", one.url, other.url))
+                    .with_hint("use two locations that share no objects"));
   }
   return {};
 }

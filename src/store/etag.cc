@@ -1,8 +1,10 @@
 #include "store/etag.h"
 
-#include <algorithm>
-#include <charconv>
+#include <fmt/format.h>
 
+#include <algorithm>
+
+#include "base/integer.h"
 #include "store/store.h"
 
 namespace godwit {
@@ -24,12 +26,9 @@ std::optional<ContentEtag> ContentEtag::parse(std::string_view etag) {
   if (!is_md5(md5_hex)) return std::nullopt;
   if (etag.size() == kMd5Digits) return ContentEtag{md5_hex, 0};
   if (etag[kMd5Digits] != '-') return std::nullopt;
-  const std::string_view count = etag.substr(kMd5Digits + 1);
-  std::uint32_t parts = 0;
-  const auto [end, error] = std::from_chars(count.data(), count.data() + count.size(), parts);
-  const bool whole = error == std::errc() && end == count.data() + count.size();
-  if (!whole || parts == 0 || parts > kMaxPartCount) return std::nullopt;
-  return ContentEtag{md5_hex, parts};
+  const auto parts = parse_integer<std::uint32_t>(etag.substr(kMd5Digits + 1));
+  if (!parts || *parts == 0 || *parts > kMaxPartCount) return std::nullopt;
+  return ContentEtag{md5_hex, *parts};
 }
 
 std::optional<std::string> compose_etag(std::span<const std::string> part_md5s) {
@@ -42,7 +41,7 @@ std::optional<std::string> compose_etag(std::span<const std::string> part_md5s) 
     }
     all.update(digest);
   }
-  return to_hex(all.finish()) + "-" + std::to_string(part_md5s.size());
+  return fmt::format("{}-{}", to_hex(all.finish()), part_md5s.size());
 }
 
 std::optional<std::string> compose_etag(std::span<const PartInfo> parts) {

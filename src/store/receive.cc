@@ -1,12 +1,14 @@
 #include "store/receive.h"
 
+#include <fmt/format.h>
+
 #include <array>
 
 namespace godwit {
 
 std::unexpected<Error> wrong_length(Upload upload) {
   return fail(Code::corrupted,
-              "the body's length is not the declared " + std::to_string(upload.size) + " bytes");
+              fmt::format("the body's length is not the declared {} bytes", upload.size));
 }
 
 Task<std::string> read_piece(Upload upload, std::size_t size) {

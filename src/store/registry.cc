@@ -1,5 +1,7 @@
 #include "store/registry.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -14,8 +16,9 @@ Result<std::unique_ptr<Store>> StoreRegistry::open(World& world, const StoreSpec
   if (found == schemes_.end()) {
     std::vector<std::string> known;
     for (const SchemeInfo& info : schemes_) known.push_back(info.scheme);
-    return fail(Error(Code::invalid_argument, "'" + spec.scheme + ":' is not a known store type")
-                    .with_hint(suggest(spec.scheme, known)));
+    return fail(
+        Error(Code::invalid_argument, fmt::format("'{}:' is not a known store type", spec.scheme))
+            .with_hint(suggest(spec.scheme, known)));
   }
   GODWIT_CHECK(OptionReader(spec, found->options).check());
   return found->open(world, spec);

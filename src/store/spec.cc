@@ -1,5 +1,7 @@
 #include "store/spec.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <cassert>
@@ -84,12 +86,12 @@ std::string printable(std::string_view text) {
   // Secret keys can contain '/', so hide everything up to the last '@'.
   const std::size_t at = whole.rfind('@');
   if (at == std::string_view::npos || at < slashes) return std::string(whole);
-  return std::string(whole.substr(0, slashes + 3)) + "..." + std::string(whole.substr(at));
+  return fmt::format("{}...{}", whole.substr(0, slashes + 3), whole.substr(at));
 }
 
 std::unexpected<Error> bad_url(std::string_view text, std::string_view why) {
   return fail(Error(Code::invalid_argument,
-                    "'" + printable(text) + "' is not a store URL: " + std::string(why))
+                    fmt::format("'{}' is not a store URL: {}", printable(text), why))
                   .with_hint("write s3://BUCKET/PREFIX?endpoint=URL, file:///DIR, "
                              "rocksdb:///DIR//PREFIX, postgres://HOST/DATABASE, redis://HOST/0, "
                              "memory:NAME, REMOTE:PREFIX or a path"));
@@ -100,18 +102,18 @@ Result<void> parse_options(std::string_view whole, std::string_view query, Store
     const std::string_view item = take_until(query, '&');
     const std::size_t equals = item.find('=');
     if (equals == std::string_view::npos || equals == 0) {
-      return bad_url(whole, "'" + std::string(item) + "' is not OPTION=VALUE");
+      return bad_url(whole, fmt::format("'{}' is not OPTION=VALUE", item));
     }
     const std::string name(item.substr(0, equals));
     if (is_secret(name)) {
-      return fail(Error(Code::invalid_argument, "a URL must not contain '" + name + "'")
+      return fail(Error(Code::invalid_argument, fmt::format("a URL must not contain '{}'", name))
                       .with_hint("use the environment (AWS_ACCESS_KEY_ID, "
                                  "AWS_SECRET_ACCESS_KEY), a profile or godwit.toml"));
     }
     std::string value(item.substr(equals + 1));
     if (!percent_decode(value)) return bad_url(whole, "a '%' that does not begin an escape");
     if (!spec.options.emplace(name, std::move(value)).second) {
-      return bad_url(whole, "'" + name + "' is given twice");
+      return bad_url(whole, fmt::format("'{}' is given twice", name));
     }
   }
   return {};
@@ -122,16 +124,11 @@ std::string absolute(std::string_view path, std::string_view working_directory) 
   whole += path;
   // Remove ".", ".." and repeated slashes, so that each directory has one spelling.
   std::vector<std::string_view> parts;
-  for (std::size_t at = 0; at < whole.size();) {
-    const std::size_t end = std::min(whole.find('/', at), whole.size());
-    const std::string_view part = std::string_view(whole).substr(at, end - at);
+  for (const std::string_view part : split(whole, '/')) {
     if (part == ".." && !parts.empty()) parts.pop_back();
     if (!part.empty() && part != "." && part != "..") parts.push_back(part);
-    at = end + 1;
   }
-  std::string clean;
-  for (const std::string_view part : parts) clean += "/" + std::string(part);
-  return clean.empty() ? "/" : clean;
+  return fmt::format("/{}", fmt::join(parts, "/"));
 }
 
 bool is_scheme(std::string_view text) {
@@ -179,7 +176,7 @@ Result<StoreSpec> parse_bucket(std::string_view text, std::string_view rest, Sto
 }
 
 /// Returns the URL without its scheme and options.
-std::string whole_name(const StoreSpec& spec) {
+std::string location_text(const StoreSpec& spec) {
   if (spec.scheme == "memory") return spec.name;
   if (spec.scheme == "file") return "//" + spec.prefix;
   const char* joint = spec.scheme == "rocksdb" ? "//" : "/";
@@ -194,34 +191,35 @@ bool is_store_url(std::string_view text) {
 }
 
 std::string_view without_options(std::string_view url) {
-  const std::size_t place = url.find(':') + 1;
-  url = url.substr(0, place + options_at(url.substr(place)));
+  const std::size_t location = url.find(':') + 1;
+  url = url.substr(0, location + options_at(url.substr(location)));
   if (url.ends_with('?') && needs_closing(url.substr(0, url.size() - 1))) url.remove_suffix(1);
   return url;
 }
 
-bool needs_closing(std::string_view place) {
+bool needs_closing(std::string_view location) {
   // Ignore trailing '?' characters: "a?region=x?" also needs a closing '?' to keep its own.
-  place = place.substr(0, place.find_last_not_of('?') + 1);
-  const std::size_t last = place.rfind('?');
-  return last != std::string_view::npos && names_options(place.substr(last + 1));
+  location = location.substr(0, location.find_last_not_of('?') + 1);
+  const std::size_t last = location.rfind('?');
+  return last != std::string_view::npos && names_options(location.substr(last + 1));
 }
 
 Result<std::string> parse_plain_name(std::string_view text) {
   if (!needs_closing(text)) return std::string(text);
   if (text.ends_with('?')) return std::string(text.substr(0, text.size() - 1));
-  return fail(Error(Code::invalid_argument,
-                    "'" + printable(text) + "' ends in options, but only URLs accept options")
-                  .with_hint("use a URL (file:///DIR?OPTION=VALUE) or a store in "
-                             "godwit.toml; if the name really ends this way, append '?'"));
+  return fail(
+      Error(Code::invalid_argument,
+            fmt::format("'{}' ends in options, but only URLs accept options", printable(text)))
+          .with_hint("use a URL (file:///DIR?OPTION=VALUE) or a store in "
+                     "godwit.toml; if the name really ends this way, append '?'"));
 }
 
 std::string StoreSpec::to_url() const {
-  std::string url = scheme + ":" + whole_name(*this);
+  std::string url = fmt::format("{}:{}", scheme, location_text(*this));
   if (needs_closing(url)) url += '?';
   char separator = '?';
   for (const auto& [option, value] : options) {
-    url += separator + option + "=" + percent_encode(value, "/-._~:+@,");
+    url += fmt::format("{}{}={}", separator, option, percent_encode(value, "/-._~:+@,"));
     separator = '&';
   }
   return url;
@@ -247,7 +245,8 @@ Result<StoreSpec> parse_store_url(std::string_view text, std::string_view workin
     if (spec.name.empty()) return bad_url(text, "memory: needs a name");
     return spec;
   }
-  if (!rest.starts_with("//")) return bad_url(text, "'//' must follow '" + spec.scheme + ":'");
+  if (!rest.starts_with("//"))
+    return bad_url(text, fmt::format("'//' must follow '{}:'", spec.scheme));
   rest.remove_prefix(2);
   if (spec.scheme == "rocksdb") return parse_rocksdb(text, rest, std::move(spec));
   const bool is_database = spec.scheme == "postgres" || spec.scheme == "redis";
@@ -264,7 +263,7 @@ Result<void> OptionReader::check() const {
   for (const auto& [name, value] : spec_.options) {
     if (std::ranges::find(names, name) != names.end()) continue;
     return fail(Error(Code::invalid_argument,
-                      "'" + name + "' is not an option of " + spec_.scheme + ": stores")
+                      fmt::format("'{}' is not an option of {}: stores", name, spec_.scheme))
                     .with_hint(suggest(name, names)));
   }
   return {};
@@ -284,7 +283,7 @@ Result<std::string> OptionReader::choice(const std::string& name) const {
   if (!value) return choices.front();
   if (std::ranges::find(choices, *value) != choices.end()) return *value;
   return fail(
-      Error(Code::invalid_argument, "'" + *value + "' is not a value of option '" + name + "'")
+      Error(Code::invalid_argument, fmt::format("'{}' is not a value of option '{}'", *value, name))
           .with_hint(suggest(*value, choices)));
 }
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "store/coding/writing.h"
+#include "store/coding/encoding_writer.h"
 
 namespace godwit::coding {
 
@@ -33,14 +33,14 @@ class CodedMultipart final : public Multipart {
   /// Maximum number of open uploads.
   static constexpr std::size_t kMaxOpenUploads = 1000;
 
-  CodedMultipart(World& world, Store& inner, EncodingWriter& writing);
+  CodedMultipart(World& world, Store& inner, EncodingWriter& writer);
   ~CodedMultipart() override;
 
   Task<UploadId> create(const Context& context, const std::string& key,
                         const PutOptions& options) override;
-  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition place,
+  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition position,
                           Upload part) override;
-  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition place,
+  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition position,
                            const CopySource& source) override;
   Task<std::vector<PartInfo>> parts(const Context& context, const UploadId& upload) override;
   Task<PutResult> complete(const Context& context, const UploadId& upload,
@@ -49,18 +49,19 @@ class CodedMultipart final : public Multipart {
   Task<std::vector<UploadId>> list(const Context& context, const std::string& prefix) override;
 
  private:
-  class Open;
-  [[nodiscard]] Result<std::shared_ptr<Open>> find(const UploadId& upload) const;
-  [[nodiscard]] Result<void> check_room() const;
-  std::shared_ptr<Open> add(const UploadId& upload, const UploadEncoding& begun,
-                            const UploadSoFar& before);
-  [[nodiscard]] Task<std::shared_ptr<Open>> go_on(const Context& context, const UploadId& upload);
+  class OpenUpload;
+  [[nodiscard]] Result<std::shared_ptr<OpenUpload>> find(const UploadId& upload) const;
+  [[nodiscard]] Result<void> check_upload_limit() const;
+  std::shared_ptr<OpenUpload> add(const UploadId& upload, const UploadEncoding& begun,
+                                  const UploadSoFar& before);
+  [[nodiscard]] Task<std::shared_ptr<OpenUpload>> resume(const Context& context,
+                                                         const UploadId& upload);
 
   World& world_;
   Store& inner_;
-  EncodingWriter& writing_;
-  Bytes held_ = 0;                                     // bytes buffered by all open uploads
-  std::map<std::string, std::shared_ptr<Open>> open_;  // by upload ID
+  EncodingWriter& writer_;
+  Bytes buffered_ = 0;                                       // bytes buffered by all open uploads
+  std::map<std::string, std::shared_ptr<OpenUpload>> open_;  // by upload ID
 };
 
 }  // namespace godwit::coding

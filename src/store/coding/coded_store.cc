@@ -4,8 +4,8 @@
 
 #include "store/coding/coded_listing.h"
 #include "store/coding/coded_multipart.h"
-#include "store/coding/reading.h"
-#include "store/coding/writing.h"
+#include "store/coding/decoding_reader.h"
+#include "store/coding/encoding_writer.h"
 #include "store/layers/forwarding.h"
 
 namespace godwit::coding {
@@ -20,11 +20,10 @@ class CodedStore final : public ForwardingStore {
         listed_(listed),
         identity_(inner().identity()),
         capabilities_(inner().capabilities()),
-        reading_(inner(), keys_ ? &*keys_ : nullptr),
-        writing_(world, inner(), reading_, spec, keys_ ? &*keys_ : nullptr),
-        multipart_(world, inner(), writing_) {
-    // Other stores on the same service cannot use the encoded bytes, so rule out server-side
-    // copies.
+        reader_(inner(), keys_ ? &*keys_ : nullptr),
+        writer_(world, inner(), reader_, spec, keys_ ? &*keys_ : nullptr),
+        multipart_(world, inner(), writer_) {
+    // Rule out server-side copies, because other stores cannot use the encoded bytes.
     identity_.service.insert(0, "coded ");
     capabilities_.server_side_copy = capabilities_.part_layout = false;
     capabilities_.put_returns_md5 = capabilities_.remove_if_match = false;
@@ -46,21 +45,21 @@ class CodedStore final : public ForwardingStore {
   Multipart* multipart() override { return capabilities_.multipart ? &multipart_ : nullptr; }
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
-    Result<DecodedInfo> seen = co_await reading_.head(context, key);
-    if (!seen) co_return placed(std::move(seen).error(), "head", key);
-    co_return std::move(seen->info);
+    Result<DecodedInfo> decoded = co_await reader_.head(context, key);
+    if (!decoded) co_return placed(std::move(decoded).error(), "head", key);
+    co_return std::move(decoded->info);
   }
 
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
-    Result<GetResult> got = co_await reading_.get(context, key, options);
+    Result<GetResult> got = co_await reader_.get(context, key, options);
     if (!got) co_return placed(std::move(got).error(), "get", key);
     co_return got;
   }
 
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
-    Result<PutResult> stored = co_await writing_.put(context, key, upload, options);
+    Result<PutResult> stored = co_await writer_.put(context, key, upload, options);
     if (!stored) co_return placed(std::move(stored).error(), "put", key);
     co_return stored;
   }
@@ -81,8 +80,8 @@ class CodedStore final : public ForwardingStore {
   }
 
   std::unique_ptr<Listing> list(const ListOptions& options) override {
-    KnownBodies* known = listed_ == Listed::often ? &known_ : nullptr;
-    return describe_listing(inner().list(options), reading_, known);
+    PlaintextCache* cache = listed_ == Listed::often ? &cache_ : nullptr;
+    return describe_listing(inner().list(options), reader_, cache);
   }
 
  private:
@@ -93,11 +92,11 @@ class CodedStore final : public ForwardingStore {
 
   std::optional<KeyRing> keys_;
   Listed listed_;
-  KnownBodies known_;
+  PlaintextCache cache_;
   StoreIdentity identity_;
   Capabilities capabilities_;
-  DecodingReader reading_;
-  EncodingWriter writing_;
+  DecodingReader reader_;
+  EncodingWriter writer_;
   CodedMultipart multipart_;
 };
 

@@ -43,7 +43,7 @@ Task<void> CodedUpload::add(const Context& context, std::string plain) {
     };
     if (!co_await run_blocking(world_, std::move(encode))) continue;
     sent = co_await send(context);
-    if (sent) note_part();
+    if (sent) record_sent_part();
   }
   co_return sent;
 }
@@ -62,12 +62,12 @@ Task<void> CodedUpload::finish(const Context& context) {
 
 /// Sends all unsent data as one part.
 Task<void> CodedUpload::send(const Context& context) {
-  const PartPosition place{.number = static_cast<std::uint32_t>(parts_.size() + 1),
-                           .offset = offset_};
+  const PartPosition position{.number = static_cast<std::uint32_t>(parts_.size() + 1),
+                              .offset = offset_};
   for (std::size_t tries = 1;; ++tries) {
     ViewBody body(as_bytes(unsent_));
     const Upload part{&body, unsent_.size()};
-    Result<PartInfo> sent = co_await inner_.multipart()->put_part(context, upload_, place, part);
+    Result<PartInfo> sent = co_await inner_.multipart()->put_part(context, upload_, position, part);
     if (sent) {
       parts_.push_back(*std::move(sent));
       break;
@@ -83,14 +83,14 @@ Task<void> CodedUpload::send(const Context& context) {
 }
 
 /// Records the resume state for the last part sent, which ends on a frame and chunk boundary.
-void CodedUpload::note_part() {
+void CodedUpload::record_sent_part() {
   const std::span<const std::uint32_t> frames = encoder_.frames().subspan(frames_sent_);
   SentPart part{.info = parts_.back(),
                 .offset = offset_ - parts_.back().size,
                 .first_frame = std::exchange(frames_sent_, encoder_.frames().size()),
                 .frames = {frames.begin(), frames.end()},
                 .md5_state = encoder_.md5_state()};
-  noted_.push_back(std::move(part));
+  sent_.push_back(std::move(part));
 }
 
 Task<PutResult> CodedUpload::complete(const Context& context, const PutOptions& options) {

@@ -36,12 +36,12 @@ class CodedUpload {
   /// Returns the plaintext MD5 after `finish`, or nullopt without compression.
   [[nodiscard]] std::optional<Md5Digest> md5() const { return encoder_.md5(); }
   /// Returns the parts that `add` has sent since the last call, for resuming in another process.
-  [[nodiscard]] std::vector<SentPart> take_sent() { return std::exchange(noted_, {}); }
+  [[nodiscard]] std::vector<SentPart> take_sent() { return std::exchange(sent_, {}); }
 
  private:
   [[nodiscard]] Task<void> send(const Context& context);
   [[nodiscard]] Bytes part_size() const;
-  void note_part();
+  void record_sent_part();
 
   World& world_;
   Store& inner_;
@@ -51,7 +51,7 @@ class CodedUpload {
   Bytes offset_ = 0;
   std::size_t frames_sent_ = 0;
   std::vector<PartInfo> parts_;
-  std::vector<SentPart> noted_;
+  std::vector<SentPart> sent_;
   bool finished_ = false;
 };
 

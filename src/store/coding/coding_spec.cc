@@ -1,7 +1,10 @@
 #include "store/coding/coding_spec.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <charconv>
+
+#include "base/integer.h"
 
 namespace godwit::coding {
 namespace {
@@ -15,14 +18,12 @@ Result<int> parse_level(const std::string& text, Compression compression) {
                     .with_hint("compression=zstd"));
   }
   const int highest = compression == Compression::gzip ? kHighestGzip : kHighestZstd;
-  int level = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), level);
-  const bool number = error == std::errc() && end == text.data() + text.size();
-  if (number && level >= 1 && level <= highest) return level;
-  return fail(Error(Code::invalid_argument, "'compression_level': '" + text +
-                                                "' is not a level of " +
-                                                std::string(to_string(compression)))
-                  .with_hint("1 to " + std::to_string(highest)));
+  const int level = parse_integer<int>(text).value_or(0);
+  if (level >= 1 && level <= highest) return level;
+  return fail(
+      Error(Code::invalid_argument, fmt::format("'compression_level': '{}' is not a level of {}",
+                                                text, to_string(compression)))
+          .with_hint(fmt::format("1 to {}", highest)));
 }
 
 }  // namespace

@@ -13,7 +13,7 @@ std::unexpected<Error> cut_off() {
 }  // namespace
 
 Decoding::Decoding(const DecodingPlan& plan) : plan_(plan) {
-  if (plan.seal) cipher_.emplace(plan.key, *plan.seal);
+  if (plan.encryption) cipher_.emplace(plan.key, *plan.encryption);
   if (plan.compression != Compression::none) decoder_ = format_of(plan.compression).decoder();
 }
 
@@ -26,7 +26,7 @@ void Decoding::add(std::string stored) {
   }
 }
 
-Result<void> Decoding::give(std::string& plain) {
+Result<void> Decoding::read_plaintext(std::string& plain) {
   GODWIT_CHECK(open_chunks());
   const std::size_t skipped = std::min<Bytes>(coded_.size() - coded_at_, plan_.skip_coded);
   coded_at_ += skipped;
@@ -35,7 +35,7 @@ Result<void> Decoding::give(std::string& plain) {
   GODWIT_CHECK(decode(plain));
   cut(plain, before);
   if (plan_.whole && decoder_) md5_.update(as_bytes(plain).subspan(before));
-  if (!plan_.whole && given_ == plan_.plain_size) done_ = true;
+  if (!plan_.whole && returned_ == plan_.plain_size) done_ = true;
   if (!done_ && ended_ && plain.size() == before) return end();
   return {};
 }
@@ -53,7 +53,7 @@ Result<void> Decoding::open_chunks() {
   }
   std::size_t at = 0;
   if (plan_.header && (stored_.size() >= kEncryptionHeaderSize || ended_)) {
-    if (stored_.substr(0, kEncryptionHeaderSize) != encryption_header(*plan_.seal)) {
+    if (stored_.substr(0, kEncryptionHeaderSize) != encryption_header(*plan_.encryption)) {
       return fail(Code::corrupted, "the encrypted body has an unexpected header");
     }
     at = kEncryptionHeaderSize;
@@ -97,20 +97,20 @@ void Decoding::cut(std::string& plain, std::size_t from) {
   const std::size_t skipped = std::min<Bytes>(plain.size() - from, plan_.skip_plain);
   plain.erase(from, skipped);
   plan_.skip_plain -= skipped;
-  if (!plan_.whole && plain.size() - from > plan_.plain_size - given_) {
-    plain.resize(from + (plan_.plain_size - given_));
+  if (!plan_.whole && plain.size() - from > plan_.plain_size - returned_) {
+    plain.resize(from + (plan_.plain_size - returned_));
   }
-  given_ += plain.size() - from;
+  returned_ += plain.size() - from;
 }
 
 Result<void> Decoding::end() {
-  if (given_ != plan_.plain_size) return cut_off();
+  if (returned_ != plan_.plain_size) return cut_off();
   if (cipher_ && plan_.first_chunk != plan_.chunks) return cut_off();
   if (decoder_) {
     if (!decoder_->ended() || !decoder_->at_border()) return cut_off();
     const ByteSpan rest = as_bytes(coded_).subspan(coded_at_);
     GODWIT_TRY(const FrameIndex index, format_of(plan_.compression).index(rest));
-    if (index.summary != FrameSummary{.plain_size = given_, .md5 = md5_.finish()}) {
+    if (index.summary != FrameSummary{.plain_size = returned_, .md5 = md5_.finish()}) {
       return fail(Code::corrupted, "the body does not match its index");
     }
   }

@@ -13,8 +13,8 @@ namespace godwit::coding {
 struct DecodingPlan {
   ByteRange stored;  ///< the stored bytes to fetch; may be empty
 
-  std::optional<EncryptionParams> seal;
-  MasterKey key;        ///< the master key named by `seal`
+  std::optional<EncryptionParams> encryption;
+  MasterKey key;        ///< the master key named by `encryption`
   bool header = false;  ///< `stored` starts with the encryption header
   std::uint64_t first_chunk = 0;
   std::uint64_t chunks = 0;  ///< number of chunks in the whole body
@@ -39,7 +39,7 @@ class Decoding {
   void add(std::string stored);
   /// Appends up to about one frame of plaintext to `plain`. If nothing is appended and `done()` is
   /// false, more input is needed. Errors: corrupted.
-  [[nodiscard]] Result<void> give(std::string& plain);
+  [[nodiscard]] Result<void> read_plaintext(std::string& plain);
   /// Returns true once all plaintext has been returned and verified.
   [[nodiscard]] bool done() const { return done_; }
 
@@ -55,7 +55,7 @@ class Decoding {
   std::string stored_;
   std::string coded_;
   std::size_t coded_at_ = 0;  // read position in `coded_`
-  Bytes given_ = 0;
+  Bytes returned_ = 0;
   Md5 md5_;
   bool ended_ = false;  // the input has ended
   bool done_ = false;

@@ -6,7 +6,7 @@ namespace godwit::coding {
 namespace {
 
 /// Number of frames stored uncompressed after a frame that did not shrink.
-constexpr std::size_t kUntried = 7;
+constexpr std::size_t kFramesToSkip = 7;
 
 }  // namespace
 
@@ -20,14 +20,14 @@ Encoder::Encoder(const Coding& coding, const CodedSoFar& before)
     index_.summary.plain_size = before.plain_size();
     md5_ = Md5(before.md5_state, before.plain_size());
   }
-  if (!coding.seal) return;
-  cipher_.emplace(coding.key, *coding.seal);
-  if (chunks_ == 0) started_ = encryption_header(*coding.seal);
+  if (!coding.encryption) return;
+  cipher_.emplace(coding.key, *coding.encryption);
+  if (chunks_ == 0) started_ = encryption_header(*coding.encryption);
 }
 
 void Encoder::add(ByteSpan plain, std::string& coded) {
   if (compression_ == Compression::none) {
-    seal(plain, coded);
+    encrypt(plain, coded);
     return;
   }
   while (!plain.empty()) {
@@ -47,21 +47,21 @@ void Encoder::add(ByteSpan plain, std::string& coded) {
 void Encoder::add_frame(ByteSpan plain, std::string& coded) {
   index_.summary.plain_size += plain.size();
   md5_.update(plain);
-  const bool tried = untried_ == 0;
+  const bool tried = frames_to_skip_ == 0;
   const std::string frame = format_of(compression_).encode(plain, tried ? level_ : 0);
-  if (!tried) --untried_;
-  if (tried && !is_gain(plain.size(), frame.size())) untried_ = kUntried;
+  if (!tried) --frames_to_skip_;
+  if (tried && !is_gain(plain.size(), frame.size())) frames_to_skip_ = kFramesToSkip;
   index_.coded_sizes.push_back(static_cast<std::uint32_t>(frame.size()));
-  seal(as_bytes(frame), coded);
+  encrypt(as_bytes(frame), coded);
 }
 
 void Encoder::align(std::string& coded) {
   if (!cipher_ || compression_ == Compression::none) return;
-  std::size_t room = kChunkSize - chunk_.size();
-  if (room > 0) {
-    if (room < kMinPadding) room += kChunkSize;
-    seal(as_bytes(format_of(compression_).padding(room)), coded);
-    index_.coded_sizes.back() += static_cast<std::uint32_t>(room);
+  std::size_t gap = kChunkSize - chunk_.size();
+  if (gap > 0) {
+    if (gap < kMinPadding) gap += kChunkSize;
+    encrypt(as_bytes(format_of(compression_).padding(gap)), coded);
+    index_.coded_sizes.back() += static_cast<std::uint32_t>(gap);
   }
   // This chunk cannot be the last, because the index follows.
   encrypt_chunk(false, coded);
@@ -71,7 +71,7 @@ void Encoder::finish(std::string& coded) {
   if (compression_ != Compression::none) {
     if (!frame_.empty()) add_frame(as_bytes(frame_), coded);
     index_.summary.md5 = md5_.finish();
-    seal(as_bytes(format_of(compression_).encode(index_)), coded);
+    encrypt(as_bytes(format_of(compression_).encode(index_)), coded);
   }
   if (!cipher_) return;
   coded += started_;
@@ -79,7 +79,7 @@ void Encoder::finish(std::string& coded) {
 }
 
 /// Encrypts `bytes`. A full chunk is held back until more data shows that it is not the last.
-void Encoder::seal(ByteSpan bytes, std::string& coded) {
+void Encoder::encrypt(ByteSpan bytes, std::string& coded) {
   if (!cipher_) {
     coded += as_text(bytes);
     return;

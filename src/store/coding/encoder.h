@@ -14,8 +14,8 @@ namespace godwit::coding {
 struct Coding {
   Compression compression = Compression::none;
   int level = 0;
-  std::optional<EncryptionParams> seal;
-  MasterKey key;         ///< the master key named by `seal`
+  std::optional<EncryptionParams> encryption;
+  MasterKey key;         ///< the master key named by `encryption`
   NoncePrefix prefix{};  ///< random per process and body
 };
 
@@ -54,7 +54,7 @@ class Encoder {
 
  private:
   void add_frame(ByteSpan plain, std::string& coded);
-  void seal(ByteSpan bytes, std::string& coded);
+  void encrypt(ByteSpan bytes, std::string& coded);
   void encrypt_chunk(bool last, std::string& coded);
 
   Compression compression_;
@@ -65,7 +65,7 @@ class Encoder {
   std::string frame_;    // plaintext of the incomplete frame
   std::string chunk_;    // a chunk that is incomplete or may be the last
   std::uint64_t chunks_ = 0;
-  std::size_t untried_ = 0;  // number of upcoming frames to store uncompressed
+  std::size_t frames_to_skip_ = 0;  // number of upcoming frames to store uncompressed
   Md5 md5_;
   FrameIndex index_;
 };

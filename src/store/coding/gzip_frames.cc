@@ -17,31 +17,32 @@ constexpr std::size_t kFlags = 3;  // offset of the flags in the header
 constexpr std::byte kExtra{4};
 constexpr char kComment = 16;
 /// The end of an empty member: an empty final block, CRC 0 and size 0.
-constexpr std::string_view kNothing("\x03\0\0\0\0\0\0\0\0\0", 10);
-constexpr std::string_view kOurs = "GW";
-constexpr std::size_t kAround = kHeader.size() + 2 + kOurs.size() + 2 + kNothing.size();
+constexpr std::string_view kEmptyMemberEnd("\x03\0\0\0\0\0\0\0\0\0", 10);
+constexpr std::string_view kGodwitTag = "GW";
+constexpr std::size_t kMemberOverhead =
+    kHeader.size() + 2 + kGodwitTag.size() + 2 + kEmptyMemberEnd.size();
 constexpr std::size_t kEntry = 4;
 /// Maximum index entries per member, to keep the extra field under 64 KiB.
 constexpr std::uint64_t kMaxIndexEntries = 16'000;
 constexpr std::string_view kVersion("\x01\0", 2);
-constexpr std::size_t kSummaryMember = kAround + kVersion.size() + kSummarySize;
+constexpr std::size_t kSummaryMember = kMemberOverhead + kVersion.size() + kSummarySize;
 
 static_assert(kSummaryMember == kEndSize);
 
 std::string member_around(const std::string& field) {
   std::string bytes(kHeader);
-  add_number(bytes, kOurs.size() + 2 + field.size(), 2);
-  bytes += kOurs;
+  add_number(bytes, kGodwitTag.size() + 2 + field.size(), 2);
+  bytes += kGodwitTag;
   add_number(bytes, field.size(), 2);
   bytes += field;
-  bytes += kNothing;
+  bytes += kEmptyMemberEnd;
   return bytes;
 }
 
 /// Returns the extra field of `bytes`, which must be an empty member with a field of `size` bytes.
 Result<ByteSpan> field_of(ByteSpan bytes, std::size_t size) {
-  const auto field = [&] { return bytes.subspan(kAround - kNothing.size(), size); };
-  if (bytes.size() != kAround + size ||
+  const auto field = [&] { return bytes.subspan(kMemberOverhead - kEmptyMemberEnd.size(), size); };
+  if (bytes.size() != kMemberOverhead + size ||
       as_text(bytes) != member_around(std::string(as_text(field())))) {
     return bad_frames("the index is invalid");
   }
@@ -70,36 +71,36 @@ class Decoder final : public FrameDecoder {
       ended_ = (coded[kFlags] & kExtra) != std::byte{};
       if (ended_) return 0;
       in_frame_ = true;
-      given_ = 0;
+      returned_ = 0;
       inflateReset(&stream_);
     }
-    return go_on(coded, plain);
+    return decode_more(coded, plain);
   }
 
  private:
-  Result<std::size_t> go_on(ByteSpan coded, std::string& plain) {
+  Result<std::size_t> decode_more(ByteSpan coded, std::string& plain) {
     const std::size_t before = plain.size();
-    const std::size_t room = kFrameSize + 1 - given_;
-    plain.resize(before + room);
+    const std::size_t capacity = kFrameSize + 1 - returned_;
+    plain.resize(before + capacity);
     // zlib does not modify the input, but its API is not const-correct.
     stream_.next_in = reinterpret_cast<Bytef*>(const_cast<std::byte*>(coded.data()));
     stream_.avail_in = static_cast<uInt>(coded.size());
     stream_.next_out = reinterpret_cast<Bytef*>(plain.data() + before);
-    stream_.avail_out = static_cast<uInt>(room);
+    stream_.avail_out = static_cast<uInt>(capacity);
     const int outcome = inflate(&stream_, Z_NO_FLUSH);
     const std::size_t taken = coded.size() - stream_.avail_in;
-    given_ += room - stream_.avail_out;
-    plain.resize(before + room - stream_.avail_out);
+    returned_ += capacity - stream_.avail_out;
+    plain.resize(before + capacity - stream_.avail_out);
     if (outcome != Z_OK && outcome != Z_STREAM_END && outcome != Z_BUF_ERROR) {
       return bad_frames(stream_.msg == nullptr ? "gzip decompression failed" : stream_.msg);
     }
-    if (given_ > kFrameSize) return bad_frames("a member is too long");
+    if (returned_ > kFrameSize) return bad_frames("a member is too long");
     in_frame_ = outcome != Z_STREAM_END;
     return taken;
   }
 
   z_stream stream_{};
-  std::size_t given_ = 0;  // bytes decompressed from the current member
+  std::size_t returned_ = 0;  // bytes decompressed from the current member
   bool in_frame_ = false;
   bool ended_ = false;
 };
@@ -127,9 +128,9 @@ class GzipFrames final : public FrameFormat {
   std::string padding(std::size_t size) const override {
     std::string bytes(kHeader);
     bytes[kFlags] = kComment;
-    bytes.resize(size - kNothing.size() - 1, ' ');
+    bytes.resize(size - kEmptyMemberEnd.size() - 1, ' ');
     bytes += '\0';
-    bytes += kNothing;
+    bytes += kEmptyMemberEnd;
     return bytes;
   }
 
@@ -151,7 +152,7 @@ class GzipFrames final : public FrameFormat {
 
   Bytes index_size(std::uint64_t frames) const override {
     const std::uint64_t members = (frames + kMaxIndexEntries - 1) / kMaxIndexEntries;
-    return members * kAround + frames * kEntry + kSummaryMember;
+    return members * kMemberOverhead + frames * kEntry + kSummaryMember;
   }
   ByteRange summary_place(std::uint64_t frames) const override {
     return {index_size(frames) - kSummaryMember, kSummaryMember};
@@ -178,7 +179,7 @@ class GzipFrames final : public FrameFormat {
     GODWIT_TRY(index.summary, summary(bytes.last(kSummaryMember)));
     for (std::size_t at = 0; left > 0;) {
       const std::uint64_t entries = std::min(left, kMaxIndexEntries);
-      const std::size_t size = kAround + entries * kEntry;
+      const std::size_t size = kMemberOverhead + entries * kEntry;
       GODWIT_TRY(const ByteSpan field, field_of(bytes.subspan(at, size), entries * kEntry));
       for (std::size_t i = 0; i < entries; ++i) {
         index.coded_sizes.push_back(

@@ -1,5 +1,7 @@
 #include "store/coding/key_file.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <sstream>
 
@@ -20,7 +22,7 @@ Result<MasterKey> parse_key(const std::string& line) {
   GODWIT_CHECK(check_key_id(id));
   const auto bytes = from_base64(base64);
   if (!bytes || bytes->size() != kKeySize || !more.empty()) {
-    return fail(Error(Code::invalid_argument, "key '" + id + "' is not 32 bytes in Base64")
+    return fail(Error(Code::invalid_argument, fmt::format("key '{}' is not 32 bytes in Base64", id))
                     .with_hint("`godwit key new` prints a valid line"));
   }
   MasterKey key;
@@ -34,7 +36,7 @@ Result<std::string> path_of(World& world, const std::string& file, bool& guarded
   const auto directory = world.environment("CREDENTIALS_DIRECTORY");
   guarded = directory && directory->starts_with('/');
   if (guarded) return *directory + "/" + file;
-  return fail(Error(Code::invalid_argument, "'" + file + "' is not an absolute path")
+  return fail(Error(Code::invalid_argument, fmt::format("'{}' is not an absolute path", file))
                   .with_hint("a relative path needs $CREDENTIALS_DIRECTORY, which is not set"));
 }
 
@@ -57,14 +59,15 @@ Result<KeyRing> KeyRing::parse(std::string_view text, const std::string& file) {
   std::istringstream lines{std::string(text)};
   std::size_t number = 0;
   for (std::string line; std::getline(lines, line);) {
-    const std::string at = file + ":" + std::to_string(++number);
+    const std::string at = fmt::format("{}:{}", file, ++number);
     line.resize(std::min(line.find('#'), line.size()));
     if (line.find_first_not_of(" \t\r") == std::string::npos) continue;
     auto key = parse_key(line);
     if (!key) return fail(std::move(key).error().with_context(at));
     if (std::ranges::find(ring.keys_, key->id, &MasterKey::id) != ring.keys_.end()) {
-      return fail(Error(Code::invalid_argument, at + ": key '" + key->id + "' is defined twice")
-                      .with_hint("give the new key a different id"));
+      return fail(
+          Error(Code::invalid_argument, fmt::format("{}: key '{}' is defined twice", at, key->id))
+              .with_hint("give the new key a different id"));
     }
     ring.keys_.push_back(*key);
   }
@@ -76,9 +79,10 @@ Result<KeyRing> KeyRing::parse(std::string_view text, const std::string& file) {
 Result<const MasterKey*> KeyRing::find(const std::string& id) const {
   const auto found = std::ranges::find(keys_, id, &MasterKey::id);
   if (found != keys_.end()) return &*found;
-  return fail(Error(Code::permission_denied,
-                    "the object is encrypted with key '" + id + "', which is not in " + file_)
-                  .with_hint("add that key to the file, below the first key"));
+  return fail(
+      Error(Code::permission_denied,
+            fmt::format("the object is encrypted with key '{}', which is not in {}", id, file_))
+          .with_hint("add that key to the file, below the first key"));
 }
 
 Result<KeyRing> load_keys(World& world, const std::string& file) {
@@ -96,7 +100,7 @@ Result<KeyRing> load_keys(World& world, const std::string& file) {
 std::string new_key_line(World& world, const std::string& id) {
   KeyBytes bytes{};
   world.fill_secure_random(bytes);
-  return id + " " + to_base64(bytes);
+  return fmt::format("{} {}", id, to_base64(bytes));
 }
 
 }  // namespace godwit::coding

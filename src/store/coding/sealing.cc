@@ -41,13 +41,13 @@ KeyBytes derive(const MasterKey& key, const Salt& salt, std::string_view purpose
 }
 
 /// Builds a nonce from the prefix, the big-endian chunk number and the last-chunk flag.
-Nonce nonce_of(ByteSpan prefix, ChunkPosition place) {
+Nonce nonce_of(ByteSpan prefix, ChunkPosition position) {
   Nonce nonce{};
   std::ranges::copy(prefix, nonce.begin());
   for (std::size_t i = 0; i < kNumberSize; ++i) {
-    nonce[kNonceSize - 2 - i] = static_cast<std::byte>(place.number >> (8 * i));
+    nonce[kNonceSize - 2 - i] = static_cast<std::byte>(position.number >> (8 * i));
   }
-  nonce.back() = std::byte{place.last};
+  nonce.back() = std::byte{position.last};
   return nonce;
 }
 
@@ -139,16 +139,16 @@ ChunkCipher::ChunkCipher(const MasterKey& key, const EncryptionParams& seal)
 ChunkCipher::ChunkCipher(ChunkCipher&&) noexcept = default;
 ChunkCipher::~ChunkCipher() = default;
 
-void ChunkCipher::seal(const NoncePrefix& prefix, ChunkPosition place, ByteSpan plain,
+void ChunkCipher::seal(const NoncePrefix& prefix, ChunkPosition position, ByteSpan plain,
                        std::string& encrypted) {
-  must(place.number >> (8 * kNumberSize) == 0);
+  must(position.number >> (8 * kNumberSize) == 0);
   encrypted += as_text(prefix);
-  impl_->cipher.seal(nonce_of(prefix, place), plain, encrypted);
+  impl_->cipher.seal(nonce_of(prefix, position), plain, encrypted);
 }
 
-Result<void> ChunkCipher::open(ChunkPosition place, ByteSpan encrypted, std::string& plain) {
+Result<void> ChunkCipher::open(ChunkPosition position, ByteSpan encrypted, std::string& plain) {
   if (encrypted.size() < kAroundChunk) return decryption_failed();
-  const Nonce nonce = nonce_of(encrypted.first(sizeof(NoncePrefix)), place);
+  const Nonce nonce = nonce_of(encrypted.first(sizeof(NoncePrefix)), position);
   if (!impl_->cipher.open(nonce, encrypted.subspan(sizeof(NoncePrefix)), plain))
     return decryption_failed();
   return {};

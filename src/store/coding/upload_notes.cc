@@ -1,5 +1,7 @@
 #include "store/coding/upload_notes.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <iterator>
 #include <optional>
@@ -51,17 +53,15 @@ bool add_next(UploadSoFar& so_far, const SentNotes& notes, std::span<const PartI
 }  // namespace
 
 std::string note_of(const SentPart& part) {
-  std::ostringstream note;
-  note << kSent << ' ' << part.info.number << ' ' << part.info.size << ' ' << part.info.etag << ' '
-       << part.offset << ' ' << part.first_frame << ' ' << to_base64(part.md5_state);
-  for (const std::uint32_t size : part.frames) note << ' ' << size;
-  return note.str();
+  std::string note =
+      fmt::format("{} {} {} {} {} {} {}", kSent, part.info.number, part.info.size, part.info.etag,
+                  part.offset, part.first_frame, to_base64(part.md5_state));
+  for (const std::uint32_t size : part.frames) note += fmt::format(" {}", size);
+  return note;
 }
 
 std::string note_of(const PartInfo& part) {
-  std::ostringstream note;
-  note << kPut << ' ' << part.number << ' ' << part.size << ' ' << part.etag;
-  return note.str();
+  return fmt::format("{} {} {} {}", kPut, part.number, part.size, part.etag);
 }
 
 UploadSoFar read_notes(std::span<const std::string> notes, std::span<const PartInfo> arrived,
@@ -83,7 +83,7 @@ UploadSoFar read_notes(std::span<const std::string> notes, std::span<const PartI
   }
   while (add_next(so_far, sent, arrived)) {
   }
-  if (coding.seal && so_far.sent_size > 0) {
+  if (coding.encryption && so_far.sent_size > 0) {
     so_far.coded.chunks = (so_far.sent_size - kEncryptionHeaderSize) / kEncryptedChunkSize;
   }
   return so_far;

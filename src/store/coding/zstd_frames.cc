@@ -16,14 +16,14 @@ constexpr std::uint32_t kSummaryMagic = kSkippableMagic + 7;
 constexpr std::uint32_t kTableMagic = kSkippableMagic + 0xE;
 constexpr std::uint32_t kSeekableMagic = 0x8F92EAB1;
 constexpr std::size_t kSkippableHeader = 8;
-constexpr std::string_view kOurs = "GW\x01";
-constexpr std::size_t kSummaryFrame = kSkippableHeader + kOurs.size() + kSummarySize;
+constexpr std::string_view kGodwitTag = "GW\x01";
+constexpr std::size_t kSummaryFrame = kSkippableHeader + kGodwitTag.size() + kSummarySize;
 constexpr std::size_t kEntry = 8;   // compressed and uncompressed size
 constexpr std::size_t kFooter = 9;  // number of frames, descriptor, magic
 /// Window limit for 1 MiB frames. godwit never writes a frame that needs more memory.
 constexpr int kWindowLog = 20;
 /// zstd's fastest level, which does almost no compression.
-constexpr int kAsTheyAre = -(1 << 17);
+constexpr int kFastestLevel = -(1 << 17);
 
 static_assert(kSummaryFrame + kSkippableHeader + kFooter == kEndSize);
 
@@ -50,29 +50,29 @@ class Decoder final : public FrameDecoder {
         return bad_frames("expected the start of a zstd frame");
       }
       in_frame_ = true;
-      given_ = 0;
+      returned_ = 0;
     }
-    return go_on(coded, plain);
+    return decode_more(coded, plain);
   }
 
  private:
-  Result<std::size_t> go_on(ByteSpan coded, std::string& plain) {
+  Result<std::size_t> decode_more(ByteSpan coded, std::string& plain) {
     const std::size_t before = plain.size();
     // Allow one byte more than a frame, to detect an oversized frame.
-    plain.resize(before + kFrameSize + 1 - given_);
+    plain.resize(before + kFrameSize + 1 - returned_);
     ZSTD_outBuffer out{plain.data(), plain.size(), before};
     ZSTD_inBuffer in{coded.data(), coded.size(), 0};
     const std::size_t left = ZSTD_decompressStream(context_, &out, &in);
     plain.resize(out.pos);
     if (ZSTD_isError(left) != 0) return bad_frames(ZSTD_getErrorName(left));
-    given_ += out.pos - before;
-    if (given_ > kFrameSize) return bad_frames("a frame is too long");
+    returned_ += out.pos - before;
+    if (returned_ > kFrameSize) return bad_frames("a frame is too long");
     in_frame_ = left != 0;
     return in.pos;
   }
 
   ZSTD_DCtx* context_ = ZSTD_createDCtx();
-  std::size_t given_ = 0;  // bytes decompressed from the current frame
+  std::size_t returned_ = 0;  // bytes decompressed from the current frame
   bool in_frame_ = false;
   bool ended_ = false;
 };
@@ -88,7 +88,8 @@ class ZstdFrames final : public FrameFormat {
     thread_local const Context context;
     if (context.made == nullptr) throw std::bad_alloc();
     ZSTD_CCtx_reset(context.made, ZSTD_reset_session_and_parameters);
-    ZSTD_CCtx_setParameter(context.made, ZSTD_c_compressionLevel, level == 0 ? kAsTheyAre : level);
+    ZSTD_CCtx_setParameter(context.made, ZSTD_c_compressionLevel,
+                           level == 0 ? kFastestLevel : level);
     ZSTD_CCtx_setParameter(context.made, ZSTD_c_checksumFlag, 1);
     std::string coded(ZSTD_compressBound(plain.size()), '\0');
     const std::size_t size =
@@ -111,8 +112,8 @@ class ZstdFrames final : public FrameFormat {
   std::string encode(const FrameIndex& index) const override {
     std::string bytes;
     add_number(bytes, kSummaryMagic, 4);
-    add_number(bytes, kOurs.size() + kSummarySize, 4);
-    bytes += kOurs;
+    add_number(bytes, kGodwitTag.size() + kSummarySize, 4);
+    bytes += kGodwitTag;
     add_summary(bytes, index.summary);
     add_number(bytes, kTableMagic, 4);
     add_number(bytes, index.coded_sizes.size() * kEntry + kFooter, 4);
@@ -143,8 +144,8 @@ class ZstdFrames final : public FrameFormat {
 
   Result<FrameSummary> summary(ByteSpan bytes) const override {
     const bool ours = bytes.size() == kSummaryFrame && number_at(bytes, 0, 4) == kSummaryMagic &&
-                      number_at(bytes, 4, 4) == kOurs.size() + kSummarySize &&
-                      as_text(bytes.subspan(kSkippableHeader, kOurs.size())) == kOurs;
+                      number_at(bytes, 4, 4) == kGodwitTag.size() + kSummarySize &&
+                      as_text(bytes.subspan(kSkippableHeader, kGodwitTag.size())) == kGodwitTag;
     if (!ours) return bad_frames("the summary is missing");
     return read_summary(bytes.last(kSummarySize));
   }

@@ -21,7 +21,7 @@ Result<void> FileCopy::begin() {
   GODWIT_TRY(OpenedFile opened, ends_.source->open(from_.key));
   source_ = std::move(opened.file);
   before_ = opened.stat;
-  GODWIT_TRY(beginning_, beginning_of(*source_, before_, kBeginning));
+  GODWIT_TRY(beginning_, beginning_of(*source_, before_, kPrefixLength));
   if (!from_.if_match.empty() && from_.if_match != opened.etag()) {
     return fail(Code::precondition_failed, "the source has a different version");
   }
@@ -32,8 +32,8 @@ Result<void> FileCopy::begin() {
     options_.metadata = opened.metadata();
     if (record && opened.etag() == record->content_etag) options_.content_etag = opened.etag();
   }
-  const Tree* like = from_.key == ends_.key ? ends_.source.get() : nullptr;
-  GODWIT_TRY(staged_, ends_.target->stage(ends_.key, random_, like));
+  const Tree* model_tree = from_.key == ends_.key ? ends_.source.get() : nullptr;
+  GODWIT_TRY(staged_, ends_.target->stage(ends_.key, random_, model_tree));
   return {};
 }
 

@@ -45,7 +45,7 @@ class FileCopy {
   std::unique_ptr<File> source_;
   FileStat before_;
   std::string beginning_;
-  StagedUpload staged_;
+  StagingFile staged_;
   Bytes done_ = 0;
   Bytes to_compare_ = 0;  ///< bytes at the end of the copy that remain to be compared
 };

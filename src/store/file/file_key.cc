@@ -13,7 +13,7 @@ std::unexpected<Error> refused(std::string_view why) {
 
 /// Names under `.godwit/` that higher layers use: the store's identity, the candidate to serve the
 /// group, probes, older versions, conflict losers and parts of staged uploads.
-constexpr std::string_view kMark = "group";
+constexpr std::string_view kGroupMarker = "group";
 constexpr std::string_view kCandidate = "candidate";
 constexpr std::string_view kProbes = "probes";
 constexpr std::string_view kVersions = "versions";
@@ -21,12 +21,12 @@ constexpr std::string_view kConflicts = "conflicts";
 constexpr std::string_view kStaged = "staged";
 
 /// Returns true if `key` is reserved for the file store's internal files.
-bool is_taken(std::string_view key) {
+bool is_reserved(std::string_view key) {
   if (!key.starts_with(kOwnDirectory)) return false;
   const std::string_view rest = key.substr(kOwnDirectory.size());
   if (!rest.starts_with('/')) return rest.empty();
   const std::string_view name = rest.substr(1, rest.find('/', 1) - 1);
-  if (rest.substr(1) == kMark || rest.substr(1) == kCandidate) return false;
+  if (rest.substr(1) == kGroupMarker || rest.substr(1) == kCandidate) return false;
   return name != kProbes && name != kVersions && name != kConflicts && name != kStaged;
 }
 
@@ -43,7 +43,7 @@ Result<void> check_key(std::string_view key) {
     if (slash == std::string_view::npos) break;
     rest.remove_prefix(slash + 1);
   }
-  if (is_taken(key)) return refused(".godwit/ is reserved");
+  if (is_reserved(key)) return refused(".godwit/ is reserved");
   return {};
 }
 

@@ -13,7 +13,7 @@ namespace godwit::file {
 namespace {
 
 /// Maximum directory depth. A key of 1024 bytes cannot be deeper.
-constexpr std::size_t kDeepest = 512;
+constexpr std::size_t kMaxDepth = 512;
 
 /// The remaining entries of a directory, in reverse order. Directory names end in '/' so that they
 /// sort like the keys under them.
@@ -60,7 +60,7 @@ class Walk {
       if (page.empty()) return fail(Error(stepped.error()));
       break;
     }
-    if (page.empty() && passed_over_) return fail(Error(*passed_over_));
+    if (page.empty() && first_skip_error_) return fail(Error(*first_skip_error_));
     return page;
   }
 
@@ -94,11 +94,11 @@ class Walk {
     const Result<void> stepped = take_directory(key, page);
     if (stepped) return {};
     if (stepped.error().code() == Code::permission_denied) {
-      if (key != kLostAndFound) pass_over(stepped.error());
+      if (key != kLostAndFound) record_skipped(stepped.error());
       return {};
     }
     const bool gone = stepped.error().code() == Code::not_found;
-    const Result<void> outcome = gone ? still_there(levels_.size()) : stepped;
+    const Result<void> outcome = gone ? check_not_replaced(levels_.size()) : stepped;
     if (!outcome) levels_.back().names.push_back(name);
     return outcome;
   }
@@ -118,7 +118,7 @@ class Walk {
 
   /// Checks that the first `levels` directories are still the directories that the walk entered.
   /// Only then does not_found mean a deletion: an unmounted or replaced tree must not look empty.
-  Result<void> still_there(std::size_t levels) const {
+  Result<void> check_not_replaced(std::size_t levels) const {
     for (const Level& level : std::span(levels_).first(levels)) {
       const std::string path = tree_->path_of(level.prefix);
       const Result<FileStat> now = tree_->disk().stat(path);
@@ -139,20 +139,20 @@ class Walk {
 
   Result<void> take_files(Level& level, std::vector<ListEntry>& page) {
     std::vector<std::string> names;
-    const std::size_t room = std::min(kLargestBatch, options_.page_size - page.size());
+    const std::size_t limit = std::min(kLargestBatch, options_.page_size - page.size());
     for (auto name = level.names.rbegin();
-         name != level.names.rend() && names.size() < room && !name->ends_with('/'); ++name) {
+         name != level.names.rend() && names.size() < limit && !name->ends_with('/'); ++name) {
       names.push_back(*name);
     }
     const std::string path = tree_->path_of(level.prefix);
     Result<Inspection> found = tree_->disk().inspect(path, names, kAttribute);
     if (!found && found.error().code() == Code::not_found) {
-      GODWIT_CHECK(still_there(levels_.size() - 1));
+      GODWIT_CHECK(check_not_replaced(levels_.size() - 1));
       level.names.clear();
       return {};
     }
     if (!found && found.error().code() == Code::permission_denied) {
-      pass_over(found.error());
+      record_skipped(found.error());
       level.names.resize(level.names.size() - names.size());
       return {};
     }
@@ -170,22 +170,19 @@ class Walk {
     // The file was removed after the directory was read.
     if (!facts && facts.error().code() == Code::not_found) return {};
     if (!facts && facts.error().code() == Code::permission_denied) {
-      pass_over(facts.error());
+      record_skipped(facts.error());
       return {};
     }
     if (!facts) return fail(Error(facts.error()));
     if (facts->stat.type != FileType::regular) return {};
     if (!is_utf8(key)) {
       if (tree_->options().odd_names == OddNames::skip) return {};
-      pass_over(Error(Code::invalid_argument,
-                      tree_->path_of(key) + ": the name is not UTF-8 and cannot be a key")
-                    .with_hint("rename the file, or set odd_names=skip in the URL"));
+      record_skipped(Error(Code::invalid_argument,
+                           tree_->path_of(key) + ": the name is not UTF-8 and cannot be a key")
+                         .with_hint("rename the file, or set odd_names=skip in the URL"));
       return {};
     }
-    ListEntry entry;
-    entry.key = key;
-    entry.size = facts->stat.size;
-    entry.modified = facts->stat.modified;
+    ListEntry entry{.key = key, .size = facts->stat.size, .modified = facts->stat.modified};
     entry.changed = facts->stat.changed;
     // An unreadable record does not fail the listing. Reading the object reports the error.
     const auto record =
@@ -196,32 +193,26 @@ class Walk {
     return {};
   }
 
-  void pass_over(const Error& why) {
-    if (!passed_over_) passed_over_ = why;
+  void record_skipped(const Error& why) {
+    if (!first_skip_error_) first_skip_error_ = why;
   }
 
   Result<void> take_directory(const std::string& key, std::vector<ListEntry>& page) {
-    const bool whole = options_.depth == Depth::level && key.size() > root_.size() &&
-                       key.starts_with(options_.prefix);
-    if (!whole) return enter(key);
+    const bool is_common_prefix = options_.depth == Depth::level && key.size() > root_.size() &&
+                                  key.starts_with(options_.prefix);
+    if (!is_common_prefix) return enter(key);
     if (key <= options_.start_after) return {};
-    ListEntry prefix;
-    prefix.key = key;
-    prefix.is_prefix = true;
-    page.push_back(std::move(prefix));
+    page.push_back({.key = key, .is_prefix = true});
     return {};
   }
 
   Result<void> enter(const std::string& prefix) {
     const std::string path = tree_->path_of(prefix);
-    if (levels_.size() >= kDeepest) {
+    if (levels_.size() >= kMaxDepth) {
       return fail(Code::limit_exceeded, path + ": deeper than 512 directories");
     }
-    Level level;
-    level.prefix = prefix;
     GODWIT_TRY(const FileStat stat, tree_->disk().stat(path));
-    level.device = stat.device;
-    level.inode = stat.inode;
+    Level level{.prefix = prefix, .device = stat.device, .inode = stat.inode};
     const bool loop =
         std::ranges::any_of(levels_, [&stat](const Level& above) { return is_same(above, stat); });
     if (loop) return fail(Code::invalid_argument, path + ": symbolic links form a loop");
@@ -235,8 +226,8 @@ class Walk {
         level.names.push_back(entry.name + "/");
       }
       if (type == FileType::regular && wanted(key)) level.names.push_back(entry.name);
-      const bool told = options_.left_out && (wanted(key) || may_hold(key + "/"));
-      if (type == FileType::other && told) left_out.push_back({key, name_of(entry.type)});
+      const bool is_reported = options_.left_out && (wanted(key) || may_hold(key + "/"));
+      if (type == FileType::other && is_reported) left_out.push_back({key, name_of(entry.type)});
     }
     std::ranges::move(left_out, std::back_inserter(left_out_));
     std::ranges::sort(level.names, std::greater<>());
@@ -271,24 +262,24 @@ class Walk {
   bool started_ = false;
   std::vector<Level> levels_;
   std::vector<LeftOut> left_out_;
-  std::optional<Error> passed_over_;  // first error for a skipped entry
+  std::optional<Error> first_skip_error_;  // first error for a skipped entry
 };
 
 class FileListing final : public Listing {
  public:
   FileListing(World& world, std::shared_ptr<const Tree> tree, const ListOptions& options,
-              Where place)
+              Where where)
       : world_(world),
         left_out_(options.left_out),
         walk_(std::make_shared<Walk>(std::move(tree), options)),
-        place_(std::move(place)) {}
+        where_(std::move(where)) {}
 
   Task<std::vector<ListEntry>> next(const Context& context) override {
     GODWIT_CO_CHECK(context.check());
     auto work = [walk = walk_] { return walk->next_page(); };
     Result<std::vector<ListEntry>> page = co_await run_blocking(world_, std::move(work));
     for (const auto& [key, what] : walk_->take_left_out()) left_out_(key, what);
-    if (!page) co_return fail(std::move(page).error().at(place_));
+    if (!page) co_return fail(std::move(page).error().at(where_));
     co_return page;
   }
 
@@ -296,14 +287,14 @@ class FileListing final : public Listing {
   World& world_;
   std::function<void(const std::string& key, std::string_view what)> left_out_;
   std::shared_ptr<Walk> walk_;
-  Where place_;
+  Where where_;
 };
 
 }  // namespace
 
 std::unique_ptr<Listing> list_tree(World& world, std::shared_ptr<const Tree> tree,
-                                   const ListOptions& options, Where place) {
-  return std::make_unique<FileListing>(world, std::move(tree), options, std::move(place));
+                                   const ListOptions& options, Where where) {
+  return std::make_unique<FileListing>(world, std::move(tree), options, std::move(where));
 }
 
 }  // namespace godwit::file

@@ -10,6 +10,6 @@ namespace godwit::file {
 
 /// Lists the tree in key order. Holds one sorted directory in memory per level of depth.
 [[nodiscard]] std::unique_ptr<Listing> list_tree(World& world, std::shared_ptr<const Tree> tree,
-                                                 const ListOptions& options, Where place);
+                                                 const ListOptions& options, Where where);
 
 }  // namespace godwit::file

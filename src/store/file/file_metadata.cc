@@ -1,8 +1,9 @@
 #include "store/file/file_metadata.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
-#include <cstdio>
 #include <map>
 #include <string_view>
 
@@ -105,12 +106,8 @@ std::string etag_of(const FileStat& stat, const Record* record, Trust trust) {
   const bool holds = record != nullptr && !record->content_etag.empty() &&
                      record->size == stat.size && record->modified == stat.modified;
   if (holds) return record->content_etag;
-  std::array<char, 80> text{};
-  std::snprintf(text.data(), text.size(), "f-%llx-%llx-%llx",
-                static_cast<unsigned long long>(stat.size),
-                static_cast<unsigned long long>(stat.modified.time_since_epoch().count()),
-                static_cast<unsigned long long>(stat.inode));
-  return text.data();
+  const auto mtime = static_cast<std::uint64_t>(stat.modified.time_since_epoch().count());
+  return fmt::format("f-{:x}-{:x}-{:x}", stat.size, mtime, stat.inode);
 }
 
 }  // namespace godwit::file

@@ -26,16 +26,16 @@ Task<UploadId> FileMultipart::create(const Context& context, const std::string& 
 }
 
 Task<PartInfo> FileMultipart::put_part(const Context& context, const UploadId& upload,
-                                       PartPosition place, Upload part) {
+                                       PartPosition position, Upload part) {
   GODWIT_CO_CHECK(context.check());
-  co_return co_await placed(receive_part(context, upload, place, part),
+  co_return co_await placed(receive_part(context, upload, position, part),
                             location_of(store_, "put part", upload.key));
 }
 
 Task<PartInfo> FileMultipart::receive_part(const Context& context, const UploadId& upload,
-                                           PartPosition place, Upload part) {
-  auto begin = [uploads = uploads_, upload, place, size = part.size] {
-    return uploads->begin_part(upload, place, size);
+                                           PartPosition position, Upload part) {
+  auto begin = [uploads = uploads_, upload, position, size = part.size] {
+    return uploads->begin_part(upload, position, size);
   };
   GODWIT_CO_TRY(Uploads::OpenPart open, co_await run_blocking(world_, std::move(begin)));
   HashedUpload hashed(part, open.wants_md5);
@@ -48,8 +48,8 @@ Task<PartInfo> FileMultipart::receive_part(const Context& context, const UploadI
 }
 
 Task<PartInfo> FileMultipart::copy_part(const Context& context, const UploadId& upload,
-                                        PartPosition place, const CopySource& source) {
-  co_return co_await put_copied_part(context, *this, upload, place, source);
+                                        PartPosition position, const CopySource& source) {
+  co_return co_await put_copied_part(context, *this, upload, position, source);
 }
 
 Task<std::vector<PartInfo>> FileMultipart::parts(const Context& context, const UploadId& upload) {

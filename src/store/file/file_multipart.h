@@ -16,9 +16,9 @@ class FileMultipart final : public Multipart {
   [[nodiscard]] Task<UploadId> create(const Context& context, const std::string& key,
                                       const PutOptions& options) override;
   [[nodiscard]] Task<PartInfo> put_part(const Context& context, const UploadId& upload,
-                                        PartPosition place, Upload part) override;
+                                        PartPosition position, Upload part) override;
   [[nodiscard]] Task<PartInfo> copy_part(const Context& context, const UploadId& upload,
-                                         PartPosition place, const CopySource& source) override;
+                                         PartPosition position, const CopySource& source) override;
   [[nodiscard]] Task<std::vector<PartInfo>> parts(const Context& context,
                                                   const UploadId& upload) override;
   [[nodiscard]] Task<PutResult> complete(const Context& context, const UploadId& upload,
@@ -33,7 +33,7 @@ class FileMultipart final : public Multipart {
   template <class F>
   [[nodiscard]] auto run(const char* operation, const std::string& key, F work);
   [[nodiscard]] Task<PartInfo> receive_part(const Context& context, const UploadId& upload,
-                                            PartPosition place, Upload part);
+                                            PartPosition position, Upload part);
 
   const Store& store_;
   World& world_;

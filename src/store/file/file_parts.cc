@@ -1,9 +1,11 @@
 #include "store/file/file_parts.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <charconv>
 #include <vector>
 
+#include "base/integer.h"
 #include "base/text.h"
 
 namespace godwit::file {
@@ -11,25 +13,20 @@ namespace {
 
 constexpr std::string_view kLineEnd = " .";
 
-bool read_word(std::string_view word, auto& number) {
-  const char* const last = word.data() + word.size();
-  const auto [end, error] = std::from_chars(word.data(), last, number);
-  return error == std::errc() && end == last;
-}
-
 /// Parses one line into `list`. `at` is the line's offset.
 void take_line(std::string_view line, Bytes at, PartList& list) {
   if (!line.ends_with(kLineEnd)) return;
   const auto words = split(line.substr(0, line.size() - kLineEnd.size()), ' ');
   PartFile part{.line = at};
-  if (words.empty() || !read_word(words[0], part.number)) return;
+  if (words.empty() || !parse_integer_into(words[0], part.number)) return;
   list.begun.insert(part.number);
   if (words.size() == 1) list.arrived.erase(part.number);
-  if (words.size() < 3 || !read_word(words[1], part.offset) || !read_word(words[2], part.size)) {
+  if (words.size() < 3 || !parse_integer_into(words[1], part.offset) ||
+      !parse_integer_into(words[2], part.size)) {
     return;
   }
   if (words.size() > 3) part.md5 = words[3];
-  if (words.size() > 4 && !read_word(words[4], part.own_file)) return;
+  if (words.size() > 4 && !parse_integer_into(words[4], part.own_file)) return;
   if (part.number == 0) {
     list.stride = part.size;
   } else {
@@ -41,8 +38,7 @@ void take_line(std::string_view line, Bytes at, PartList& list) {
 
 PartInfo PartFile::info() const {
   if (!md5.empty()) return {number, size, md5};
-  return {number, size,
-          "p-" + std::to_string(number) + "-" + std::to_string(size) + "-" + std::to_string(line)};
+  return {number, size, fmt::format("p-{}-{}-{}", number, size, line)};
 }
 
 PartList PartList::parse(std::string_view text) {
@@ -56,15 +52,14 @@ PartList PartList::parse(std::string_view text) {
 }
 
 std::string PartList::line_of(const PartFile& part) {
-  std::string line = std::to_string(part.number) + " " + std::to_string(part.offset) + " " +
-                     std::to_string(part.size);
+  std::string line = fmt::format("{} {} {}", part.number, part.offset, part.size);
   if (!part.md5.empty() || part.own_file != 0) line += " " + part.md5;
-  if (part.own_file != 0) line += " " + std::to_string(part.own_file);
+  if (part.own_file != 0) line += fmt::format(" {}", part.own_file);
   return line.append(kLineEnd);
 }
 
 std::string PartList::line_of_begun(std::uint32_t number) {
-  return std::to_string(number).append(kLineEnd);
+  return fmt::format("{}{}", number, kLineEnd);
 }
 
 std::string PartList::line_of_stride(Bytes size) { return line_of({.size = size}); }

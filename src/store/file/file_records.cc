@@ -1,7 +1,6 @@
 #include "store/file/file_records.h"
 
-#include <array>
-#include <cstdio>
+#include <fmt/format.h>
 
 #include "base/checksum.h"
 
@@ -52,19 +51,17 @@ void Records::forget(const std::string& key, std::uint64_t inode) const {
 }
 
 bool Records::has_sidecars() const {
-  if (sidecars_ == Sidecars::not_looked) {
-    Sidecars looked = Sidecars::not_looked;
+  if (sidecars_ == Sidecars::unknown) {
+    Sidecars expected = Sidecars::unknown;
     const Sidecars found = disk_.stat(directory_) ? Sidecars::some : Sidecars::none;
     // Keep the state if another thread has written a sidecar in the meantime.
-    sidecars_.compare_exchange_strong(looked, found);
+    sidecars_.compare_exchange_strong(expected, found);
   }
   return sidecars_ == Sidecars::some;
 }
 
 std::string Records::sidecar(const std::string& key, std::uint64_t inode) const {
-  std::array<char, 24> suffix{};
-  std::snprintf(suffix.data(), suffix.size(), "-%llx", static_cast<unsigned long long>(inode));
-  return directory_ + "/" + to_hex(sha256(as_bytes(key))) + suffix.data();
+  return fmt::format("{}/{}-{:x}", directory_, to_hex(sha256(as_bytes(key))), inode);
 }
 
 }  // namespace godwit::file

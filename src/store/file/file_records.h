@@ -42,8 +42,8 @@ class Records {
 
   Disk& disk_;
   std::string directory_;
-  enum class Sidecars : std::uint8_t { not_looked, none, some };
-  mutable std::atomic<Sidecars> sidecars_ = Sidecars::not_looked;
+  enum class Sidecars : std::uint8_t { unknown, none, some };
+  mutable std::atomic<Sidecars> sidecars_ = Sidecars::unknown;
 };
 
 }  // namespace godwit::file

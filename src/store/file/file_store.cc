@@ -1,9 +1,12 @@
 #include "store/file/file_store.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "base/checksum.h"
 #include "store/driver.h"
+#include "store/errors.h"
 #include "store/file/file_copy.h"
 #include "store/file/file_key.h"
 #include "store/file/file_listing.h"
@@ -16,30 +19,30 @@ namespace godwit::file {
 namespace {
 
 /// Files up to this size are read or written in a single job on the blocking pool.
-constexpr Bytes kOneVisit = 256 * kKiB;
+constexpr Bytes kMaxSingleJobSize = 256 * kKiB;
 /// The marker object that every store in a group has.
 const std::string kMarkerKey = ".godwit/group";
 
 /// An object opened for reading.
-struct Reading {
+struct OpenObject {
   ObjectInfo info;
   FileStat stat;
   std::shared_ptr<File> file;
   std::string head;  // the whole of a small file, or the start of a larger file
 };
 
-Result<std::unique_ptr<Reading>> open_file(const Tree& tree, const std::string& key) {
+Result<std::unique_ptr<OpenObject>> open_file(const Tree& tree, const std::string& key) {
   GODWIT_TRY(OpenedFile opened, tree.open(key));
-  auto reading = std::make_unique<Reading>();
-  reading->info = opened.info(key);
-  reading->stat = opened.stat;
-  reading->file = std::move(opened.file);
-  const Bytes size = reading->stat.size;
+  auto object = std::make_unique<OpenObject>();
+  object->info = opened.info(key);
+  object->stat = opened.stat;
+  object->file = std::move(opened.file);
+  const Bytes size = object->stat.size;
   if (size > 0) {
-    const Bytes most = size <= kOneVisit ? size : kBeginning;
-    GODWIT_TRY(reading->head, beginning_of(*reading->file, reading->stat, most));
+    const Bytes max_size = size <= kMaxSingleJobSize ? size : kPrefixLength;
+    GODWIT_TRY(object->head, beginning_of(*object->file, object->stat, max_size));
   }
-  return reading;
+  return object;
 }
 
 /// Returns the identifier of the current root directory. Fails if the root was replaced by a
@@ -55,8 +58,8 @@ Result<std::string> name_of_store(Disk& disk, const Tree& tree, const std::strin
 /// it to verify that it is unchanged.
 class FileBody final : public Body {
  public:
-  FileBody(World& world, std::unique_ptr<const Reading> reading, ByteRange range, Where place)
-      : world_(world), reading_(std::move(reading)), range_(range), place_(std::move(place)) {}
+  FileBody(World& world, std::unique_ptr<const OpenObject> object, ByteRange range, Where where)
+      : world_(world), object_(std::move(object)), range_(range), where_(std::move(where)) {}
 
   Task<std::size_t> read(MutableByteSpan into) override {
     const auto want = static_cast<std::size_t>(std::min<Bytes>(into.size(), range_.size - done_));
@@ -66,9 +69,9 @@ class FileBody final : public Body {
     }
     const Bytes at = range_.offset + done_;
     std::size_t count = 0;
-    if (!reading_->head.empty() && at < reading_->head.size()) {
-      count = std::min<std::size_t>(want, reading_->head.size() - at);
-      std::copy_n(as_bytes(reading_->head).begin() + static_cast<std::ptrdiff_t>(at), count,
+    if (!object_->head.empty() && at < object_->head.size()) {
+      count = std::min<std::size_t>(want, object_->head.size() - at);
+      std::copy_n(as_bytes(object_->head).begin() + static_cast<std::ptrdiff_t>(at), count,
                   into.begin());
     } else {
       GODWIT_CO_TRY(count, co_await read_file_at(at, into.first(want)));
@@ -88,21 +91,21 @@ class FileBody final : public Body {
 
  private:
   Task<std::size_t> read_file_at(Bytes at, MutableByteSpan into) {
-    auto work = [file = reading_->file, at, into] { return file->read_at(at, into); };
+    auto work = [file = object_->file, at, into] { return file->read_at(at, into); };
     Result<std::size_t> got = co_await run_blocking(world_, std::move(work));
-    if (!got) co_return fail(std::move(got).error().at(place_));
+    if (!got) co_return fail(std::move(got).error().at(where_));
     co_return got;
   }
 
   Task<void> check_unchanged() {
     checked_ = true;
-    auto work = [file = reading_->file] { return file->stat(); };
+    auto work = [file = object_->file] { return file->stat(); };
     const Result<FileStat> now = co_await run_blocking(world_, std::move(work));
-    if (!now) co_return fail(Error(now.error()).at(place_));
-    if (now->size == reading_->stat.size && now->modified == reading_->stat.modified) {
+    if (!now) co_return fail(Error(now.error()).at(where_));
+    if (now->size == object_->stat.size && now->modified == object_->stat.modified) {
       co_return Result<void>();
     }
-    if (now->size <= reading_->stat.size) co_return changed();
+    if (now->size <= object_->stat.size) co_return changed();
     GODWIT_CO_TRY(const Xxh128Digest again, co_await hash_again());
     if (again != seen_.finish()) co_return changed();
     co_return Result<void>();
@@ -110,7 +113,7 @@ class FileBody final : public Body {
 
   Task<Xxh128Digest> hash_again() {
     Xxh128 hash;
-    std::string buffer(std::min(kOneVisit, range_.size), '\0');
+    std::string buffer(std::min(kMaxSingleJobSize, range_.size), '\0');
     const MutableByteSpan space = std::as_writable_bytes(std::span(buffer));
     for (Bytes done = 0; done < range_.size;) {
       const auto want = static_cast<std::size_t>(std::min<Bytes>(space.size(), range_.size - done));
@@ -126,13 +129,13 @@ class FileBody final : public Body {
   [[nodiscard]] std::unexpected<Error> changed() const {
     return fail(Error(Code::precondition_failed, "the file changed while it was read")
                     .with(Retry::later)
-                    .at(place_));
+                    .at(where_));
   }
 
   World& world_;
-  std::unique_ptr<const Reading> reading_;
+  std::unique_ptr<const OpenObject> object_;
   ByteRange range_;
-  Where place_;
+  Where where_;
   Bytes done_ = 0;
   bool checked_ = false;
   Xxh128 seen_;  // hash of the bytes read so far
@@ -144,8 +147,10 @@ class FileStore final : public Driver, public MountPoint {
   FileStore(World& world, const TreeOptions& options, const std::string& url)
       : world_(world),
         tree_(std::make_shared<const Tree>(world.disk(), options)),
-        identity_{
-            .scheme = "file", .url = url, .service = "file", .place = "file:" + options.root + "/"},
+        identity_{.scheme = "file",
+                  .url = url,
+                  .service = "file",
+                  .place = fmt::format("file:{}/", options.root)},
         multipart_(*this, world, tree_) {
     capabilities_.put_if_absent = true;
     capabilities_.get_if_match = true;
@@ -194,17 +199,16 @@ class FileStore final : public Driver, public MountPoint {
                       const GetOptions& options) override {
     GODWIT_CO_CHECK(begin(context, "get", key));
     auto work = [tree = tree_, key] { return open_file(*tree, key); };
-    GODWIT_CO_TRY(std::unique_ptr<Reading> reading,
+    GODWIT_CO_TRY(std::unique_ptr<OpenObject> object,
                   placed(co_await run_blocking(world_, std::move(work)), "get", key));
-    if (!options.if_match.empty() && options.if_match != reading->info.etag) {
-      co_return fail(Error(Code::precondition_failed, "the object has a different version")
-                         .at(location_of(*this, "get", key)));
+    if (!options.if_match.empty() && options.if_match != object->info.etag) {
+      co_return placed<GetResult>(version_mismatch(), "get", key);
     }
     GODWIT_CO_TRY(const ByteRange range,
-                  placed(resolve_range(options, reading->info.size), "get", key));
+                  placed(resolve_range(options, object->info.size), "get", key));
     GetResult result;
-    result.info = reading->info;
-    result.body = std::make_unique<FileBody>(world_, std::move(reading), range,
+    result.info = object->info;
+    result.body = std::make_unique<FileBody>(world_, std::move(object), range,
                                              location_of(*this, "get", key));
     co_return result;
   }
@@ -213,7 +217,7 @@ class FileStore final : public Driver, public MountPoint {
                       const PutOptions& options) override {
     GODWIT_CO_CHECK(begin(context, "put", key));
     HashedUpload hashed(upload, options);
-    if (upload.size <= kOneVisit) {
+    if (upload.size <= kMaxSingleJobSize) {
       co_return placed(co_await put_small(key, hashed, options), "put", key);
     }
     co_return placed(co_await put_large(context, key, hashed, options), "put", key);
@@ -295,7 +299,7 @@ class FileStore final : public Driver, public MountPoint {
     options.content_etag = hashed.md5_or(options.content_etag);
     auto work = [tree = tree_, key, options = std::move(options), bytes = std::move(bytes),
                  random = world_.random()]() -> Result<PutResult> {
-      GODWIT_TRY(StagedUpload staged, tree->stage(key, random));
+      GODWIT_TRY(StagingFile staged, tree->stage(key, random));
       GODWIT_CHECK(staged.file->write_at(0, as_bytes(bytes)));
       return tree->commit(staged, key, options);
     };
@@ -305,11 +309,11 @@ class FileStore final : public Driver, public MountPoint {
   Task<PutResult> put_large(const Context& context, const std::string& key, HashedUpload& hashed,
                             PutOptions options) {
     auto stage = [tree = tree_, key,
-                  random = world_.random()]() -> Result<std::shared_ptr<StagedUpload>> {
-      GODWIT_TRY(StagedUpload staged, tree->stage(key, random));
-      return std::make_shared<StagedUpload>(std::move(staged));
+                  random = world_.random()]() -> Result<std::shared_ptr<StagingFile>> {
+      GODWIT_TRY(StagingFile staged, tree->stage(key, random));
+      return std::make_shared<StagingFile>(std::move(staged));
     };
-    GODWIT_CO_TRY(const std::shared_ptr<StagedUpload> staged,
+    GODWIT_CO_TRY(const std::shared_ptr<StagingFile> staged,
                   co_await run_blocking(world_, std::move(stage)));
     GODWIT_CO_CHECK(co_await receive_into(context, *staged->file, 0, hashed.upload()));
     options.content_etag = hashed.md5_or(options.content_etag);

@@ -585,7 +585,7 @@ TEST_F(FileStoreTest, a_multi_step_copy_can_be_cancelled) {
 class FileTree : public testing::Test {
  protected:
   Result<PutResult> put(const std::string& key, const PutOptions& put_options = {}) {
-    GODWIT_TRY(StagedUpload staged, tree.stage(key, ++random));
+    GODWIT_TRY(StagingFile staged, tree.stage(key, ++random));
     return tree.commit(staged, key, put_options);
   }
 
@@ -626,7 +626,7 @@ TEST_F(FileTree, a_delete_that_is_not_durable_is_not_a_success) {
 
 TEST_F(FileTree, a_copy_never_has_wider_permissions_than_its_source) {
   const auto source = std::make_shared<const Tree>(world.disk(), TreeOptions{.root = "/source"});
-  StagedUpload staged = source->stage("d/a", ++random).value();
+  StagingFile staged = source->stage("d/a", ++random).value();
   ASSERT_TRUE(source->commit(staged, "d/a", {}));
   const std::map<std::string, std::uint32_t> modes = {{"", 0750}, {"/d", 0700}, {"/d/a", 0640}};
   for (const auto& [name, mode] : modes) {
@@ -658,7 +658,7 @@ TEST_F(FileTree, a_copy_never_has_wider_permissions_than_its_source) {
 class CopyOfLog : public FileTree {
  protected:
   CopyOfLog() {
-    StagedUpload staged = tree.stage("log", ++random).value();
+    StagingFile staged = tree.stage("log", ++random).value();
     EXPECT_TRUE(staged.file->write_at(0, as_bytes("old lines")));
     EXPECT_TRUE(tree.commit(staged, "log", {}));
     EXPECT_TRUE(copy.begin());

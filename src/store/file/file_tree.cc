@@ -1,9 +1,10 @@
 #include "store/file/file_tree.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <cctype>
-#include <cstdio>
 #include <utility>
 
 #include "store/byte_metadata.h"
@@ -34,8 +35,7 @@ std::string with_other_case(std::string path) {
   return path;
 }
 
-/// Returns true if two names may be equal ignoring case. Assumes that all non-ASCII bytes may
-/// match.
+/// Returns true if two names may be equal ignoring case. Any two non-ASCII bytes count as equal.
 bool may_fold(std::string_view a, std::string_view b) {
   return std::ranges::equal(a, b, [](unsigned char x, unsigned char y) {
     return std::tolower(x) == std::tolower(y) || (x >= 0x80 && y >= 0x80);
@@ -45,12 +45,12 @@ bool may_fold(std::string_view a, std::string_view b) {
 constexpr const char* kPathConflictHint =
     "remove the conflicting path; sync --delete does so if the path is not in the source";
 
-constexpr std::uint32_t kOwnersAll = 0700;
-constexpr std::uint32_t kEverybodysAll = 0777;
+constexpr std::uint32_t kOwnerBits = 0700;
+constexpr std::uint32_t kPermissionBits = 0777;
 
 /// Strips the setuid, setgid and sticky bits, which must not be copied.
 Permissions without_setuid(Permissions permissions) {
-  permissions.mode &= kEverybodysAll;
+  permissions.mode &= kPermissionBits;
   return permissions;
 }
 
@@ -60,54 +60,49 @@ Links links_of(SymlinkPolicy symlinks) {
 
 }  // namespace
 
-StagedUpload::StagedUpload(StagedUpload&& other) noexcept
+StagingFile::StagingFile(StagingFile&& other) noexcept
     : path(std::exchange(other.path, {})),
       file(std::move(other.file)),
       disk(other.disk),
       spare_path(std::move(other.spare_path)),
       described(other.described),
       synced(other.synced),
-      like(other.like),
+      model_tree(other.model_tree),
       permissions(other.permissions) {}
 
-StagedUpload& StagedUpload::operator=(StagedUpload&& other) noexcept {
+StagingFile& StagingFile::operator=(StagingFile&& other) noexcept {
   std::swap(path, other.path);
   std::swap(file, other.file);
   std::swap(disk, other.disk);
   std::swap(spare_path, other.spare_path);
   std::swap(described, other.described);
   std::swap(synced, other.synced);
-  std::swap(like, other.like);
+  std::swap(model_tree, other.model_tree);
   std::swap(permissions, other.permissions);
   return *this;
 }
 
-StagedUpload::~StagedUpload() {
+StagingFile::~StagingFile() {
   if (!path.empty()) (void)disk->remove_file(path);
 }
 
 Metadata OpenedFile::metadata() const {
   if (!record) return {};
-  Metadata said = record->metadata;
+  Metadata recorded = record->metadata;
   const bool changed = record->size != stat.size || record->modified != stat.modified;
-  if (!changed) return said;
-  for (const char* name : kMetadataOfBytes) said.user.erase(name);
-  return said;
+  if (!changed) return recorded;
+  for (const char* name : kMetadataOfBytes) recorded.user.erase(name);
+  return recorded;
 }
 
 ObjectInfo OpenedFile::info(const std::string& key) const {
-  ObjectInfo info;
-  info.key = key;
-  info.size = stat.size;
-  info.modified = stat.modified;
-  info.etag = etag();
+  ObjectInfo info{key, stat.size, etag(), stat.modified, metadata()};
   info.permissions = stat.permissions;
-  info.metadata = metadata();
   return info;
 }
 
-Result<std::string> beginning_of(File& file, const FileStat& stat, Bytes most) {
-  std::string bytes(std::min(most, stat.size), '\0');
+Result<std::string> beginning_of(File& file, const FileStat& stat, Bytes max_size) {
+  std::string bytes(std::min(max_size, stat.size), '\0');
   GODWIT_TRY(const std::size_t count, file.read_at(0, std::as_writable_bytes(std::span(bytes))));
   GODWIT_TRY(const FileStat now, file.stat());
   if (count == bytes.size() && now.size == stat.size && now.modified == stat.modified) return bytes;
@@ -124,7 +119,7 @@ Tree::Tree(Disk& disk, const TreeOptions& options)
                  [this] { return sync_names(own_path("unflushed")); }) {}
 
 std::string Tree::own_path(const std::string& name) const {
-  return options_.root + "/" + std::string(kOwnDirectory) + "/" + name;
+  return fmt::format("{}/{}/{}", options_.root, kOwnDirectory, name);
 }
 
 Result<void> Tree::check_root() const {
@@ -151,17 +146,18 @@ Result<FileStat> Tree::stat(const std::string& key) const {
 }
 
 Result<ObjectInfo> Tree::info(const std::string& key) const {
-  return check_root_on_error(look(key));
+  return check_root_on_error(read_info(key));
 }
 
-Result<ObjectInfo> Tree::look(const std::string& key) const {
+Result<ObjectInfo> Tree::read_info(const std::string& key) const {
   const std::string path = path_of(key);
   const std::array<std::string, 1> name = {path.substr(path.find_last_of('/') + 1)};
   GODWIT_TRY(Inspection found, disk_.inspect(parent_of(path), name, kAttribute));
   GODWIT_TRY(const FileFacts facts, std::move(found.entries.front()));
   if (facts.stat.type != FileType::regular) return no_file();
   GODWIT_TRY(const bool exact, has_exactly(key));
-  if (!exact) return fail(Code::not_found, "the existing file differs from '" + key + "' in case");
+  if (!exact)
+    return fail(Code::not_found, fmt::format("the existing file differs from '{}' in case", key));
   OpenedFile file;
   file.stat = facts.stat;
   GODWIT_TRY(file.record, records_.read(key, facts.stat, facts.attribute));
@@ -198,19 +194,17 @@ Result<void> Tree::flush() const {
   return unflushed_.flush(options_.root);
 }
 
-Result<StagedUpload> Tree::stage(const std::string& key, std::uint64_t random,
-                                 const Tree* like) const {
-  std::array<char, 32> name{};
-  std::snprintf(name.data(), name.size(), "tmp/%016llx", static_cast<unsigned long long>(random));
-  StagedUpload staged;
+Result<StagingFile> Tree::stage(const std::string& key, std::uint64_t random,
+                                const Tree* model_tree) const {
+  StagingFile staged;
   staged.disk = &disk_;
-  staged.like = like;
-  staged.spare_path = own_path(name.data());
-  auto file = unnamed(key, like);
+  staged.model_tree = model_tree;
+  staged.spare_path = own_path(fmt::format("tmp/{:016x}", random));
+  auto file = unnamed(key, model_tree);
   if (!file && file.error().code() == Code::unsupported) {
     file = disk_.open(staged.spare_path, OpenMode::write_new);
     if (!file && file.error().code() == Code::not_found) {
-      GODWIT_CHECK(check_root_on_error(make_directories("", like)));
+      GODWIT_CHECK(check_root_on_error(make_directories("", model_tree)));
       GODWIT_CHECK(check_root_on_error(make_staging_directory()));
       file = disk_.open(staged.spare_path, OpenMode::write_new);
     }
@@ -224,27 +218,27 @@ Result<StagedUpload> Tree::stage(const std::string& key, std::uint64_t random,
 
 /// Creates an anonymous file in the key's directory, because file systems allocate by directory.
 /// Uses the root if that directory does not exist yet, so that a failed put leaves no directory.
-Result<std::unique_ptr<File>> Tree::unnamed(const std::string& key, const Tree* like) const {
+Result<std::unique_ptr<File>> Tree::unnamed(const std::string& key, const Tree* model_tree) const {
   if (!has_unnamed_) return fail(Code::unsupported, "");
   auto file = disk_.open_unnamed(parent_of(path_of(key)));
   if (!file && file.error().code() == Code::not_found) {
     file = disk_.open_unnamed(path_of(""));
   }
   if (!file && file.error().code() == Code::not_found) {
-    GODWIT_CHECK(make_directories("", like));
+    GODWIT_CHECK(make_directories("", model_tree));
     file = disk_.open_unnamed(path_of(""));
   }
   if (!file && file.error().code() == Code::unsupported) has_unnamed_ = false;
   return file;
 }
 
-Result<void> Tree::make_directories(const std::string& key, const Tree* like) const {
-  if (like == nullptr) return disk_.make_directory(parent_of(path_of(key)), Access::shared);
+Result<void> Tree::make_directories(const std::string& key, const Tree* model_tree) const {
+  if (model_tree == nullptr) return disk_.make_directory(parent_of(path_of(key)), Access::shared);
   for (std::size_t end = 0; end != std::string::npos; end = key.find('/', end + 1)) {
     const std::string directory = key.substr(0, end);
     const std::string path = end == 0 ? parent_of(path_of("")) : path_of(directory);
     if (disk_.stat(path)) continue;
-    const Result<FileStat> model = like->disk().stat(like->path_of(directory));
+    const Result<FileStat> model = model_tree->disk().stat(model_tree->path_of(directory));
     GODWIT_CHECK(model ? make_directory_like(path, model->permissions)
                        : disk_.make_directory(path, Access::shared));
   }
@@ -257,7 +251,7 @@ Result<void> Tree::make_directory_like(const std::string& path, const Permission
   GODWIT_TRY(const std::unique_ptr<File> made, disk_.open(path, OpenMode::read));
   Permissions wanted = model;
   // The owner needs full access to create files in the directory.
-  wanted.mode |= kOwnersAll;
+  wanted.mode |= kOwnerBits;
   return made->set_permissions(wanted);
 }
 
@@ -283,7 +277,7 @@ Result<Tree::Name> Tree::look_up(const std::string& path) const {
 
 // Comparing inode numbers would not work: FUSE gives each looked-up name its own.
 void Tree::learn_case(const std::string& path) const {
-  if (case_ != Case::not_looked) return;
+  if (case_ != Case::unknown) return;
   const std::string other = with_other_case(path);
   if (path.compare(other) == 0) return;  // the name has no letters to probe with
   if (!disk_.stat(path)) return;
@@ -313,7 +307,7 @@ Result<bool> Tree::has_exactly(const std::string& key) const {
 }
 
 /// Links an anonymous staging file into the owner-only `.godwit/tmp`.
-Result<void> Tree::give_name(StagedUpload& staged) const {
+Result<void> Tree::link_to_staging_directory(StagingFile& staged) const {
   Result<void> linked = disk_.link(*staged.file, staged.spare_path);
   if (!linked && linked.error().code() == Code::not_found) {
     GODWIT_CHECK(make_staging_directory());
@@ -325,22 +319,23 @@ Result<void> Tree::give_name(StagedUpload& staged) const {
 
 /// Moves the staging file to `to`. An anonymous file can be linked to an unused name directly, but
 /// needs a temporary name to replace an existing file.
-Result<void> Tree::move(StagedUpload& staged, const std::string& to, OnExisting on_existing) const {
+Result<void> Tree::move(StagingFile& staged, const std::string& to, OnExisting on_existing) const {
   if (staged.path.empty()) {
     Result<void> linked = disk_.link(*staged.file, to);
     const bool there = !linked && linked.error().code() == Code::precondition_failed;
     if (!there || on_existing == OnExisting::fail) return linked;
-    GODWIT_CHECK(give_name(staged));
+    GODWIT_CHECK(link_to_staging_directory(staged));
   }
   if (on_existing == OnExisting::replace) {
     const Result<FileStat> there = disk_.stat(to);
-    if (there && there->type == FileType::regular) GODWIT_CHECK(take_over(staged, *there));
+    if (there && there->type == FileType::regular)
+      GODWIT_CHECK(prepare_replacement(staged, *there));
   }
   return disk_.rename(staged.path, to, on_existing);
 }
 
 /// Prepares the staging file to replace an existing file: sets permissions and syncs if needed.
-Result<void> Tree::take_over(StagedUpload& staged, const FileStat& replaced) const {
+Result<void> Tree::prepare_replacement(StagingFile& staged, const FileStat& replaced) const {
   const Permissions& found = replaced.permissions;
   const Permissions wanted =
       without_setuid(staged.permissions ? replacing(found, *staged.permissions) : found);
@@ -354,13 +349,13 @@ Result<void> Tree::take_over(StagedUpload& staged, const FileStat& replaced) con
   return {};
 }
 
-Result<void> Tree::move_into_place(StagedUpload& staged, const std::string& key,
+Result<void> Tree::move_into_place(StagingFile& staged, const std::string& key,
                                    OnExisting on_existing) const {
   const std::string to = path_of(key);
   Result<void> moved = move(staged, to, on_existing);
   if (moved) return moved;
   if (moved.error().code() == Code::not_found) {
-    GODWIT_CHECK(make_directories(key, staged.like));
+    GODWIT_CHECK(make_directories(key, staged.model_tree));
   } else if (!remove_empty_tree(to)) {
     return moved;
   }
@@ -373,10 +368,10 @@ bool Tree::remove_empty_tree(const std::string& directory) const {
   if (options_.symlinks == SymlinkPolicy::follow) return false;
   const Result<std::vector<DirectoryEntry>> entries = disk_.list(directory);
   if (!entries) return false;
-  const bool hollow = std::ranges::all_of(*entries, [&](const DirectoryEntry& entry) {
+  const bool has_no_files = std::ranges::all_of(*entries, [&](const DirectoryEntry& entry) {
     return entry.type == FileType::directory && remove_empty_tree(directory + "/" + entry.name);
   });
-  if (!hollow) return false;
+  if (!has_no_files) return false;
   forget_durable_dirs(directory);
   return disk_.remove_directory(directory).has_value();
 }
@@ -415,9 +410,11 @@ Result<void> Tree::sync_names(std::string directory) const {
 Result<void> Tree::check_free(const std::string& key) const {
   const auto there = disk_.stat(path_of(key));
   if (there && there->type == FileType::directory) {
-    return fail(Error(Code::invalid_argument,
-                      "a directory has this name: '" + key + "' cannot be both a file and a prefix")
-                    .with_hint(kPathConflictHint));
+    return fail(
+        Error(
+            Code::invalid_argument,
+            fmt::format("a directory has this name: '{}' cannot be both a file and a prefix", key))
+            .with_hint(kPathConflictHint));
   }
   for (std::size_t end = key.find('/'); end != std::string::npos; end = key.find('/', end + 1)) {
     const std::string above = key.substr(0, end);
@@ -425,20 +422,22 @@ Result<void> Tree::check_free(const std::string& key) const {
     if (!found) break;
     if (found->type == FileType::directory) continue;
     return fail(Error(Code::invalid_argument,
-                      "'" + above + "' is not a directory and cannot contain objects")
+                      fmt::format("'{}' is not a directory and cannot contain objects", above))
                     .with_hint(kPathConflictHint));
   }
   return {};
 }
 
-Result<void> Tree::place(StagedUpload& staged, const std::string& key,
-                         OnExisting on_existing) const {
+Result<void> Tree::publish(StagingFile& staged, const std::string& key,
+                           OnExisting on_existing) const {
   const std::string to = path_of(key);
   GODWIT_TRY(const bool exact, has_exactly(key));
   if (!exact) {
-    return fail(Error(Code::invalid_argument, "the file system is case-insensitive: '" + key +
-                                                  "' collides with another key")
-                    .with_hint(kPathConflictHint));
+    return fail(
+        Error(
+            Code::invalid_argument,
+            fmt::format("the file system is case-insensitive: '{}' collides with another key", key))
+            .with_hint(kPathConflictHint));
   }
   Result<void> moved = move_into_place(staged, key, on_existing);
   if (!moved) {
@@ -452,13 +451,13 @@ Result<void> Tree::place(StagedUpload& staged, const std::string& key,
   }
   staged.path.clear();
   if (options_.fsync != Fsync::always) return {};
-  Result<void> sure = sync_names(parent_of(to));
+  Result<void> synced = sync_names(parent_of(to));
   // The new file is already visible to readers.
-  if (!sure) return fail(std::move(sure).error().with(Outcome::unknown));
+  if (!synced) return fail(std::move(synced).error().with(Outcome::unknown));
   return {};
 }
 
-Result<void> Tree::describe(StagedUpload& staged, const PutOptions& options, Bytes size) const {
+Result<void> Tree::describe(StagingFile& staged, const PutOptions& options, Bytes size) const {
   if (!options.modified) return {};
   const Record record{.metadata = options.metadata,
                       .content_etag = options.content_etag,
@@ -471,7 +470,7 @@ Result<void> Tree::describe(StagedUpload& staged, const PutOptions& options, Byt
   return staged.file->set_modified(*options.modified);
 }
 
-Result<PutResult> Tree::commit(StagedUpload& staged, const std::string& key,
+Result<PutResult> Tree::commit(StagingFile& staged, const std::string& key,
                                const PutOptions& options) const {
   if (options.condition == Condition::matches) {
     return fail(Code::unsupported, "a file store does not support If-Match on a put");
@@ -480,9 +479,9 @@ Result<PutResult> Tree::commit(StagedUpload& staged, const std::string& key,
   GODWIT_TRY(FileStat stat, staged.file->stat());
   GODWIT_CHECK(check_device(stat));
   using Synced = Unflushed::Synced;
-  const bool at_the_end = options_.fsync == Fsync::batch;
+  const bool is_batched = options_.fsync == Fsync::batch;
   GODWIT_TRY(const Unflushed::Writing writing,
-             unflushed_.begin(at_the_end ? Synced::by_flush : Synced::by_its_writer, stat.changed));
+             unflushed_.begin(is_batched ? Synced::by_flush : Synced::by_its_writer, stat.changed));
   stat.modified = options.modified.value_or(stat.modified);
   const Record record{.metadata = options.metadata,
                       .content_etag = options.content_etag,
@@ -505,10 +504,10 @@ Result<PutResult> Tree::commit(StagedUpload& staged, const std::string& key,
   const Result<FileStat> replaced =
       records_.has_sidecars() ? disk_.stat(path_of(key)) : fail(Code::not_found, "");
   const bool exclusive = options.condition == Condition::absent;
-  const auto placed = place(staged, key, exclusive ? OnExisting::fail : OnExisting::replace);
-  const bool nowhere = !placed && placed.error().outcome() == Outcome::not_applied;
-  if (nowhere) records_.forget(key, stat.inode);
-  GODWIT_CHECK(placed);
+  const auto published = publish(staged, key, exclusive ? OnExisting::fail : OnExisting::replace);
+  const bool is_unpublished = !published && published.error().outcome() == Outcome::not_applied;
+  if (is_unpublished) records_.forget(key, stat.inode);
+  GODWIT_CHECK(published);
   if (replaced) forget_record(key, replaced->inode);
   return PutResult{etag_of(stat, &record)};
 }
@@ -517,8 +516,9 @@ Result<PutResult> Tree::commit(StagedUpload& staged, const std::string& key,
 /// loss could restore the file without its record.
 void Tree::forget_record(const std::string& key, std::uint64_t inode) const {
   if (!records_.has_sidecars()) return;
-  const bool sure = options_.fsync != Fsync::batch || disk_.sync_directory(parent_of(path_of(key)));
-  if (sure) records_.forget(key, inode);
+  const bool is_durable =
+      options_.fsync != Fsync::batch || disk_.sync_directory(parent_of(path_of(key)));
+  if (is_durable) records_.forget(key, inode);
 }
 
 void Tree::forget_durable_dirs(const std::string& directory) const {

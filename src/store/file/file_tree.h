@@ -43,22 +43,22 @@ struct TreeOptions {
 class Tree;
 
 /// A staging file for a new object. Removed on destruction unless committed.
-struct StagedUpload {
+struct StagingFile {
   std::string path;  ///< empty while the file is anonymous
   std::unique_ptr<File> file;
   Disk* disk = nullptr;
   std::string spare_path;  ///< temporary name, used if the file has to be renamed into place
   bool described = false;  ///< the record is already written
   bool synced = false;     ///< with Fsync::batch: the data is already durable
-  /// New directories copy the permissions of their namesakes in this tree. If null, the umask
+  /// New directories get the permissions of the same paths in this tree. If null, the umask
   /// applies.
-  const Tree* like = nullptr;
+  const Tree* model_tree = nullptr;
   std::optional<Permissions> permissions;  ///< the source's permissions, if the source is a file
 
-  StagedUpload() = default;
-  StagedUpload(StagedUpload&& other) noexcept;
-  StagedUpload& operator=(StagedUpload&& other) noexcept;
-  ~StagedUpload();
+  StagingFile() = default;
+  StagingFile(StagingFile&& other) noexcept;
+  StagingFile& operator=(StagingFile&& other) noexcept;
+  ~StagingFile();
 };
 
 /// A file opened for reading, with its state at the time of opening.
@@ -77,10 +77,10 @@ struct OpenedFile {
 };
 
 /// Length of the prefix that is compared to distinguish a rewritten file from an appended file.
-inline constexpr Bytes kBeginning = 4 * kKiB;
-/// Reads up to `most` bytes from the start of a file.
+inline constexpr Bytes kPrefixLength = 4 * kKiB;
+/// Reads up to `max_size` bytes from the start of a file.
 /// Errors: a retryable precondition_failed if the file no longer matches `stat`.
-[[nodiscard]] Result<std::string> beginning_of(File& file, const FileStat& stat, Bytes most);
+[[nodiscard]] Result<std::string> beginning_of(File& file, const FileStat& stat, Bytes max_size);
 
 /// The blocking operations of the file store: paths, staging files and records. Call on the
 /// blocking pool. Accesses nothing outside the root unless symbolic links are followed.
@@ -114,20 +114,20 @@ class Tree {
   [[nodiscard]] Result<OpenedFile> open(const std::string& key) const;
 
   /// Creates an invisible staging file for `key`. Prefers an anonymous file, which vanishes in a
-  /// crash, and falls back to a file in `.godwit/tmp` named after `random`. For `like`, see
-  /// `StagedUpload`.
-  [[nodiscard]] Result<StagedUpload> stage(const std::string& key, std::uint64_t random,
-                                           const Tree* like = nullptr) const;
+  /// crash, and falls back to a file in `.godwit/tmp` named after `random`. For `model_tree`, see
+  /// `StagingFile`.
+  [[nodiscard]] Result<StagingFile> stage(const std::string& key, std::uint64_t random,
+                                          const Tree* model_tree = nullptr) const;
   /// Writes the record and mtime ahead of `commit`, if `options.modified` is known, so that one
   /// sync covers them and the data.
-  [[nodiscard]] Result<void> describe(StagedUpload& staged, const PutOptions& options,
+  [[nodiscard]] Result<void> describe(StagingFile& staged, const PutOptions& options,
                                       Bytes size) const;
   /// Sets the staging file's record, permissions and mtime, syncs according to the `Fsync` policy,
   /// and atomically publishes the file as `key`. Removes empty directories that are in the way.
   /// Errors: precondition_failed; no_space; invalid_argument if `key` is a directory, a parent is a
   /// file, or a name differs only in case on a case-insensitive file system. Never not_found. The
   /// outcome is unknown if the file is visible but a power loss could still undo the change.
-  [[nodiscard]] Result<PutResult> commit(StagedUpload& staged, const std::string& key,
+  [[nodiscard]] Result<PutResult> commit(StagingFile& staged, const std::string& key,
                                          const PutOptions& options) const;
   /// Makes the entries of `directory` durable, and the path that leads to it. Costs one sync, plus
   /// one per ancestor on the first call for a directory.
@@ -141,7 +141,7 @@ class Tree {
  private:
   template <class T>
   [[nodiscard]] Result<T> check_root_on_error(Result<T> result) const;
-  [[nodiscard]] Result<ObjectInfo> look(const std::string& key) const;
+  [[nodiscard]] Result<ObjectInfo> read_info(const std::string& key) const;
   enum class Name : std::uint8_t { free, taken, taken_in_another_case };
   /// Searches the parent directory's listing for the last component of `path`.
   [[nodiscard]] Result<Name> look_up(const std::string& path) const;
@@ -152,22 +152,23 @@ class Tree {
   [[nodiscard]] Result<bool> has_exactly(const std::string& key) const;
   /// Fails with invalid_argument if `key` is a directory or a parent of `key` is not a directory.
   [[nodiscard]] Result<void> check_free(const std::string& key) const;
-  [[nodiscard]] Result<void> place(StagedUpload& staged, const std::string& key,
-                                   OnExisting on_existing) const;
+  [[nodiscard]] Result<void> publish(StagingFile& staged, const std::string& key,
+                                     OnExisting on_existing) const;
   /// Creates the root and the parent directories of `key`, if missing.
-  [[nodiscard]] Result<void> make_directories(const std::string& key, const Tree* like) const;
+  [[nodiscard]] Result<void> make_directories(const std::string& key, const Tree* model_tree) const;
   [[nodiscard]] Result<void> make_directory_like(const std::string& path,
                                                  const Permissions& model) const;
   [[nodiscard]] bool remove_empty_tree(const std::string& directory) const;
   [[nodiscard]] Result<std::unique_ptr<File>> unnamed(const std::string& key,
-                                                      const Tree* like) const;
+                                                      const Tree* model_tree) const;
   [[nodiscard]] Result<void> make_staging_directory() const;
-  [[nodiscard]] Result<void> give_name(StagedUpload& staged) const;
+  [[nodiscard]] Result<void> link_to_staging_directory(StagingFile& staged) const;
   [[nodiscard]] Result<void> check_device(const FileStat& staged) const;
-  [[nodiscard]] Result<void> move(StagedUpload& staged, const std::string& to,
+  [[nodiscard]] Result<void> move(StagingFile& staged, const std::string& to,
                                   OnExisting on_existing) const;
-  [[nodiscard]] Result<void> take_over(StagedUpload& staged, const FileStat& replaced) const;
-  [[nodiscard]] Result<void> move_into_place(StagedUpload& staged, const std::string& key,
+  [[nodiscard]] Result<void> prepare_replacement(StagingFile& staged,
+                                                 const FileStat& replaced) const;
+  [[nodiscard]] Result<void> move_into_place(StagingFile& staged, const std::string& key,
                                              OnExisting on_existing) const;
   void forget_record(const std::string& key, std::uint64_t inode) const;
   [[nodiscard]] Result<void> sync_removal(std::string directory) const;
@@ -178,8 +179,8 @@ class Tree {
   TreeOptions options_;
   Records records_;
   Unflushed unflushed_;
-  enum class Case : std::uint8_t { not_looked, kept, folded };
-  mutable std::atomic<Case> case_ = Case::not_looked;
+  enum class Case : std::uint8_t { unknown, kept, folded };
+  mutable std::atomic<Case> case_ = Case::unknown;
   mutable std::atomic<bool> has_unnamed_ = true;
   mutable std::atomic<std::uint64_t> device_ = 0;  // the root's device; 0 until known
   mutable std::mutex mutex_;

@@ -1,8 +1,9 @@
 #include "store/file/file_unflushed.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
-#include <cstdio>
 #include <limits>
 #include <nlohmann/json.hpp>
 #include <utility>
@@ -24,32 +25,33 @@ constexpr Duration kMargin = 2s;
 /// Assumed length of an interrupted run if the clock went backwards across the power loss.
 constexpr Duration kMaxRunDuration = 24h * 7;
 
-struct Text {
+struct MarkerContents {
   std::string boot;
   WallTime since{};
   std::optional<WallTime> until;
 };
 
-std::string encode(const Text& note) {
+std::string encode(const MarkerContents& marker) {
   nlohmann::json json = {{"format", kMarkerFormat},
-                         {"boot", note.boot},
-                         {"since", note.since.time_since_epoch().count()}};
-  if (note.until) json["until"] = note.until->time_since_epoch().count();
+                         {"boot", marker.boot},
+                         {"since", marker.since.time_since_epoch().count()}};
+  if (marker.until) json["until"] = marker.until->time_since_epoch().count();
   return json.dump() + "\n";
 }
 
 /// Parses a marker. Markers are written atomically, so a malformed marker puts all files in doubt.
-Text parse_marker(const std::string& text) {
-  Text all{.boot = {}, .since = WallTime::min(), .until = {}};
+MarkerContents parse_marker(const std::string& text) {
+  MarkerContents all{.boot = {}, .since = WallTime::min(), .until = {}};
   const auto json = nlohmann::json::parse(text, nullptr, false);
   if (!json.is_object()) return all;
   try {
     if (json.value("format", 0) != kMarkerFormat) return all;
-    Text note;
-    note.boot = json.value("boot", "");
-    note.since = WallTime(Duration(json.at("since").get<Duration::rep>()));
-    if (json.contains("until")) note.until = WallTime(Duration(json["until"].get<Duration::rep>()));
-    return note;
+    MarkerContents marker;
+    marker.boot = json.value("boot", "");
+    marker.since = WallTime(Duration(json.at("since").get<Duration::rep>()));
+    if (json.contains("until"))
+      marker.until = WallTime(Duration(json["until"].get<Duration::rep>()));
+    return marker;
   } catch (const nlohmann::json::exception&) {
     return all;
   }
@@ -83,16 +85,16 @@ Result<bool> Unflushed::in_doubt(const FileStat& file) const {
   if (no_doubts_) return false;
   const std::lock_guard lock(mutex_);
   GODWIT_CHECK(load());
-  const auto speaks_of_it = [&file](const DoubtfulRange& doubt) {
+  const auto covers_file = [&file](const DoubtfulRange& doubt) {
     return doubt.since <= file.changed && (!doubt.until || file.changed < *doubt.until);
   };
-  const auto doubt = std::ranges::find_if(doubts_, speaks_of_it);
+  const auto doubt = std::ranges::find_if(doubts_, covers_file);
   if (doubt == doubts_.end()) return false;
   if (doubt->until || file.changed <= open_at_) return true;
   // Reload: another process may have set the end time and then written this file.
   loaded_ = false;
   GODWIT_CHECK(load());
-  if (std::ranges::none_of(doubts_, speaks_of_it)) return false;
+  if (std::ranges::none_of(doubts_, covers_file)) return false;
   open_at_ = file.changed;
   return true;
 }
@@ -103,31 +105,31 @@ Result<Unflushed::Writing> Unflushed::begin(Synced synced, WallTime changed) con
   GODWIT_CHECK(load());
   if (!closed_) GODWIT_CHECK(close_doubts(changed));
   if (synced == Synced::by_its_writer) return writing;
-  const bool noted =
-      std::ranges::any_of(notes_, [changed](const Marker& note) { return note.since <= changed; });
-  if (!noted) GODWIT_CHECK(create_marker(changed - kMargin));
+  const bool is_covered = std::ranges::any_of(
+      markers_, [changed](const Marker& marker) { return marker.since <= changed; });
+  if (!is_covered) GODWIT_CHECK(create_marker(changed - kMargin));
   return writing;
 }
 
 Result<void> Unflushed::flush(const std::string& root) const {
-  std::vector<Marker> notes;
+  std::vector<Marker> markers;
   {
-    const std::lock_guard all_placed(gate_);
+    const std::lock_guard no_writers(gate_);
     const std::lock_guard lock(mutex_);
     if (lost_) return fail(Error(*lost_));
     GODWIT_CHECK(load());
-    GODWIT_CHECK(take_over_dead(notes));
-    std::ranges::move(notes_, std::back_inserter(notes));
-    notes_.clear();
+    GODWIT_CHECK(adopt_abandoned(markers));
+    std::ranges::move(markers_, std::back_inserter(markers));
+    markers_.clear();
   }
-  if (notes.empty()) return {};
+  if (markers.empty()) return {};
   const Result<void> synced = disk_.sync_all(root);
-  if (synced) return remove(notes);
+  if (synced) return remove(markers);
   const std::lock_guard lock(mutex_);
   lost_ = Error(synced.error())
               .with(Retry::never)
               .with_hint("files written by this run may not be durable; run again to recopy them");
-  condemn(notes);
+  mark_lost(markers);
   return fail(Error(*lost_));
 }
 
@@ -153,9 +155,9 @@ Result<void> Unflushed::load() const {
   for (const std::string& path : found) {
     GODWIT_TRY(const auto text, read_file_if_there(disk_, path, kMaxMarkerSize));
     if (!text) continue;
-    const Text note = parse_marker(*text);
-    if (note.boot == boot && !boot.empty() && !path.ends_with(kLost)) continue;
-    doubts.push_back({path, note.since, note.until});
+    const MarkerContents marker = parse_marker(*text);
+    if (marker.boot == boot && !boot.empty() && !path.ends_with(kLost)) continue;
+    doubts.push_back({path, marker.since, marker.until});
   }
   boot_ = boot;
   doubts_ = std::move(doubts);
@@ -196,17 +198,17 @@ Result<void> Unflushed::merge_doubts() const {
 
 /// Adopts the markers of processes that exited without flushing during the current boot. Their data
 /// is still in the page cache.
-Result<void> Unflushed::take_over_dead(std::vector<Marker>& notes) const {
+Result<void> Unflushed::adopt_abandoned(std::vector<Marker>& markers) const {
   if (boot_.empty()) return {};
   GODWIT_TRY(const std::vector<std::string> found, paths());
   for (const std::string& path : found) {
     if (path.ends_with(kLost)) continue;
-    if (std::ranges::find(notes_, path, &Marker::path) != notes_.end()) continue;
+    if (std::ranges::find(markers_, path, &Marker::path) != markers_.end()) continue;
     GODWIT_TRY(const auto text, read_file_if_there(disk_, path, kMaxMarkerSize));
-    const Text note = text ? parse_marker(*text) : Text();
-    if (note.boot != boot_) continue;
+    const MarkerContents marker = text ? parse_marker(*text) : MarkerContents();
+    if (marker.boot != boot_) continue;
     auto lock = disk_.lock(path);
-    if (lock) notes.push_back({path, note.since, *std::move(lock)});
+    if (lock) markers.push_back({path, marker.since, *std::move(lock)});
   }
   return {};
 }
@@ -216,25 +218,23 @@ Result<void> Unflushed::take_over_dead(std::vector<Marker>& notes) const {
 Result<void> Unflushed::create_marker(WallTime since) const {
   GODWIT_CHECK(disk_.make_directory(directory_, Access::shared));
   const std::string text = encode({.boot = boot_, .since = since, .until = {}});
-  auto number = static_cast<unsigned long long>(since.time_since_epoch().count());
+  auto number = static_cast<std::uint64_t>(since.time_since_epoch().count());
   for (int tries = 0; tries < kMaxAttempts; ++tries, ++number) {
-    std::array<char, 24> name{};
-    std::snprintf(name.data(), name.size(), "/%016llx", number);
-    const std::string path = directory_ + name.data();
+    const std::string path = fmt::format("{}/{:016x}", directory_, number);
     if (disk_.stat(path)) continue;
     GODWIT_CHECK(replace_file(disk_, path, as_bytes(text)));
-    GODWIT_TRY(std::shared_ptr<void> lock, hold(path, text));
+    GODWIT_TRY(std::shared_ptr<void> lock, lock_marker(path, text));
     if (!lock) continue;
     GODWIT_CHECK(sync_names_());
-    notes_.push_back({path, since, std::move(lock)});
+    markers_.push_back({path, since, std::move(lock)});
     return {};
   }
   return fail(Code::unavailable, directory_ + ": other processes are creating markers here");
 }
 
 /// Locks a new marker. Returns null if another process first adopted the marker as abandoned.
-Result<std::shared_ptr<void>> Unflushed::hold(const std::string& path,
-                                              const std::string& text) const {
+Result<std::shared_ptr<void>> Unflushed::lock_marker(const std::string& path,
+                                                     const std::string& text) const {
   auto lock = disk_.lock(path);
   if (!lock && lock.error().code() == Code::precondition_failed) return nullptr;
   if (!lock) return fail(std::move(lock).error());
@@ -245,9 +245,9 @@ Result<std::shared_ptr<void>> Unflushed::hold(const std::string& path,
   return nullptr;
 }
 
-Result<void> Unflushed::remove(const std::vector<Marker>& notes) const {
-  for (const Marker& note : notes) {
-    const Result<void> removed = disk_.remove_file(note.path);
+Result<void> Unflushed::remove(const std::vector<Marker>& markers) const {
+  for (const Marker& marker : markers) {
+    const Result<void> removed = disk_.remove_file(marker.path);
     if (!removed && removed.error().code() != Code::not_found) return removed;
   }
   // If the next power loss brought a marker back, sound files would be in doubt.
@@ -256,9 +256,9 @@ Result<void> Unflushed::remove(const std::vector<Marker>& notes) const {
 
 /// Flags the markers as lost. Only renames them, because the disk may not accept more data. If a
 /// power loss undoes the rename, the old boot ID has the same effect.
-void Unflushed::condemn(const std::vector<Marker>& notes) const {
-  for (const Marker& note : notes) {
-    (void)disk_.rename(note.path, note.path + std::string(kLost), OnExisting::replace);
+void Unflushed::mark_lost(const std::vector<Marker>& markers) const {
+  for (const Marker& marker : markers) {
+    (void)disk_.rename(marker.path, marker.path + std::string(kLost), OnExisting::replace);
   }
 }
 

@@ -64,12 +64,12 @@ class Unflushed {
   [[nodiscard]] Result<void> close_doubts(WallTime now) const;
   [[nodiscard]] Result<void> merge_doubts() const;
   [[nodiscard]] Result<void> create_marker(WallTime since) const;
-  [[nodiscard]] Result<std::shared_ptr<void>> hold(const std::string& path,
-                                                   const std::string& text) const;
+  [[nodiscard]] Result<std::shared_ptr<void>> lock_marker(const std::string& path,
+                                                          const std::string& text) const;
   [[nodiscard]] Result<std::vector<std::string>> paths() const;
-  [[nodiscard]] Result<void> take_over_dead(std::vector<Marker>& notes) const;
-  [[nodiscard]] Result<void> remove(const std::vector<Marker>& notes) const;
-  void condemn(const std::vector<Marker>& notes) const;
+  [[nodiscard]] Result<void> adopt_abandoned(std::vector<Marker>& markers) const;
+  [[nodiscard]] Result<void> remove(const std::vector<Marker>& markers) const;
+  void mark_lost(const std::vector<Marker>& markers) const;
 
   Disk& disk_;
   std::string directory_;
@@ -81,8 +81,8 @@ class Unflushed {
   mutable std::string boot_;     // boot ID; empty if unknown
   mutable std::vector<DoubtfulRange> doubts_;
   mutable std::atomic<bool> no_doubts_ = false;
-  mutable WallTime open_at_ = WallTime::min();  // latest ctime known to be in an open doubt
-  mutable std::vector<Marker> notes_;
+  mutable WallTime open_at_ = WallTime::min();  // latest ctime seen in a range without an end
+  mutable std::vector<Marker> markers_;
   mutable std::optional<Error> lost_;
 };
 

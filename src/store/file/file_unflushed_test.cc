@@ -40,7 +40,7 @@ class UnflushedTest : public testing::Test {
   }
   Result<PutResult> put(const Tree& tree, const std::string& key, const std::string& text = "x") {
     pass(10s);
-    GODWIT_TRY(StagedUpload staged, tree.stage(key, ++random));
+    GODWIT_TRY(StagingFile staged, tree.stage(key, ++random));
     GODWIT_CHECK(staged.file->write_at(0, as_bytes(text)));
     PutOptions options;
     options.content_etag = "0123456789abcdef0123456789abcdef";

@@ -1,11 +1,13 @@
 #include "store/file/file_uploads.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
-#include <cstdio>
 #include <optional>
 #include <utility>
 
+#include "store/errors.h"
 #include "store/file/file_key.h"
 
 namespace godwit::file {
@@ -20,8 +22,6 @@ bool is_id(std::string_view id) {
            return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
          });
 }
-
-std::unexpected<Error> no_upload() { return fail(Code::not_found, "there is no such upload"); }
 
 Result<void> write_text(Disk& disk, const std::string& path, const std::string& text) {
   GODWIT_TRY(const std::unique_ptr<File> file, disk.open(path, OpenMode::write_new));
@@ -50,12 +50,9 @@ Result<std::vector<PartFile>> find_parts(const PartList& list, std::span<const P
   Bytes end = 0;
   for (const PartInfo& part : wanted) {
     const auto found = list.arrived.find(part.number);
-    const bool is_it = found != list.arrived.end() && found->second.info().etag == part.etag;
-    const bool is_guessed = is_it && (list.stride || found->second.own_file != 0);
-    if (!is_it || (!is_guessed && found->second.offset != end)) {
-      return fail(Code::invalid_argument,
-                  "part " + std::to_string(part.number) + " does not match an uploaded part");
-    }
+    const bool matches = found != list.arrived.end() && found->second.info().etag == part.etag;
+    const bool is_guessed = matches && (list.stride || found->second.own_file != 0);
+    if (!matches || (!is_guessed && found->second.offset != end)) return part_mismatch(part.number);
     parts.push_back(found->second);
     end += parts.back().size;
   }
@@ -79,27 +76,26 @@ std::string Uploads::path_of(const std::string& id, std::string_view file) const
 }
 
 std::string Uploads::path_of(const std::string& id, const PartFile& part) const {
-  return path_of(id, part.own_file == 0 ? "/data" : "/part-" + std::to_string(part.own_file));
+  return path_of(id, part.own_file == 0 ? "/data" : fmt::format("/part-{}", part.own_file));
 }
 
 Result<UploadId> Uploads::create(const std::string& key, const PutOptions& options,
                                  std::uint64_t random) const {
-  std::array<char, 24> id{};
-  std::snprintf(id.data(), id.size(), "%016llx", static_cast<unsigned long long>(random));
+  const std::string id = fmt::format("{:016x}", random);
   Disk& disk = tree_->disk();
   const bool is_durable = tree_->options().fsync != Fsync::never;
-  GODWIT_CHECK(disk.make_directory(path_of(id.data(), ""), Access::owner_only));
+  GODWIT_CHECK(disk.make_directory(path_of(id, ""), Access::owner_only));
   if (options.s3_etag) {
-    GODWIT_TRY(const auto file, disk.open(path_of(id.data(), "/metadata"), OpenMode::write_new));
+    GODWIT_TRY(const auto file, disk.open(path_of(id, "/metadata"), OpenMode::write_new));
     GODWIT_CHECK(file->write_at(0, as_bytes(encode({.metadata = options.metadata}))));
     if (is_durable) GODWIT_CHECK(file->sync());
   }
-  GODWIT_CHECK(write_text(disk, path_of(id.data(), "/data"), ""));
-  GODWIT_CHECK(write_text(disk, path_of(id.data(), "/parts"), ""));
-  GODWIT_CHECK(write_text(disk, path_of(id.data(), "/key"), key));
+  GODWIT_CHECK(write_text(disk, path_of(id, "/data"), ""));
+  GODWIT_CHECK(write_text(disk, path_of(id, "/parts"), ""));
+  GODWIT_CHECK(write_text(disk, path_of(id, "/key"), key));
   // Make the entries durable, so that a power loss cannot leave listed parts without their data.
-  if (is_durable) GODWIT_CHECK(tree_->sync_names(path_of(id.data(), "")));
-  return UploadId{key, id.data(), {}};
+  if (is_durable) GODWIT_CHECK(tree_->sync_names(path_of(id, "")));
+  return UploadId{key, id, {}};
 }
 
 /// Returns the metadata of an upload created with PutOptions::s3_etag. Also checks the key, because
@@ -111,7 +107,7 @@ Result<std::optional<Metadata>> Uploads::read_metadata(const UploadId& upload) c
   if (!text) return std::nullopt;
   GODWIT_TRY(const std::string key, read_file(disk, path_of(upload.id, "/key"), kLargestList));
   std::optional<Record> record = decode(*text);
-  if (!record || key != upload.key) return no_upload();
+  if (!record || key != upload.key) return no_such_upload();
   return std::move(record->metadata);
 }
 
@@ -130,8 +126,8 @@ Result<Bytes> Uploads::add_line(const UploadId& upload, const std::string& line,
 
 /// Chooses where to store a part. Requires `lines_`. Each offset is assigned only once, because an
 /// earlier attempt may still be writing there.
-Result<PartFile> Uploads::guess_place(const UploadId& upload, const PartList& list,
-                                      PartFile part) const {
+Result<PartFile> Uploads::choose_location(const UploadId& upload, const PartList& list,
+                                          PartFile part) const {
   std::optional<Bytes> stride = list.stride;
   if (!stride && (part.number == 1 || part.size >= kMinStride)) {
     stride = part.size;
@@ -151,19 +147,19 @@ Result<PartFile> Uploads::guess_place(const UploadId& upload, const PartList& li
   return part;
 }
 
-Result<Uploads::OpenPart> Uploads::begin_part(const UploadId& upload, PartPosition place,
+Result<Uploads::OpenPart> Uploads::begin_part(const UploadId& upload, PartPosition position,
                                               Bytes size) {
   const std::lock_guard lock(lines_);
   GODWIT_TRY(const PartList list, read_list(upload));
   GODWIT_TRY(const auto metadata, read_metadata(upload));
-  OpenPart open{.where = {.number = place.number, .offset = place.offset, .size = size},
+  OpenPart open{.where = {.number = position.number, .offset = position.offset, .size = size},
                 .wants_md5 = metadata.has_value()};
-  const bool is_guessed = place.offset == PartPosition::kAnyOffset;
+  const bool is_guessed = position.offset == PartPosition::kAnyOffset;
   if (is_guessed) {
-    GODWIT_TRY(open.where, guess_place(upload, list, open.where));
-  } else if (list.arrived.contains(place.number)) {
+    GODWIT_TRY(open.where, choose_location(upload, list, open.where));
+  } else if (list.arrived.contains(position.number)) {
     const Sync sync = tree_->options().fsync == Fsync::never ? Sync::later : Sync::now;
-    GODWIT_CHECK(add_line(upload, PartList::line_of_begun(place.number), sync));
+    GODWIT_CHECK(add_line(upload, PartList::line_of_begun(position.number), sync));
   }
   const bool is_in_data = open.where.own_file == 0;
   GODWIT_TRY(open.file,
@@ -187,7 +183,7 @@ Result<PartInfo> Uploads::end_part(const UploadId& upload, const OpenPart& part)
 }
 
 Result<PartList> Uploads::read_list(const UploadId& upload) const {
-  if (!is_id(upload.id)) return no_upload();
+  if (!is_id(upload.id)) return no_such_upload();
   GODWIT_TRY(const std::string text,
              read_file(tree_->disk(), path_of(upload.id, "/parts"), kLargestList));
   return PartList::parse(text);
@@ -203,7 +199,7 @@ Result<std::vector<PartInfo>> Uploads::parts(const UploadId& upload) const {
 
 /// The data is already durable, so sync the record and mtime before publishing, even with
 /// Fsync::batch. A power loss then does not put the large object in doubt.
-Result<void> Uploads::describe(StagedUpload& staged, const PutOptions& options, Bytes size) const {
+Result<void> Uploads::describe(StagingFile& staged, const PutOptions& options, Bytes size) const {
   GODWIT_CHECK(staged.file->truncate(size));
   staged.synced = tree_->options().fsync == Fsync::batch;
   GODWIT_CHECK(tree_->describe(staged, options, size));
@@ -211,7 +207,7 @@ Result<void> Uploads::describe(StagedUpload& staged, const PutOptions& options, 
   return {};
 }
 
-bool Uploads::is_written(const std::string& id) {
+bool Uploads::has_open_writer(const std::string& id) {
   const std::lock_guard lock(lines_);
   const auto [first, end] = writers_.equal_range(id);
   return std::any_of(first, end, [](const auto& each) { return !each.second.expired(); });
@@ -219,9 +215,9 @@ bool Uploads::is_written(const std::string& id) {
 
 /// Sets `staged` to a file with the parts in sequence: the data file if possible, or a new file.
 Result<void> Uploads::gather(const UploadId& upload, const std::vector<PartFile>& parts,
-                             StagedUpload& staged) {
+                             StagingFile& staged) {
   Disk& disk = tree_->disk();
-  const bool keeps_data = are_in_place(parts) && !is_written(upload.id);
+  const bool keeps_data = are_in_place(parts) && !has_open_writer(upload.id);
   const std::string path = path_of(upload.id, keeps_data ? "/data" : "/joined");
   if (!keeps_data) GODWIT_CHECK(remove_if_there(disk.remove_file(path)));
   GODWIT_TRY(staged.file,
@@ -239,8 +235,8 @@ Result<void> Uploads::gather(const UploadId& upload, const std::vector<PartFile>
   return {};
 }
 
-Result<PutResult> Uploads::put_together(const UploadId& upload, std::span<const PartInfo> wanted,
-                                        const PutOptions& options) {
+Result<PutResult> Uploads::assemble(const UploadId& upload, std::span<const PartInfo> wanted,
+                                    const PutOptions& options) {
   GODWIT_TRY(const PartList list, read_list(upload));
   GODWIT_TRY(const auto metadata, read_metadata(upload));
   GODWIT_TRY(const std::vector<PartFile> parts, find_parts(list, wanted));
@@ -253,7 +249,7 @@ Result<PutResult> Uploads::put_together(const UploadId& upload, std::span<const 
     const std::lock_guard lock(lines_);
     GODWIT_CHECK(add_line(upload, PartList::line_of_begun(number), Sync::now));
   }
-  StagedUpload staged;
+  StagingFile staged;
   GODWIT_CHECK(gather(upload, parts, staged));
   const Result<void> described = describe(staged, whole, size);
   Result<PutResult> stored =
@@ -268,7 +264,7 @@ Result<PutResult> Uploads::complete(const UploadId& upload, std::span<const Part
   if (const std::lock_guard lock(lines_); !completing_.insert(upload.id).second) {
     return fail(Code::unavailable, "the upload is being completed");
   }
-  Result<PutResult> stored = put_together(upload, wanted, options);
+  Result<PutResult> stored = assemble(upload, wanted, options);
   if (stored) (void)remove(upload.id);
   const std::lock_guard lock(lines_);
   completing_.erase(upload.id);
@@ -301,9 +297,8 @@ Result<std::vector<UploadId>> Uploads::list(const std::string& prefix) const {
     if (!key && prefix.empty()) {
       // A crash interrupted the creation or removal. Report the leftover under its path.
       const Result<FileStat> stat = disk.stat(path_of(entry.name, ""));
-      std::string place(kOwnDirectory);
-      place.append("/uploads/").append(entry.name);
-      if (stat) found.push_back({place, entry.name, stat->changed});
+      const std::string leftover = fmt::format("{}/uploads/{}", kOwnDirectory, entry.name);
+      if (stat) found.push_back({leftover, entry.name, stat->changed});
     }
     if (!key || !key->starts_with(prefix)) continue;
     const Result<FileStat> stat = disk.stat(path);
@@ -322,7 +317,7 @@ Result<void> Uploads::add_staged(std::vector<UploadId>& found) const {
     // Use the ctime, because a staging file may already have the source's mtime.
     const Result<FileStat> stat = tree_->disk().stat(directory + "/" + entry.name);
     if (!stat || !is_id(entry.name)) continue;
-    found.push_back({std::string(kOwnDirectory) + "/tmp/" + entry.name,
+    found.push_back({fmt::format("{}/tmp/{}", kOwnDirectory, entry.name),
                      std::string(kStagedId) + entry.name, stat->changed});
   }
   return {};

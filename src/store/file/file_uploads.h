@@ -33,7 +33,8 @@ class Uploads {
   [[nodiscard]] Result<UploadId> create(const std::string& key, const PutOptions& options,
                                         std::uint64_t random) const;
   /// Opens the file that will receive a part. Errors: not_found for an unknown upload.
-  [[nodiscard]] Result<OpenPart> begin_part(const UploadId& upload, PartPosition place, Bytes size);
+  [[nodiscard]] Result<OpenPart> begin_part(const UploadId& upload, PartPosition position,
+                                            Bytes size);
   [[nodiscard]] Result<PartInfo> end_part(const UploadId& upload, const OpenPart& part);
   [[nodiscard]] Result<std::vector<PartInfo>> parts(const UploadId& upload) const;
   /// Assembles and publishes the object. The upload remains on failure.
@@ -55,23 +56,21 @@ class Uploads {
   /// Appends a line to the part list and returns the line's offset.
   [[nodiscard]] Result<Bytes> add_line(const UploadId& upload, const std::string& line,
                                        Sync sync) const;
-  [[nodiscard]] Result<PartFile> guess_place(const UploadId& upload, const PartList& list,
-                                             PartFile part) const;
-  [[nodiscard]] Result<PutResult> put_together(const UploadId& upload,
-                                               std::span<const PartInfo> wanted,
-                                               const PutOptions& options);
-  [[nodiscard]] bool is_written(const std::string& id);
+  [[nodiscard]] Result<PartFile> choose_location(const UploadId& upload, const PartList& list,
+                                                 PartFile part) const;
+  [[nodiscard]] Result<PutResult> assemble(const UploadId& upload, std::span<const PartInfo> wanted,
+                                           const PutOptions& options);
+  [[nodiscard]] bool has_open_writer(const std::string& id);
   [[nodiscard]] Result<void> gather(const UploadId& upload, const std::vector<PartFile>& parts,
-                                    StagedUpload& staged);
-  [[nodiscard]] Result<void> describe(StagedUpload& staged, const PutOptions& options,
+                                    StagingFile& staged);
+  [[nodiscard]] Result<void> describe(StagingFile& staged, const PutOptions& options,
                                       Bytes size) const;
   [[nodiscard]] Result<void> add_staged(std::vector<UploadId>& found) const;
 
   std::shared_ptr<const Tree> tree_;
   /// Serializes appends to part lists, and guards `writers_` and `completing_`.
   std::mutex lines_;
-  /// Open writers at guessed offsets, by upload ID. A data file with a writer must not be
-  /// published.
+  /// Open writers at guessed offsets, by upload ID. A data file with a writer is never published.
   std::multimap<std::string, std::weak_ptr<File>> writers_;
   std::set<std::string> completing_;
 };

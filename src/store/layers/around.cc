@@ -97,18 +97,18 @@ Task<UploadId> Around::create(const Context& context, const std::string& key,
   return around<UploadId>(context, {Operation::create_upload, key}, run);
 }
 
-Task<PartInfo> Around::put_part(const Context& context, const UploadId& upload, PartPosition place,
-                                Upload part) {
-  const auto run = [this, &upload, place, part](const Context& c) {
-    return ForwardingStore::put_part(c, upload, place, part);
+Task<PartInfo> Around::put_part(const Context& context, const UploadId& upload,
+                                PartPosition position, Upload part) {
+  const auto run = [this, &upload, position, part](const Context& c) {
+    return ForwardingStore::put_part(c, upload, position, part);
   };
   return around<PartInfo>(context, {Operation::put_part, upload.key, part.size}, run);
 }
 
-Task<PartInfo> Around::copy_part(const Context& context, const UploadId& upload, PartPosition place,
-                                 const CopySource& source) {
-  const auto run = [this, &upload, place, &source](const Context& c) {
-    return ForwardingStore::copy_part(c, upload, place, source);
+Task<PartInfo> Around::copy_part(const Context& context, const UploadId& upload,
+                                 PartPosition position, const CopySource& source) {
+  const auto run = [this, &upload, position, &source](const Context& c) {
+    return ForwardingStore::copy_part(c, upload, position, source);
   };
   return around<PartInfo>(context, {Operation::copy_part, upload.key}, run);
 }

@@ -7,9 +7,9 @@
 namespace godwit {
 namespace {
 
-class Dice {
+class FaultInjector {
  public:
-  explicit Dice(const Faults* faults) : faults_(faults) {}
+  explicit FaultInjector(const Faults* faults) : faults_(faults) {}
 
   [[nodiscard]] const Faults& faults() const { return *faults_; }
   static bool strikes(World& world, double share) {
@@ -22,8 +22,8 @@ class Dice {
     World& world = context.world();
     GODWIT_CO_CHECK(context.check());
     if (faults_->longest_delay > Duration::zero()) {
-      const auto most = static_cast<std::uint64_t>(faults_->longest_delay.count());
-      GODWIT_CO_CHECK(co_await context.sleep(Duration(world.random() % most)));
+      const auto max_delay = static_cast<std::uint64_t>(faults_->longest_delay.count());
+      GODWIT_CO_CHECK(co_await context.sleep(Duration(world.random() % max_delay)));
     }
     if (strikes(world, faults_->unavailable)) co_return fail(Code::unavailable, "chaos: down");
     if (strikes(world, faults_->throttled)) co_return fail(Code::throttled, "chaos: slow down");
@@ -37,15 +37,15 @@ class Dice {
 /// A body that may fail midway or be corrupted.
 class ChaosBody final : public Body {
  public:
-  ChaosBody(World& world, const Dice& dice, std::unique_ptr<Body> inner)
-      : world_(world), dice_(dice), inner_(std::move(inner)) {}
+  ChaosBody(World& world, const FaultInjector& injector, std::unique_ptr<Body> inner)
+      : world_(world), injector_(injector), inner_(std::move(inner)) {}
 
   Task<std::size_t> read(MutableByteSpan into) override {
     GODWIT_CO_TRY(const std::size_t count, co_await inner_->read(into));
-    if (Dice::strikes(world_, dice_.faults().cut_body)) {
+    if (FaultInjector::strikes(world_, injector_.faults().cut_body)) {
       co_return fail(Code::unavailable, "chaos: connection reset");
     }
-    if (count > 0 && Dice::strikes(world_, dice_.faults().flipped_bit)) {
+    if (count > 0 && FaultInjector::strikes(world_, injector_.faults().flipped_bit)) {
       into[world_.random() % count] ^= std::byte{1};
     }
     co_return count;
@@ -53,32 +53,32 @@ class ChaosBody final : public Body {
 
  private:
   World& world_;
-  Dice dice_;
+  FaultInjector injector_;
   std::unique_ptr<Body> inner_;
 };
 
 class ChaosListing final : public Listing {
  public:
-  ChaosListing(const Dice& dice, std::unique_ptr<Listing> inner)
-      : dice_(dice), inner_(std::move(inner)) {}
+  ChaosListing(const FaultInjector& injector, std::unique_ptr<Listing> inner)
+      : injector_(injector), inner_(std::move(inner)) {}
 
   Task<std::vector<ListEntry>> next(const Context& context) override {
-    GODWIT_CO_CHECK(co_await dice_.before(context));
-    if (Dice::strikes(context.world(), dice_.faults().broken_listing)) {
+    GODWIT_CO_CHECK(co_await injector_.before(context));
+    if (FaultInjector::strikes(context.world(), injector_.faults().broken_listing)) {
       co_return fail(Error(Code::corrupted, "chaos: truncated page").with(Retry::later));
     }
     co_return co_await inner_->next(context);
   }
 
  private:
-  Dice dice_;
+  FaultInjector injector_;
   std::unique_ptr<Listing> inner_;
 };
 
 class ChaosStore final : public ForwardingStore {
  public:
   ChaosStore(std::unique_ptr<Store> inner, const Faults* faults)
-      : ForwardingStore(std::move(inner)), dice_(faults) {}
+      : ForwardingStore(std::move(inner)), injector_(faults) {}
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
     GODWIT_CO_CHECK(co_await before(context));
@@ -89,7 +89,7 @@ class ChaosStore final : public ForwardingStore {
                       const GetOptions& options) override {
     GODWIT_CO_CHECK(co_await before(context));
     GODWIT_CO_TRY(GetResult got, co_await inner().get(context, key, options));
-    got.body = std::make_unique<ChaosBody>(context.world(), dice_, std::move(got.body));
+    got.body = std::make_unique<ChaosBody>(context.world(), injector_, std::move(got.body));
     co_return got;
   }
 
@@ -97,7 +97,7 @@ class ChaosStore final : public ForwardingStore {
                       const PutOptions& options) override {
     GODWIT_CO_CHECK(co_await before(context));
     GODWIT_CO_TRY(PutResult stored, co_await inner().put(context, key, upload, options));
-    GODWIT_CO_CHECK(answer(context));
+    GODWIT_CO_CHECK(maybe_lose_response(context));
     co_return stored;
   }
 
@@ -105,7 +105,7 @@ class ChaosStore final : public ForwardingStore {
                        const PutOptions& options) override {
     GODWIT_CO_CHECK(co_await before(context));
     GODWIT_CO_TRY(PutResult stored, co_await inner().copy(context, key, source, options));
-    GODWIT_CO_CHECK(answer(context));
+    GODWIT_CO_CHECK(maybe_lose_response(context));
     co_return stored;
   }
 
@@ -115,16 +115,16 @@ class ChaosStore final : public ForwardingStore {
     co_return co_await inner().multipart()->create(context, key, options);
   }
 
-  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition place,
+  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition position,
                           Upload part) override {
     GODWIT_CO_CHECK(co_await before(context));
-    co_return co_await inner().multipart()->put_part(context, upload, place, part);
+    co_return co_await inner().multipart()->put_part(context, upload, position, part);
   }
 
-  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition place,
+  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition position,
                            const CopySource& source) override {
     GODWIT_CO_CHECK(co_await before(context));
-    co_return co_await inner().multipart()->copy_part(context, upload, place, source);
+    co_return co_await inner().multipart()->copy_part(context, upload, position, source);
   }
 
   Task<std::vector<PartInfo>> parts(const Context& context, const UploadId& upload) override {
@@ -137,7 +137,7 @@ class ChaosStore final : public ForwardingStore {
     GODWIT_CO_CHECK(co_await before(context));
     GODWIT_CO_TRY(PutResult stored,
                   co_await inner().multipart()->complete(context, upload, sent, options));
-    GODWIT_CO_CHECK(answer(context));
+    GODWIT_CO_CHECK(maybe_lose_response(context));
     co_return stored;
   }
 
@@ -154,23 +154,23 @@ class ChaosStore final : public ForwardingStore {
 
   using ForwardingStore::list;
   std::unique_ptr<Listing> list(const ListOptions& options) override {
-    return std::make_unique<ChaosListing>(dice_, inner().list(options));
+    return std::make_unique<ChaosListing>(injector_, inner().list(options));
   }
 
  private:
   [[nodiscard]] Task<void> before(const Context& context) const {
-    auto fine = co_await dice_.before(context);
+    auto fine = co_await injector_.before(context);
     if (fine) co_return fine;
     co_return fail(std::move(fine).error().at({.store = identity().url}));
   }
-  [[nodiscard]] Result<void> answer(const Context& context) const {
-    if (!Dice::strikes(context.world(), dice_.faults().lost_answer)) return {};
+  [[nodiscard]] Result<void> maybe_lose_response(const Context& context) const {
+    if (!FaultInjector::strikes(context.world(), injector_.faults().lost_answer)) return {};
     return fail(Error(Code::timed_out, "chaos: no response")
                     .with(Outcome::unknown)
                     .at({.store = identity().url}));
   }
 
-  Dice dice_;
+  FaultInjector injector_;
 };
 
 }  // namespace

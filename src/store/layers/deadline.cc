@@ -5,7 +5,7 @@
 namespace godwit {
 namespace {
 
-bool takes_its_time(Operation operation) {
+bool is_exempt(Operation operation) {
   return operation == Operation::get || operation == Operation::copy ||
          operation == Operation::copy_part || operation == Operation::complete_upload ||
          operation == Operation::flush;
@@ -18,7 +18,7 @@ class DeadlineStore final : public Around {
 
  protected:
   Task<Context> before(const Context& context, StoreCall call) override {
-    if (takes_its_time(call.operation)) co_return context;
+    if (is_exempt(call.operation)) co_return context;
     const auto sending = std::chrono::seconds(call.sent / policy_.slowest_rate);
     co_return context.with_timeout(policy_.per_call + sending);
   }

@@ -34,12 +34,12 @@ Task<UploadId> ForwardingStore::create(const Context& context, const std::string
   return inner_->multipart()->create(context, key, options);
 }
 Task<PartInfo> ForwardingStore::put_part(const Context& context, const UploadId& upload,
-                                         PartPosition place, Upload part) {
-  return inner_->multipart()->put_part(context, upload, place, part);
+                                         PartPosition position, Upload part) {
+  return inner_->multipart()->put_part(context, upload, position, part);
 }
 Task<PartInfo> ForwardingStore::copy_part(const Context& context, const UploadId& upload,
-                                          PartPosition place, const CopySource& source) {
-  return inner_->multipart()->copy_part(context, upload, place, source);
+                                          PartPosition position, const CopySource& source) {
+  return inner_->multipart()->copy_part(context, upload, position, source);
 }
 Task<std::vector<PartInfo>> ForwardingStore::parts(const Context& context, const UploadId& upload) {
   return inner_->multipart()->parts(context, upload);

@@ -22,9 +22,9 @@ class Attempts {
   /// Returns true, after the backoff delay, if the call should be retried.
   asio::awaitable<bool> again(const Error& error) {
     RetryBudget* budget = context_.retry_budget();
-    const bool hopeless = error.retry() == Retry::never || ++made_ >= policy_.attempts ||
+    const bool gives_up = error.retry() == Retry::never || ++made_ >= policy_.attempts ||
                           (budget != nullptr && !budget->spend());
-    if (hopeless) co_return false;
+    if (gives_up) co_return false;
     const Result<void> slept = co_await context_.sleep(pause(error));
     co_return slept.has_value();
   }
@@ -48,6 +48,20 @@ class Attempts {
   std::size_t made_ = 0;
 };
 
+/// Awaits `call()` until it succeeds or `policy` forbids another attempt.
+template <class T, class Call>
+Task<T> retry(const Context& context, const RetryPolicy& policy, Call call) {
+  Attempts attempts(context, policy);
+  for (;;) {
+    Result<T> result = co_await call();
+    if (result) {
+      attempts.succeeded();
+      co_return result;
+    }
+    if (!co_await attempts.again(result.error())) co_return result;
+  }
+}
+
 class RetryListing final : public Listing {
  public:
   RetryListing(std::unique_ptr<Listing> inner, const RetryPolicy& policy)
@@ -55,13 +69,7 @@ class RetryListing final : public Listing {
 
   // A failed page does not advance the listing (see `Listing`).
   Task<std::vector<ListEntry>> next(const Context& context) override {
-    Attempts attempts(context, policy_);
-    for (;;) {
-      Result<std::vector<ListEntry>> page = co_await inner_->next(context);
-      if (page) attempts.succeeded();
-      if (page) co_return page;
-      if (!co_await attempts.again(page.error())) co_return page;
-    }
+    return retry<std::vector<ListEntry>>(context, policy_, [&] { return inner_->next(context); });
   }
 
  private:
@@ -75,24 +83,12 @@ class RetryStore final : public ForwardingStore {
       : ForwardingStore(std::move(inner)), policy_(policy) {}
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
-    Attempts attempts(context, policy_);
-    for (;;) {
-      Result<ObjectInfo> info = co_await inner().head(context, key);
-      if (info) attempts.succeeded();
-      if (info) co_return info;
-      if (!co_await attempts.again(info.error())) co_return info;
-    }
+    return retry<ObjectInfo>(context, policy_, [&] { return inner().head(context, key); });
   }
 
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
-    Attempts attempts(context, policy_);
-    for (;;) {
-      Result<GetResult> got = co_await inner().get(context, key, options);
-      if (got) attempts.succeeded();
-      if (got) co_return got;
-      if (!co_await attempts.again(got.error())) co_return got;
-    }
+    return retry<GetResult>(context, policy_, [&] { return inner().get(context, key, options); });
   }
 
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
@@ -107,7 +103,7 @@ class RetryStore final : public ForwardingStore {
       Result<std::vector<Result<void>>> removed = co_await inner().remove(context, asked, options);
       std::optional<Error> failure;
       if (removed) {
-        left = take_answers(*removed, left, outcome);
+        left = take_results(*removed, left, outcome);
         if (left.empty()) {
           attempts.succeeded();
           co_return outcome;
@@ -138,14 +134,14 @@ class RetryStore final : public ForwardingStore {
   }
 
   /// Stores the results for the indices in `asked`, and returns the indices to retry.
-  [[nodiscard]] std::vector<std::size_t> take_answers(const std::vector<Result<void>>& answers,
+  [[nodiscard]] std::vector<std::size_t> take_results(const std::vector<Result<void>>& results,
                                                       const std::vector<std::size_t>& asked,
                                                       std::vector<Result<void>>& outcome) const {
     std::vector<std::size_t> again;
     for (std::size_t i = 0; i < asked.size(); ++i) {
-      outcome[asked[i]] = answers[i];
-      if (answers[i] || answers[i].error().retry() == Retry::never) continue;
-      if (may_repeat(answers[i].error())) again.push_back(asked[i]);
+      outcome[asked[i]] = results[i];
+      if (results[i] || results[i].error().retry() == Retry::never) continue;
+      if (may_repeat(results[i].error())) again.push_back(asked[i]);
     }
     return again;
   }

@@ -5,7 +5,10 @@
 #include <utility>
 
 #include "store/driver.h"
+#include "store/errors.h"
 #include "store/etag.h"
+#include "store/objects.h"
+#include "store/receive.h"
 
 namespace godwit {
 
@@ -31,8 +34,7 @@ class MemoryBucket {
 namespace {
 
 constexpr std::size_t kRemoveBatchSize = 1000;
-/// This byte never occurs in UTF-8, so a prefix plus this byte sorts after all keys with the
-/// prefix.
+/// Never occurs in UTF-8, so a prefix plus this byte sorts after all keys with that prefix.
 constexpr char kAfterPrefix = '\xff';
 
 /// A body that keeps its bytes alive even if the object is replaced.
@@ -63,10 +65,7 @@ Task<std::string> receive(const Context& context, Upload upload) {
   Result<std::string> bytes = co_await read_all(*upload.body, upload.size);
   GODWIT_CO_CHECK(context.check());
   const bool longer = !bytes && bytes.error().code() == Code::limit_exceeded;
-  if (longer || (bytes && bytes->size() != upload.size)) {
-    co_return fail(Code::corrupted, "the body's length is not the declared " +
-                                        std::to_string(upload.size) + " bytes");
-  }
+  if (longer || (bytes && bytes->size() != upload.size)) co_return wrong_length(upload);
   co_return bytes;
 }
 
@@ -104,15 +103,11 @@ class MemoryListing final : public Listing {
 
   /// Returns the listing entry for an object: the object itself, or its common prefix.
   [[nodiscard]] ListEntry entry_of(const ObjectInfo& info) const {
-    ListEntry entry{info.key, info.size, info.etag, info.modified, false};
     const std::size_t slash = options_.depth == Depth::level
                                   ? info.key.find('/', options_.prefix.size())
                                   : std::string::npos;
-    if (slash == std::string::npos) return entry;
-    entry = {};
-    entry.key = info.key.substr(0, slash + 1);
-    entry.is_prefix = true;
-    return entry;
+    if (slash == std::string::npos) return row_of(info);
+    return {.key = info.key.substr(0, slash + 1), .is_prefix = true};
   }
 
   std::shared_ptr<MemoryBucket> bucket_;
@@ -120,7 +115,7 @@ class MemoryListing final : public Listing {
   std::string after_;
 };
 
-class MemoryStore final : public Store, public Multipart {
+class MemoryStore final : public Driver, public Multipart {
  public:
   MemoryStore(World& world, const std::string& name, std::shared_ptr<MemoryBucket> bucket)
       : world_(world), bucket_(std::move(bucket)) {
@@ -153,31 +148,27 @@ class MemoryStore final : public Store, public Multipart {
     GODWIT_CO_CHECK(context.check());
     GODWIT_CO_TRY(const MemoryObject* object, find("get", key));
     if (!options.if_match.empty() && options.if_match != object->info.etag) {
-      co_return fail(Error(Code::precondition_failed, "the object has a different version")
-                         .at(location_of(*this, "get", key)));
+      co_return placed<GetResult>(version_mismatch(), "get", key);
     }
-    const Result<ByteRange> range = resolve_range(options, object->info.size);
-    if (!range) co_return fail(Error(range.error()).at(location_of(*this, "get", key)));
-    co_return GetResult{object->info, std::make_unique<SharedBody>(object->bytes, *range)};
+    GODWIT_CO_TRY(const ByteRange range,
+                  placed(resolve_range(options, object->info.size), "get", key));
+    co_return GetResult{object->info, std::make_unique<SharedBody>(object->bytes, range)};
   }
 
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
-    Result<PutResult> stored = co_await put_here(context, key, upload, options);
-    if (!stored) co_return fail(std::move(stored).error().at(location_of(*this, "put", key)));
-    co_return stored;
+    co_return placed(co_await put_here(context, key, upload, options), "put", key);
   }
 
   Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
                        const PutOptions& options) override {
     GODWIT_CO_CHECK(context.check());
-    GODWIT_CO_CHECK(check(key, "copy"));
+    GODWIT_CO_CHECK(placed(check_key(key), "copy", key));
     auto* from = dynamic_cast<MemoryStore*>(&source.store->driver());
     if (from == nullptr) co_return fail(Code::unsupported, "the source is not a memory: store");
     GODWIT_CO_TRY(const MemoryObject* object, from->find("copy", source.key));
     if (!source.if_match.empty() && source.if_match != object->info.etag) {
-      co_return fail(Error(Code::precondition_failed, "the object has a different version")
-                         .at(location_of(*from, "copy", source.key)));
+      co_return from->placed<PutResult>(version_mismatch(), "copy", source.key);
     }
     PutOptions kept = options;
     if (source.metadata == MetadataFrom::source) kept.metadata = object->info.metadata;
@@ -193,9 +184,7 @@ class MemoryStore final : public Store, public Multipart {
       const auto found = bucket_->objects.find(key);
       const bool is_there = found != bucket_->objects.end();
       if (is_there && !options.if_match.empty() && found->second.info.etag != options.if_match) {
-        outcome.push_back(
-            fail(Error(Code::precondition_failed, "the object has a different version")
-                     .at(location_of(*this, "remove", key))));
+        outcome.push_back(placed<void>(version_mismatch(), "remove", key));
         continue;
       }
       if (is_there) bucket_->objects.erase(found);
@@ -216,23 +205,23 @@ class MemoryStore final : public Store, public Multipart {
   Task<UploadId> create(const Context& context, const std::string& key,
                         const PutOptions& options) override {
     GODWIT_CO_CHECK(context.check());
-    GODWIT_CO_CHECK(check(key, "create upload"));
+    GODWIT_CO_CHECK(placed(check_key(key), "create upload", key));
     const std::string id = std::to_string(++bucket_->last_upload);
     bucket_->uploads[id] = {.key = key, .started = world_.wall_now(), .parts = {}};
     if (options.s3_etag) bucket_->uploads[id].like_s3 = options.metadata;
     co_return UploadId{key, id, {}};
   }
 
-  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition place,
+  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition position,
                           Upload part) override {
     GODWIT_CO_CHECK(context.check());
     GODWIT_CO_TRY(std::string bytes, co_await receive(context, part));
-    co_return store_part(upload, place, std::move(bytes));
+    co_return store_part(upload, position, std::move(bytes));
   }
 
-  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition place,
+  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition position,
                            const CopySource& source) override {
-    co_return co_await put_copied_part(context, *this, upload, place, source);
+    co_return co_await put_copied_part(context, *this, upload, position, source);
   }
 
   Task<std::vector<PartInfo>> parts(const Context& context, const UploadId& upload) override {
@@ -249,17 +238,12 @@ class MemoryStore final : public Store, public Multipart {
                            std::span<const PartInfo> parts, const PutOptions& options) override {
     GODWIT_CO_CHECK(context.check());
     GODWIT_CO_TRY(const MemoryUpload* open, find_upload(upload));
-    Result<void> checked = check_parts(parts);
-    if (!checked) {
-      co_return fail(std::move(checked).error().at(location_of(*this, "complete", upload.key)));
-    }
+    GODWIT_CO_CHECK(placed(check_parts(parts), "complete", upload.key));
     auto bytes = std::make_shared<std::string>();
     for (const PartInfo& part : parts) {
       const auto found = open->parts.find(part.number);
       if (found == open->parts.end() || to_hex(md5(as_bytes(found->second))) != part.etag) {
-        co_return fail(Error(Code::invalid_argument, "part " + std::to_string(part.number) +
-                                                         " does not match an uploaded part")
-                           .at(location_of(*this, "complete", upload.key)));
+        co_return placed<PutResult>(part_mismatch(part.number), "complete", upload.key);
       }
       *bytes += found->second;
     }
@@ -287,23 +271,16 @@ class MemoryStore final : public Store, public Multipart {
   }
 
  private:
-  Result<void> check(const std::string& key, const char* operation) const {
-    Result<void> checked = check_key(key);
-    if (!checked) return fail(std::move(checked).error().at(location_of(*this, operation, key)));
-    return checked;
-  }
-
   Result<const MemoryObject*> find(const char* operation, const std::string& key) const {
     const auto found = bucket_->objects.find(key);
     if (found != bucket_->objects.end()) return &found->second;
-    return fail(std::move(no_such_object().error()).at(location_of(*this, operation, key)));
+    return placed<const MemoryObject*>(no_such_object(), operation, key);
   }
 
   Result<MemoryUpload*> find_upload(const UploadId& upload) {
     const auto found = bucket_->uploads.find(upload.id);
     if (found != bucket_->uploads.end() && found->second.key == upload.key) return &found->second;
-    return fail(Error(Code::not_found, "there is no such upload")
-                    .at(location_of(*this, "upload", upload.key)));
+    return placed<MemoryUpload*>(no_such_upload(), "upload", upload.key);
   }
 
   Task<PutResult> put_here(const Context& context, const std::string& key, Upload upload,
@@ -313,11 +290,7 @@ class MemoryStore final : public Store, public Multipart {
     GODWIT_CO_TRY(std::string received, co_await receive(context, upload));
     auto bytes = std::make_shared<const std::string>(std::move(received));
     std::string etag = to_hex(md5(as_bytes(*bytes)));
-    const auto promised = ContentEtag::parse(options.content_etag);
-    if (promised && promised->parts == 0 && promised->md5_hex != etag) {
-      co_return fail(Error(Code::corrupted, "the received data does not match its checksum")
-                         .with(Retry::later));
-    }
+    GODWIT_CO_CHECK(check_md5(options.content_etag, etag));
     co_return commit(key, std::move(bytes), std::move(etag), options);
   }
 
@@ -343,10 +316,10 @@ class MemoryStore final : public Store, public Multipart {
     return PutResult{std::move(etag)};
   }
 
-  Result<PartInfo> store_part(const UploadId& upload, PartPosition place, std::string bytes) {
+  Result<PartInfo> store_part(const UploadId& upload, PartPosition position, std::string bytes) {
     GODWIT_TRY(MemoryUpload * open, find_upload(upload));
-    PartInfo info{place.number, bytes.size(), to_hex(md5(as_bytes(bytes)))};
-    open->parts[place.number] = std::move(bytes);
+    PartInfo info{position.number, bytes.size(), to_hex(md5(as_bytes(bytes)))};
+    open->parts[position.number] = std::move(bytes);
     return info;
   }
 

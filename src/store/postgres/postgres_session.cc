@@ -2,8 +2,9 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <utility>
+
+#include "base/integer.h"
 
 namespace godwit::table::postgres {
 namespace {
@@ -58,10 +59,7 @@ Code code_of(std::string_view sqlstate) {
 }
 
 int QueryResult::changed() const {
-  const std::string_view text = ::PQcmdTuples(result_.get());
-  int count = 0;
-  (void)std::from_chars(text.data(), text.data() + text.size(), count);
-  return count;
+  return parse_integer<int>(::PQcmdTuples(result_.get())).value_or(0);
 }
 
 std::string QueryResult::text(int row, int column) const {
@@ -123,13 +121,13 @@ Task<std::unique_ptr<Session>> Session::open(const Context& context, const Param
 
 Task<void> Session::prepare(const Context& context) {
   const Statement settings{kPrepare};
-  GODWIT_CO_TRY(const QueryResult answer, co_await run(context, settings));
-  if (!answer.is_true(0, kIsUtf8)) {
+  GODWIT_CO_TRY(const QueryResult result, co_await run(context, settings));
+  if (!result.is_true(0, kIsUtf8)) {
     co_return fail(Error(Code::unsupported, "the database encoding is not UTF8")
                        .with_hint("create one: createdb --encoding=UTF8 --template=template0"));
   }
   const Statement make{kMakeTable};
-  if (!answer.is_true(0, kHasTable)) GODWIT_CO_CHECK(co_await run(context, make));
+  if (!result.is_true(0, kHasTable)) GODWIT_CO_CHECK(co_await run(context, make));
   co_return Result<void>();
 }
 
@@ -149,16 +147,16 @@ Task<QueryResult> Session::run(const Context& context, const Statement& statemen
                           nullptr, values.data(), sizes.data(), formats.data(), /*resultFormat=*/1);
   if (sent == 0) co_return broken();
   GODWIT_CO_CHECK(co_await send(context));
-  auto answer = co_await receive(context);
+  auto result = co_await receive(context);
   // The statement was sent, so the server may have executed it or may still do so.
-  if (!answer) co_return fail(std::move(answer).error().with(Outcome::unknown));
+  if (!result) co_return fail(std::move(result).error().with(Outcome::unknown));
   is_busy_ = false;
-  if (const char* const state = ::PQresultErrorField(answer->get(), PG_DIAG_SQLSTATE)) {
+  if (const char* const state = ::PQresultErrorField(result->get(), PG_DIAG_SQLSTATE)) {
     is_busy_ = std::string_view(state) == "25006";  // force a reconnect to the new primary
-    const std::string why = ::PQresultErrorField(answer->get(), PG_DIAG_MESSAGE_PRIMARY);
+    const std::string why = ::PQresultErrorField(result->get(), PG_DIAG_MESSAGE_PRIMARY);
     co_return fail(code_of(state), "PostgreSQL says: " + why);
   }
-  if (!is_unconfirmed_) co_return answer;
+  if (!is_unconfirmed_) co_return result;
   co_return fail(
       Error(Code::unavailable, "the wait for a standby was cancelled").with(Outcome::unknown));
 }

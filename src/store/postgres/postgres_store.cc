@@ -1,5 +1,7 @@
 #include "store/postgres/postgres_store.h"
 
+#include <fmt/format.h>
+
 #include <nlohmann/json.hpp>
 #include <utility>
 
@@ -54,14 +56,14 @@ class PostgresTable final : public table::Table {
   Task<std::optional<Row>> find(const Context& context, const std::string& key,
                                 Part part) override {
     const Statement statement{part == Part::whole ? kFindWhole : kFindInfo, {{key}}};
-    GODWIT_CO_TRY(const QueryResult answer, co_await run(context, statement));
-    if (answer.rows() == 0) co_return std::optional<Row>();
+    GODWIT_CO_TRY(const QueryResult result, co_await run(context, statement));
+    if (result.rows() == 0) co_return std::optional<Row>();
     Row row{.info = {.key = key,
-                     .size = static_cast<Bytes>(answer.number(0, 1)),
-                     .etag = answer.text(0, 0),
-                     .modified = time_of(answer.number(0, 2))},
-            .body = answer.text(0, 4)};
-    const std::string packed = answer.text(0, 3);
+                     .size = static_cast<Bytes>(result.number(0, 1)),
+                     .etag = result.text(0, 0),
+                     .modified = time_of(result.number(0, 2))},
+            .body = result.text(0, 4)};
+    const std::string packed = result.text(0, 3);
     Unpacker metadata(packed);
     row.info.metadata = unpack_metadata(metadata);
     co_return std::optional(std::move(row));
@@ -81,8 +83,8 @@ class PostgresTable final : public table::Table {
       statement.text = kPutIfMatches;
       statement.arguments.push_back({options.etag});
     }
-    GODWIT_CO_TRY(const QueryResult answer, co_await run(context, statement));
-    co_return answer.changed() == 1;
+    GODWIT_CO_TRY(const QueryResult result, co_await run(context, statement));
+    co_return result.changed() == 1;
   }
 
   Task<bool> remove(const Context& context, std::span<const std::string> keys,
@@ -94,19 +96,19 @@ class PostgresTable final : public table::Table {
       co_return true;
     }
     const Statement statement{kRemoveIfMatches, {{keys.front()}, {etag}}};
-    GODWIT_CO_TRY(const QueryResult answer, co_await run(context, statement));
-    co_return answer.is_true(0, 0);
+    GODWIT_CO_TRY(const QueryResult result, co_await run(context, statement));
+    co_return result.is_true(0, 0);
   }
 
   Task<std::vector<ListEntry>> scan(const Context& context, const table::KeyRange& range) override {
-    const Statement statement{kScan, {{range.first}, {range.end}, {std::to_string(range.most)}}};
-    GODWIT_CO_TRY(const QueryResult answer, co_await run(context, statement));
+    const Statement statement{kScan, {{range.first}, {range.end}, {std::to_string(range.limit)}}};
+    GODWIT_CO_TRY(const QueryResult result, co_await run(context, statement));
     std::vector<ListEntry> entries;
-    for (int i = 0; i < answer.rows(); ++i) {
-      entries.push_back({.key = answer.text(i, 0),
-                         .size = static_cast<Bytes>(answer.number(i, 1)),
-                         .etag = answer.text(i, 2),
-                         .modified = time_of(answer.number(i, 3))});
+    for (int i = 0; i < result.rows(); ++i) {
+      entries.push_back({.key = result.text(i, 0),
+                         .size = static_cast<Bytes>(result.number(i, 1)),
+                         .etag = result.text(i, 2),
+                         .modified = time_of(result.number(i, 3))});
     }
     co_return entries;
   }
@@ -115,13 +117,9 @@ class PostgresTable final : public table::Table {
 
  private:
   Task<QueryResult> run(const Context& context, const Statement& statement) {
-    const Context patient = context.with_timeout(table::kCallTimeout);
-    GODWIT_CO_TRY(const auto lease, co_await sessions_.take(patient));
-    std::unique_ptr<Session>& session = *lease.connection;
-    if (!session || !session->is_usable()) {
-      GODWIT_CO_TRY(session, co_await Session::open(patient, parameters_));
-    }
-    co_return co_await session->run(patient, statement);
+    const Context timed = context.with_timeout(table::kCallTimeout);
+    GODWIT_CO_TRY(const auto lease, co_await sessions_.take(timed, parameters_));
+    co_return co_await lease.connection->run(timed, statement);
   }
 
   Parameters parameters_;
@@ -152,11 +150,11 @@ SchemeInfo postgres_scheme() {
   const auto open = [](World& world, const StoreSpec& spec) -> Result<std::unique_ptr<Store>> {
     GODWIT_TRY(Parameters parameters, parameters_of(spec));
     // The user name is not part of the location: all users see the same objects.
-    const std::string place = "postgres://" + spec.name.substr(spec.name.find('@') + 1);
+    const std::string service = "postgres://" + spec.name.substr(spec.name.find('@') + 1);
     StoreIdentity identity{.scheme = "postgres",
                            .url = StoreSpec{spec.scheme, spec.name, spec.prefix, {}, {}}.to_url(),
-                           .service = place,
-                           .place = place + "/" + spec.prefix};
+                           .service = service,
+                           .place = fmt::format("{}/{}", service, spec.prefix)};
     return table::make_table_store(world,
                                    std::make_unique<PostgresTable>(world, std::move(parameters)),
                                    std::move(identity), spec.prefix);

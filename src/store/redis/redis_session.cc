@@ -1,5 +1,7 @@
 #include "store/redis/redis_session.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -41,11 +43,11 @@ std::string_view value_of(std::string_view info, std::string_view name) {
 Result<void> check_eviction(std::string_view memory) {
   const std::string_view policy = value_of(memory, "maxmemory_policy:");
   if (value_of(memory, "maxmemory:") == "0" || !policy.starts_with("allkeys")) return {};
-  return fail(Error(Code::unsupported,
-                    "the server evicts objects when its memory is full: "
-                    "maxmemory-policy is " +
-                        std::string(policy))
-                  .with_hint("set maxmemory-policy to noeviction"));
+  return fail(
+      Error(Code::unsupported,
+            fmt::format("the server evicts objects when its memory is full: maxmemory-policy is {}",
+                        policy))
+          .with_hint("set maxmemory-policy to noeviction"));
 }
 
 }  // namespace

@@ -1,9 +1,10 @@
 #include "store/redis/redis_store.h"
 
-#include <array>
-#include <charconv>
+#include <fmt/format.h>
+
 #include <utility>
 
+#include "base/integer.h"
 #include "base/packing.h"
 #include "store/packed_metadata.h"
 #include "store/redis/redis_session.h"
@@ -57,10 +58,7 @@ std::string text_of(const redisReply& reply) {
 }
 
 std::int64_t number_of(const redisReply& reply) {
-  std::int64_t number = 0;
-  const std::string text = text_of(reply);
-  (void)std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
+  return parse_integer<std::int64_t>(text_of(reply)).value_or(0);
 }
 
 WallTime time_of(const redisReply& reply) { return WallTime(Duration(number_of(reply))); }
@@ -138,7 +136,7 @@ class RedisTable final : public table::Table {
                            kIndex,
                            "[" + range.first,
                            range.end.empty() ? "+" : "(" + range.end,
-                           std::to_string(range.most)};
+                           std::to_string(range.limit)};
     GODWIT_CO_TRY(const Reply reply, co_await run(context, command));
     std::vector<ListEntry> entries;
     for (const redisReply* const row : std::span(reply->element, reply->elements)) {
@@ -155,14 +153,10 @@ class RedisTable final : public table::Table {
 
  private:
   Task<Reply> run(const Context& context, const Texts& command) {
-    const Context patient = context.with_timeout(table::kCallTimeout);
-    GODWIT_CO_TRY(const auto lease, co_await sessions_.take(patient));
-    std::unique_ptr<Session>& session = *lease.connection;
-    if (!session || !session->is_usable()) {
-      GODWIT_CO_TRY(session, co_await Session::open(patient, server_));
-    }
+    const Context timed = context.with_timeout(table::kCallTimeout);
+    GODWIT_CO_TRY(const auto lease, co_await sessions_.take(timed, server_));
     const std::vector<std::string_view> words(command.begin(), command.end());
-    co_return co_await session->run(patient, words);
+    co_return co_await lease.connection->run(timed, words);
   }
 
   Server server_;
@@ -185,12 +179,9 @@ Result<Server> server_of(std::string_view name) {
   if (server.host.starts_with('[')) server.host = server.host.substr(1, server.host.size() - 2);
   if (!has_port) return server;
   const std::string_view port = name.substr(colon + 1);
-  const auto read = std::from_chars(port.data(), port.data() + port.size(), server.port);
-  constexpr int kLastPort = 65535;
-  const bool is_port = read.ec == std::errc() && read.ptr == port.data() + port.size() &&
-                       server.port > 0 && server.port <= kLastPort;
-  if (is_port) return server;
-  return fail(Code::invalid_argument, "'" + std::string(port) + "' is not a valid port");
+  server.port = parse_integer<std::uint16_t>(port).value_or(0);
+  if (server.port > 0) return server;
+  return fail(Code::invalid_argument, fmt::format("'{}' is not a valid port", port));
 }
 
 }  // namespace
@@ -202,12 +193,12 @@ SchemeInfo redis_scheme() {
     server.password = password != spec.secrets.end() && !password->second.empty()
                           ? password->second
                           : world.environment("REDISCLI_AUTH").value_or("");
-    const std::string place =
-        "redis://" + server.host + ":" + std::to_string(server.port) + "/" + server.database;
+    const std::string service =
+        fmt::format("redis://{}:{}/{}", server.host, server.port, server.database);
     StoreIdentity identity{.scheme = "redis",
                            .url = StoreSpec{spec.scheme, spec.name, spec.prefix, {}, {}}.to_url(),
-                           .service = place,
-                           .place = place + "/" + spec.prefix};
+                           .service = service,
+                           .place = fmt::format("{}/{}", service, spec.prefix)};
     return table::make_table_store(world, std::make_unique<RedisTable>(world, std::move(server)),
                                    std::move(identity), spec.prefix);
   };

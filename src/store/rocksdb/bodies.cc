@@ -1,7 +1,11 @@
 #include "store/rocksdb/bodies.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
+
+#include "base/bytes.h"
 
 namespace godwit::rocks {
 namespace {
@@ -14,13 +18,13 @@ std::uint32_t chunks_of(Bytes size) {
   return static_cast<std::uint32_t>((size + kChunk - 1) / kChunk);
 }
 
-void erase_chunks(kv::Batch& batch, const Run& run) {
-  const std::uint32_t count = chunks_of(run.size);
+void erase_chunks(kv::Batch& batch, const Extent& extent) {
+  const std::uint32_t count = chunks_of(extent.size);
   if (count > kFewChunks) {
-    batch.erase_range(chunk_row(run.number, 0), chunk_row(run.number + 1, 0));
+    batch.erase_range(chunk_row(extent.number, 0), chunk_row(extent.number + 1, 0));
     return;
   }
-  for (std::uint32_t i = 0; i < count; ++i) batch.erase(chunk_row(run.number, i));
+  for (std::uint32_t i = 0; i < count; ++i) batch.erase(chunk_row(extent.number, i));
 }
 
 }  // namespace
@@ -31,10 +35,8 @@ Result<void> Bodies::sweep() {
     GODWIT_TRY(next_, decode_number(*numbers));
   }
   reserved_ = next_;
-  kv::Range range;
-  range.first = kUnowned;
-  range.end = prefix_end(kUnowned);
-  range.most = kRowsPerBatch;
+  const kv::Range range{
+      .first = kUnowned, .end = prefix_upper_bound(kUnowned), .most = kRowsPerBatch};
   for (;;) {
     GODWIT_TRY(const std::vector<kv::Row> rows, database_.scan(range));
     if (rows.empty()) return {};
@@ -48,8 +50,8 @@ Result<void> Bodies::sweep() {
   }
 }
 
-Result<void> Bodies::number(StagedUpload& staged) {
-  if (staged.run.number != 0) return {};
+Result<void> Bodies::number(PendingBody& pending) {
+  if (pending.extent.number != 0) return {};
   const std::lock_guard lock(numbers_);
   if (next_ == reserved_) {
     // No sync is needed: a power loss that drops the reservation also drops all later writes.
@@ -58,51 +60,53 @@ Result<void> Bodies::number(StagedUpload& staged) {
     GODWIT_CHECK(database_.write(batch, kv::Durability::later));
     reserved_ += kReserve;
   }
-  staged.run.number = next_++;
+  pending.extent.number = next_++;
   return {};
 }
 
-Result<void> Bodies::append(StagedUpload& staged, std::string bytes) {
-  if (!staged.last.empty()) {
-    GODWIT_CHECK(number(staged));
+Result<void> Bodies::append(PendingBody& pending, std::string bytes) {
+  if (!pending.last.empty()) {
+    GODWIT_CHECK(number(pending));
     kv::Batch batch;
-    if (!staged.marked) batch.put(unowned_row(staged.run.number), {});
-    batch.put(chunk_row(staged.run.number, chunks_of(staged.run.size) - 1), std::move(staged.last));
-    staged.last.clear();
-    staged.marked = true;
+    if (!pending.marked) batch.put(unowned_row(pending.extent.number), {});
+    batch.put(chunk_row(pending.extent.number, chunks_of(pending.extent.size) - 1),
+              std::move(pending.last));
+    pending.last.clear();
+    pending.marked = true;
     GODWIT_CHECK(database_.write(batch, kv::Durability::later));
   }
-  staged.run.size += bytes.size();
-  staged.last = std::move(bytes);
+  pending.extent.size += bytes.size();
+  pending.last = std::move(bytes);
   return {};
 }
 
-Result<void> Bodies::finish(kv::Batch& batch, StagedUpload& staged) {
-  GODWIT_CHECK(number(staged));
-  if (!staged.last.empty()) {
-    batch.put(chunk_row(staged.run.number, chunks_of(staged.run.size) - 1), std::move(staged.last));
+Result<void> Bodies::finish(kv::Batch& batch, PendingBody& pending) {
+  GODWIT_CHECK(number(pending));
+  if (!pending.last.empty()) {
+    batch.put(chunk_row(pending.extent.number, chunks_of(pending.extent.size) - 1),
+              std::move(pending.last));
   }
-  if (staged.marked) batch.erase(unowned_row(staged.run.number));
+  if (pending.marked) batch.erase(unowned_row(pending.extent.number));
   return {};
 }
 
-void Bodies::discard(const StagedUpload& staged) {
-  if (staged.marked) free({staged.run});
+void Bodies::discard(const PendingBody& pending) {
+  if (pending.marked) free({pending.extent});
 }
 
-void Bodies::disown(kv::Batch& batch, const std::vector<Run>& runs) {
-  for (const Run& run : runs) batch.put(unowned_row(run.number), {});
+void Bodies::disown(kv::Batch& batch, const std::vector<Extent>& extents) {
+  for (const Extent& extent : extents) batch.put(unowned_row(extent.number), {});
 }
 
-void Bodies::retire(const std::vector<Run>& runs) {
-  std::vector<Run> unread;
+void Bodies::retire(const std::vector<Extent>& extents) {
+  std::vector<Extent> unread;
   {
     const std::lock_guard lock(pins_);
     unread.swap(left_);
-    for (const Run& run : runs) {
-      const auto found = pinned_.find(run.number);
+    for (const Extent& extent : extents) {
+      const auto found = pinned_.find(extent.number);
       if (found == pinned_.end()) {
-        unread.push_back(run);
+        unread.push_back(extent);
       } else {
         found->second.retired = true;
       }
@@ -111,37 +115,37 @@ void Bodies::retire(const std::vector<Run>& runs) {
   free(unread);
 }
 
-void Bodies::free(const std::vector<Run>& runs) {
-  if (runs.empty()) return;
+void Bodies::free(const std::vector<Extent>& extents) {
+  if (extents.empty()) return;
   kv::Batch batch;
-  for (const Run& run : runs) {
-    erase_chunks(batch, run);
-    batch.erase(unowned_row(run.number));
+  for (const Extent& extent : extents) {
+    erase_chunks(batch, extent);
+    batch.erase(unowned_row(extent.number));
   }
   (void)database_.write(batch, kv::Durability::later);
 }
 
-void Bodies::pin(const std::vector<Run>& runs) {
+void Bodies::pin(const std::vector<Extent>& extents) {
   const std::lock_guard lock(pins_);
-  for (const Run& run : runs) ++pinned_[run.number].readers;
+  for (const Extent& extent : extents) ++pinned_[extent.number].readers;
 }
 
-void Bodies::unpin(const std::vector<Run>& runs) {
+void Bodies::unpin(const std::vector<Extent>& extents) {
   const std::lock_guard lock(pins_);
-  for (const Run& run : runs) {
-    const auto found = pinned_.find(run.number);
+  for (const Extent& extent : extents) {
+    const auto found = pinned_.find(extent.number);
     if (--found->second.readers > 0) continue;
-    if (found->second.retired) left_.push_back(run);
+    if (found->second.retired) left_.push_back(extent);
     pinned_.erase(found);
   }
 }
 
-Result<std::string> Bodies::chunk(const Run& run, std::uint32_t index) {
-  GODWIT_TRY(auto bytes, database_.get(chunk_row(run.number, index)));
-  const Bytes size = std::min<Bytes>(kChunk, run.size - index * kChunk);
+Result<std::string> Bodies::chunk(const Extent& extent, std::uint32_t index) {
+  GODWIT_TRY(auto bytes, database_.get(chunk_row(extent.number, index)));
+  const Bytes size = std::min<Bytes>(kChunk, extent.size - index * kChunk);
   if (bytes && bytes->size() == size) return *std::move(bytes);
-  return fail(Code::corrupted, "chunk " + std::to_string(index) + " of body " +
-                                   std::to_string(run.number) + " is missing or truncated");
+  return fail(Code::corrupted,
+              fmt::format("chunk {} of body {} is missing or truncated", index, extent.number));
 }
 
 }  // namespace godwit::rocks

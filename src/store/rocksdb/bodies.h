@@ -13,8 +13,8 @@ namespace godwit::rocks {
 
 /// A body that is being written. Until `finish`, a row marks the body as unowned, so that recovery
 /// can free its chunks. The first chunk stays in memory and needs no database call.
-struct StagedUpload {
-  Run run;           ///< `size` counts the appended bytes; `number` is 0 until the first write
+struct PendingBody {
+  Extent extent;     ///< `size` counts the appended bytes; `number` is 0 until the first write
   std::string last;  ///< the latest chunk; the last is written in the owner's batch
   bool marked = false;
 };
@@ -33,31 +33,31 @@ class Bodies {
   [[nodiscard]] Result<void> sweep();
 
   /// Appends one chunk. All chunks except the last must have `kChunk` bytes.
-  [[nodiscard]] Result<void> append(StagedUpload& staged, std::string bytes);
+  [[nodiscard]] Result<void> append(PendingBody& pending, std::string bytes);
   /// Adds the last chunk to `batch` and clears the unowned marker. Adds nothing on failure.
-  [[nodiscard]] Result<void> finish(kv::Batch& batch, StagedUpload& staged);
+  [[nodiscard]] Result<void> finish(kv::Batch& batch, PendingBody& pending);
   /// Frees a body that was not committed. Safe after a write with an unknown outcome, because this
   /// write cancels the earlier one. On failure, the next `sweep` frees the body.
-  void discard(const StagedUpload& staged);
+  void discard(const PendingBody& pending);
 
-  /// Adds unowned markers for `runs` to `batch`. Call `retire` after writing the batch.
-  static void disown(kv::Batch& batch, const std::vector<Run>& runs);
-  /// Frees `runs` now, or after their last reader has finished.
-  void retire(const std::vector<Run>& runs);
+  /// Adds unowned markers for `extents` to `batch`. Call `retire` after writing the batch.
+  static void disown(kv::Batch& batch, const std::vector<Extent>& extents);
+  /// Frees `extents` now, or after their last reader has finished.
+  void retire(const std::vector<Extent>& extents);
 
-  void pin(const std::vector<Run>& runs);
-  void unpin(const std::vector<Run>& runs);
+  void pin(const std::vector<Extent>& extents);
+  void unpin(const std::vector<Extent>& extents);
 
   /// Reads a chunk. Errors: corrupted if the chunk is missing or has the wrong size.
-  [[nodiscard]] Result<std::string> chunk(const Run& run, std::uint32_t index);
+  [[nodiscard]] Result<std::string> chunk(const Extent& extent, std::uint32_t index);
 
  private:
   struct Pinned {
     std::size_t readers = 0;
     bool retired = false;
   };
-  [[nodiscard]] Result<void> number(StagedUpload& staged);
-  void free(const std::vector<Run>& runs);
+  [[nodiscard]] Result<void> number(PendingBody& pending);
+  void free(const std::vector<Extent>& extents);
 
   kv::Database& database_;
   std::mutex numbers_;
@@ -65,7 +65,7 @@ class Bodies {
   std::uint64_t reserved_ = 1;
   std::mutex pins_;
   std::map<std::uint64_t, Pinned> pinned_;
-  std::vector<Run> left_;  // unpinned runs for the next `retire` to free; `unpin` must not block
+  std::vector<Extent> left_;  // for the next `retire` to free, because `unpin` must not block
 };
 
 }  // namespace godwit::rocks

@@ -3,7 +3,7 @@
 #include <memory>
 #include <vector>
 
-#include "store/rocksdb/calls.h"
+#include "store/rocksdb/table_access.h"
 #include "world/signal.h"
 
 namespace godwit::rocks {
@@ -17,9 +17,9 @@ class Commits {
   static constexpr std::size_t kMaxBatchPuts = 64;
   static constexpr Bytes kMaxBatchBytes = 4 * kMiB;
 
-  explicit Commits(const Calls& calls);
+  explicit Commits(const TableAccess& access);
 
-  /// Commits `put` with the next batch. Errors: see `Objects::commit` and `Place::tables`.
+  /// Commits `put` with the next batch. Errors: see `Objects::commit` and `DatabaseDir::tables`.
   [[nodiscard]] Task<PutResult> put(Put put);
 
  private:
@@ -28,7 +28,7 @@ class Commits {
   [[nodiscard]] std::shared_ptr<Batch> make_batch() const;
   [[nodiscard]] asio::awaitable<void> write(std::shared_ptr<Batch> batch);
 
-  const Calls& calls_;
+  const TableAccess& access_;
   std::shared_ptr<Batch> next_;
   bool writing_ = false;
   Signal turn_;

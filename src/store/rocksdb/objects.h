@@ -14,7 +14,7 @@
 namespace godwit::rocks {
 
 /// The timestamp and default ETag for a new header.
-struct Description {
+struct HeaderDefaults {
   WallTime now{};
   std::string token;  ///< the ETag to use if the writer supplied no content ETag
 };
@@ -22,9 +22,9 @@ struct Description {
 /// A received body and the object to create from it.
 struct Put {
   std::string key;
-  StagedUpload staged;
+  PendingBody pending;
   PutOptions options;
-  Description description;
+  HeaderDefaults defaults;
 };
 
 /// Stores objects as rows. Each change is one batch, and conditions are checked under a key lock.
@@ -44,11 +44,11 @@ class Objects {
   /// Further changes to write in the same batch, and the bodies to free afterwards.
   struct PendingChanges {
     kv::Batch batch;
-    std::vector<Run> retired;
+    std::vector<Extent> retired;
   };
-  /// Atomically stores `header` under `key` and applies `along`. Errors: precondition_failed.
+  /// Atomically stores `header` under `key` and applies `changes`. Errors: precondition_failed.
   [[nodiscard]] Result<PutResult> replace(const std::string& key, const Header& header,
-                                          const PutOptions& options, PendingChanges along);
+                                          const PutOptions& options, PendingChanges changes);
   /// Deletes all `keys` in one batch. Errors: precondition_failed if an ETag does not match.
   [[nodiscard]] Result<void> remove(std::span<const std::string> keys,
                                     const RemoveOptions& options);
@@ -56,7 +56,7 @@ class Objects {
   [[nodiscard]] Result<std::vector<kv::Row>> scan(const kv::Range& range) const {
     return database_.scan(range);
   }
-  [[nodiscard]] static Header header_of(const PutOptions& options, const Description& description);
+  [[nodiscard]] static Header header_of(const PutOptions& options, const HeaderDefaults& defaults);
 
  private:
   /// Number of lock stripes. A bulk delete may hold them all, and ThreadSanitizer tracks at most 64
@@ -71,12 +71,13 @@ class Objects {
   [[nodiscard]] Stripe& stripe_of(const std::string& key);
   [[nodiscard]] std::vector<std::unique_lock<std::mutex>> lock_commits(
       std::span<const std::string> keys);
-  [[nodiscard]] Result<std::optional<Header>> look(const std::string& key) const;
-  [[nodiscard]] std::vector<Result<PutResult>> commit_at_once(std::span<Put> puts);
-  [[nodiscard]] Result<PutResult> add(Put& put, PendingChanges& along);
+  [[nodiscard]] Result<std::optional<Header>> find_if_exists(const std::string& key) const;
+  [[nodiscard]] std::vector<Result<PutResult>> commit_batch(std::span<Put> puts);
+  [[nodiscard]] Result<PutResult> add(Put& put, PendingChanges& changes);
   [[nodiscard]] Result<PutResult> add(const std::string& key, const Header& header,
-                                      const PutOptions& options, PendingChanges& along);
-  [[nodiscard]] Result<void> write(std::span<const std::string> keys, const PendingChanges& along);
+                                      const PutOptions& options, PendingChanges& changes);
+  [[nodiscard]] Result<void> write(std::span<const std::string> keys,
+                                   const PendingChanges& changes);
   void wait_for_header_readers(const std::string& key);
 
   kv::Database& database_;

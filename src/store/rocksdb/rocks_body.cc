@@ -11,20 +11,20 @@ constexpr Bytes kReadSize = 64 * kKiB;
 
 class Pin {
  public:
-  Pin(std::shared_ptr<Tables> tables, std::vector<Run> runs)
-      : tables_(std::move(tables)), runs_(std::move(runs)) {}
+  Pin(std::shared_ptr<Tables> tables, std::vector<Extent> extents)
+      : tables_(std::move(tables)), extents_(std::move(extents)) {}
   Pin(Pin&&) = delete;
-  ~Pin() { tables_->bodies.unpin(runs_); }
+  ~Pin() { tables_->bodies.unpin(extents_); }
 
  private:
   std::shared_ptr<Tables> tables_;
-  std::vector<Run> runs_;
+  std::vector<Extent> extents_;
 };
 
 class RocksBody final : public Body {
  public:
-  RocksBody(const Calls& calls, Reading reading, ByteRange range, Where place)
-      : calls_(calls), reading_(std::move(reading)), range_(range), place_(std::move(place)) {
+  RocksBody(const TableAccess& access, OpenObject object, ByteRange range, Where where)
+      : access_(access), object_(std::move(object)), range_(range), where_(std::move(where)) {
     seek();
   }
 
@@ -47,65 +47,67 @@ class RocksBody final : public Body {
   }
 
  private:
-  /// Moves to the run that contains the start of the range.
+  /// Moves to the extent that contains the start of the range.
   void seek() {
     chunk_.clear();
-    in_chunk_ = run_ = 0;
-    in_run_ = range_.offset;
-    const std::vector<Run>& runs = reading_.header.runs;
-    while (run_ < runs.size() && in_run_ >= runs[run_].size) in_run_ -= runs[run_++].size;
+    in_chunk_ = extent_ = 0;
+    in_extent_ = range_.offset;
+    const std::vector<Extent>& extents = object_.header.extents;
+    while (extent_ < extents.size() && in_extent_ >= extents[extent_].size)
+      in_extent_ -= extents[extent_++].size;
   }
 
   /// Loads the chunk at the current position and advances past the chunk.
   Task<void> load() {
-    if (run_ == reading_.header.runs.size()) {
-      co_return fail(Error(Code::corrupted, "the body is shorter than its size").at(place_));
+    if (extent_ == object_.header.extents.size()) {
+      co_return fail(Error(Code::corrupted, "the body is shorter than its size").at(where_));
     }
-    const Run run = reading_.header.runs[run_];
-    auto work = [run, index = static_cast<std::uint32_t>(in_run_ / kChunk)](
+    const Extent extent = object_.header.extents[extent_];
+    auto work = [extent, index = static_cast<std::uint32_t>(in_extent_ / kChunk)](
                     const std::shared_ptr<Tables>& tables) {
-      return tables->bodies.chunk(run, index);
+      return tables->bodies.chunk(extent, index);
     };
-    Result<std::string> chunk = std::exchange(reading_.small, {});
-    if (chunk->empty()) chunk = co_await calls_.run(std::move(work));
-    if (!chunk) co_return fail(std::move(chunk).error().at(place_));
+    Result<std::string> chunk = std::exchange(object_.small, {});
+    if (chunk->empty()) chunk = co_await access_.run(std::move(work));
+    if (!chunk) co_return fail(std::move(chunk).error().at(where_));
     chunk_ = *std::move(chunk);
-    in_chunk_ = static_cast<std::size_t>(in_run_ % kChunk);
-    in_run_ += chunk_.size() - in_chunk_;
-    if (in_run_ == run.size) {
-      ++run_;
-      in_run_ = 0;
+    in_chunk_ = static_cast<std::size_t>(in_extent_ % kChunk);
+    in_extent_ += chunk_.size() - in_chunk_;
+    if (in_extent_ == extent.size) {
+      ++extent_;
+      in_extent_ = 0;
     }
     co_return Result<void>();
   }
 
-  const Calls calls_;
-  Reading reading_;
+  const TableAccess access_;
+  OpenObject object_;
   ByteRange range_;
-  Where place_;
+  Where where_;
   Bytes done_ = 0;
-  std::size_t run_ = 0;  // index of the run with the next chunk
-  Bytes in_run_ = 0;
+  std::size_t extent_ = 0;  // index of the extent with the next chunk
+  Bytes in_extent_ = 0;
   std::string chunk_;
   std::size_t in_chunk_ = 0;
 };
 
 }  // namespace
 
-Result<Reading> begin_reading(const std::shared_ptr<Tables>& tables, const std::string& key) {
+Result<OpenObject> open_object(const std::shared_ptr<Tables>& tables, const std::string& key) {
   GODWIT_TRY(Header header, tables->objects.find_and_pin(key));
-  auto pin = std::make_shared<Pin>(tables, header.runs);
-  Reading reading{std::move(header), std::move(pin)};
-  const std::vector<Run>& runs = reading.header.runs;
+  auto pin = std::make_shared<Pin>(tables, header.extents);
+  OpenObject object{std::move(header), std::move(pin)};
+  const std::vector<Extent>& extents = object.header.extents;
   // Ignore errors here. Reading the body tries again and reports them.
-  if (runs.size() == 1 && runs.front().size <= kReadSize) {
-    reading.small = tables->bodies.chunk(runs.front(), 0).value_or("");
+  if (extents.size() == 1 && extents.front().size <= kReadSize) {
+    object.small = tables->bodies.chunk(extents.front(), 0).value_or("");
   }
-  return reading;
+  return object;
 }
 
-std::unique_ptr<Body> make_body(const Calls& calls, Reading reading, ByteRange range, Where place) {
-  return std::make_unique<RocksBody>(calls, std::move(reading), range, std::move(place));
+std::unique_ptr<Body> make_body(const TableAccess& access, OpenObject object, ByteRange range,
+                                Where where) {
+  return std::make_unique<RocksBody>(access, std::move(object), range, std::move(where));
 }
 
 }  // namespace godwit::rocks

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/bytes.h"
 #include "store/objects.h"
 
 namespace godwit::rocks {
@@ -10,8 +11,7 @@ namespace {
 
 /// Scan size after a common prefix, when another prefix to skip is likely to follow.
 constexpr std::size_t kFewRows = 16;
-/// This byte never occurs in UTF-8, so a prefix plus this byte sorts after all keys with the
-/// prefix.
+/// Never occurs in UTF-8, so a prefix plus this byte sorts after all keys with that prefix.
 constexpr char kAfterPrefix = '\xff';
 
 /// The blocking part of a listing. Its keys include the store's root prefix.
@@ -25,7 +25,7 @@ class Walk {
         hidden_(options.prefix.empty() ? root + std::string(kOwnKeys) : ""),
         root_size_(root.size()) {
     range_.first = object_row(std::max(prefix_, after_));
-    range_.end = prefix_end(kObjects);
+    range_.end = prefix_upper_bound(kObjects);
     if (!options.end_before.empty()) before_ = root + options.end_before;
   }
 
@@ -77,10 +77,7 @@ class Walk {
                                   ? key.find('/', prefix_.size())
                                   : std::string::npos;
     if (slash != std::string::npos) {
-      ListEntry entry;
-      entry.key = key.substr(0, slash + 1);
-      entry.is_prefix = true;
-      return entry;
+      return ListEntry{.key = key.substr(0, slash + 1), .is_prefix = true};
     }
     GODWIT_TRY(Header header, decode_header(row.value));
     return ListEntry{key, header.size, std::move(header.etag), header.modified, false};
@@ -100,30 +97,31 @@ class Walk {
 
 class RocksListing final : public Listing {
  public:
-  RocksListing(const Calls& calls, const std::string& root, const ListOptions& options, Where place)
-      : calls_(calls), walk_(std::make_shared<Walk>(root, options)), place_(std::move(place)) {}
+  RocksListing(const TableAccess& access, const std::string& root, const ListOptions& options,
+               Where where)
+      : access_(access), walk_(std::make_shared<Walk>(root, options)), where_(std::move(where)) {}
 
   Task<std::vector<ListEntry>> next(const Context& context) override {
     GODWIT_CO_CHECK(context.check());
     auto work = [walk = walk_](const std::shared_ptr<Tables>& tables) {
       return walk->next(tables->objects);
     };
-    Result<std::vector<ListEntry>> page = co_await calls_.run(std::move(work));
-    if (!page) co_return fail(std::move(page).error().at(place_));
+    Result<std::vector<ListEntry>> page = co_await access_.run(std::move(work));
+    if (!page) co_return fail(std::move(page).error().at(where_));
     co_return page;
   }
 
  private:
-  const Calls& calls_;
+  const TableAccess& access_;
   std::shared_ptr<Walk> walk_;
-  Where place_;
+  Where where_;
 };
 
 }  // namespace
 
-std::unique_ptr<Listing> list_objects(const Calls& calls, const std::string& root,
-                                      const ListOptions& options, Where place) {
-  return std::make_unique<RocksListing>(calls, root, options, std::move(place));
+std::unique_ptr<Listing> list_objects(const TableAccess& access, const std::string& root,
+                                      const ListOptions& options, Where where) {
+  return std::make_unique<RocksListing>(access, root, options, std::move(where));
 }
 
 }  // namespace godwit::rocks

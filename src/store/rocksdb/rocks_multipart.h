@@ -1,21 +1,21 @@
 #pragma once
 
-#include "store/rocksdb/calls.h"
+#include "store/rocksdb/table_access.h"
 
 namespace godwit::rocks {
 
 /// Adapts the blocking `Uploads` (uploads.h) to the `Multipart` interface.
 class RocksMultipart final : public Multipart {
  public:
-  RocksMultipart(const Store& store, const Calls& calls, const std::string& root)
-      : store_(store), calls_(calls), root_(root) {}
+  RocksMultipart(const Store& store, const TableAccess& access, const std::string& root)
+      : store_(store), access_(access), root_(root) {}
 
   [[nodiscard]] Task<UploadId> create(const Context& context, const std::string& key,
                                       const PutOptions& options) override;
   [[nodiscard]] Task<PartInfo> put_part(const Context& context, const UploadId& upload,
-                                        PartPosition place, Upload part) override;
+                                        PartPosition position, Upload part) override;
   [[nodiscard]] Task<PartInfo> copy_part(const Context& context, const UploadId& upload,
-                                         PartPosition place, const CopySource& source) override;
+                                         PartPosition position, const CopySource& source) override;
   [[nodiscard]] Task<std::vector<PartInfo>> parts(const Context& context,
                                                   const UploadId& upload) override;
   [[nodiscard]] Task<PutResult> complete(const Context& context, const UploadId& upload,
@@ -27,15 +27,15 @@ class RocksMultipart final : public Multipart {
 
  private:
   /// Returns `upload` with the store's root prefix prepended to its key.
-  [[nodiscard]] UploadId whole(const UploadId& upload) const;
+  [[nodiscard]] UploadId with_root(const UploadId& upload) const;
   /// Runs `work(uploads)` on the blocking pool and adds the location to any error.
   template <class F>
   [[nodiscard]] auto run(const char* operation, const std::string& key, F work) const;
   [[nodiscard]] Task<PartInfo> receive_part(const Context& context, const UploadId& upload,
-                                            PartPosition place, Upload part);
+                                            PartPosition position, Upload part);
 
   const Store& store_;
-  const Calls& calls_;
+  const TableAccess& access_;
   const std::string& root_;
 };
 

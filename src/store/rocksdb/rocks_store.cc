@@ -1,8 +1,11 @@
 #include "store/rocksdb/rocks_store.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "store/driver.h"
+#include "store/errors.h"
 #include "store/etag.h"
 #include "store/receive.h"
 #include "store/rocksdb/commits.h"
@@ -16,27 +19,25 @@ namespace {
 constexpr std::size_t kRemoveBatchSize = 1000;
 
 ObjectInfo info_of(const std::string& key, const Header& header) {
-  ObjectInfo info;
-  info.key = key;
-  info.size = header.size;
-  info.etag = header.etag;
-  info.modified = header.modified;
-  info.metadata = header.metadata;
-  return info;
+  return {.key = key,
+          .size = header.size,
+          .etag = header.etag,
+          .modified = header.modified,
+          .metadata = header.metadata};
 }
 
 class RocksStore final : public Driver, public MountPoint {
  public:
-  RocksStore(World& world, std::shared_ptr<rocks::DatabaseDir> place, const StoreSpec& spec)
-      : calls_(world, std::move(place)),
+  RocksStore(World& world, std::shared_ptr<rocks::DatabaseDir> directory, const StoreSpec& spec)
+      : access_(world, std::move(directory)),
         root_(spec.prefix),
         identity_{.scheme = "rocksdb",
                   .url = StoreSpec{spec.scheme, spec.name, spec.prefix, {}, {}}.to_url(),
                   .service = "rocksdb",
-                  .place = "rocksdb:" + spec.name + "//" + spec.prefix},
+                  .place = fmt::format("rocksdb:{}//{}", spec.name, spec.prefix)},
         flushes_(spec.options.contains("fsync") && spec.options.at("fsync") == "batch"),
-        commits_(calls_),
-        multipart_(*this, calls_, root_) {
+        commits_(access_),
+        multipart_(*this, access_, root_) {
     capabilities_.put_if_absent = capabilities_.put_if_match = capabilities_.get_if_match = true;
     capabilities_.remove_if_match = true;
     capabilities_.list_has_etag = true;
@@ -57,17 +58,17 @@ class RocksStore final : public Driver, public MountPoint {
 
   Task<std::string> name(const Context& context) override {
     GODWIT_CO_CHECK(placed(context.check(), "check", {}));
-    auto work = [place = calls_.place()] { return place->name_of_store(); };
-    co_return placed(co_await run_blocking(calls_.world(), std::move(work)), "check", {});
+    auto work = [directory = access_.directory()] { return directory->name_of_store(); };
+    co_return placed(co_await run_blocking(access_.world(), std::move(work)), "check", {});
   }
-  void bind(std::string name) override { calls_.place()->bind(std::move(name)); }
+  void bind(std::string name) override { access_.directory()->bind(std::move(name)); }
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
     GODWIT_CO_CHECK(begin(context, "head", key));
     auto work = [key = root_ + key](const std::shared_ptr<Tables>& tables) {
       return tables->objects.find(key);
     };
-    GODWIT_CO_TRY(const Header header, placed(co_await calls_.run(std::move(work)), "head", key));
+    GODWIT_CO_TRY(const Header header, placed(co_await access_.run(std::move(work)), "head", key));
     co_return info_of(key, header);
   }
 
@@ -75,18 +76,17 @@ class RocksStore final : public Driver, public MountPoint {
                       const GetOptions& options) override {
     GODWIT_CO_CHECK(begin(context, "get", key));
     auto work = [key = root_ + key](const std::shared_ptr<Tables>& tables) {
-      return begin_reading(tables, key);
+      return open_object(tables, key);
     };
-    GODWIT_CO_TRY(Reading reading, placed(co_await calls_.run(std::move(work)), "get", key));
-    if (!options.if_match.empty() && options.if_match != reading.header.etag) {
-      co_return fail(Error(Code::precondition_failed, "the object has a different version")
-                         .at(location_of(*this, "get", key)));
+    GODWIT_CO_TRY(OpenObject object, placed(co_await access_.run(std::move(work)), "get", key));
+    if (!options.if_match.empty() && options.if_match != object.header.etag) {
+      co_return placed<GetResult>(version_mismatch(), "get", key);
     }
     GODWIT_CO_TRY(const ByteRange range,
-                  placed(resolve_range(options, reading.header.size), "get", key));
+                  placed(resolve_range(options, object.header.size), "get", key));
     GetResult result;
-    result.info = info_of(key, reading.header);
-    result.body = make_body(calls_, std::move(reading), range, location_of(*this, "get", key));
+    result.info = info_of(key, object.header);
+    result.body = make_body(access_, std::move(object), range, location_of(*this, "get", key));
     co_return result;
   }
 
@@ -104,8 +104,7 @@ class RocksStore final : public Driver, public MountPoint {
       co_return fail(Error(Code::unsupported, "the source is not a rocksdb: store")
                          .at(location_of(*this, "copy", key)));
     }
-    GetOptions wanted;
-    wanted.if_match = source.if_match;
+    const GetOptions wanted{.if_match = source.if_match};
     GODWIT_CO_TRY(const GetResult got, co_await from->get(context, source.key, wanted));
     PutOptions kept = options;
     if (source.metadata == MetadataFrom::source) {
@@ -132,7 +131,7 @@ class RocksStore final : public Driver, public MountPoint {
     auto work = [legal = std::move(legal), options](const std::shared_ptr<Tables>& tables) {
       return tables->objects.remove(legal, options);
     };
-    Result<void> removed = co_await calls_.run(std::move(work));
+    Result<void> removed = co_await access_.run(std::move(work));
     if (!removed && removed.error().code() == Code::precondition_failed) {
       outcome.front() = placed(std::move(removed), "remove", keys.front());
       co_return outcome;
@@ -142,7 +141,7 @@ class RocksStore final : public Driver, public MountPoint {
   }
 
   std::unique_ptr<Listing> list(const ListOptions& options) override {
-    return list_objects(calls_, root_, options, location_of(*this, "list", options.prefix));
+    return list_objects(access_, root_, options, location_of(*this, "list", options.prefix));
   }
 
   Task<void> flush(const Context&) override {
@@ -150,10 +149,10 @@ class RocksStore final : public Driver, public MountPoint {
     auto work = [](const std::shared_ptr<Tables>& tables) {
       return tables->database->write({}, kv::Durability::now);
     };
-    co_return placed(co_await calls_.run(std::move(work)), "flush", {});
+    co_return placed(co_await access_.run(std::move(work)), "flush", {});
   }
 
-  Task<void> close() override { co_return co_await calls_.close(); }
+  Task<void> close() override { co_return co_await access_.close(); }
 
  private:
   Result<void> begin(const Context& context, const char* operation, const std::string& key) const {
@@ -164,16 +163,16 @@ class RocksStore final : public Driver, public MountPoint {
   Task<PutResult> store(const Context& context, const std::string& key, Upload upload,
                         const PutOptions& options) {
     HashedUpload hashed(upload, options);
-    GODWIT_CO_TRY(StagedUpload staged, co_await calls_.receive(context, hashed.upload()));
+    GODWIT_CO_TRY(PendingBody pending, co_await access_.receive(context, hashed.upload()));
     Put put{.key = root_ + key,
-            .staged = std::move(staged),
+            .pending = std::move(pending),
             .options = options,
-            .description = calls_.description()};
+            .defaults = access_.defaults()};
     put.options.content_etag = hashed.md5_or(options.content_etag);
     co_return co_await commits_.put(std::move(put));
   }
 
-  Calls calls_;
+  TableAccess access_;
   std::string root_;  // prefix of this store's keys in the database
   StoreIdentity identity_;
   bool flushes_;
@@ -199,30 +198,30 @@ const std::vector<OptionInfo> kOptions = {
 
 Result<DatabaseDirOptions> read_options(const StoreSpec& spec) {
   const OptionReader options(spec, kOptions);
-  DatabaseDirOptions place;
-  place.directory = spec.name;
+  DatabaseDirOptions directory;
+  directory.directory = spec.name;
   GODWIT_TRY(const std::string fsync, options.choice("fsync"));
   GODWIT_TRY(const std::string missing, options.choice("missing"));
-  GODWIT_TRY(place.database.memory, parse_bytes(options.text("memory").value_or("64MiB")));
-  place.durability = fsync == "always" ? kv::Durability::now : kv::Durability::later;
-  place.missing = missing == "empty" ? OnMissing::empty : OnMissing::error;
-  return place;
+  GODWIT_TRY(directory.database.memory, parse_bytes(options.text("memory").value_or("64MiB")));
+  directory.durability = fsync == "always" ? kv::Durability::now : kv::Durability::later;
+  directory.missing = missing == "empty" ? OnMissing::empty : OnMissing::error;
+  return directory;
 }
 
 /// The open databases, by directory.
-using Places = std::map<std::string, std::weak_ptr<DatabaseDir>>;
+using OpenDirectories = std::map<std::string, std::weak_ptr<DatabaseDir>>;
 
 }  // namespace
 
 SchemeInfo rocksdb_scheme(kv::Engine& engine) {
-  const auto open = [&engine, places = std::make_shared<Places>()](
+  const auto open = [&engine, directories = std::make_shared<OpenDirectories>()](
                         World& world, const StoreSpec& spec) -> Result<std::unique_ptr<Store>> {
     GODWIT_TRY(const DatabaseDirOptions options, read_options(spec));
-    std::weak_ptr<DatabaseDir>& known = (*places)[spec.name];
-    std::shared_ptr<DatabaseDir> place = known.lock();
-    if (!place) place = std::make_shared<DatabaseDir>(engine, world.disk(), options);
-    known = place;
-    return std::make_unique<RocksStore>(world, std::move(place), spec);
+    std::weak_ptr<DatabaseDir>& known = (*directories)[spec.name];
+    std::shared_ptr<DatabaseDir> directory = known.lock();
+    if (!directory) directory = std::make_shared<DatabaseDir>(engine, world.disk(), options);
+    known = directory;
+    return std::make_unique<RocksStore>(world, std::move(directory), spec);
   };
   return {.scheme = "rocksdb",
           .url = "rocksdb:///DIR//PREFIX",

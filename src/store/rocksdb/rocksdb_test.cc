@@ -5,8 +5,9 @@
 #include <fstream>
 #include <map>
 
+#include "base/bytes.h"
 #include "kv/sim_engine.h"
-#include "store/rocksdb/place.h"
+#include "store/rocksdb/database_dir.h"
 #include "store/rocksdb/rocks_store.h"
 #include "support/run_task.h"
 #include "world/real/real_world.h"
@@ -116,7 +117,7 @@ class RocksdbStore : public testing::Test {
     auto database = engine_.open(kDirectory, {}).value();
     kv::Range range;
     range.first = prefix;
-    range.end = prefix_end(prefix);
+    range.end = prefix_upper_bound(prefix);
     range.most = 100'000;
     range.most_bytes = kGiB;
     std::vector<std::string> names;
@@ -208,12 +209,12 @@ TEST_F(RocksdbStore, concurrent_writers_share_syncs) {
   constexpr int kWriters = 16;
   constexpr int kPuts = 50;  // per writer
   ASSERT_TRUE(put("k", "the database is open"));
-  int calls = 0;
-  engine_.on_call([&calls] { ++calls; });
+  int access = 0;
+  engine_.on_call([&access] { ++access; });
   ASSERT_TRUE(run(put_side_by_side(context_, *store_, kWriters, kPuts)));
   engine_.on_call({});
   const int looks = kWriters * kPuts;
-  EXPECT_LE(calls - looks, kPuts + 1) << "too many database writes";
+  EXPECT_LE(access - looks, kPuts + 1) << "too many database writes";
 }
 
 TEST_F(RocksdbStore, a_reader_keeps_its_version_and_the_rows_are_freed_later) {
@@ -246,9 +247,9 @@ TEST_F(RocksdbStore, a_put_that_fails_leaves_no_rows) {
 
 TEST_F(RocksdbStore, opening_removes_crash_leftovers) {
   ASSERT_TRUE(put("k", "kept"));
-  int calls = 0;
+  int access = 0;
   engine_.on_call([&] {
-    if (++calls == 8) engine_.crash(Crash::process);
+    if (++access == 8) engine_.crash(Crash::process);
   });
   EXPECT_FALSE(put("k", std::string(20 * kChunk, 'a')));
   engine_.on_call(nullptr);
@@ -373,13 +374,13 @@ class Runs : public RocksdbStore {
   }
   void live() {
     const auto until_crash = world_.random() % 150;
-    std::uint64_t calls = 0;
+    std::uint64_t access = 0;
     engine_.faults() = {.write_error = 0.02, .no_space = 0.02, .read_error = 0.01};
     engine_.on_call([&] {
       const Crash kind = until_crash % 2 == 0 ? Crash::power : Crash::process;
-      if (++calls == until_crash) engine_.crash(kind);
+      if (++access == until_crash) engine_.crash(kind);
     });
-    while (calls < until_crash) change();
+    while (access < until_crash) change();
     engine_.on_call(nullptr);
     engine_.faults() = {};
     close();
@@ -420,10 +421,10 @@ class Runs : public RocksdbStore {
 };
 
 TEST_F(Runs, faults_and_crashes_lose_no_acknowledged_write) {
-  for (int run = 0; run < 300; ++run) {
+  for (int extent = 0; extent < 300; ++extent) {
     live();
     check();
-    if (HasFailure()) FAIL() << "in run " << run;
+    if (HasFailure()) FAIL() << "in run " << extent;
   }
 }
 

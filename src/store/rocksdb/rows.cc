@@ -1,5 +1,7 @@
 #include "store/rocksdb/rows.h"
 
+#include <fmt/format.h>
+
 #include "base/packing.h"
 #include "store/packed_metadata.h"
 
@@ -26,8 +28,8 @@ WallTime time_of(Unpacker& row) {
   return WallTime(Duration(static_cast<Duration::rep>(row.number())));
 }
 
-std::unexpected<Error> no_row(const char* of) {
-  return fail(Code::corrupted, std::string("a row of ") + of + " cannot be read");
+std::unexpected<Error> malformed_row(const char* of) {
+  return fail(Code::corrupted, fmt::format("a row of {} cannot be read", of));
 }
 
 }  // namespace
@@ -49,18 +51,12 @@ std::string unowned_row(std::uint64_t number) {
 
 std::string upload_row(std::string_view id) { return kUploads + std::string(id); }
 
-std::string part_rows(std::string_view id) { return "p" + std::string(id) + "/"; }
+std::string part_rows(std::string_view id) { return fmt::format("p{}/", id); }
 
 std::string part_row(std::string_view id, std::uint32_t number) {
   std::string row = part_rows(id);
   append_big_endian(row, number);
   return row;
-}
-
-std::string prefix_end(std::string prefix) {
-  // No prefix passed here ends in 0xff, so the increment cannot overflow.
-  ++prefix.back();
-  return prefix;
 }
 
 std::uint64_t number_of_unowned(std::string_view row) {
@@ -76,10 +72,10 @@ std::string encode(const Header& header) {
   row.add(header.size);
   add(row, header.modified);
   row.add(std::string_view(header.etag));
-  row.add(std::uint64_t{header.runs.size()});
-  for (const Run& run : header.runs) {
-    row.add(run.number);
-    row.add(run.size);
+  row.add(std::uint64_t{header.extents.size()});
+  for (const Extent& extent : header.extents) {
+    row.add(extent.number);
+    row.add(extent.size);
   }
   pack(row, header.metadata);
   return row.take();
@@ -93,10 +89,10 @@ Result<Header> decode_header(std::string_view bytes) {
   header.etag = row.text();
   for (std::uint64_t left = row.number(); left > 0 && !row.is_broken(); --left) {
     const std::uint64_t number = row.number();
-    header.runs.push_back({number, row.number()});
+    header.extents.push_back({number, row.number()});
   }
   header.metadata = unpack_metadata(row);
-  if (!row.whole()) return no_row("an object");
+  if (!row.whole()) return malformed_row("an object");
   return header;
 }
 
@@ -114,7 +110,7 @@ Result<UploadRow> decode_upload(std::string_view bytes) {
   upload.key = row.text();
   upload.started = time_of(row);
   if (!row.whole()) upload.like_s3 = unpack_metadata(row);
-  if (!row.whole()) return no_row("an upload");
+  if (!row.whole()) return malformed_row("an upload");
   return upload;
 }
 
@@ -127,7 +123,7 @@ std::string encode_number(std::uint64_t number) {
 Result<std::uint64_t> decode_number(std::string_view bytes) {
   Unpacker row(bytes);
   const std::uint64_t number = row.number();
-  if (!row.whole()) return no_row("numbers");
+  if (!row.whole()) return malformed_row("numbers");
   return number;
 }
 

@@ -32,18 +32,18 @@ inline constexpr const char* kUnowned = "d";
 inline constexpr const char* kUploads = "u";
 
 /// A sequence of chunks that share a body number. All chunks except the last are full.
-struct Run {
+struct Extent {
   std::uint64_t number = 0;
   Bytes size = 0;
-  bool operator==(const Run&) const = default;
+  bool operator==(const Extent&) const = default;
 };
 
-/// An object's attributes. Its content is the concatenation of `runs`.
+/// An object's attributes. Its content is the concatenation of `extents`.
 struct Header {
   Bytes size = 0;
   WallTime modified{};
   std::string etag;
-  std::vector<Run> runs;
+  std::vector<Extent> extents;
   Metadata metadata;
 };
 
@@ -60,8 +60,6 @@ struct UploadRow {
 /// Returns the key prefix of an upload's part rows.
 [[nodiscard]] std::string part_rows(std::string_view id);
 [[nodiscard]] std::string part_row(std::string_view id, std::uint32_t number);
-/// Returns the first key after all keys that start with `prefix`.
-[[nodiscard]] std::string prefix_end(std::string prefix);
 
 /// Extract the trailing number from a row key, which must be of the matching type.
 [[nodiscard]] std::uint64_t number_of_unowned(std::string_view row);

@@ -4,15 +4,17 @@
 #include <ranges>
 #include <utility>
 
+#include "base/bytes.h"
+#include "store/errors.h"
+
 namespace godwit::rocks {
 namespace {
 
-std::unexpected<Error> no_such_upload() { return fail(Code::not_found, "there is no such upload"); }
-
-/// Calls `take` for each row in `range`, page by page. Stops at the first error.
+/// Calls `take` for each row whose key starts with `prefix`. Stops at the first error.
 template <class F>
-Result<void> each_row(kv::Database& database, kv::Range range, F take) {
-  range.most = Bodies::kRowsPerBatch;
+Result<void> each_row(kv::Database& database, const std::string& prefix, F take) {
+  kv::Range range{
+      .first = prefix, .end = prefix_upper_bound(prefix), .most = Bodies::kRowsPerBatch};
   for (;;) {
     GODWIT_TRY(const std::vector<kv::Row> rows, database.scan(range));
     if (rows.empty()) return {};
@@ -43,8 +45,8 @@ Result<UploadRow> Uploads::find(const UploadId& upload) const {
 
 // No sync is needed: a part lost in a power loss also disappears from `parts`, and `complete`
 // syncs.
-Result<PartInfo> Uploads::commit(const UploadId& upload, std::uint32_t number, StagedUpload& staged,
-                                 const Description& description) {
+Result<PartInfo> Uploads::commit(const UploadId& upload, std::uint32_t number, PendingBody& pending,
+                                 const HeaderDefaults& defaults) {
   const std::lock_guard lock(lock_of(upload.id));
   GODWIT_CHECK(find(upload));
   const std::string row = part_row(upload.id, number);
@@ -53,71 +55,67 @@ Result<PartInfo> Uploads::commit(const UploadId& upload, std::uint32_t number, S
   if (before) {
     GODWIT_TRY(old, decode_header(*before));
   }
-  Header part = Objects::header_of({}, description);
+  Header part = Objects::header_of({}, defaults);
   kv::Batch batch;
-  GODWIT_CHECK(bodies_.finish(batch, staged));
-  part.size = staged.run.size;
-  part.runs.push_back(staged.run);
+  GODWIT_CHECK(bodies_.finish(batch, pending));
+  part.size = pending.extent.size;
+  part.extents.push_back(pending.extent);
   batch.put(row, encode(part));
-  Bodies::disown(batch, old.runs);
+  Bodies::disown(batch, old.extents);
   GODWIT_CHECK(database_.write(batch, kv::Durability::later));
-  bodies_.retire(old.runs);
+  bodies_.retire(old.extents);
   return PartInfo{number, part.size, part.etag};
 }
 
-Result<Uploads::Parts> Uploads::read_parts(const std::string& id) const {
-  Parts parts;
-  kv::Range range;
-  range.first = part_rows(id);
-  range.end = prefix_end(range.first);
+Result<Uploads::PartHeaders> Uploads::read_parts(const std::string& id) const {
+  PartHeaders parts;
   const auto take = [&parts](const kv::Row& row) -> Result<void> {
     GODWIT_TRY(parts[number_of_part(row.key)], decode_header(row.value));
     return {};
   };
-  GODWIT_CHECK(each_row(database_, range, take));
+  GODWIT_CHECK(each_row(database_, part_rows(id), take));
   return parts;
 }
 
 Result<std::vector<PartInfo>> Uploads::parts(const UploadId& upload) const {
   GODWIT_CHECK(find(upload));
-  GODWIT_TRY(const Parts parts, read_parts(upload.id));
+  GODWIT_TRY(const PartHeaders parts, read_parts(upload.id));
   std::vector<PartInfo> arrived;
   for (const auto& [number, part] : parts) arrived.push_back({number, part.size, part.etag});
   return arrived;
 }
 
-Objects::PendingChanges Uploads::end_of(const std::string& id, const Parts& unowned) {
-  Objects::PendingChanges along;
-  along.batch.erase(upload_row(id));
-  along.batch.erase_range(part_rows(id), prefix_end(part_rows(id)));
+Objects::PendingChanges Uploads::removal_of(const std::string& id, const PartHeaders& unowned) {
+  Objects::PendingChanges changes;
+  changes.batch.erase(upload_row(id));
+  changes.batch.erase_range(part_rows(id), prefix_upper_bound(part_rows(id)));
   for (const Header& part : std::views::values(unowned)) {
-    Bodies::disown(along.batch, part.runs);
-    along.retired.insert(along.retired.end(), part.runs.begin(), part.runs.end());
+    Bodies::disown(changes.batch, part.extents);
+    changes.retired.insert(changes.retired.end(), part.extents.begin(), part.extents.end());
   }
-  return along;
+  return changes;
 }
 
 Result<PutResult> Uploads::complete(const UploadId& upload, std::span<const PartInfo> wanted,
-                                    const PutOptions& options, const Description& description) {
+                                    const PutOptions& options, const HeaderDefaults& defaults) {
   const std::lock_guard lock(lock_of(upload.id));
   GODWIT_TRY(const UploadRow row, find(upload));
   GODWIT_CHECK(check_parts(wanted));
-  GODWIT_TRY(Parts parts, read_parts(upload.id));
+  GODWIT_TRY(PartHeaders parts, read_parts(upload.id));
   Header header = Objects::header_of(
-      row.like_s3 ? completed_like_s3(options, *row.like_s3, wanted) : options, description);
+      row.like_s3 ? completed_like_s3(options, *row.like_s3, wanted) : options, defaults);
   for (const PartInfo& part : wanted) {
     const auto found = parts.find(part.number);
     if (found == parts.end() || found->second.etag != part.etag) {
-      return fail(Code::invalid_argument,
-                  "part " + std::to_string(part.number) + " does not match an uploaded part");
+      return part_mismatch(part.number);
     }
     header.size += found->second.size;
-    for (const Run& run : found->second.runs) {
-      if (run.size > 0) header.runs.push_back(run);
+    for (const Extent& extent : found->second.extents) {
+      if (extent.size > 0) header.extents.push_back(extent);
     }
     parts.erase(found);
   }
-  return objects_.replace(upload.key, header, options, end_of(upload.id, parts));
+  return objects_.replace(upload.key, header, options, removal_of(upload.id, parts));
 }
 
 Result<void> Uploads::remove(const UploadId& upload) {
@@ -125,25 +123,22 @@ Result<void> Uploads::remove(const UploadId& upload) {
   const Result<UploadRow> there = find(upload);
   if (!there && there.error().code() == Code::not_found) return {};
   GODWIT_CHECK(there);
-  GODWIT_TRY(const Parts parts, read_parts(upload.id));
-  const Objects::PendingChanges along = end_of(upload.id, parts);
-  GODWIT_CHECK(database_.write(along.batch, kv::Durability::later));
-  bodies_.retire(along.retired);
+  GODWIT_TRY(const PartHeaders parts, read_parts(upload.id));
+  const Objects::PendingChanges changes = removal_of(upload.id, parts);
+  GODWIT_CHECK(database_.write(changes.batch, kv::Durability::later));
+  bodies_.retire(changes.retired);
   return {};
 }
 
 Result<std::vector<UploadId>> Uploads::list(const std::string& prefix) const {
   std::vector<UploadId> open;
-  kv::Range range;
-  range.first = kUploads;
-  range.end = prefix_end(kUploads);
   const auto take = [&](const kv::Row& row) -> Result<void> {
     GODWIT_TRY(UploadRow upload, decode_upload(row.value));
     if (!upload.key.starts_with(prefix)) return {};
     open.push_back({std::move(upload.key), row.key.substr(1), upload.started});
     return {};
   };
-  GODWIT_CHECK(each_row(database_, range, take));
+  GODWIT_CHECK(each_row(database_, kUploads, take));
   return open;
 }
 

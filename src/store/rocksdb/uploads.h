@@ -20,25 +20,25 @@ class Uploads {
 
   [[nodiscard]] Result<void> create(const std::string& id, const UploadRow& upload);
   [[nodiscard]] Result<UploadRow> find(const UploadId& upload) const;
-  /// Commits `staged` as part `number`, replacing any earlier version of the part.
+  /// Commits `pending` as part `number`, replacing any earlier version of the part.
   [[nodiscard]] Result<PartInfo> commit(const UploadId& upload, std::uint32_t number,
-                                        StagedUpload& staged, const Description& description);
+                                        PendingBody& pending, const HeaderDefaults& defaults);
   [[nodiscard]] Result<std::vector<PartInfo>> parts(const UploadId& upload) const;
   [[nodiscard]] Result<PutResult> complete(const UploadId& upload, std::span<const PartInfo> wanted,
                                            const PutOptions& options,
-                                           const Description& description);
+                                           const HeaderDefaults& defaults);
   /// Aborts an upload. Succeeds if the upload does not exist.
   [[nodiscard]] Result<void> remove(const UploadId& upload);
   /// Lists the open uploads for keys that start with `prefix`.
   [[nodiscard]] Result<std::vector<UploadId>> list(const std::string& prefix) const;
 
  private:
-  using Parts = std::map<std::uint32_t, Header>;
+  using PartHeaders = std::map<std::uint32_t, Header>;
   static constexpr std::size_t kStripes = 64;
   [[nodiscard]] std::mutex& lock_of(const std::string& id);
-  [[nodiscard]] Result<Parts> read_parts(const std::string& id) const;
+  [[nodiscard]] Result<PartHeaders> read_parts(const std::string& id) const;
   /// Returns the changes that erase an upload's rows and release the bodies of the `unowned` parts.
-  static Objects::PendingChanges end_of(const std::string& id, const Parts& unowned);
+  static Objects::PendingChanges removal_of(const std::string& id, const PartHeaders& unowned);
 
   kv::Database& database_;
   Bodies& bodies_;

@@ -1,8 +1,9 @@
 #include "store/s3/s3_chunked_body.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
-#include <cstdio>
 #include <cstring>
 #include <utility>
 
@@ -16,12 +17,6 @@ constexpr std::string_view kTrailerSignature = "x-amz-trailer-signature:";
 constexpr std::size_t kSignatureSize = 64;
 constexpr std::string_view kLineEnd = "\r\n";
 
-std::string hex_size(Bytes size) {
-  std::array<char, 20> text{};
-  std::snprintf(text.data(), text.size(), "%llx", static_cast<unsigned long long>(size));
-  return text.data();
-}
-
 template <class U>
 std::string big_endian(U value) {
   std::string bytes;
@@ -30,7 +25,7 @@ std::string big_endian(U value) {
 }
 
 Bytes frame_size(Bytes data, const ChunkOptions& options) {
-  const Bytes head = hex_size(data).size() + kLineEnd.size() +
+  const Bytes head = fmt::formatted_size("{:x}", data) + kLineEnd.size() +
                      (options.signer ? kSignatureField.size() + kSignatureSize : 0);
   return head + (data == 0 ? 0 : data + kLineEnd.size());
 }
@@ -72,8 +67,8 @@ class ChunkedBody final : public Body {
                   co_await read_full(inner_, std::as_writable_bytes(std::span(data_))));
     sent_ += got;
     if (got < want) {
-      co_return fail(Code::corrupted, "the body ended after " + std::to_string(sent_) + " of " +
-                                          std::to_string(size_) + " bytes");
+      co_return fail(Code::corrupted,
+                     fmt::format("the body ended after {} of {} bytes", sent_, size_));
     }
     checksum_.update(as_bytes(data_));
     add_head(as_bytes(data_));
@@ -85,8 +80,7 @@ class ChunkedBody final : public Body {
     std::array<std::byte, 1> beyond{};
     GODWIT_CO_TRY(const std::size_t more, co_await inner_.read(beyond));
     if (more > 0) {
-      co_return fail(Code::corrupted,
-                     "the body is longer than its " + std::to_string(size_) + " bytes");
+      co_return fail(Code::corrupted, fmt::format("the body is longer than its {} bytes", size_));
     }
     add_head({});
     if (options_.checksum != ChecksumKind::none) add_trailer();
@@ -95,14 +89,14 @@ class ChunkedBody final : public Body {
   }
 
   void add_head(ByteSpan data) {
-    frame_ += hex_size(data.size());
+    frame_ += fmt::format("{:x}", data.size());
     if (chain_) frame_.append(kSignatureField).append(chain_->sign(data));
     frame_ += kLineEnd;
   }
 
   void add_trailer() {
-    std::string line(checksum_header(options_.checksum));
-    line.append(":").append(checksum_.text());
+    const std::string line =
+        fmt::format("{}:{}", checksum_header(options_.checksum), checksum_.text());
     frame_.append(line).append(kLineEnd);
     if (!chain_) return;
     frame_.append(kTrailerSignature).append(chain_->sign_trailer(line + "\n")).append(kLineEnd);

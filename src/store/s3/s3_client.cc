@@ -1,5 +1,7 @@
 #include "store/s3/s3_client.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -12,7 +14,6 @@
 namespace godwit::s3 {
 namespace {
 
-constexpr std::size_t kLongestKey = 1024;
 constexpr Bytes kLargestErrorBody = 64 * kKiB;
 /// Larger bodies use "Expect: 100-continue", so that a rejected request does not transfer the body.
 constexpr Bytes kExpectContinueThreshold = kMiB;
@@ -44,27 +45,24 @@ class WatchedBody final : public Body {
   bool touched_ = false;
 };
 
-Task<std::string> error_body(http::Response& response) {
-  co_return co_await read_all(*response.body, kLargestErrorBody);
-}
-
-Refusal refusal_of(unsigned status, const std::string& body) {
+ErrorResponse parse_error_response(unsigned status, const std::string& body) {
   return {.status = status, .code = find_text(body, "Code"), .message = find_text(body, "Message")};
 }
 
 /// Detects an If-Match write to a missing object, for which AWS returns 404 and other services 412.
-bool misses_its_match(const Call& call, const Refusal& refusal) {
+bool is_if_match_on_missing_object(const Call& call, const ErrorResponse& failure) {
   const bool writes = call.body != nullptr && call.headers.find("if-match").has_value();
-  return writes && refusal.status == 404 && (refusal.code == "NoSuchKey" || refusal.code.empty());
+  return writes && failure.status == 404 && (failure.code == "NoSuchKey" || failure.code.empty());
 }
 
 /// Returns true if fresh credentials may help. The error codes vary, and some services send none.
-bool rejects_credentials(const Refusal& refusal) {
-  constexpr std::array<std::string_view, 3> kOfExpired{"ExpiredToken", "TokenRefreshRequired",
-                                                       "InvalidToken"};
-  if (refusal.status == 401 || refusal.status == 403) return true;
-  return refusal.status == 400 &&
-         (refusal.code.empty() || std::ranges::find(kOfExpired, refusal.code) != kOfExpired.end());
+bool rejects_credentials(const ErrorResponse& failure) {
+  constexpr std::array<std::string_view, 3> kExpiryCodes{"ExpiredToken", "TokenRefreshRequired",
+                                                         "InvalidToken"};
+  if (failure.status == 401 || failure.status == 403) return true;
+  return failure.status == 400 &&
+         (failure.code.empty() ||
+          std::ranges::find(kExpiryCodes, failure.code) != kExpiryCodes.end());
 }
 
 bool is_redirect(unsigned status) { return status == 301 || status == 307 || status == 308; }
@@ -105,7 +103,8 @@ Result<void> Client::check_key(const Call& call) const {
 }
 
 std::string Client::copy_source(const std::string& key) const {
-  return "/" + config_.bucket + "/" + http::uri_encode(config_.prefix + key, http::Slash::keep);
+  return fmt::format("/{}/{}", config_.bucket,
+                     http::uri_encode(config_.prefix + key, http::Slash::keep));
 }
 
 Task<http::Credentials> Client::keys(const Context& context) {
@@ -210,9 +209,9 @@ Client::Again Client::learn_time(const Attempt& attempt, const http::Response& r
   // A concurrent call may already have corrected the offset.
   if (clock_offset_ != attempt.clock_offset) return Again::yes;
   const auto date = response.headers.find("Date");
-  const auto theirs = date ? parse_http_date(*date) : std::nullopt;
-  if (!theirs) return Again::no;
-  const Duration offset = *theirs - world_.wall_now();
+  const auto server_time = date ? parse_http_date(*date) : std::nullopt;
+  if (!server_time) return Again::no;
+  const Duration offset = *server_time - world_.wall_now();
   if (std::chrono::abs(offset - clock_offset_) < least) return Again::no;
   clock_offset_ = offset;
   return Again::yes;
@@ -247,17 +246,18 @@ Client::Again Client::learn(Attempt& attempt, const Call& call, const http::Resp
                             const std::string& body) {
   const std::string code = find_text(body, "Code");
   // An error response to HEAD has no body, only headers.
-  const bool mute = body.empty();
+  const bool has_no_body = body.empty();
   if (code == "RequestTimeTooSkewed") return learn_time(attempt, response, kMinReportedSkew);
-  if (mute && response.status == 403) return learn_time(attempt, response, kMinSkew);
+  if (has_no_body && response.status == 403) return learn_time(attempt, response, kMinSkew);
   const bool elsewhere = is_redirect(response.status);
-  const bool malformed = code == "AuthorizationHeaderMalformed" || (mute && response.status == 400);
+  const bool malformed =
+      code == "AuthorizationHeaderMalformed" || (has_no_body && response.status == 400);
   if (!elsewhere && !malformed) return Again::no;
   const auto header = response.headers.find("x-amz-bucket-region");
   const Again region =
       learn_region(attempt, header ? std::string(*header) : find_text(body, "Region"));
-  const Again place = elsewhere ? correct_location(attempt, call, response, body) : Again::no;
-  return region == Again::yes ? region : place;
+  const Again route = elsewhere ? correct_location(attempt, call, response, body) : Again::no;
+  return region == Again::yes ? region : route;
 }
 
 Task<http::Response> Client::send(const Context& context, Call& call) {
@@ -272,15 +272,16 @@ Task<http::Response> Client::send(const Context& context, Call& call) {
     Result<http::Response> response = co_await transport_.send(context, made.request);
     if (!response) co_return fail(failed(call, std::move(response).error()));
     if (response->status < 300) co_return response;
-    const std::string said = (co_await error_body(*response)).value_or("");
-    Refusal refusal = refusal_of(response->status, said);
-    bool better = learn(attempt, call, *response, said) == Again::yes;
-    if (!better && rejects_credentials(refusal)) {
-      better = co_await credentials_.renew(context, attempt.keys);
+    const std::string error_body =
+        (co_await read_all(*response->body, kLargestErrorBody)).value_or("");
+    ErrorResponse failure = parse_error_response(response->status, error_body);
+    bool is_corrected = learn(attempt, call, *response, error_body) == Again::yes;
+    if (!is_corrected && rejects_credentials(failure)) {
+      is_corrected = co_await credentials_.renew(context, attempt.keys);
     }
-    if (better && tries < kMaxAttempts && body.rewind()) continue;
-    if (misses_its_match(call, refusal)) refusal.code = "PreconditionFailed";
-    co_return fail(failed(call, to_error(refusal, response->headers)));
+    if (is_corrected && tries < kMaxAttempts && body.rewind()) continue;
+    if (is_if_match_on_missing_object(call, failure)) failure.code = "PreconditionFailed";
+    co_return fail(failed(call, to_error(failure, response->headers)));
   }
 }
 
@@ -301,8 +302,8 @@ Task<std::string> Client::presign(const Context& context, const Call& call,
                                  .headers = headers,
                                  .payload_hash = http::kUnsignedPayload,
                                  .time = world_.wall_now() + clock_offset_};
-  co_return route_.endpoint().to_string() + path + "?" +
-      signer_.presigned_query(*found, input, lifetime);
+  co_return fmt::format("{}{}?{}", route_.endpoint().to_string(), path,
+                        signer_.presigned_query(*found, input, lifetime));
 }
 
 Task<std::string> Client::send_for_text(const Context& context, Call& call) {
@@ -311,7 +312,7 @@ Task<std::string> Client::send_for_text(const Context& context, Call& call) {
   if (!body) co_return fail(std::move(body).error().at(place(call)));
   // Some operations send status 200 first and report a failure in the body.
   if (body->find("<Error>") != std::string::npos && root_name(*body) == "Error") {
-    Error error = to_error(refusal_of(500, *body), response.headers);
+    Error error = to_error(parse_error_response(500, *body), response.headers);
     co_return fail(std::move(error).at(place(call)));
   }
   co_return body;

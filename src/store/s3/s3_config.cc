@@ -1,5 +1,7 @@
 #include "store/s3/s3_config.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <boost/asio/ip/address.hpp>
 
@@ -15,7 +17,7 @@ Result<void> check_bucket(const std::string& bucket) {
     return std::isalnum(c) != 0 || c == '-' || c == '.' || c == '_' || c == ':';
   });
   if (legal && bucket.size() >= 3 && bucket.size() <= 255) return {};
-  return fail(Error(Code::invalid_argument, "'" + bucket + "' is not a bucket name")
+  return fail(Error(Code::invalid_argument, fmt::format("'{}' is not a bucket name", bucket))
                   .with_hint("3 to 63 lower-case letters, digits, '-' and '.'"));
 }
 
@@ -78,11 +80,12 @@ bool is_address(const std::string& host) {
 
 Result<void> read_endpoint(const OptionReader& options, const std::optional<std::string>& named,
                            Config& config) {
-  const std::string text = named.value_or("https://s3." + config.region + ".amazonaws.com");
+  const std::string text =
+      named.value_or(fmt::format("https://s3.{}.amazonaws.com", config.region));
   const Result<http::Url> url = http::parse_url(text);
   if (!url) return fail(Error(url.error()).with_context("the endpoint"));
   if (url->target != "/") {
-    return fail(Code::invalid_argument, "the endpoint '" + text + "' must have no path");
+    return fail(Code::invalid_argument, fmt::format("the endpoint '{}' must have no path", text));
   }
   config.endpoint = url->endpoint;
   GODWIT_TRY(const std::string addressing, options.choice("addressing"));

@@ -1,10 +1,13 @@
 #include "store/s3/s3_credentials.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cassert>
 #include <utility>
 
 #include "store/s3/s3_profile.h"
+#include "world/condition.h"
 #include "world/disk.h"
 #include "world/signal.h"
 
@@ -16,7 +19,7 @@ using namespace std::chrono_literals;
 constexpr Duration kRefreshBefore = 5min;
 /// Assumed lifetime of credentials from files, which have no expiry time. The files are thus reread
 /// every minute, to pick up rotated keys.
-constexpr Duration kFilesHold = kRefreshBefore + 1min;
+constexpr Duration kFileCredentialsLifetime = kRefreshBefore + 1min;
 /// Minimum interval between refreshes after a rejection. The service may be rejecting many objects
 /// for unrelated reasons.
 constexpr Duration kRenewPause = 1s;
@@ -24,21 +27,15 @@ constexpr Duration kRenewPause = 1s;
 /// clock from causing a fetch on every call.
 constexpr Duration kRefreshPause = 30s;
 
-asio::awaitable<void> wake_at(World& world, MonoTime deadline, CancelToken stopped,
-                              Signal& sleeper) {
-  const Result<void> slept = co_await world.sleep_until(deadline, std::move(stopped));
-  if (slept) sleeper.notify_all();
-}
-
 }  // namespace
 
 /// A credentials fetch shared by concurrent callers.
 struct CredentialsProvider::Fetch {
-  explicit Fetch(World& world) : changed(world.executor()), owner(world.executor()) {}
+  explicit Fetch(World& world) : owner(world.executor()) {}
 
-  std::optional<Result<http::Credentials>> answer;
+  std::optional<Result<http::Credentials>> result;
   std::size_t waiting = 0;
-  Signal changed;
+  ConditionVariable changed;
   CancelSource stop;
   TaskGroup owner;
 };
@@ -96,28 +93,13 @@ Task<http::Credentials> CredentialsProvider::look(const Context& context) {
   const Result<void> waited = co_await wait(context, *fetch);
   if (--fetch->waiting == 0) co_await leave(*fetch);
   if (!waited) co_return fail(Error(waited.error()).with_context("waiting for credentials"));
-  if (!*fetch->answer && valid()) co_return *current_;
-  co_return *fetch->answer;
+  if (!*fetch->result && valid()) co_return *current_;
+  co_return *fetch->result;
 }
 
 /// Waits for the fetch's result. Errors: cancelled or timed_out, from this caller's context.
 Task<void> CredentialsProvider::wait(const Context& context, Fetch& fetch) {
-  const CancelRegistration registration =
-      context.cancel().on_cancel([&fetch] { fetch.changed.notify_all(); });
-  CancelSource no_alarm;
-  TaskGroup alarm(world_.executor());
-  if (context.deadline() != kNoDeadline) {
-    alarm.spawn(wake_at(world_, context.deadline(), no_alarm.token(), fetch.changed));
-  }
-  Result<void> wanted;
-  while (!fetch.answer && wanted) {
-    co_await fetch.changed.wait();
-    wanted = context.check();
-  }
-  no_alarm.cancel();
-  co_await alarm.join();
-  if (fetch.answer) co_return Result<void>();
-  co_return wanted;
+  return fetch.changed.wait_until(context, [&fetch] { return fetch.result.has_value(); });
 }
 
 /// Cancels and joins the fetch. Called by the last waiter.
@@ -134,9 +116,9 @@ asio::awaitable<void> CredentialsProvider::run(Fetch& fetch) {
   if (fetch_.get() == &fetch) fetch_ = nullptr;
   if (found) {
     take(*found);
-    fetch.answer = std::move(found->keys);
+    fetch.result = std::move(found->keys);
   } else {
-    fetch.answer = fail(std::move(found).error());
+    fetch.result = fail(std::move(found).error());
   }
   fetch.changed.notify_all();
 }
@@ -157,14 +139,16 @@ Task<ExpiringCredentials> CredentialsProvider::find(const Context& context) {
   GODWIT_CO_TRY(std::optional<http::Credentials> keys, from_environment());
   if (keys) co_return ExpiringCredentials{*std::move(keys)};
   GODWIT_CO_TRY(keys, co_await from_profile());
-  if (keys) co_return ExpiringCredentials{*std::move(keys), world_.wall_now() + kFilesHold};
+  if (keys)
+    co_return ExpiringCredentials{*std::move(keys), world_.wall_now() + kFileCredentialsLifetime};
   GODWIT_CO_TRY(std::optional<ExpiringCredentials> fetched,
                 co_await keys_of_container(context, transport_));
   if (fetched) co_return *std::move(fetched);
   GODWIT_CO_TRY(fetched, co_await keys_of_instance(context, transport_));
   if (fetched) co_return *std::move(fetched);
   co_return fail(
-      Error(Code::permission_denied, "no credentials were found for profile '" + profile_ + "'")
+      Error(Code::permission_denied,
+            fmt::format("no credentials were found for profile '{}'", profile_))
           .with_hint("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or write "
                      "~/.aws/credentials, or set keys in godwit.toml; library users can pass "
                      "access_key and secret_key"));
@@ -181,7 +165,7 @@ ExpiringCredentials CredentialsProvider::from_spec() const {
   if (files_ == http::Credentials()) return {given_};
   return {{read(files_.access_key, given_.access_key), read(files_.secret_key, given_.secret_key),
            read(files_.session_token, given_.session_token)},
-          world_.wall_now() + kFilesHold};
+          world_.wall_now() + kFileCredentialsLifetime};
 }
 
 Result<std::optional<http::Credentials>> CredentialsProvider::from_environment() const {
@@ -214,7 +198,7 @@ Task<std::optional<http::Credentials>> CredentialsProvider::from_profile() {
   if (settings) co_return keys_of(*settings, profile_);
   if (profile_from_ == ProfileFrom::fallback) co_return std::nullopt;
   // Do not fall back to other credentials when an explicitly named profile is missing.
-  co_return fail(Error(Code::invalid_argument, "there is no profile '" + profile_ + "'")
+  co_return fail(Error(Code::invalid_argument, fmt::format("there is no profile '{}'", profile_))
                      .with_hint("see ~/.aws/config and ~/.aws/credentials"));
 }
 

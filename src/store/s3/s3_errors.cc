@@ -1,9 +1,11 @@
 #include "store/s3/s3_errors.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
-#include <charconv>
 
+#include "base/integer.h"
 #include "store/s3/s3_xml.h"
 
 namespace godwit::s3 {
@@ -11,13 +13,13 @@ namespace {
 
 constexpr std::chrono::seconds kMaxRetryDelay{60};
 
-struct Row {
+struct ErrorMapping {
   std::string_view code;
-  Code ours;
+  Code error_code;
   std::string_view hint;
 };
 
-constexpr std::array<Row, 38> kCodes = {{
+constexpr std::array<ErrorMapping, 38> kCodes = {{
     {"NoSuchKey", Code::not_found, ""},
     {"NoSuchBucket", Code::not_found, "create the bucket first, or check its name and endpoint"},
     {"NoSuchUpload", Code::not_found, ""},
@@ -85,10 +87,8 @@ std::optional<std::chrono::milliseconds> retry_after(const http::Headers& header
   const auto value = headers.find("Retry-After");
   if (!value) return std::nullopt;
   std::chrono::seconds pause{};
-  std::int64_t seconds = 0;
-  const auto [end, error] = std::from_chars(value->data(), value->data() + value->size(), seconds);
-  if (error == std::errc() && end == value->data() + value->size()) {
-    pause = std::chrono::seconds(std::clamp<std::int64_t>(seconds, 0, kMaxRetryDelay.count()));
+  if (const auto seconds = parse_integer<std::int64_t>(*value)) {
+    pause = std::chrono::seconds(*seconds);
   } else {
     const auto until = parse_http_date(*value);
     const auto now = parse_http_date(headers.find("Date").value_or(""));
@@ -104,30 +104,31 @@ Error no_etag() {
   return Error(Code::corrupted, "the response to a copy has no ETag").with(Outcome::unknown);
 }
 
-Error other_bytes(const std::string& sent, const std::string& stored) {
-  return Error(Code::corrupted, "the service stored content with the ETag '" + stored +
-                                    "', but the MD5 of the sent data is " + sent)
+Error etag_mismatch(const std::string& sent, const std::string& stored) {
+  return Error(Code::corrupted, fmt::format("the service stored content with the ETag '{}', but "
+                                            "the MD5 of the sent data is {}",
+                                            stored, sent))
       .with(Retry::later)
       .with(Outcome::unknown)
       .with_hint("if the service's ETags are not MD5s, set etag=opaque in the URL");
 }
 
-Error to_error(const Refusal& refusal, const http::Headers& headers) {
-  const auto row = std::ranges::find(kCodes, refusal.code, &Row::code);
-  const Code code = row != kCodes.end() ? row->ours : code_of_status(refusal.status);
-  std::string message = refusal.code.empty() ? "the service returned HTTP " : refusal.code;
-  if (refusal.code.empty()) message += std::to_string(refusal.status);
-  if (refusal.code.empty() && refusal.status == 404) message = "there is no such object";
-  if (!refusal.message.empty()) message += ": " + refusal.message;
+Error to_error(const ErrorResponse& failure, const http::Headers& headers) {
+  const auto row = std::ranges::find(kCodes, failure.code, &ErrorMapping::code);
+  const Code code = row != kCodes.end() ? row->error_code : code_of_status(failure.status);
+  std::string message = failure.code;
+  if (failure.code.empty()) message = fmt::format("the service returned HTTP {}", failure.status);
+  if (failure.code.empty() && failure.status == 404) message = "there is no such object";
+  if (!failure.message.empty()) message += ": " + failure.message;
   // The request ID lets the provider find the request in its logs.
-  if (const auto id = headers.find("x-amz-request-id")) message += " [" + std::string(*id) + "]";
+  if (const auto id = headers.find("x-amz-request-id")) message += fmt::format(" [{}]", *id);
   Error error(code, std::move(message));
   if (row != kCodes.end() && !row->hint.empty()) {
     error = std::move(error).with_hint(std::string(row->hint));
   }
   if (const auto pause = retry_after(headers)) error = std::move(error).with_retry_after(*pause);
   // A server error may have occurred after the change was applied.
-  if (refusal.status >= 500 && code == Code::unavailable) {
+  if (failure.status >= 500 && code == Code::unavailable) {
     error = std::move(error).with(Outcome::unknown);
   }
   if (code == Code::corrupted) error = std::move(error).with(Retry::later);

@@ -1,11 +1,10 @@
 #include "store/s3/s3_headers.h"
 
+#include <fmt/format.h>
 #include <openssl/evp.h>
 #include <algorithm>
-#include <array>
-#include <charconv>
-#include <cstdio>
 
+#include "base/integer.h"
 #include "base/text.h"
 #include "http/url.h"
 #include "store/s3/s3_xml.h"
@@ -32,13 +31,14 @@ std::string decode_base64(std::string_view text) {
 std::string decode_quoted(std::string_view text) {
   std::string plain;
   for (std::size_t i = 0; i < text.size(); ++i) {
-    unsigned value = 0;
     const std::string_view digits = text.substr(i + 1, 2);
-    const char* const last = digits.data() + digits.size();
-    const bool escape = text[i] == '=' && digits.size() == 2 &&
-                        std::from_chars(digits.data(), last, value, 16).ptr == last;
-    if (escape) i += digits.size();
-    plain += escape ? static_cast<char>(value) : text[i] == '_' ? ' ' : text[i];
+    const bool may_be_escape = text[i] == '=' && digits.size() == 2;
+    if (const auto byte = may_be_escape ? parse_integer<unsigned>(digits, 16) : std::nullopt) {
+      plain += static_cast<char>(*byte);
+      i += digits.size();
+    } else {
+      plain += text[i] == '_' ? ' ' : text[i];
+    }
   }
   return plain;
 }
@@ -60,21 +60,12 @@ std::string decode_word(std::string_view value) {
 
 std::string mtime_text(WallTime time) {
   const auto seconds = std::chrono::floor<std::chrono::seconds>(time.time_since_epoch());
-  std::array<char, 48> text{};
-  std::snprintf(text.data(), text.size(), "%lld.%09lld", static_cast<long long>(seconds.count()),
-                static_cast<long long>((time.time_since_epoch() - seconds).count()));
-  return text.data();
+  return fmt::format("{}.{:09}", seconds.count(), (time.time_since_epoch() - seconds).count());
 }
 
 }  // namespace
 
-std::optional<Bytes> to_size(std::string_view text) {
-  Bytes number = 0;
-  const char* const last = text.data() + text.size();
-  const auto [end, error] = std::from_chars(text.data(), last, number);
-  if (error != std::errc() || end != last) return std::nullopt;
-  return number;
-}
+std::optional<Bytes> to_size(std::string_view text) { return parse_integer<Bytes>(text); }
 
 void add_metadata(http::Headers& headers, const PutOptions& options, const Config& config) {
   const Metadata& metadata = options.metadata;
@@ -90,8 +81,8 @@ void add_metadata(http::Headers& headers, const PutOptions& options, const Confi
   std::string tags;
   for (const auto& [name, value] : metadata.tags) {
     if (!tags.empty()) tags += '&';
-    tags += http::uri_encode(name, http::Slash::encode) + "=" +
-            http::uri_encode(value, http::Slash::encode);
+    tags += fmt::format("{}={}", http::uri_encode(name, http::Slash::encode),
+                        http::uri_encode(value, http::Slash::encode));
   }
   if (!tags.empty()) headers.add("x-amz-tagging", std::move(tags));
   if (metadata.storage_class.empty() && !config.storage_class.empty()) {

@@ -1,8 +1,11 @@
 #include "store/s3/s3_listing.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
+#include "store/objects.h"
 #include "store/s3/s3_xml.h"
 
 namespace godwit::s3 {
@@ -11,7 +14,6 @@ namespace {
 constexpr std::size_t kLargestPage = 1000;
 constexpr int kMaxEmptyPages = 1000;
 constexpr int kMaxFolderPages = 100'000;
-constexpr std::string_view kReserved = ".godwit/";
 
 /// The parameters of one list request. Keys are relative to the store's prefix.
 struct PageRequest {
@@ -25,8 +27,8 @@ struct PageRequest {
 std::string query_of(const Config& config, const PageRequest& request) {
   const bool v1 = config.list_version == ListVersion::v1;
   std::string query = v1 ? "encoding-type=url" : "list-type=2&encoding-type=url";
-  query += "&max-keys=" + std::to_string(std::min(request.size, kLargestPage)) +
-           "&prefix=" + encode_query_value(config.prefix + request.prefix);
+  query += fmt::format("&max-keys={}&prefix={}", std::min(request.size, kLargestPage),
+                       encode_query_value(config.prefix + request.prefix));
   if (!request.token.empty()) {
     query += (v1 ? "&marker=" : "&continuation-token=") + encode_query_value(request.token);
   } else if (request.start_after) {
@@ -40,26 +42,22 @@ std::string query_of(const Config& config, const PageRequest& request) {
 std::unexpected<Error> broken(const Client& client, const std::string& why) {
   return fail(Error(Code::corrupted, "the service's listing is invalid: " + why)
                   .with(Retry::later)
-                  .at({.region = client.config().region,
-                       .store = client.config().url,
-                       .operation = "list",
-                       .key = {}}));
+                  .at(client.place({.operation = "list"})));
 }
 
 /// Fetches a page and strips the store's prefix from its keys. An object named exactly like the
 /// prefix gets an empty key.
-Task<ListPage> ask_page(const Context& context, Client& client, const PageRequest& request) {
-  Call call;
-  call.operation = "list";
-  call.query = query_of(client.config(), request);
-  GODWIT_CO_TRY(const std::string answer, co_await client.send_for_text(context, call));
-  Result<ListPage> page = parse_list_page(answer);
+Task<ListPage> fetch_page(const Context& context, Client& client, const PageRequest& request) {
+  Call call{.operation = "list", .query = query_of(client.config(), request)};
+  GODWIT_CO_TRY(const std::string response_text, co_await client.send_for_text(context, call));
+  Result<ListPage> page = parse_list_page(response_text);
   if (!page) co_return fail(std::move(page).error().at(client.place(call)));
   const std::string& own = client.config().prefix;
   const std::string within = own + request.prefix;
   for (ListEntry& entry : page->entries) {
     if (!entry.key.starts_with(within)) {
-      co_return broken(client, "'" + entry.key + "' is outside of the prefix '" + within + "'");
+      co_return broken(client,
+                       fmt::format("'{}' is outside of the prefix '{}'", entry.key, within));
     }
     entry.key.erase(0, own.size());
   }
@@ -115,15 +113,17 @@ class FolderListing final : public Listing {
     for (int pages = 0;; ++pages) {
       const PageRequest request{
           .prefix = prefix, .start_after = last, .token = token, .depth = Depth::level};
-      GODWIT_CO_TRY(ListPage page, co_await ask_page(context, client_, request));
+      GODWIT_CO_TRY(ListPage page, co_await fetch_page(context, client_, request));
       if (!page.entries.empty()) last = page.entries.back().key;
       std::ranges::copy_if(page.entries, std::back_inserter(folder),
                            [this](const ListEntry& entry) { return is_wanted(entry); });
       if (!page.truncated) break;
       if (folder.size() > kMaxFolderEntries || pages > kMaxFolderPages) {
-        co_return fail(Error(Code::unsupported, "the service lists folder by folder, and '" +
-                                                    prefix + "' has too many entries to sort them")
-                           .with_hint("spread them over several folders"));
+        co_return fail(
+            Error(Code::unsupported, fmt::format("the service lists folder by folder, and '{}' has "
+                                                 "too many entries to sort them",
+                                                 prefix))
+                .with_hint("spread them over several folders"));
       }
       const bool v1 = client_.config().list_version == ListVersion::v1;
       token = v1 ? std::move(page.next_marker) : std::move(page.next_token);
@@ -137,10 +137,10 @@ class FolderListing final : public Listing {
 
   [[nodiscard]] bool is_wanted(const ListEntry& entry) const {
     const std::string& start = options_.start_after;
-    const bool may_reach_behind =
+    const bool may_contain_later_keys =
         entry.is_prefix && options_.depth == Depth::all && start.starts_with(entry.key);
-    const bool hidden = entry.key.starts_with(kReserved) && options_.prefix.empty();
-    return !entry.key.empty() && !hidden && (entry.key > start || may_reach_behind);
+    const bool hidden = entry.key.starts_with(kOwnKeys) && options_.prefix.empty();
+    return !entry.key.empty() && !hidden && (entry.key > start || may_contain_later_keys);
   }
 
   Client& client_;
@@ -156,7 +156,7 @@ class S3Listing final : public Listing {
 
   Task<std::vector<ListEntry>> next(const Context& context) override {
     while (!ended_) {
-      if (client_.list_order() == ListOrder::folders) co_return co_await go_by_folders(context);
+      if (client_.list_order() == ListOrder::folders) co_return co_await next_by_folders(context);
       std::optional<std::string> from;
       if (began_ || !after_.empty()) from = after_;
       const PageRequest request{.prefix = options_.prefix,
@@ -164,7 +164,7 @@ class S3Listing final : public Listing {
                                 .token = token_,
                                 .depth = options_.depth,
                                 .size = options_.page_size};
-      GODWIT_CO_TRY(ListPage page, co_await ask_page(context, client_, request));
+      GODWIT_CO_TRY(ListPage page, co_await fetch_page(context, client_, request));
       GODWIT_CO_CHECK(co_await learn_order(context, page.entries));
       if (client_.list_order() == ListOrder::folders) continue;
       GODWIT_CO_TRY(std::vector<ListEntry> entries, take(std::move(page)));
@@ -175,7 +175,7 @@ class S3Listing final : public Listing {
   }
 
  private:
-  Task<std::vector<ListEntry>> go_by_folders(const Context& context) {
+  Task<std::vector<ListEntry>> next_by_folders(const Context& context) {
     if (!folders_) {
       ListOptions rest = options_;
       rest.start_after = after_;
@@ -197,11 +197,11 @@ class S3Listing final : public Listing {
         entries, [&](const ListEntry& entry) { return slash_of(entry) != std::string::npos; });
     if (inside == entries.end()) co_return Result<void>();
     const std::string folder = inside->key.substr(0, slash_of(*inside));
-    const std::optional<std::string> behind = folder + ".~~~~";
+    const std::optional<std::string> probe_key = folder + ".~~~~";
     const std::string no_token;
     const PageRequest request{
-        .prefix = options_.prefix, .start_after = behind, .token = no_token, .size = 1};
-    GODWIT_CO_TRY(const ListPage page, co_await ask_page(context, client_, request));
+        .prefix = options_.prefix, .start_after = probe_key, .token = no_token, .size = 1};
+    GODWIT_CO_TRY(const ListPage page, co_await fetch_page(context, client_, request));
     const bool by_keys =
         !page.entries.empty() && page.entries.front().key.starts_with(folder + "/");
     client_.set_list_order(by_keys ? ListOrder::keys : ListOrder::folders);
@@ -223,7 +223,8 @@ class S3Listing final : public Listing {
       if (entry.key <= last && !nameless) {
         // Make the next listing sort locally.
         if (entry.key < last) client_.set_list_order(ListOrder::folders);
-        return broken(client_, "not in key order: '" + entry.key + "' came after '" + last + "'");
+        return broken(client_,
+                      fmt::format("not in key order: '{}' came after '{}'", entry.key, last));
       }
       moved = true;
       if (!options_.end_before.empty() && entry.key >= options_.end_before) {
@@ -231,19 +232,19 @@ class S3Listing final : public Listing {
         break;
       }
       last = entry.key;
-      const bool hidden = entry.key.starts_with(kReserved) && options_.prefix.empty();
+      const bool hidden = entry.key.starts_with(kOwnKeys) && options_.prefix.empty();
       if (!hidden && !nameless) entries.push_back(std::move(entry));
     }
-    GODWIT_CHECK(go_on(std::move(page)));
+    GODWIT_CHECK(advance(std::move(page)));
     after_ = std::move(last);
     began_ = moved;
     return entries;
   }
 
   /// Records where the next page starts.
-  [[nodiscard]] Result<void> go_on(ListPage page) {
-    const bool says_where = !page.next_token.empty() || !page.entries.empty();
-    if (page.truncated && !says_where) {
+  [[nodiscard]] Result<void> advance(ListPage page) {
+    const bool has_continuation = !page.next_token.empty() || !page.entries.empty();
+    if (page.truncated && !has_continuation) {
       return broken(client_, "a truncated page has no continuation");
     }
     // Empty pages are legal, but an endless run of them is an error.

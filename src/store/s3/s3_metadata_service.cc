@@ -1,5 +1,7 @@
 #include "store/s3/s3_metadata_service.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <boost/asio/ip/address.hpp>
@@ -30,17 +32,15 @@ Task<std::string> fetch(const Context& context, http::Transport& transport,
   GODWIT_CO_TRY(http::Response response, co_await transport.send(limited, request));
   GODWIT_CO_TRY(std::string body, co_await read_all(*response.body, kMaxResponseSize));
   if (response.status == 200) co_return body;
-  co_return fail(Code::permission_denied, "the credentials service at " +
-                                              request.endpoint.to_string() + " returned HTTP " +
-                                              std::to_string(response.status));
+  co_return fail(Code::permission_denied,
+                 fmt::format("the credentials service at {} returned HTTP {}",
+                             request.endpoint.to_string(), response.status));
 }
 
 Result<http::Request> request_to(const std::string& method, const std::string& url) {
   GODWIT_TRY(http::Url parsed, http::parse_url(url));
-  http::Request request;
-  request.method = method;
-  request.endpoint = std::move(parsed.endpoint);
-  request.target = std::move(parsed.target);
+  http::Request request{
+      .method = method, .endpoint = std::move(parsed.endpoint), .target = std::move(parsed.target)};
   // A proxy would return its own host's credentials, or could see these.
   request.proxying = http::Proxying::never;
   return request;
@@ -53,7 +53,7 @@ std::string text_of(const nlohmann::json& object, const char* name) {
   return field != object.end() && field->is_string() ? field->get<std::string>() : std::string();
 }
 
-bool stays_here(const std::string& host) {
+bool is_local_host(const std::string& host) {
   if (host == "localhost" || std::ranges::find(kLocalServices, host) != kLocalServices.end()) {
     return true;
   }
@@ -68,16 +68,15 @@ Result<http::Request> container_request(const std::string& uri) {
     return fail(std::move(request).error().with_context("AWS_CONTAINER_CREDENTIALS_FULL_URI"));
   }
   const http::Endpoint& endpoint = request->endpoint;
-  if (endpoint.scheme == http::Scheme::https || stays_here(endpoint.host)) return request;
+  if (endpoint.scheme == http::Scheme::https || is_local_host(endpoint.host)) return request;
   return fail(Error(Code::invalid_argument,
-                    "AWS_CONTAINER_CREDENTIALS_FULL_URI: over plain http, keys are fetched from "
-                    "this machine only, not from '" +
-                        endpoint.host + "'")
+                    fmt::format("AWS_CONTAINER_CREDENTIALS_FULL_URI: over plain http, keys are "
+                                "fetched from this machine only, not from '{}'",
+                                endpoint.host))
                   .with_hint("use https, or a loopback address"));
 }
 
-/// Returns the container authorization token. Rereads the token file each time, since it may
-/// change.
+/// Returns the container authorization token. Rereads the token file, which may have changed.
 Task<std::string> container_token(World& world) {
   const auto path = world.environment("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
   if (!path) co_return world.environment("AWS_CONTAINER_AUTHORIZATION_TOKEN").value_or("");
@@ -94,19 +93,21 @@ Task<std::string> container_token(World& world) {
 }  // namespace
 
 Result<ExpiringCredentials> parse_keys(std::string_view json) {
-  const auto answer = nlohmann::json::parse(json, nullptr, false);
+  const auto document = nlohmann::json::parse(json, nullptr, false);
   ExpiringCredentials found;
-  found.keys = {text_of(answer, "AccessKeyId"), text_of(answer, "SecretAccessKey"),
-                text_of(answer, "Token")};
+  found.keys = {text_of(document, "AccessKeyId"), text_of(document, "SecretAccessKey"),
+                text_of(document, "Token")};
   if (found.keys.access_key.empty() || found.keys.secret_key.empty()) {
     return fail(Code::permission_denied, "the credentials service returned no keys");
   }
-  const std::string expiration = text_of(answer, "Expiration");
+  const std::string expiration = text_of(document, "Expiration");
   if (expiration.empty()) return found;
   const auto when = parse_timestamp(expiration);
   if (!when) {
-    return fail(Code::permission_denied, "the credentials service returned the expiry '" +
-                                             expiration + "', which is not a valid time");
+    return fail(
+        Code::permission_denied,
+        fmt::format("the credentials service returned the expiry '{}', which is not a valid time",
+                    expiration));
   }
   found.expires = *when;
   return found;
@@ -134,9 +135,9 @@ Task<std::optional<ExpiringCredentials>> keys_of_instance(const Context& context
   if (world.environment("AWS_EC2_METADATA_DISABLED") == "true") co_return std::nullopt;
   const std::string host =
       world.environment("AWS_EC2_METADATA_SERVICE_ENDPOINT").value_or(kInstanceHost);
-  GODWIT_CO_TRY(http::Request ask, request_to("PUT", host + "/latest/api/token"));
-  ask.headers.add("X-aws-ec2-metadata-token-ttl-seconds", "21600");
-  const Result<std::string> token = co_await fetch(context, transport, ask);
+  GODWIT_CO_TRY(http::Request token_request, request_to("PUT", host + "/latest/api/token"));
+  token_request.headers.add("X-aws-ec2-metadata-token-ttl-seconds", "21600");
+  const Result<std::string> token = co_await fetch(context, transport, token_request);
   GODWIT_CO_CHECK(context.check());
   if (!token) co_return std::nullopt;
   GODWIT_CO_TRY(http::Request list, request_to("GET", host + kRolePath));

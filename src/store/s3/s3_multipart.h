@@ -13,9 +13,9 @@ class S3Multipart final : public Multipart {
   [[nodiscard]] Task<UploadId> create(const Context& context, const std::string& key,
                                       const PutOptions& options) override;
   [[nodiscard]] Task<PartInfo> put_part(const Context& context, const UploadId& upload,
-                                        PartPosition place, Upload part) override;
+                                        PartPosition position, Upload part) override;
   [[nodiscard]] Task<PartInfo> copy_part(const Context& context, const UploadId& upload,
-                                         PartPosition place, const CopySource& source) override;
+                                         PartPosition position, const CopySource& source) override;
   [[nodiscard]] Task<std::vector<PartInfo>> parts(const Context& context,
                                                   const UploadId& upload) override;
   [[nodiscard]] Task<PutResult> complete(const Context& context, const UploadId& upload,
@@ -28,6 +28,11 @@ class S3Multipart final : public Multipart {
  private:
   Client& client_;
 };
+
+/// Adds the headers that name the source of a server-side copy to `call`.
+/// Errors: unsupported if the source is not an S3 store.
+[[nodiscard]] Result<void> add_copy_source(const Client& client, const CopySource& source,
+                                           Call& call);
 
 /// Returns the client of an S3 store, or null for any other store.
 [[nodiscard]] Client* client_of(Store* store);

@@ -1,5 +1,7 @@
 #include "store/s3/s3_profile.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 
@@ -13,7 +15,7 @@ constexpr std::string_view kBlanks = " \t\r\n";
 
 /// Settings that select an unsupported credential source. In the AWS tools, all but the last
 /// override static keys in the same profile, so using those keys would be wrong.
-constexpr std::array<std::string_view, 7> kOtherWays = {
+constexpr std::array<std::string_view, 7> kUnsupportedSources = {
     "role_arn",      "source_profile", "web_identity_token_file", "sso_session",
     "sso_start_url", "sso_account_id", "credential_process"};
 
@@ -25,7 +27,7 @@ std::string title_of(std::string_view inside) {
 }
 
 std::unexpected<Error> bad_line(std::size_t number, const std::string& why) {
-  return fail(Code::invalid_argument, "line " + std::to_string(number) + ": " + why);
+  return fail(Code::invalid_argument, fmt::format("line {}: {}", number, why));
 }
 
 std::string value_of(const Settings& settings, const char* name) {
@@ -72,7 +74,7 @@ Result<std::optional<Settings>> parse_section(std::string_view text,
     std::string name(trim(line.substr(0, equals)));
     const std::string value(trim(line.substr(equals + 1)));
     const bool nested = (whole.front() == ' ' || whole.front() == '\t') && !outer.empty();
-    if (nested) name = outer + "." + name;
+    if (nested) name = fmt::format("{}.{}", outer, name);
     if (!nested) outer = value.empty() ? name : std::string();
     (*found)[name] = value;
   }
@@ -106,21 +108,23 @@ Result<std::optional<http::Credentials>> keys_of(const Settings& settings,
                          value_of(settings, "aws_secret_access_key"),
                          value_of(settings, "aws_session_token")};
   const bool whole = !keys.access_key.empty() && !keys.secret_key.empty();
-  for (const std::string_view way : kOtherWays) {
-    const bool goes = settings.contains(std::string(way));
-    if (!goes || (whole && way == kOtherWays.back())) continue;
-    return fail(Error(Code::invalid_argument, "profile '" + profile + "' gets credentials from '" +
-                                                  std::string(way) +
-                                                  "', which godwit does not support")
-                    .with_hint("use the AWS CLI: eval \"$(aws configure export-credentials "
-                               "--profile " +
-                               profile + " --format env)\""));
+  for (const std::string_view source : kUnsupportedSources) {
+    const bool is_used = settings.contains(std::string(source));
+    if (!is_used || (whole && source == kUnsupportedSources.back())) continue;
+    return fail(
+        Error(Code::invalid_argument,
+              fmt::format("profile '{}' gets credentials from '{}', which godwit does not support",
+                          profile, source))
+            .with_hint(fmt::format("use the AWS CLI: eval \"$(aws configure export-credentials "
+                                   "--profile {} --format env)\"",
+                                   profile)));
   }
   if (whole) return keys;
   if (keys.access_key.empty() && keys.secret_key.empty()) return std::nullopt;
   const char* missing = keys.access_key.empty() ? "aws_access_key_id" : "aws_secret_access_key";
-  return fail(Error(Code::invalid_argument, "profile '" + profile + "' has incomplete credentials")
-                  .with_hint(std::string("add ") + missing));
+  return fail(
+      Error(Code::invalid_argument, fmt::format("profile '{}' has incomplete credentials", profile))
+          .with_hint(std::string("add ") + missing));
 }
 
 }  // namespace godwit::s3

@@ -1,5 +1,7 @@
 #include "store/s3/s3_store.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "http/url.h"
@@ -9,9 +11,9 @@
 #include "store/s3/s3_client.h"
 #include "store/s3/s3_errors.h"
 #include "store/s3/s3_headers.h"
+#include "store/s3/s3_in_doubt.h"
 #include "store/s3/s3_listing.h"
 #include "store/s3/s3_multipart.h"
-#include "store/s3/s3_settle.h"
 #include "store/s3/s3_xml.h"
 
 namespace godwit::s3 {
@@ -31,7 +33,7 @@ constexpr const char* kCredentialSourcesHelp =
 constexpr Bytes kLargestObject = 1024 * kTiB;
 
 std::string range_header(const ByteRange& range) {
-  std::string from = "bytes=" + std::to_string(range.offset) + "-";
+  std::string from = fmt::format("bytes={}-", range.offset);
   if (range.offset >= kLargestObject || range.size >= kLargestObject) return from;
   return from + std::to_string(range.offset + range.size - 1);
 }
@@ -50,27 +52,27 @@ Result<void> check_range(const http::Response& response, const std::optional<Byt
   if (!range && response.status == 200) return {};
   if (!range) return fail(Code::corrupted, "the service sent a range that was not requested");
   if (response.status != 206) return fail(Code::unsupported, "the service ignores ranges");
-  const std::string begins = "bytes " + std::to_string(range->offset) + "-";
-  const auto told = response.headers.find("Content-Range");
-  if (told && told->starts_with(begins)) return {};
+  const std::string begins = fmt::format("bytes {}-", range->offset);
+  const auto content_range = response.headers.find("Content-Range");
+  if (content_range && content_range->starts_with(begins)) return {};
   return fail(Code::corrupted,
-              "the service sent the wrong range: " + std::string(told.value_or("none")));
+              "the service sent the wrong range: " + std::string(content_range.value_or("none")));
 }
 
 /// Adds the store and key to errors that occur while a response body is read.
 class LocatedErrorBody final : public Body {
  public:
-  LocatedErrorBody(std::unique_ptr<Body> inner, Where place)
-      : inner_(std::move(inner)), place_(std::move(place)) {}
+  LocatedErrorBody(std::unique_ptr<Body> inner, Where where)
+      : inner_(std::move(inner)), where_(std::move(where)) {}
   Task<std::size_t> read(MutableByteSpan into) override {
     Result<std::size_t> count = co_await inner_->read(into);
-    if (!count) co_return fail(std::move(count).error().at(place_));
+    if (!count) co_return fail(std::move(count).error().at(where_));
     co_return count;
   }
 
  private:
   std::unique_ptr<Body> inner_;
-  Where place_;
+  Where where_;
 };
 
 Capabilities capabilities_of(const Config& config) {
@@ -105,9 +107,9 @@ class S3Store final : public Store {
     const std::string endpoint = "s3 " + config.endpoint.to_string();
     identity_ = {.scheme = "s3",
                  .url = config.url,
-                 .service = endpoint + " " + config.profile + " " +
-                            (keys == spec.secrets.end() ? std::string() : keys->second),
-                 .place = endpoint + "/" + config.bucket + "/" + config.prefix};
+                 .service = fmt::format("{} {} {}", endpoint, config.profile,
+                                        keys == spec.secrets.end() ? "" : keys->second),
+                 .place = fmt::format("{}/{}/{}", endpoint, config.bucket, config.prefix)};
   }
 
   const StoreIdentity& identity() const override { return identity_; }
@@ -116,7 +118,7 @@ class S3Store final : public Store {
   Client& client() { return client_; }
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
-    GODWIT_CO_TRY(http::Response response, co_await ask_head(context, key, ""));
+    GODWIT_CO_TRY(http::Response response, co_await send_head(context, key, ""));
     Result<ObjectInfo> read = read_info(key, response.headers);
     if (!read) co_return fail(std::move(read).error().at(location_of(*this, "head", key)));
     ObjectInfo info = *std::move(read);
@@ -131,7 +133,7 @@ class S3Store final : public Store {
 
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
-    Call call = make_call("get", "GET", key);
+    Call call{.operation = "get", .key = &key};
     GODWIT_CO_CHECK(client_.check_key(call));
     if (options.range) {
       if (options.range->size == 0) {
@@ -139,7 +141,8 @@ class S3Store final : public Store {
       }
       call.headers.add("range", range_header(*options.range));
     }
-    if (!options.if_match.empty()) call.headers.add("if-match", "\"" + options.if_match + "\"");
+    if (!options.if_match.empty())
+      call.headers.add("if-match", fmt::format("\"{}\"", options.if_match));
     const ChecksumKind kind = client_.config().checksum;
     if (kind != ChecksumKind::none) call.headers.add("x-amz-checksum-mode", "ENABLED");
     GODWIT_CO_TRY(http::Response response, co_await client_.send(context, call));
@@ -148,15 +151,13 @@ class S3Store final : public Store {
     const Result<void> right = check_range(response, options.range);
     if (!right) co_return fail(Error(right.error()).at(client_.place(call)));
     GODWIT_CO_CHECK(co_await add_tags(context, tag_count(response.headers), *info));
-    GetResult result;
-    result.info = *std::move(info);
     const auto sum = response.headers.find(checksum_header(kind));
     // A value with '-' is a composite of part checksums and cannot be verified here.
     if (sum && response.status == 200 && sum->find('-') == std::string_view::npos) {
       response.body = make_checked_body(std::move(response.body), kind, std::string(*sum));
     }
-    result.body = std::make_unique<LocatedErrorBody>(std::move(response.body), client_.place(call));
-    co_return result;
+    auto body = std::make_unique<LocatedErrorBody>(std::move(response.body), client_.place(call));
+    co_return GetResult{*std::move(info), std::move(body)};
   }
 
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
@@ -167,7 +168,7 @@ class S3Store final : public Store {
     if (!is_refused) co_return stored;
     // In versioned buckets, Ceph RGW 16 rejects every If-Match and ignores If-None-Match. If the
     // ETag does match, disable conditional writes and put unconditionally.
-    const auto there = co_await ask_head(context, key, "");
+    const auto there = co_await send_head(context, key, "");
     const bool holds = there && unquote(there->headers.find("ETag").value_or("")) == options.etag;
     if (!holds || !upload.body->rewind()) co_return stored;
     capabilities_.put_if_absent = capabilities_.put_if_match = capabilities_.remove_if_match =
@@ -179,25 +180,19 @@ class S3Store final : public Store {
 
   Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
                        const PutOptions& options) override {
-    Call call = make_call("copy", "PUT", key);
+    Call call{.operation = "copy", .method = "PUT", .key = &key};
     GODWIT_CO_CHECK(client_.check_key(call));
     if (options.condition != Condition::none) {
       co_return fail(Error(Code::unsupported, "a server-side copy cannot be conditional")
                          .at(client_.place(call)));
     }
-    const Client* from = client_of(source.store);
-    if (from == nullptr) {
-      co_return fail(
-          Error(Code::unsupported, "the source is not an s3: store").at(client_.place(call)));
-    }
-    call.headers.add("x-amz-copy-source", from->copy_source(source.key));
-    if (!source.if_match.empty()) call.headers.add("x-amz-copy-source-if-match", source.if_match);
+    GODWIT_CO_CHECK(add_copy_source(client_, source, call));
     const bool replace = source.metadata == MetadataFrom::options;
     call.headers.add("x-amz-metadata-directive", replace ? "REPLACE" : "COPY");
     const PutOptions none;
     add_metadata(call.headers, replace ? options : none, client_.config());
-    GODWIT_CO_TRY(const std::string answer, co_await client_.send_for_text(context, call));
-    std::string etag = unquote(find_text(answer, "ETag"));
+    GODWIT_CO_TRY(const std::string response_text, co_await client_.send_for_text(context, call));
+    std::string etag = unquote(find_text(response_text, "ETag"));
     if (etag.empty()) co_return fail(no_etag().at(client_.place(call)));
     co_return PutResult{std::move(etag)};
   }
@@ -232,17 +227,9 @@ class S3Store final : public Store {
   Task<void> close() override { co_return Result<void>(); }
 
  private:
-  static Call make_call(const char* operation, const char* method, const std::string& key) {
-    Call call;
-    call.operation = operation;
-    call.method = method;
-    call.key = &key;
-    return call;
-  }
-
   Task<PutResult> put_once(const Context& context, const std::string& key, Upload upload,
                            const PutOptions& options) {
-    Call call = make_call("put", "PUT", key);
+    Call call{.operation = "put", .method = "PUT", .key = &key};
     GODWIT_CO_CHECK(client_.check_key(call));
     if (upload.size > capabilities_.max_put_size) {
       co_return fail(Error(Code::invalid_argument, "the object exceeds the 5 GiB limit of a put")
@@ -256,12 +243,12 @@ class S3Store final : public Store {
     const bool known = promised && promised->parts == 0;
     if (known) call.headers.add("content-md5", md5_header(promised->md5_hex));
     const std::string token = known ? std::string(promised->md5_hex) : std::string();
-    co_return co_await put_and_prove(context, call, token, options.condition);
+    co_return co_await put_and_verify(context, call, token, options.condition);
   }
 
   Task<void> remove_one(const Context& context, const std::string& key,
                         const RemoveOptions& options) {
-    Call call = make_call("remove", "DELETE", key);
+    Call call{.operation = "remove", .method = "DELETE", .key = &key};
     add_condition(call.headers, options);
     const Result<http::Response> response = co_await client_.send(context, call);
     if (response || response.error().code() == Code::not_found) co_return Result<void>();
@@ -272,10 +259,7 @@ class S3Store final : public Store {
   Task<void> remove_batch(const Context& context, std::span<const std::string> keys,
                           const std::vector<std::size_t>& batch,
                           std::vector<Result<void>>& outcome) {
-    Call call;
-    call.operation = "remove";
-    call.method = "POST";
-    call.query = "delete=";
+    Call call{.operation = "remove", .method = "POST", .query = "delete="};
     const std::string& own = client_.config().prefix;
     std::vector<std::string> wanted;
     wanted.reserve(batch.size());
@@ -286,8 +270,8 @@ class S3Store final : public Store {
     call.body_size = xml.size();
     call.body_hash = payload_hash(xml);
     call.headers.add("content-md5", to_base64(md5(as_bytes(xml))));
-    GODWIT_CO_TRY(std::string answer, co_await client_.send_for_text(context, call));
-    Result<std::vector<RemoveError>> errors = parse_remove_response(answer);
+    GODWIT_CO_TRY(std::string response_text, co_await client_.send_for_text(context, call));
+    Result<std::vector<RemoveError>> errors = parse_remove_response(response_text);
     if (!errors) co_return fail(std::move(errors).error().at(client_.place(call)));
     for (const RemoveError& refused : *errors) {
       for (const std::size_t i : batch) {
@@ -308,11 +292,11 @@ class S3Store final : public Store {
   /// Sends a put and verifies that the response's ETag is the MD5 of the data. If `token` does not
   /// supply the MD5, hashes the body while sending (1.6 CPU-s per GiB).
   /// A conditional put with a lost response cannot be retried, because its own object would fail
-  /// the condition. Such a put is resolved with `settle`.
-  Task<PutResult> put_and_prove(const Context& context, Call& call, std::string token,
-                                Condition condition) {
-    const bool settles = condition != Condition::none && capabilities_.etag_is_md5;
-    const bool hashes = settles || (capabilities_.put_returns_md5 && !checks_bodies());
+  /// the condition. Such a put is resolved with `resolve_in_doubt_write`.
+  Task<PutResult> put_and_verify(const Context& context, Call& call, std::string token,
+                                 Condition condition) {
+    const bool may_resolve = condition != Condition::none && capabilities_.etag_is_md5;
+    const bool hashes = may_resolve || (capabilities_.put_returns_md5 && !checks_bodies());
     const MonoTime began = context.world().mono_now();
     std::optional<Md5Body> hashed;
     if (hashes && token.empty() && call.body != nullptr) call.body = &hashed.emplace(*call.body);
@@ -320,32 +304,32 @@ class S3Store final : public Store {
     if (hashed) token = hashed->finish();
     if (response) {
       std::string stored = unquote(response->headers.find("ETag").value_or(""));
-      const bool proven = !capabilities_.put_returns_md5 || token.empty() || stored == token;
-      if (!proven) co_return fail(other_bytes(token, stored).at(client_.place(call)));
+      const bool is_verified = !capabilities_.put_returns_md5 || token.empty() || stored == token;
+      if (!is_verified) co_return fail(etag_mismatch(token, stored).at(client_.place(call)));
       co_return PutResult{std::move(stored)};
     }
-    if (!settles || response.error().outcome() != Outcome::unknown) {
+    if (!may_resolve || response.error().outcome() != Outcome::unknown) {
       co_return fail(std::move(response).error());
     }
-    const Expected expected{std::move(token), began};
-    co_return co_await settle(client_, context, *call.key, expected, std::move(response).error());
+    const ExpectedObject expected{std::move(token), began};
+    co_return co_await resolve_in_doubt_write(client_, context, *call.key, expected,
+                                              std::move(response).error());
   }
 
-  Task<http::Response> ask_head(const Context& context, const std::string& key, std::string query) {
-    Call call = make_call("head", "HEAD", key);
+  Task<http::Response> send_head(const Context& context, const std::string& key,
+                                 std::string query) {
+    Call call{.operation = "head", .method = "HEAD", .key = &key, .query = std::move(query)};
     GODWIT_CO_CHECK(client_.check_key(call));
-    call.query = std::move(query);
     co_return co_await client_.send(context, call);
   }
 
   Task<void> add_tags(const Context& context, unsigned count, ObjectInfo& info) {
     if (count == 0) co_return Result<void>();
-    Call call = make_call("get tags", "GET", info.key);
-    call.query = "tagging=";
+    Call call{.operation = "get tags", .key = &info.key, .query = "tagging="};
     // The calling get still holds its connection.
     call.lane = http::Lane::second;
-    GODWIT_CO_TRY(const std::string answer, co_await client_.send_for_text(context, call));
-    auto tags = parse_tags(answer);
+    GODWIT_CO_TRY(const std::string response_text, co_await client_.send_for_text(context, call));
+    auto tags = parse_tags(response_text);
     if (!tags) co_return fail(std::move(tags).error().at(client_.place(call)));
     info.metadata.tags = *std::move(tags);
     co_return Result<void>();
@@ -358,7 +342,7 @@ class S3Store final : public Store {
       info.part_size = info.size;
       co_return;
     }
-    const Result<http::Response> response = co_await ask_head(context, info.key, "partNumber=1");
+    const Result<http::Response> response = co_await send_head(context, info.key, "partNumber=1");
     if (!response) co_return;
     const auto first = read_info(info.key, response->headers);
     const auto length = response->headers.find("Content-Length");
@@ -396,9 +380,7 @@ Task<std::string> presign_get(const Context& context, Store& store, const std::s
   }
   // The HEAD checks that the object exists, and corrects the client's region and clock offset.
   GODWIT_CO_CHECK(co_await store.head(context, key));
-  Call call;
-  call.operation = "link";
-  call.key = &key;
+  const Call call{.operation = "link", .key = &key};
   co_return co_await client->presign(context, call,
                                      std::chrono::floor<std::chrono::seconds>(lifetime));
 }

@@ -82,7 +82,7 @@ TEST(UserMetadata, encoded_words_are_decoded_and_others_left_alone) {
 }
 
 struct ErrorCase {
-  Refusal refusal;
+  ErrorResponse refusal;
   Code code;
   Retry retry;
 };

@@ -1,9 +1,11 @@
 #include "store/s3/s3_xml.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
-#include <charconv>
 
+#include "base/integer.h"
 #include "base/percent.h"
 #include "http/url.h"
 #include "store/s3/s3_xml_reader.h"
@@ -16,15 +18,9 @@ using Event = XmlReader::Event;
 /// A lower bound on the XML size of an entry, used to reserve enough entries for a page.
 constexpr std::size_t kMinRowSize = 250;
 
-std::unexpected<Error> not_a(const char* what) {
-  return fail(Error(Code::corrupted, std::string("the response is not a complete ") + what)
+std::unexpected<Error> incomplete(const char* what) {
+  return fail(Error(Code::corrupted, fmt::format("the response is not a complete {}", what))
                   .with(Retry::later));
-}
-
-bool read_number(std::string_view text, auto& number) {
-  const char* const last = text.data() + text.size();
-  const auto [end, error] = std::from_chars(text.data(), last, number);
-  return error == std::errc() && end == last;
 }
 
 bool read_flag(std::string_view text, bool& flag) {
@@ -130,7 +126,7 @@ bool read_entry(XmlReader& reader, ListEntry& entry) {
     if (name == "Key") return read_text(raw, entry.key);
     if (name == "LastModified") return timed = read_time(raw, entry.modified);
     if (name == "ETag") return read_etag(raw, entry.etag);
-    if (name == "Size") return sized = read_number(raw, entry.size);
+    if (name == "Size") return sized = parse_integer_into(raw, entry.size);
     return true;
   };
   return read_children(reader, take) && sized && timed && !entry.key.empty();
@@ -153,7 +149,7 @@ void append_escaped(std::string& to, std::string_view text) {
       case '"': to += "&quot;"; break;
       default:
         if (static_cast<unsigned char>(c) < ' ') {
-          to += "&#" + std::to_string(static_cast<int>(c)) + ";";
+          to += fmt::format("&#{};", static_cast<int>(c));
         } else {
           to += c;
         }
@@ -198,7 +194,7 @@ Result<ListPage> parse_list_page(std::string_view xml) {
   ListPage page;
   page.entries.reserve(xml.size() / kMinRowSize + 1);
   bool encoded = false;
-  bool told = false;
+  bool has_truncated_flag = false;
   bool prefixes = false;
   const auto take_row = [&](XmlReader& reader) {
     if (reader.name() == "Contents") return read_entry(reader, page.entries.emplace_back());
@@ -207,23 +203,24 @@ Result<ListPage> parse_list_page(std::string_view xml) {
     return read_prefix(reader, page.entries.emplace_back());
   };
   const auto take = [&](std::string_view name, std::string_view raw) {
-    if (name == "IsTruncated") return told = read_flag(raw, page.truncated);
+    if (name == "IsTruncated") return has_truncated_flag = read_flag(raw, page.truncated);
     if (name == "NextContinuationToken") return read_text(raw, page.next_token);
     if (name == "NextMarker") return read_text(raw, page.next_marker);
     if (name == "EncodingType") encoded = raw == "url";
     return true;
   };
-  if (!read_document(xml, "ListBucketResult", take_row, take) || !told) return not_a("listing");
+  if (!read_document(xml, "ListBucketResult", take_row, take) || !has_truncated_flag)
+    return incomplete("listing");
   if (encoded) {
     const auto decode = [](ListEntry& entry) { return decode_key(entry.key); };
     if (!std::ranges::all_of(page.entries, decode) || !decode_key(page.next_marker)) {
-      return not_a("listing");
+      return incomplete("listing");
     }
   }
   if (prefixes) std::ranges::sort(page.entries, {}, &ListEntry::key);
-  const bool goes_on =
+  const bool has_continuation =
       !page.entries.empty() || !page.next_token.empty() || !page.next_marker.empty();
-  if (page.truncated && !goes_on) return not_a("listing");
+  if (page.truncated && !has_continuation) return incomplete("listing");
   return page;
 }
 
@@ -234,8 +231,8 @@ Result<PartsPage> parse_parts_page(std::string_view xml) {
     PartInfo& part = page.parts.emplace_back();
     bool sized = false;
     const auto take = [&](std::string_view name, std::string_view raw) {
-      if (name == "PartNumber") return read_number(raw, part.number);
-      if (name == "Size") return sized = read_number(raw, part.size);
+      if (name == "PartNumber") return parse_integer_into(raw, part.number);
+      if (name == "Size") return sized = parse_integer_into(raw, part.size);
       return name != "ETag" || read_etag(raw, part.etag);
     };
     return read_children(reader, take) && sized && part.number > 0;
@@ -244,7 +241,7 @@ Result<PartsPage> parse_parts_page(std::string_view xml) {
     if (name == "IsTruncated") return read_flag(raw, page.truncated);
     return name != "NextPartNumberMarker" || read_text(raw, page.next_marker);
   };
-  if (!read_document(xml, "ListPartsResult", take_row, take)) return not_a("list of parts");
+  if (!read_document(xml, "ListPartsResult", take_row, take)) return incomplete("list of parts");
   return page;
 }
 
@@ -269,12 +266,12 @@ Result<UploadsPage> parse_uploads_page(std::string_view xml) {
     return name != "NextUploadIdMarker" || read_text(raw, page.next_upload);
   };
   if (!read_document(xml, "ListMultipartUploadsResult", take_row, take)) {
-    return not_a("list of uploads");
+    return incomplete("list of uploads");
   }
   if (encoded) {
     const auto decode = [](UploadId& upload) { return decode_key(upload.key); };
     if (!std::ranges::all_of(page.uploads, decode) || !decode_key(page.next_key)) {
-      return not_a("list of uploads");
+      return incomplete("list of uploads");
     }
   }
   return page;
@@ -308,7 +305,7 @@ Result<std::vector<RemoveError>> parse_remove_response(std::string_view xml) {
     });
   };
   const auto take = [](std::string_view, std::string_view) { return true; };
-  if (!read_document(xml, "DeleteResult", take_row, take)) return not_a("delete result");
+  if (!read_document(xml, "DeleteResult", take_row, take)) return incomplete("delete result");
   return errors;
 }
 
@@ -335,7 +332,7 @@ std::string remove_request(const std::string& prefix, std::span<const std::strin
 std::string complete_request(std::span<const PartInfo> parts) {
   std::string xml = "<CompleteMultipartUpload>";
   for (const PartInfo& part : parts) {
-    xml += "<Part><PartNumber>" + std::to_string(part.number) + "</PartNumber><ETag>\"";
+    xml += fmt::format("<Part><PartNumber>{}</PartNumber><ETag>\"", part.number);
     append_escaped(xml, part.etag);
     xml += "\"</ETag></Part>";
   }
@@ -358,7 +355,7 @@ Result<std::map<std::string, std::string>> parse_tags(std::string_view xml) {
     }
   };
   const auto take = [](std::string_view, std::string_view) { return true; };
-  if (!read_document(xml, "Tagging", take_set, take)) return not_a("list of tags");
+  if (!read_document(xml, "Tagging", take_set, take)) return incomplete("list of tags");
   return tags;
 }
 

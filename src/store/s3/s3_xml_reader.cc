@@ -1,8 +1,9 @@
 #include "store/s3/s3_xml_reader.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
+
+#include "base/integer.h"
 
 namespace godwit::s3 {
 namespace {
@@ -66,12 +67,10 @@ bool append_reference(std::string& to, std::string_view name) {
   if (!name.starts_with('#')) return false;
   const bool hexadecimal = name.starts_with("#x");
   const std::string_view number = name.substr(hexadecimal ? 2 : 1);
-  std::uint32_t point = 0;
-  const char* const last = number.data() + number.size();
-  const auto [end, error] = std::from_chars(number.data(), last, point, hexadecimal ? 16 : 10);
-  const bool surrogate = point >= 0xd800 && point < 0xe000;
-  if (error != std::errc() || end != last || point > 0x10ffff || surrogate) return false;
-  append_utf8(to, point);
+  const auto point = parse_integer<std::uint32_t>(number, hexadecimal ? 16 : 10);
+  if (!point || *point > 0x10ffff) return false;
+  if (*point >= 0xd800 && *point < 0xe000) return false;  // a surrogate
+  append_utf8(to, *point);
   return true;
 }
 

@@ -18,19 +18,25 @@ class Connections {
 
   explicit Connections(World& world) : in_use_(world) {}
 
-  /// Exclusive use of one pool slot, initially empty. The holder opens or replaces the connection.
+  /// Exclusive use of one connection.
   struct Lease {
     KeyLocks::Held held;
-    std::unique_ptr<Connection>* connection;
+    Connection* connection;
   };
 
-  /// Waits for a slot. Errors: cancelled, timed_out.
-  [[nodiscard]] Task<Lease> take(const Context& context) {
-    std::size_t place = 0;
-    while (place < kMaxTableConnections && in_use_.held(std::to_string(place))) ++place;
-    if (place == kMaxTableConnections) place = next_++ % kMaxTableConnections;
-    GODWIT_CO_TRY(auto held, co_await in_use_.acquire(context, std::to_string(place)));
-    co_return Lease{std::move(held), &connections_.at(place)};
+  /// Waits for a slot, and calls `Connection::open` if the slot has no usable connection.
+  /// Errors: cancelled, timed_out; any from `Connection::open`.
+  template <class Server>
+  [[nodiscard]] Task<Lease> take(const Context& context, const Server& server) {
+    std::size_t slot = 0;
+    while (slot < kMaxTableConnections && in_use_.held(std::to_string(slot))) ++slot;
+    if (slot == kMaxTableConnections) slot = next_++ % kMaxTableConnections;
+    GODWIT_CO_TRY(auto held, co_await in_use_.acquire(context, std::to_string(slot)));
+    std::unique_ptr<Connection>& connection = connections_.at(slot);
+    if (!connection || !connection->is_usable()) {
+      GODWIT_CO_TRY(connection, co_await Connection::open(context, server));
+    }
+    co_return Lease{std::move(held), connection.get()};
   }
   void close() { connections_ = {}; }
 

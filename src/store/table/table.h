@@ -32,7 +32,7 @@ enum class Part : std::uint8_t {
 struct KeyRange {
   std::string first;  ///< inclusive
   std::string end;    ///< exclusive; empty means no upper bound
-  std::size_t most = 1;
+  std::size_t limit = 1;
 };
 
 /// The backend interface to a database server. Each call is one atomic statement.
@@ -63,6 +63,6 @@ class Table {
 
 /// Creates a listing without any I/O. `table` must outlive the listing.
 [[nodiscard]] std::unique_ptr<Listing> list_table(Table& table, const std::string& root,
-                                                  const ListOptions& options, Where place);
+                                                  const ListOptions& options, Where where);
 
 }  // namespace godwit::table

@@ -36,9 +36,9 @@ class Walk {
   }
 
   [[nodiscard]] bool is_over() const { return is_over_; }
-  [[nodiscard]] KeyRange next_range(std::size_t most) {
-    rows_ = depth_ == Depth::all ? most : std::min(most, rows_ * 2);
-    return {.first = first_, .end = end_, .most = rows_};
+  [[nodiscard]] KeyRange next_range(std::size_t limit) {
+    rows_ = depth_ == Depth::all ? limit : std::min(limit, rows_ * 2);
+    return {.first = first_, .end = end_, .limit = rows_};
   }
 
   void take(const std::vector<ListEntry>& rows, std::vector<ListEntry>& page) {
@@ -67,10 +67,7 @@ class Walk {
     const std::size_t slash =
         depth_ == Depth::level ? row.key.find('/', prefix_.size()) : std::string::npos;
     if (slash == std::string::npos) return row;
-    ListEntry entry;
-    entry.key = row.key.substr(0, slash + 1);
-    entry.is_prefix = true;
-    return entry;
+    return {.key = row.key.substr(0, slash + 1), .is_prefix = true};
   }
 
   Depth depth_;
@@ -87,8 +84,8 @@ class Walk {
 
 class TableListing final : public Listing {
  public:
-  TableListing(Table& table, Walk walk, std::size_t page_size, Where place)
-      : table_(table), walk_(std::move(walk)), page_size_(page_size), place_(std::move(place)) {}
+  TableListing(Table& table, Walk walk, std::size_t page_size, Where where)
+      : table_(table), walk_(std::move(walk)), page_size_(page_size), where_(std::move(where)) {}
 
   Task<std::vector<ListEntry>> next(const Context& context) override {
     Walk moved = walk_;
@@ -96,7 +93,7 @@ class TableListing final : public Listing {
     while (!moved.is_over() && page.size() < page_size_) {
       const KeyRange range = moved.next_range(page_size_ - page.size());
       const auto rows = co_await table_.scan(context, range);
-      if (!rows) co_return fail(Error(rows.error()).at(place_));
+      if (!rows) co_return fail(Error(rows.error()).at(where_));
       moved.take(*rows, page);
     }
     walk_ = std::move(moved);
@@ -107,15 +104,15 @@ class TableListing final : public Listing {
   Table& table_;
   Walk walk_;
   std::size_t page_size_;
-  Where place_;
+  Where where_;
 };
 
 }  // namespace
 
 std::unique_ptr<Listing> list_table(Table& table, const std::string& root,
-                                    const ListOptions& options, Where place) {
+                                    const ListOptions& options, Where where) {
   return std::make_unique<TableListing>(table, Walk(root, options), options.page_size,
-                                        std::move(place));
+                                        std::move(where));
 }
 
 }  // namespace godwit::table

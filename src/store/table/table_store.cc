@@ -1,7 +1,10 @@
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "base/checksum.h"
 #include "store/driver.h"
+#include "store/errors.h"
 #include "store/etag.h"
 #include "store/receive.h"
 #include "store/table/table.h"
@@ -11,7 +14,7 @@ namespace {
 
 constexpr std::size_t kRemoveBatchSize = 1000;
 
-Capabilities capabilities_of_all() {
+Capabilities table_capabilities() {
   Capabilities can;
   can.put_if_absent = can.put_if_match = can.get_if_match = can.remove_if_match = true;
   can.list_has_etag = can.etag_is_md5 = can.put_returns_md5 = true;
@@ -20,10 +23,6 @@ Capabilities capabilities_of_all() {
   can.max_put_size = kLargestObject;
   can.max_removes = kRemoveBatchSize;
   return can;
-}
-
-std::unexpected<Error> another_version() {
-  return fail(Code::precondition_failed, "the object has a different version");
 }
 
 class TableStore final : public Driver {
@@ -74,7 +73,7 @@ class TableStore final : public Driver {
     GODWIT_CO_TRY(const bool is_removed,
                   placed(co_await table_->remove(context, legal, options.if_match), "remove", {}));
     if (!is_removed) {
-      outcome.front() = placed(Result<void>(another_version()), "remove", keys.front());
+      outcome.front() = placed(Result<void>(version_mismatch()), "remove", keys.front());
     }
     co_return outcome;
   }
@@ -100,7 +99,8 @@ class TableStore final : public Driver {
 
   Task<GetResult> read(const Context& context, const std::string& key, const GetOptions& options) {
     GODWIT_CO_TRY(Row row, co_await find(context, key, Part::whole));
-    if (!options.if_match.empty() && options.if_match != row.info.etag) co_return another_version();
+    if (!options.if_match.empty() && options.if_match != row.info.etag)
+      co_return version_mismatch();
     GODWIT_CO_TRY(const ByteRange range, resolve_range(options, row.info.size));
     if (range.size < row.body.size()) row.body = row.body.substr(range.offset, range.size);
     co_return GetResult{std::move(row.info), std::make_unique<MemoryBody>(std::move(row.body))};
@@ -110,9 +110,10 @@ class TableStore final : public Driver {
                         const PutOptions& options) {
     GODWIT_CO_CHECK(check_key(key));
     if (upload.size > kLargestObject) {
-      co_return fail(Error(Code::invalid_argument,
-                           "objects of " + identity_.scheme + ": stores have at most 16 MiB")
-                         .with_hint("keep large objects in s3:, file: or rocksdb:"));
+      co_return fail(
+          Error(Code::invalid_argument,
+                fmt::format("objects of {}: stores have at most 16 MiB", identity_.scheme))
+              .with_hint("keep large objects in s3:, file: or rocksdb:"));
     }
     Row row;
     GODWIT_CO_TRY(row.body, co_await read_exactly(upload));
@@ -122,11 +123,8 @@ class TableStore final : public Driver {
                 .etag = to_hex(md5(as_bytes(row.body))),
                 .modified = options.modified.value_or(world_.wall_now()),
                 .metadata = options.metadata};
+    GODWIT_CO_CHECK(check_md5(options.content_etag, row.info.etag));
     const auto promised = ContentEtag::parse(options.content_etag);
-    if (promised && promised->parts == 0 && promised->md5_hex != row.info.etag) {
-      co_return fail(Error(Code::corrupted, "the received data does not match its checksum")
-                         .with(Retry::later));
-    }
     // A multipart ETag cannot be checked here, without the part sizes. The writer has checked it.
     if (promised && promised->parts > 0) row.info.etag = options.content_etag;
     GODWIT_CO_TRY(const bool is_put, co_await table_->put(context, row, options));
@@ -142,7 +140,7 @@ class TableStore final : public Driver {
   std::unique_ptr<Table> table_;
   StoreIdentity identity_;
   std::string root_;
-  Capabilities capabilities_ = capabilities_of_all();
+  Capabilities capabilities_ = table_capabilities();
 };
 
 }  // namespace

@@ -9,7 +9,7 @@
 namespace godwit::s3 {
 
 /// Describes the object that a write with a lost response would have created.
-struct Expected {
+struct ExpectedObject {
   std::string etag;               ///< ETag of the data sent; if empty, nothing can be confirmed
   std::optional<MonoTime> since;  ///< start of the call; nullopt accepts an object of any age
 };
@@ -18,7 +18,8 @@ struct Expected {
 /// and, by the service's clock, is not older than `since`. Returns the ETag in that case and
 /// `error` otherwise: a missing object may still appear, and a different object may have replaced
 /// this write. Cannot distinguish concurrent writers of identical data.
-[[nodiscard]] Task<PutResult> settle(Client& client, const Context& context, const std::string& key,
-                                     const Expected& expected, Error error);
+[[nodiscard]] Task<PutResult> resolve_in_doubt_write(Client& client, const Context& context,
+                                                     const std::string& key,
+                                                     const ExpectedObject& expected, Error error);
 
 }  // namespace godwit::s3

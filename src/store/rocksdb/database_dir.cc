@@ -1,4 +1,4 @@
-#include "store/rocksdb/place.h"
+#include "store/rocksdb/database_dir.h"
 
 #include <utility>
 
@@ -52,7 +52,7 @@ Result<std::shared_ptr<Tables>> DatabaseDir::open() {
   if (options_.missing == OnMissing::error) {
     // Do not create a directory for a mistyped path.
     const Result<FileStat> directory = disk_.stat(options_.directory);
-    if (!directory && directory.error().code() == Code::not_found) return not_there();
+    if (!directory && directory.error().code() == Code::not_found) return no_store();
   }
   GODWIT_TRY(std::unique_ptr<kv::Database> database,
              engine_.open(options_.directory, options_.database));
@@ -66,20 +66,19 @@ Result<std::shared_ptr<Tables>> DatabaseDir::open() {
 Result<void> DatabaseDir::check_format(kv::Database& database) const {
   GODWIT_TRY(const auto format, database.get(kFormatRow));
   if (format == kFormat) return {};
-  kv::Range any;
-  any.most = 1;
+  const kv::Range any{.most = 1};
   GODWIT_TRY(const std::vector<kv::Row> rows, database.scan(any));
   if (!rows.empty()) {
     return fail(Code::unsupported,
                 options_.directory + " holds a database of another program or a newer godwit");
   }
-  if (options_.missing == OnMissing::error) return not_there();
+  if (options_.missing == OnMissing::error) return no_store();
   kv::Batch batch;
   batch.put(kFormatRow, kFormat);
   return database.write(batch, kv::Durability::now);
 }
 
-std::unexpected<Error> DatabaseDir::not_there() const {
+std::unexpected<Error> DatabaseDir::no_store() const {
   return fail(Error(Code::not_found, "there is no store in " + options_.directory)
                   .with_hint("check the path, or set missing=empty to create an empty store"));
 }

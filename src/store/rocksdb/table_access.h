@@ -5,27 +5,26 @@
 #include <type_traits>
 #include <utility>
 
-#include "store/rocksdb/place.h"
+#include "store/rocksdb/database_dir.h"
 #include "world/world.h"
 
 namespace godwit::rocks {
 
 /// Lets coroutines access the database tables through the blocking pool.
-class Calls {
+class TableAccess {
  public:
-  Calls(World& world, std::shared_ptr<DatabaseDir> place)
-      : world_(world), place_(std::move(place)) {}
+  TableAccess(World& world, std::shared_ptr<DatabaseDir> directory)
+      : world_(world), directory_(std::move(directory)) {}
 
   [[nodiscard]] World& world() const { return world_; }
-  [[nodiscard]] const std::shared_ptr<DatabaseDir>& place() const { return place_; }
+  [[nodiscard]] const std::shared_ptr<DatabaseDir>& directory() const { return directory_; }
 
-  /// Opens the database if needed, and returns the result of `work(const
-  /// std::shared_ptr<Tables>&)`.
+  /// Opens the database if needed, and returns the result of `work(tables)`.
   template <class F>
   [[nodiscard]] auto run(F work) const {
     using R = std::invoke_result_t<F&, const std::shared_ptr<Tables>&>;
-    auto job = [place = place_, work = std::move(work)]() mutable -> R {
-      GODWIT_TRY(const std::shared_ptr<Tables> tables, place->tables());
+    auto job = [directory = directory_, work = std::move(work)]() mutable -> R {
+      GODWIT_TRY(const std::shared_ptr<Tables> tables, directory->tables());
       return work(tables);
     };
     return run_blocking(world_, std::move(job));
@@ -34,17 +33,17 @@ class Calls {
   /// Reads a body into a staged upload, buffering one chunk. A single-chunk body needs no job on
   /// the blocking pool. Cleans up on failure.
   /// Errors: the body's error; corrupted on a size mismatch; cancelled; timed_out.
-  [[nodiscard]] Task<StagedUpload> receive(const Context& context, Upload upload) const;
-  [[nodiscard]] Description description() const;
+  [[nodiscard]] Task<PendingBody> receive(const Context& context, Upload upload) const;
+  [[nodiscard]] HeaderDefaults defaults() const;
   /// Releases this object's reference to the database. No call may follow.
   [[nodiscard]] Task<void> close();
 
  private:
-  [[nodiscard]] Task<void> receive_into(const Context& context, StagedUpload& staged,
+  [[nodiscard]] Task<void> receive_into(const Context& context, PendingBody& pending,
                                         Upload upload) const;
 
   World& world_;
-  std::shared_ptr<DatabaseDir> place_;
+  std::shared_ptr<DatabaseDir> directory_;
 };
 
 }  // namespace godwit::rocks

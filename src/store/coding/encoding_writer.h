@@ -6,13 +6,13 @@
 
 #include "store/coding/coded_upload.h"
 #include "store/coding/coding_spec.h"
-#include "store/coding/mark.h"
-#include "store/coding/reading.h"
+#include "store/coding/decoding_reader.h"
+#include "store/coding/encoding_info.h"
 #include "store/store.h"
 
 namespace godwit::coding {
 
-/// The encoding and expected ETag of a started upload, as recorded in its `Mark`.
+/// The encoding and expected ETag of a started upload, as recorded in its `EncodingInfo`.
 struct UploadEncoding {
   Coding coding;
   std::string etag;  ///< plaintext ETag; empty if unknown
@@ -22,9 +22,9 @@ struct UploadEncoding {
 /// object; `keys` may be null.
 class EncodingWriter {
  public:
-  EncodingWriter(World& world, Store& inner, DecodingReader& reading, CodingSpec spec,
+  EncodingWriter(World& world, Store& inner, DecodingReader& reader, CodingSpec spec,
                  const KeyRing* keys)
-      : world_(world), inner_(inner), reading_(reading), spec_(std::move(spec)), keys_(keys) {}
+      : world_(world), inner_(inner), reader_(reader), spec_(std::move(spec)), keys_(keys) {}
 
   [[nodiscard]] Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                                     const PutOptions& options);
@@ -34,20 +34,20 @@ class EncodingWriter {
   /// Returns the encoding for a new body, with a fresh salt. Callers may turn compression off.
   [[nodiscard]] Coding new_coding();
   /// Returns the encoding for resuming another process's upload: the same salt, a new nonce prefix.
-  /// Errors: not_found if `marked` has no mark; any from `take_mark`.
-  [[nodiscard]] Result<UploadEncoding> begun(Metadata marked);
-  /// Returns `options` with the `Mark` added, for the inner store. `size` and `etag` describe the
-  /// plaintext and may be unknown.
-  [[nodiscard]] PutOptions marked(const PutOptions& options, const Coding& coding,
-                                  std::optional<Bytes> size, std::string etag) const;
+  /// Errors: not_found if `marked` has no `EncodingInfo`; any from `extract_encoding`.
+  [[nodiscard]] Result<UploadEncoding> resumed_encoding(Metadata marked);
+  /// Returns `options` with the `EncodingInfo` added, for the inner store. `size` and `etag`
+  /// describe the plaintext and may be unknown.
+  [[nodiscard]] PutOptions with_encoding(const PutOptions& options, const Coding& coding,
+                                         std::optional<Bytes> size, std::string etag) const;
   /// Returns `options` with the ETag of Condition::matches replaced by the stored ETag.
   /// Errors: precondition_failed if the plaintext ETag does not match; unsupported.
-  [[nodiscard]] Task<PutOptions> translated(const Context& context, const std::string& key,
-                                            const PutOptions& options);
+  [[nodiscard]] Task<PutOptions> with_stored_etag(const Context& context, const std::string& key,
+                                                  const PutOptions& options);
   /// Returns the caller's view of `stored`. The ETag is `etag` if known, otherwise `md5`, otherwise
   /// derived from the stored ETag.
-  [[nodiscard]] static PutResult told(const PutResult& stored, const std::string& etag,
-                                      const std::optional<Md5Digest>& md5);
+  [[nodiscard]] static PutResult plaintext_result(const PutResult& stored, const std::string& etag,
+                                                  const std::optional<Md5Digest>& md5);
 
  private:
   struct Coded;
@@ -59,11 +59,12 @@ class EncodingWriter {
   [[nodiscard]] Task<PutResult> put_coded(const Context& context, const std::string& key,
                                           Upload upload, const PutOptions& options,
                                           const Coding& coding);
-  [[nodiscard]] Coded code(std::string body, const PutOptions& options, Coding coding) const;
+  [[nodiscard]] Coded encode_small(std::string body, const PutOptions& options,
+                                   Coding coding) const;
 
   World& world_;
   Store& inner_;
-  DecodingReader& reading_;
+  DecodingReader& reader_;
   CodingSpec spec_;
   const KeyRing* keys_;
 };

@@ -10,7 +10,7 @@ namespace godwit::coding {
 
 /// Caches the plaintext size and ETag of listed objects, so that later listings need a HEAD only
 /// for new versions. Uses about 72 bytes per object.
-class KnownBodies {
+class PlaintextCache {
  public:
   /// Maximum number of entries. A full cache is cleared.
   static constexpr std::size_t kMaxCachedBodies = 2'000'000;
@@ -18,19 +18,19 @@ class KnownBodies {
   /// Replaces the stored size and ETag in `row` with the plaintext values. Returns false on a miss.
   [[nodiscard]] bool describe(ListEntry& row) const;
   /// Caches `plain` as the plaintext view of the stored `row`. Skips entries that cannot be cached.
-  void learn(const ListEntry& row, const ListEntry& plain);
+  void insert(const ListEntry& row, const ListEntry& plain);
 
  private:
-  enum class Token : std::uint8_t { stored, of_stored, content };
-  struct Known {
+  enum class EtagSource : std::uint8_t { stored, derived, content };
+  struct Entry {
     std::uint64_t version = 0;  ///< hash of the stored size, mtime and ETag
     Bytes size = 0;
     Md5Digest md5{};          ///< with `parts`, the ETag for Token::content
     std::uint32_t parts = 0;  ///< 0 for a single PUT
-    Token token = Token::stored;
+    EtagSource etag_source = EtagSource::stored;
   };
 
-  std::unordered_map<std::uint64_t, Known> known_;  // by hash of the key
+  std::unordered_map<std::uint64_t, Entry> entries_;  // by hash of the key
 };
 
 }  // namespace godwit::coding

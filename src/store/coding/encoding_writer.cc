@@ -1,8 +1,11 @@
-#include "store/coding/writing.h"
+#include "store/coding/encoding_writer.h"
+
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
+#include "store/errors.h"
 #include "store/etag.h"
 #include "store/receive.h"
 
@@ -18,35 +21,24 @@ class ResumedBody final : public Body {
   ResumedBody(std::string begun, Body& rest) : begun_(std::move(begun)), rest_(rest) {}
 
   Task<std::size_t> read(MutableByteSpan into) override {
-    if (at_ == begun_.size()) co_return co_await rest_.read(into);
-    const std::size_t count = std::min(into.size(), begun_.size() - at_);
-    std::copy_n(as_bytes(begun_).subspan(at_).begin(), count, into.begin());
-    at_ += count;
-    co_return count;
+    GODWIT_CO_TRY(const std::size_t count, co_await begun_.read(into));
+    if (count > 0) co_return count;
+    co_return co_await rest_.read(into);
   }
 
  private:
-  std::string begun_;
-  std::size_t at_ = 0;
+  MemoryBody begun_;
   Body& rest_;
 };
-
-/// Checks `md5` against the expected ETag, if that ETag is a plain MD5.
-Result<void> check_token(const std::string& promised, const Md5Digest& md5) {
-  const auto token = ContentEtag::parse(promised);
-  if (!token || token->parts > 0 || token->md5_hex == to_hex(md5)) return {};
-  return fail(
-      Error(Code::corrupted, "the received data does not match its checksum").with(Retry::later));
-}
 
 Coding unencrypted(const Coding& coding) {
   return {.compression = coding.compression, .level = coding.level};
 }
 
-std::string coded_as_a_whole(const std::string& body, const Coding& coding) {
+std::string encode_in_memory(const std::string& body, const Coding& coding) {
   std::string coded;
   // Reserve the encryption overhead, or the last chunk would double the buffer.
-  if (coding.seal)
+  if (coding.encryption)
     coded.reserve(kEncryptionHeaderSize + chunks_of(body.size()) * kAroundChunk + body.size());
   Encoder encoder(coding);
   encoder.add(as_bytes(body), coded);
@@ -87,70 +79,68 @@ Coding EncodingWriter::new_coding() {
   Coding coding{.compression = spec_.compression, .level = level_of(spec_.compression)};
   if (keys_ != nullptr) {
     coding.key = keys_->active_key();
-    coding.seal = EncryptionParams{.key_id = coding.key.id};
-    world_.fill_secure_random(coding.seal->salt);
+    coding.encryption = EncryptionParams{.key_id = coding.key.id};
+    world_.fill_secure_random(coding.encryption->salt);
     world_.fill_secure_random(coding.prefix);
   }
   return coding;
 }
 
-Result<UploadEncoding> EncodingWriter::begun(Metadata marked) {
-  GODWIT_TRY(const std::optional<EncodingInfo> mark, extract_encoding(keys_, marked));
-  if (!mark) return fail(Code::not_found, "there is no such upload");
+Result<UploadEncoding> EncodingWriter::resumed_encoding(Metadata marked) {
+  GODWIT_TRY(const std::optional<EncodingInfo> encoding, extract_encoding(keys_, marked));
+  if (!encoding) return no_such_upload();
   UploadEncoding begun{
-      .coding = {.compression = mark->compression, .level = level_of(mark->compression)},
-      .etag = mark->etag};
-  if (mark->seal) {
-    GODWIT_TRY(const MasterKey* key, keys_->find(mark->seal->key_id));
+      .coding = {.compression = encoding->compression, .level = level_of(encoding->compression)},
+      .etag = encoding->etag};
+  if (encoding->encryption) {
+    GODWIT_TRY(const MasterKey* key, keys_->find(encoding->encryption->key_id));
     begun.coding.key = *key;
-    begun.coding.seal = mark->seal;
+    begun.coding.encryption = encoding->encryption;
     world_.fill_secure_random(begun.coding.prefix);
   }
   return begun;
 }
 
-PutOptions EncodingWriter::marked(const PutOptions& options, const Coding& coding,
-                                  std::optional<Bytes> size, std::string etag) const {
+PutOptions EncodingWriter::with_encoding(const PutOptions& options, const Coding& coding,
+                                         std::optional<Bytes> size, std::string etag) const {
   PutOptions marked = options;
   marked.content_etag.clear();
-  const EncodingInfo mark{.compression = coding.compression,
-                          .seal = coding.seal,
-                          .size = size,
-                          .etag = std::move(etag)};
-  write_mark(mark, keys_, marked.metadata);
+  const EncodingInfo encoding{.compression = coding.compression,
+                              .encryption = coding.encryption,
+                              .size = size,
+                              .etag = std::move(etag)};
+  write_encoding(encoding, keys_, marked.metadata);
   return marked;
 }
 
-Task<PutOptions> EncodingWriter::translated(const Context& context, const std::string& key,
-                                            const PutOptions& options) {
+Task<PutOptions> EncodingWriter::with_stored_etag(const Context& context, const std::string& key,
+                                                  const PutOptions& options) {
   PutOptions translated = options;
   if (options.condition != Condition::matches) co_return translated;
   if (!inner_.capabilities().put_if_match) {
     co_return fail(Code::unsupported, "the store does not support If-Match on a put");
   }
-  const Result<DecodedInfo> seen = co_await reading_.head(context, key);
-  if (!seen && seen.error().code() != Code::not_found) co_return fail(Error(seen.error()));
-  if (!seen || seen->info.etag != options.etag) {
-    co_return fail(Code::precondition_failed,
-                   seen ? "the object has a different version" : "the object does not exist");
-  }
-  translated.etag = seen->stored_etag;
+  const Result<DecodedInfo> decoded = co_await reader_.head(context, key);
+  if (!decoded && decoded.error().code() != Code::not_found) co_return fail(Error(decoded.error()));
+  if (!decoded) co_return fail(Code::precondition_failed, "the object does not exist");
+  if (decoded->info.etag != options.etag) co_return version_mismatch();
+  translated.etag = decoded->stored_etag;
   co_return translated;
 }
 
-PutResult EncodingWriter::told(const PutResult& stored, const std::string& etag,
-                               const std::optional<Md5Digest>& md5) {
+PutResult EncodingWriter::plaintext_result(const PutResult& stored, const std::string& etag,
+                                           const std::optional<Md5Digest>& md5) {
   if (is_doubtful(stored.etag)) return stored;
   if (!etag.empty()) return {.etag = etag};
-  return {.etag = md5 ? to_hex(*md5) : token_of_stored(stored.etag)};
+  return {.etag = md5 ? to_hex(*md5) : etag_from_stored(stored.etag)};
 }
 
 Task<PutResult> EncodingWriter::put(const Context& context, const std::string& key, Upload upload,
                                     const PutOptions& options) {
   GODWIT_CO_CHECK(context.check());
   GODWIT_CO_CHECK(check_key(key));
-  GODWIT_CO_CHECK(check_unmarked(options.metadata));
-  GODWIT_CO_TRY(const PutOptions here, co_await translated(context, key, options));
+  GODWIT_CO_CHECK(check_not_encoded(options.metadata));
+  GODWIT_CO_TRY(const PutOptions here, co_await with_stored_etag(context, key, options));
   if (!spec_.changes()) co_return co_await inner_.put(context, key, upload, here);
   if (upload.size > kMaxInMemoryBody) co_return co_await put_large(context, key, upload, here);
   GODWIT_CO_TRY(std::string body, co_await read_exactly(upload));
@@ -158,35 +148,35 @@ Task<PutResult> EncodingWriter::put(const Context& context, const std::string& k
   co_return co_await put_small(context, key, std::move(body), here);
 }
 
-EncodingWriter::Coded EncodingWriter::code(std::string body, const PutOptions& options,
-                                           Coding coding) const {
+EncodingWriter::Coded EncodingWriter::encode_small(std::string body, const PutOptions& options,
+                                                   Coding coding) const {
   const Bytes size = body.size();
   Coded coded{.bytes = std::move(body), .options = options, .etag = options.content_etag};
   const Md5Digest digest = md5(as_bytes(coded.bytes));
-  coded.checked = check_token(options.content_etag, digest);
+  coded.checked = check_md5(options.content_etag, to_hex(digest));
   if (coded.etag.empty()) coded.etag = to_hex(digest);
   if (!coded.checked) return coded;
   if (coding.compression != Compression::none && size >= spec_.min_size) {
-    std::string compressed = coded_as_a_whole(coded.bytes, unencrypted(coding));
+    std::string compressed = encode_in_memory(coded.bytes, unencrypted(coding));
     coded.changed = is_gain(size, compressed.size());
     if (coded.changed) coded.bytes = std::move(compressed);
   }
   if (!coded.changed) coding.compression = Compression::none;
-  if (coding.seal) {
-    Coding seal = coding;
-    seal.compression = Compression::none;
-    coded.bytes = coded_as_a_whole(coded.bytes, seal);
+  if (coding.encryption) {
+    Coding encryption_only = coding;
+    encryption_only.compression = Compression::none;
+    coded.bytes = encode_in_memory(coded.bytes, encryption_only);
     coded.changed = true;
   }
   if (!coded.changed) return coded;
-  coded.options = marked(options, coding, size, coded.etag);
+  coded.options = with_encoding(options, coding, size, coded.etag);
   return coded;
 }
 
 Task<PutResult> EncodingWriter::put_small(const Context& context, const std::string& key,
                                           std::string body, const PutOptions& options) {
   auto work = [this, body = std::move(body), &options, coding = new_coding()]() mutable {
-    return code(std::move(body), options, coding);
+    return encode_small(std::move(body), options, coding);
   };
   const Coded coded = co_await run_blocking(world_, std::move(work));
   if (!coded.checked) co_return fail(Error(coded.checked.error()));
@@ -194,7 +184,7 @@ Task<PutResult> EncodingWriter::put_small(const Context& context, const std::str
   const Upload upload{&bytes, coded.bytes.size()};
   GODWIT_CO_TRY(const PutResult stored, co_await inner_.put(context, key, upload, coded.options));
   if (!coded.changed) co_return stored;
-  co_return told(stored, coded.etag, std::nullopt);
+  co_return plaintext_result(stored, coded.etag, std::nullopt);
 }
 
 /// Puts a large body. The first `kMaxInMemoryBody` bytes decide whether compression is worthwhile.
@@ -204,20 +194,21 @@ Task<PutResult> EncodingWriter::put_large(const Context& context, const std::str
   Coding coding = new_coding();
   if (coding.compression != Compression::none) {
     auto shrinks = [&begun, trial = unencrypted(coding)] {
-      return is_gain(begun.size(), coded_as_a_whole(begun, trial).size());
+      return is_gain(begun.size(), encode_in_memory(begun, trial).size());
     };
     if (!co_await run_blocking(world_, std::move(shrinks))) coding.compression = Compression::none;
   }
   ResumedBody body(std::move(begun), *upload.body);
   const Upload resumed{&body, upload.size};
-  if (!coding.seal && coding.compression == Compression::none) {
+  if (!coding.encryption && coding.compression == Compression::none) {
     co_return co_await inner_.put(context, key, resumed, options);
   }
   if (inner_.multipart() == nullptr) {
-    co_return fail(Code::unsupported,
-                   "the store has no multipart uploads, which encoded objects of "
-                   "more than " +
-                       format_bytes(kMaxInMemoryBody) + " need");
+    co_return fail(
+        Code::unsupported,
+        fmt::format(
+            "the store has no multipart uploads, which encoded objects of more than {} need",
+            format_bytes(kMaxInMemoryBody)));
   }
   co_return co_await put_coded(context, key, resumed, options, coding);
 }
@@ -225,18 +216,18 @@ Task<PutResult> EncodingWriter::put_large(const Context& context, const std::str
 Task<PutResult> EncodingWriter::put_coded(const Context& context, const std::string& key,
                                           Upload upload, const PutOptions& options,
                                           const Coding& coding) {
-  const PutOptions here = marked(options, coding, upload.size, options.content_etag);
+  const PutOptions here = with_encoding(options, coding, upload.size, options.content_etag);
   GODWIT_CO_TRY(UploadId begun, co_await inner_.multipart()->create(context, key, here));
   CodedUpload coded(world_, inner_, std::move(begun), coding);
   Result<void> sent = co_await add_all(context, coded, upload);
-  if (sent && coded.md5()) sent = check_token(options.content_etag, *coded.md5());
+  if (sent && coded.md5()) sent = check_md5(options.content_etag, to_hex(*coded.md5()));
   Result<PutResult> stored = fail(Code::internal, "");
   if (sent) {
     stored = co_await coded.complete(context, here);
   } else {
     stored = fail(std::move(sent).error());
   }
-  if (stored) co_return told(*stored, options.content_etag, coded.md5());
+  if (stored) co_return plaintext_result(*stored, options.content_etag, coded.md5());
   if (stored.error().outcome() != Outcome::unknown) {
     // Abort on a best-effort basis, even after cancellation. `godwit gc` removes any leftovers.
     const Context last = Context(world_).with_timeout(kAbortTimeout);

@@ -1,4 +1,4 @@
-#include "store/s3/s3_settle.h"
+#include "store/s3/s3_in_doubt.h"
 
 #include <utility>
 
@@ -21,13 +21,11 @@ std::optional<Duration> age_of(const http::Headers& headers) {
 
 }  // namespace
 
-Task<PutResult> settle(Client& client, const Context& context, const std::string& key,
-                       const Expected& expected, Error error) {
+Task<PutResult> resolve_in_doubt_write(Client& client, const Context& context,
+                                       const std::string& key, const ExpectedObject& expected,
+                                       Error error) {
   if (expected.etag.empty() || !context.check()) co_return fail(std::move(error));
-  Call call;
-  call.operation = "head";
-  call.method = "HEAD";
-  call.key = &key;
+  Call call{.operation = "head", .method = "HEAD", .key = &key};
   // The source of the put's body may still hold a connection.
   call.lane = http::Lane::second;
   const Result<http::Response> response = co_await client.send(context, call);

@@ -1,10 +1,12 @@
-#include "store/coding/known_bodies.h"
+#include "store/coding/plaintext_cache.h"
+
+#include <fmt/format.h>
 
 #include <array>
 #include <cstring>
 #include <span>
 
-#include "store/coding/reading.h"
+#include "store/coding/decoding_reader.h"
 #include "store/etag.h"
 
 namespace godwit::coding {
@@ -42,37 +44,37 @@ Md5Digest from_hex(std::string_view hex) {
 
 }  // namespace
 
-bool KnownBodies::describe(ListEntry& row) const {
-  const auto found = known_.find(hash_of_key(row));
-  if (found == known_.end() || found->second.version != version_of(row)) return false;
-  const Known& known = found->second;
-  row.size = known.size;
-  if (known.token == Token::of_stored) row.etag = token_of_stored(row.etag);
-  if (known.token == Token::content) {
-    row.etag = to_hex(known.md5);
-    if (known.parts > 0) row.etag += "-" + std::to_string(known.parts);
+bool PlaintextCache::describe(ListEntry& row) const {
+  const auto found = entries_.find(hash_of_key(row));
+  if (found == entries_.end() || found->second.version != version_of(row)) return false;
+  const Entry& cached = found->second;
+  row.size = cached.size;
+  if (cached.etag_source == EtagSource::derived) row.etag = etag_from_stored(row.etag);
+  if (cached.etag_source == EtagSource::content) {
+    row.etag = to_hex(cached.md5);
+    if (cached.parts > 0) row.etag += fmt::format("-{}", cached.parts);
   }
   return true;
 }
 
-void KnownBodies::learn(const ListEntry& row, const ListEntry& plain) {
+void PlaintextCache::insert(const ListEntry& row, const ListEntry& plain) {
   // Without a reliable ETag, a later listing could not confirm that the object is unchanged.
   if (row.etag.empty() || is_doubtful(row.etag) || row.modified != plain.modified) return;
-  Known known{.version = version_of(row), .size = plain.size};
+  Entry cached{.version = version_of(row), .size = plain.size};
   const auto content = ContentEtag::parse(plain.etag);
   if (plain.etag == row.etag) {
-    known.token = Token::stored;
-  } else if (plain.etag == token_of_stored(row.etag)) {
-    known.token = Token::of_stored;
+    cached.etag_source = EtagSource::stored;
+  } else if (plain.etag == etag_from_stored(row.etag)) {
+    cached.etag_source = EtagSource::derived;
   } else if (content) {
-    known.token = Token::content;
-    known.md5 = from_hex(content->md5_hex);
-    known.parts = content->parts;
+    cached.etag_source = EtagSource::content;
+    cached.md5 = from_hex(content->md5_hex);
+    cached.parts = content->parts;
   } else {
     return;
   }
-  if (known_.size() >= kMaxCachedBodies) known_.clear();
-  known_.insert_or_assign(hash_of_key(row), known);
+  if (entries_.size() >= kMaxCachedBodies) entries_.clear();
+  entries_.insert_or_assign(hash_of_key(row), cached);
 }
 
 }  // namespace godwit::coding

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "store/coding/decoding.h"
-#include "store/coding/mark.h"
+#include "store/coding/encoding_info.h"
 #include "store/store.h"
 
 namespace godwit::coding {
@@ -15,7 +15,7 @@ struct DecodedInfo {
   ObjectInfo info;
   std::string stored_etag;
   Bytes stored_size = 0;
-  std::optional<EncodingInfo> mark;  ///< nullopt if the object is not encoded
+  std::optional<EncodingInfo> encoding;  ///< nullopt if the object is not encoded
 };
 
 /// The read path of an encoding store, for both encoded and plain objects. `inner` and `keys` must
@@ -34,23 +34,23 @@ class DecodingReader {
                                           const GetOptions& options);
   [[nodiscard]] Task<GetResult> get_range(const Context& context, const std::string& key,
                                           const GetOptions& options);
-  [[nodiscard]] Task<GetResult> get_coded(const Context& context, const DecodedInfo& seen,
+  [[nodiscard]] Task<GetResult> get_coded(const Context& context, const DecodedInfo& decoded,
                                           const ByteRange& range);
-  [[nodiscard]] Task<std::unique_ptr<Body>> open(const Context& context, const DecodedInfo& seen,
+  [[nodiscard]] Task<std::unique_ptr<Body>> open(const Context& context, const DecodedInfo& decoded,
                                                  DecodingPlan plan);
-  [[nodiscard]] Task<std::string> read_coded(const Context& context, const DecodedInfo& seen,
+  [[nodiscard]] Task<std::string> read_coded(const Context& context, const DecodedInfo& decoded,
                                              ByteRange coded);
-  [[nodiscard]] Task<std::string> read_end(const Context& context, const DecodedInfo& seen);
-  [[nodiscard]] Task<FrameSummary> summary_of(const Context& context, const DecodedInfo& seen);
-  [[nodiscard]] Task<FrameIndex> index_of(const Context& context, const DecodedInfo& seen);
-  [[nodiscard]] Result<DecodingPlan> plan_for(const DecodedInfo& seen) const;
-  [[nodiscard]] Result<DecodingPlan> plan_for(const DecodedInfo& seen, ByteRange coded) const;
+  [[nodiscard]] Task<std::string> read_end(const Context& context, const DecodedInfo& decoded);
+  [[nodiscard]] Task<FrameSummary> summary_of(const Context& context, const DecodedInfo& decoded);
+  [[nodiscard]] Task<FrameIndex> index_of(const Context& context, const DecodedInfo& decoded);
+  [[nodiscard]] Result<DecodingPlan> plan_for(const DecodedInfo& decoded) const;
+  [[nodiscard]] Result<DecodingPlan> plan_for(const DecodedInfo& decoded, ByteRange coded) const;
 
   Store& inner_;
   const KeyRing* keys_;
 };
 
 /// Derives an ETag from the stored ETag, for objects whose plaintext ETag is unknown.
-[[nodiscard]] std::string token_of_stored(const std::string& stored_etag);
+[[nodiscard]] std::string etag_from_stored(const std::string& stored_etag);
 
 }  // namespace godwit::coding

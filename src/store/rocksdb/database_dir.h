@@ -59,7 +59,7 @@ class DatabaseDir {
   [[nodiscard]] Result<std::shared_ptr<Tables>> open();
   [[nodiscard]] Result<void> check_bound() const;
   [[nodiscard]] Result<void> check_format(kv::Database& database) const;
-  [[nodiscard]] std::unexpected<Error> not_there() const;
+  [[nodiscard]] std::unexpected<Error> no_store() const;
 
   kv::Engine& engine_;
   Disk& disk_;
