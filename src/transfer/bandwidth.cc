@@ -1,9 +1,11 @@
 #include "transfer/bandwidth.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <charconv>
 #include <string>
 
+#include "base/integer.h"
 #include "base/text.h"
 
 namespace godwit::transfer {
@@ -17,20 +19,17 @@ constexpr Duration kMaxSleep = 1s;
 constexpr Duration kBurst = 100ms;
 
 std::unexpected<Error> bad_timetable(std::string_view text) {
-  return fail(Error(Code::invalid_argument, "'" + std::string(text) + "' is not a bandwidth limit")
+  return fail(Error(Code::invalid_argument, fmt::format("'{}' is not a bandwidth limit", text))
                   .with_hint("write '10MiB' (per second), 'off', or a timetable such as "
                              "'08:00,1MiB 18:30,10MiB 23:00,off'"));
 }
 
 std::optional<Duration> parse_time_of_day(std::string_view text) {
-  unsigned hours = 0;
-  unsigned minutes = 0;
   if (text.size() != 5 || text[2] != ':') return std::nullopt;
-  const auto h = std::from_chars(text.data(), text.data() + 2, hours);
-  const auto m = std::from_chars(text.data() + 3, text.data() + 5, minutes);
-  if (h.ptr != text.data() + 2 || m.ptr != text.data() + 5) return std::nullopt;
-  if (hours > 23 || minutes > 59) return std::nullopt;
-  return std::chrono::hours(hours) + std::chrono::minutes(minutes);
+  const auto hours = parse_integer<unsigned>(text.substr(0, 2));
+  const auto minutes = parse_integer<unsigned>(text.substr(3));
+  if (!hours || !minutes || *hours > 23 || *minutes > 59) return std::nullopt;
+  return std::chrono::hours(*hours) + std::chrono::minutes(*minutes);
 }
 
 Result<std::optional<Bytes>> parse_limit(std::string_view text) {

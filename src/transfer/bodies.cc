@@ -1,5 +1,7 @@
 #include "transfer/bodies.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -32,9 +34,11 @@ Task<std::size_t> HashingBody::read(MutableByteSpan into) {
   }
   finish();
   if (!expected_.empty() && etag_ != expected_) {
-    co_return fail(Error(Code::corrupted, "the received data has the checksum " + etag_ +
-                                              ", but the source reported " + expected_)
-                       .with(Retry::later));
+    co_return fail(
+        Error(Code::corrupted,
+              fmt::format("the received data has the checksum {}, but the source reported {}",
+                          etag_, expected_))
+            .with(Retry::later));
   }
   co_return std::size_t{0};
 }
@@ -51,8 +55,8 @@ Task<void> read_through(Body& body, Bytes& bytes_read) {
 
 void HashingBody::update(ByteSpan bytes) {
   while (!bytes.empty()) {
-    const Bytes room = part_size_ ? *part_size_ - in_part_ : bytes.size();
-    const auto now = static_cast<std::size_t>(std::min<Bytes>(room, bytes.size()));
+    const Bytes left_in_part = part_size_ ? *part_size_ - in_part_ : bytes.size();
+    const auto now = static_cast<std::size_t>(std::min<Bytes>(left_in_part, bytes.size()));
     md5_.update(bytes.first(now));
     bytes = bytes.subspan(now);
     in_part_ += now;

@@ -1,5 +1,7 @@
 #include "transfer/checkpoint.h"
 
+#include <fmt/format.h>
+
 #include <charconv>
 #include <nlohmann/json.hpp>
 #include <utility>
@@ -72,7 +74,7 @@ Result<std::shared_ptr<File>> write_file(Disk& disk, const std::string& director
 }
 
 std::string part_line(std::uint32_t number, const std::string& md5) {
-  return std::to_string(number) + " " + md5 + "\n";
+  return fmt::format("{} {}\n", number, md5);
 }
 
 std::string note_lines(const std::vector<std::string>& notes) {
@@ -82,13 +84,13 @@ std::string note_lines(const std::vector<std::string>& notes) {
 }
 
 void append(std::string& text, const std::string& field) {
-  text += std::to_string(field.size()) + ":" + field;
+  text += fmt::format("{}:{}", field.size(), field);
 }
 
 }  // namespace
 
 std::string pair_name(const std::string& source, const std::string& target) {
-  const std::string both = std::to_string(source.size()) + ":" + source + target;
+  const std::string both = fmt::format("{}:{}{}", source.size(), source, target);
   return to_hex(ByteSpan(sha256(as_bytes(both))).first(16));
 }
 
@@ -112,7 +114,7 @@ std::string fingerprint(const Metadata& metadata) {
 Checkpoint::Checkpoint(World& world, const std::string& directory, const std::string& source,
                        const std::string& target)
     : world_(world), directory_(directory.empty() ? directory : directory + "/uploads") {
-  if (!off()) path_ = directory_ + "/" + pair_name(source, target) + ".upload";
+  if (!off()) path_ = fmt::format("{}/{}.upload", directory_, pair_name(source, target));
 }
 
 asio::awaitable<std::optional<UploadState>> Checkpoint::load() {
@@ -135,8 +137,7 @@ Task<void> Checkpoint::begin(const UploadState& state) {
 }
 
 Task<void> Checkpoint::add_part(std::uint32_t number, const std::string& md5) {
-  std::string line = part_line(number, md5);
-  co_return co_await append(std::move(line));
+  return append(part_line(number, md5));
 }
 
 Task<void> Checkpoint::add_notes(const std::vector<std::string>& notes) {

@@ -63,35 +63,38 @@ Task<bool> same_bytes(const Context& context, const StorePair& stores, const std
 }
 
 /// An object's content ETag, and the part size needed to recompute it.
-struct Recipe {
+struct VerifiableEtag {
   std::string etag;
   std::optional<Bytes> part_size;
 };
 
-std::optional<Recipe> recipe_of(const Store& store, const std::string& etag, Bytes size,
-                                std::optional<Bytes> part_size) {
+std::optional<VerifiableEtag> verifiable_etag_of(const Store& store, const std::string& etag,
+                                                 Bytes size, std::optional<Bytes> part_size) {
   const auto token = store.capabilities().etag_is_md5 ? ContentEtag::parse(etag) : std::nullopt;
   if (!token) return std::nullopt;
-  if (token->parts == 0) return Recipe{etag, std::nullopt};
+  if (token->parts == 0) return VerifiableEtag{etag, std::nullopt};
   if (part_size == Bytes{0}) return std::nullopt;
-  if (part_size) return Recipe{etag, part_size};
+  if (part_size) return VerifiableEtag{etag, part_size};
   const std::vector<Bytes> sizes = guess_part_sizes(size, token->parts);
   // With several candidate part sizes, a mismatch would prove nothing.
   if (sizes.size() != 1) return std::nullopt;
-  return Recipe{etag, sizes.front()};
+  return VerifiableEtag{etag, sizes.front()};
 }
 
-struct Described {
+struct ObjectVersion {
   std::string etag;
   Bytes size = 0;
   std::optional<Bytes> part_size;
 };
 
-Task<bool> prove(const Context& context, const StorePair& stores, const std::string& key,
-                 const std::array<Described, 2>& sides, Bytes& bytes_read) {
+Task<bool> compare_by_hashing(const Context& context, const StorePair& stores,
+                              const std::string& key, const std::array<ObjectVersion, 2>& sides,
+                              Bytes& bytes_read) {
   const auto [source, target] = sides;
-  const auto of_source = recipe_of(stores.source, source.etag, source.size, source.part_size);
-  const auto of_target = recipe_of(stores.target, target.etag, target.size, target.part_size);
+  const auto of_source =
+      verifiable_etag_of(stores.source, source.etag, source.size, source.part_size);
+  const auto of_target =
+      verifiable_etag_of(stores.target, target.etag, target.size, target.part_size);
   if (of_source && !of_target) {
     GODWIT_CO_TRY(const std::string etag, co_await hash_like(context, stores.target, key,
                                                              of_source->part_size, bytes_read));
@@ -137,9 +140,10 @@ bool same_metadata(const Capabilities& source, const Capabilities& target, const
 Task<bool> same_content(const Context& context, const StorePair& stores, const ListEntry& source,
                         const ListEntry& target) {
   Bytes bytes_read = 0;
-  const std::array<Described, 2> sides = {Described{source.etag, source.size, std::nullopt},
-                                          Described{target.etag, target.size, std::nullopt}};
-  co_return co_await prove(context, stores, source.key, sides, bytes_read);
+  const std::array<ObjectVersion, 2> sides = {
+      ObjectVersion{source.etag, source.size, std::nullopt},
+      ObjectVersion{target.etag, target.size, std::nullopt}};
+  co_return co_await compare_by_hashing(context, stores, source.key, sides, bytes_read);
 }
 
 Task<bool> same_content(const Context& context, Store& store, const ObjectInfo& one,
@@ -195,16 +199,16 @@ Task<PairClass> check_objects(const Context& context, const StorePair& stores,
   if (level == VerifyLevel::content) {
     GODWIT_CO_TRY(same, co_await same_bytes(context, stores, key, bytes_read));
   } else {
-    const bool cut_unevenly = ours->part_size == Bytes{0} || theirs->part_size == Bytes{0};
-    const bool comparable = from.etag_is_md5 && to.etag_is_md5 && !cut_unevenly;
+    const bool has_uneven_parts = ours->part_size == Bytes{0} || theirs->part_size == Bytes{0};
+    const bool comparable = from.etag_is_md5 && to.etag_is_md5 && !has_uneven_parts;
     const Verdict verdict =
         comparable ? compare_tokens(ours->etag, theirs->etag, ours->size) : Verdict::unproven;
     same = verdict == Verdict::same;
     if (verdict == Verdict::unproven) {
-      const std::array<Described, 2> sides = {
-          Described{ours->etag, ours->size, ours->part_size},
-          Described{theirs->etag, theirs->size, theirs->part_size}};
-      GODWIT_CO_TRY(same, co_await prove(context, stores, key, sides, bytes_read));
+      const std::array<ObjectVersion, 2> sides = {
+          ObjectVersion{ours->etag, ours->size, ours->part_size},
+          ObjectVersion{theirs->etag, theirs->size, theirs->part_size}};
+      GODWIT_CO_TRY(same, co_await compare_by_hashing(context, stores, key, sides, bytes_read));
     }
   }
   if (!same) co_return PairClass::different;

@@ -96,7 +96,7 @@ constexpr std::array kTypes = std::to_array<Row>({
 static_assert(std::ranges::is_sorted(kTypes, {}, &Row::first));
 
 /// Returns true for the default types that services assign when the writer gives none.
-bool says_nothing(std::string_view type) {
+bool is_default_type(std::string_view type) {
   return type == "binary/octet-stream" || type == "application/octet-stream";
 }
 
@@ -130,7 +130,7 @@ asio::awaitable<void> ContentTypes::keep(const Context& context, const std::stri
   // Without read permission on the target, fall back to the extension.
   if (!there) co_return;
   const std::string& type = there->metadata.content_type;
-  if (!type.empty() && !says_nothing(type)) kept_[key] = type;
+  if (!type.empty() && !is_default_type(type)) kept_[key] = type;
 }
 
 }  // namespace godwit::transfer

@@ -1,5 +1,7 @@
 #include "transfer/copy.h"
 
+#include <fmt/format.h>
+
 #include <cmath>
 #include <optional>
 #include <utility>
@@ -12,38 +14,36 @@
 namespace godwit::transfer {
 namespace {
 
-std::optional<ContentEtag> token_of(const Store& store, const std::string& etag) {
+std::optional<ContentEtag> content_etag_of(const Store& store, const std::string& etag) {
   return store.capabilities().etag_is_md5 ? ContentEtag::parse(etag) : std::nullopt;
 }
 
-Error not_proven(const std::string& wanted, const std::string& got) {
+Error etag_mismatch(const std::string& wanted, const std::string& got) {
   return Error(Code::corrupted,
-               "the target stored content with the ETag " + got + ", expected " + wanted)
+               fmt::format("the target stored content with the ETag {}, expected {}", got, wanted))
       .with(Retry::later)
-      .with_hint(
-          "if the target's ETags are not MD5s, set etag=opaque in the target's "
-          "URL");
+      .with_hint("if the target's ETags are not MD5s, set etag=opaque in the target's URL");
 }
 
-Error not_wanted(const Store& source, const std::string& key) {
+Error unexpected_version(const Store& source, const std::string& key) {
   return Error(Code::precondition_failed, "the source is not the expected version")
       .at(location_of(source, "get", key));
 }
 
 /// How to verify the data read from the source during a streamed copy. A target with
 /// `put_returns_md5` verifies the data that it receives.
-struct Proof {
+struct SourceCheck {
   bool hash = false;
   std::optional<Bytes> part_size;  // part size of the source's ETag
   std::string expected;            // the ETag that the hash must produce
 };
 
-Proof proof_for(const StorePair& stores, const ObjectInfo& info) {
-  const bool target_tells = stores.target.capabilities().put_returns_md5;
-  const auto token = token_of(stores.source, info.etag);
+SourceCheck source_check_for(const StorePair& stores, const ObjectInfo& info) {
+  const bool target_returns_md5 = stores.target.capabilities().put_returns_md5;
+  const auto token = content_etag_of(stores.source, info.etag);
   if (!token) return {};
   if (token->parts == 0) {
-    return {.hash = !target_tells, .part_size = {}, .expected = info.etag};
+    return {.hash = !target_returns_md5, .part_size = {}, .expected = info.etag};
   }
   // Skip verification if the part size is unknown: a wrong guess would reject valid data.
   const std::optional<Bytes> part_size = token->parts == 1 ? info.size : info.part_size;
@@ -68,7 +68,7 @@ PutOptions put_options_for(const StorePair& stores, const ObjectInfo& info,
     options.modified = modified_of(info);
   }
   options.permissions = info.permissions;
-  if (token_of(stores.source, info.etag)) options.content_etag = info.etag;
+  if (content_etag_of(stores.source, info.etag)) options.content_etag = info.etag;
   if (annotate != nullptr) (*annotate)(info, options);
   return options;
 }
@@ -100,12 +100,12 @@ struct Copier::Impl {
                          .at(location_of(stores.source, "copy", entry.key)));
     }
     GODWIT_CO_TRY(const PutResult copied, std::move(done));
-    const auto wanted = token_of(stores.source, entry.etag);
-    const auto stored = token_of(stores.target, copied.etag);
+    const auto wanted = content_etag_of(stores.source, entry.etag);
+    const auto stored = content_etag_of(stores.target, copied.etag);
     if (wanted && stored && entry.etag != copied.etag && wanted->parts == stored->parts) {
       // Either the source was replaced after the listing, or the copy is corrupt.
       GODWIT_CO_TRY(const ObjectInfo now, co_await stores.source.head(context, entry.key));
-      if (now.etag != copied.etag) co_return fail(not_proven(now.etag, copied.etag));
+      if (now.etag != copied.etag) co_return fail(etag_mismatch(now.etag, copied.etag));
     }
     resources.progress.bytes += entry.size;
     co_return entry.size;
@@ -116,18 +116,20 @@ struct Copier::Impl {
     const GetOptions get;
     GODWIT_CO_TRY(const ObjectInfo layout, co_await layout_of(context, entry));
     GODWIT_CO_TRY(GetResult got, co_await stores.source.get(context, entry.key, get));
-    if (guard.fits && !guard.fits(got.info)) co_return fail(not_wanted(stores.source, entry.key));
+    if (guard.fits && !guard.fits(got.info))
+      co_return fail(unexpected_version(stores.source, entry.key));
     if (got.info.etag == layout.etag && layout.part_size) got.info.part_size = layout.part_size;
-    if (got.info.etag == entry.etag && cuts.size() == 1) got.info.part_size = cuts.front();
-    const Proof proof = proof_for(stores, got.info);
+    if (got.info.etag == entry.etag && part_sizes.size() == 1)
+      got.info.part_size = part_sizes.front();
+    const SourceCheck check = source_check_for(stores, got.info);
     PutOptions put = put_options_for(stores, got.info, resources.annotate);
     // Record an ETag only if the transfer verifies it.
-    put.content_etag = proof.expected;
+    put.content_etag = check.expected;
     put.condition = guard.target.condition;
     put.etag = guard.target.etag;
     MeteredBody metered(*got.body, context, bandwidth, resources.progress.bytes);
     std::optional<HashingBody> hashing;
-    if (proof.hash) hashing.emplace(metered, proof.part_size, proof.expected);
+    if (check.hash) hashing.emplace(metered, check.part_size, check.expected);
     const Upload upload{hashing ? static_cast<Body*>(&*hashing) : &metered, got.info.size};
     GODWIT_CO_TRY(PutResult stored, co_await stores.target.put(context, target_key, upload, put));
     co_return Copied{.source = std::move(got.info), .etag = std::move(stored.etag)};
@@ -136,9 +138,9 @@ struct Copier::Impl {
   /// Fetches a multipart object's part size, which only `head` reports. Call this before the get,
   /// to avoid waiting for a connection while holding another.
   Task<ObjectInfo> layout_of(const Context& context, const ListEntry& entry) {
-    const auto token = token_of(stores.source, entry.etag);
-    const bool cut = token && token->parts > 1;
-    if (!cut || !stores.source.capabilities().part_layout) co_return ObjectInfo{};
+    const auto token = content_etag_of(stores.source, entry.etag);
+    const bool is_multipart = token && token->parts > 1;
+    if (!is_multipart || !stores.source.capabilities().part_layout) co_return ObjectInfo{};
     co_return co_await stores.source.head(context, entry.key);
   }
 
@@ -148,11 +150,11 @@ struct Copier::Impl {
     if (entry.size > target.capabilities().max_put_size) return true;
     // A store on another node reports its ETag capabilities only after its first response.
     const auto token =
-        keeps_etag ? ContentEtag::parse(entry.etag) : token_of(stores.source, entry.etag);
-    const bool cut = token && token->parts > 0;
-    if (cut && target.capabilities().put_returns_md5) return true;
-    if (cut && keeps_etag && !same_service(stores)) return true;
-    if (same_service(stores) || (token && !cut)) return false;
+        keeps_etag ? ContentEtag::parse(entry.etag) : content_etag_of(stores.source, entry.etag);
+    const bool is_multipart = token && token->parts > 0;
+    if (is_multipart && target.capabilities().put_returns_md5) return true;
+    if (is_multipart && keeps_etag && !same_service(stores)) return true;
+    if (same_service(stores) || (token && !is_multipart)) return false;
     return entry.size > options.multipart_threshold;
   }
 
@@ -161,7 +163,7 @@ struct Copier::Impl {
   CopyResources resources;
   BandwidthLimiter bandwidth;
   bool keeps_etag = false;
-  std::vector<Bytes> cuts;
+  std::vector<Bytes> part_sizes;
 };
 
 Copier::Copier(StorePair stores, const TransferOptions& options, CopyResources resources)
@@ -169,17 +171,17 @@ Copier::Copier(StorePair stores, const TransferOptions& options, CopyResources r
 
 Copier::~Copier() = default;
 
-void Copier::keep_etag(std::vector<Bytes> cuts) {
+void Copier::keep_etag(std::vector<Bytes> part_sizes) {
   impl_->keeps_etag = true;
-  impl_->cuts = std::move(cuts);
+  impl_->part_sizes = std::move(part_sizes);
 }
 
 Task<Bytes> Copier::copy(const Context& context, const ListEntry& entry,
                          const std::string& target_key, const Precondition& replaced) {
   if (impl_->wants_parts(entry)) {
-    const PartsCopyNeeds needs{impl_->stores,    impl_->options, impl_->resources,
-                               impl_->bandwidth, nullptr,        replaced};
-    co_return co_await copy_in_parts(context, needs, entry.key, target_key);
+    const PartsCopyParams params{impl_->stores,    impl_->options, impl_->resources,
+                                 impl_->bandwidth, nullptr,        replaced};
+    co_return co_await copy_in_parts(context, params, entry.key, target_key);
   }
   if (same_service(impl_->stores)) {
     if (impl_->resources.annotate == nullptr) {
@@ -197,14 +199,14 @@ Task<Bytes> Copier::copy_in_service(const Context& context, const ListEntry& ent
                                     const std::string& target_key, const SourcePredicate& fits) {
   Store& source = impl_->stores.source;
   GODWIT_CO_TRY(const ObjectInfo info, co_await source.head(context, entry.key));
-  if (fits && !fits(info)) co_return fail(not_wanted(source, entry.key));
+  if (fits && !fits(info)) co_return fail(unexpected_version(source, entry.key));
   if (!impl_->wants_parts(entry)) {
     co_return co_await impl_->in_service(context, entry, target_key, &info);
   }
   const Precondition unconditional;
-  const PartsCopyNeeds needs{impl_->stores, impl_->options, impl_->resources, impl_->bandwidth,
-                             nullptr,       unconditional,  info.etag,        impl_->cuts};
-  co_return co_await copy_in_parts(context, needs, entry.key, target_key);
+  const PartsCopyParams params{impl_->stores, impl_->options, impl_->resources, impl_->bandwidth,
+                               nullptr,       unconditional,  info.etag,        impl_->part_sizes};
+  co_return co_await copy_in_parts(context, params, entry.key, target_key);
 }
 
 bool Copier::goes_in_one_put(const ListEntry& entry) const {
@@ -219,10 +221,10 @@ Task<Copied> Copier::copy_if(const Context& context, const ListEntry& entry,
   }
   Store& source = impl_->stores.source;
   GODWIT_CO_TRY(ObjectInfo info, co_await source.head(context, entry.key));
-  if (guard.fits && !guard.fits(info)) co_return fail(not_wanted(source, entry.key));
-  const PartsCopyNeeds needs{impl_->stores, impl_->options, impl_->resources, impl_->bandwidth,
-                             nullptr,       guard.target,   info.etag,        impl_->cuts};
-  GODWIT_CO_CHECK(co_await copy_in_parts(context, needs, entry.key, target_key));
+  if (guard.fits && !guard.fits(info)) co_return fail(unexpected_version(source, entry.key));
+  const PartsCopyParams params{impl_->stores, impl_->options, impl_->resources, impl_->bandwidth,
+                               nullptr,       guard.target,   info.etag,        impl_->part_sizes};
+  GODWIT_CO_CHECK(co_await copy_in_parts(context, params, entry.key, target_key));
   auto there = co_await impl_->stores.target.head(context, target_key);
   if (!there) co_return fail(std::move(there).error().with(Outcome::applied));
   co_return Copied{.source = std::move(info), .etag = std::move(there->etag)};
@@ -231,9 +233,9 @@ Task<Copied> Copier::copy_if(const Context& context, const ListEntry& entry,
 Task<Bytes> Copier::go_on(const Context& context, const std::string& source_key,
                           const std::string& target_key, const UploadState& begun,
                           const Precondition& replaced) {
-  const PartsCopyNeeds needs{impl_->stores,    impl_->options, impl_->resources,
-                             impl_->bandwidth, &begun,         replaced};
-  co_return co_await copy_in_parts(context, needs, source_key, target_key);
+  const PartsCopyParams params{impl_->stores,    impl_->options, impl_->resources,
+                               impl_->bandwidth, &begun,         replaced};
+  co_return co_await copy_in_parts(context, params, source_key, target_key);
 }
 
 }  // namespace godwit::transfer

@@ -1,5 +1,7 @@
 #include "transfer/extras.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "transfer/checkpoint.h"
@@ -13,7 +15,7 @@ bool was_stopped(const Error& error) {
 }
 
 /// A key that is invalid for the source is absent too.
-bool says_absent(const Error& error) {
+bool means_absent(const Error& error) {
   return error.code() == Code::not_found || error.code() == Code::invalid_argument;
 }
 
@@ -26,8 +28,8 @@ RunErrors run_errors_of(const Context& context, const Result<void>& listed, cons
   } else if (jobs.dropped()) {
     run.interrupted = Error(Code::timed_out, "no time was left to retry the failed objects");
   }
-  const bool broke_off = !listed && !(run.interrupted && was_stopped(listed.error()));
-  if (broke_off) run.listing_error = listed.error();
+  const bool listing_failed = !listed && !(run.interrupted && was_stopped(listed.error()));
+  if (listing_failed) run.listing_error = listed.error();
   return run;
 }
 
@@ -48,8 +50,8 @@ void Extras::add(std::string key) {
 void Extras::leave_out(const std::string& key, std::string_view what, const Filter& filter) {
   if (left_out_.size() > kMaxSkippedPaths || !left_out_.insert(key).second) return;
   if (filter.excludes(key)) return;
-  tell(EventKind::note, key, nullptr,
-       std::string(what) + " is left out; the target's objects at this path are kept");
+  report(EventKind::note, key, nullptr,
+         std::string(what) + " is left out; the target's objects at this path are kept");
 }
 
 /// Returns true if `key` or one of its parents is a link or special file in the source.
@@ -64,17 +66,15 @@ bool Extras::is_left_out(std::string_view key) const {
 
 bool Extras::defer_copy(const ListEntry& source, const Error& error) {
   const bool refused = error.code() == Code::invalid_argument;
-  if (!refused || removed_ || waiting_.size() >= kMaxDeferredCopies) return false;
-  waiting_.push_back(source);
+  if (!refused || removed_ || deferred_.size() >= kMaxDeferredCopies) return false;
+  deferred_.push_back(source);
   return true;
 }
 
-Task<void> Extras::copy_waiting(RunErrors& run, Jobs& jobs) {
-  if (waiting_.empty()) co_return Result<void>();
-  for (ListEntry& entry : std::exchange(waiting_, {})) {
-    Job job;
-    job.source = std::move(entry);
-    jobs.push(std::move(job));
+Task<void> Extras::copy_deferred(RunErrors& run, Jobs& jobs) {
+  if (deferred_.empty()) co_return Result<void>();
+  for (ListEntry& entry : std::exchange(deferred_, {})) {
+    jobs.push({.source = std::move(entry)});
   }
   co_await jobs.join();
   if (!run.interrupted) run.interrupted = run_errors_of(context_, {}, jobs).interrupted;
@@ -84,21 +84,21 @@ Task<void> Extras::copy_waiting(RunErrors& run, Jobs& jobs) {
 
 Task<void> Extras::remove(RunErrors& run, Jobs& jobs) {
   removed_ = true;
-  const bool saw_all = !run.listing_error && !run.interrupted;
-  if (saw_all && keys_.size() > 0) {
-    Result<void> removed = may_go();
+  const bool is_complete = !run.listing_error && !run.interrupted;
+  if (is_complete && keys_.size() > 0) {
+    Result<void> removed = check_deletes_allowed();
     if (removed) removed = co_await remove_all();
     if (!removed) {
-      auto& place = was_stopped(removed.error()) ? run.interrupted : run.delete_refused;
-      place = std::move(removed).error();
+      auto& field = was_stopped(removed.error()) ? run.interrupted : run.delete_refused;
+      field = std::move(removed).error();
     }
   }
   (void)co_await keys_.remove();
-  co_return co_await copy_waiting(run, jobs);
+  co_return co_await copy_deferred(run, jobs);
 }
 
-Result<void> Extras::may_go() const {
-  if (!source_has_some_ && options_.empty_source == EmptySource::refuse) {
+Result<void> Extras::check_deletes_allowed() const {
+  if (!is_source_non_empty_ && options_.empty_source == EmptySource::refuse) {
     return fail(Error(Code::precondition_failed,
                       "the source is empty; deleting everything at the target was refused")
                     .with_hint("to delete anyway, use sync --delete --allow-empty-source"));
@@ -113,28 +113,29 @@ Result<void> Extras::may_go() const {
                     .with_hint("follow them with symlinks=follow in the source's URL"));
   }
   if (keys_.size() > options_.max_delete) {
-    return fail(Error(Code::limit_exceeded, "nothing was deleted: " + std::to_string(keys_.size()) +
-                                                " objects would be deleted, and the limit is " +
-                                                std::to_string(options_.max_delete))
-                    .with_hint("check with --dry-run, then raise --max-delete"));
+    return fail(
+        Error(Code::limit_exceeded,
+              fmt::format("nothing was deleted: {} objects would be deleted, and the limit is {}",
+                          keys_.size(), options_.max_delete))
+            .with_hint("check with --dry-run, then raise --max-delete"));
   }
   return {};
 }
 
 Task<void> Extras::remove_all() {
   TaskGroup removals(resources_.world.executor());
-  const std::size_t most = stores_.target.capabilities().max_removes;
+  const std::size_t batch_size = stores_.target.capabilities().max_removes;
   Result<void> outcome;
   for (;;) {
     outcome = context_.check();
     if (!outcome) break;
-    Result<std::vector<std::string>> keys = co_await keys_.next(most);
+    Result<std::vector<std::string>> keys = co_await keys_.next(batch_size);
     if (!keys) {
       outcome = fail(std::move(keys).error());
       break;
     }
     if (keys->empty()) break;
-    co_await keep_what_source_has(*keys);
+    co_await drop_keys_in_source(*keys);
     if (keys->empty()) continue;
     co_await resources_.slots.acquire();
     removals.spawn(remove_batch(*std::move(keys)));
@@ -145,27 +146,27 @@ Task<void> Extras::remove_all() {
 
 /// Drops from `keys` every key that the source has now. The listing may be stale, and some services
 /// omit objects.
-asio::awaitable<void> Extras::keep_what_source_has(std::vector<std::string>& keys) {
-  TaskGroup questions(resources_.world.executor());
+asio::awaitable<void> Extras::drop_keys_in_source(std::vector<std::string>& keys) {
+  TaskGroup checks(resources_.world.executor());
   for (std::string& key : keys) {
     co_await resources_.slots.acquire();
-    questions.spawn(ask_source(key));
+    checks.spawn(confirm_absent(key));
   }
-  co_await questions.join();
+  co_await checks.join();
   std::erase(keys, std::string());
 }
 
 /// Checks `key` at the source, and clears `key` if it must not be deleted. Releases one slot.
-asio::awaitable<void> Extras::ask_source(std::string& key) {
+asio::awaitable<void> Extras::confirm_absent(std::string& key) {
   const Result<ObjectInfo> there = co_await stores_.source.head(context_, key);
-  const bool absent = !there && says_absent(there.error());
+  const bool absent = !there && means_absent(there.error());
   resources_.slots.release(there || absent ? Ended::well : Ended::badly, 0);
   if (absent) co_return;
   if (there) {
-    tell(EventKind::note, key, nullptr, "not deleted: the source now has this key");
+    report(EventKind::note, key, nullptr, "not deleted: the source now has this key");
   } else if (context_.check()) {
     ++resources_.progress.delete_failed;
-    tell(EventKind::failed, key, &there.error(), "delete");
+    report(EventKind::failed, key, &there.error(), "delete");
   }
   key.clear();
 }
@@ -176,22 +177,21 @@ asio::awaitable<void> Extras::remove_batch(std::vector<std::string> keys) {
   Result<std::vector<Result<void>>> removed(std::in_place, keys.size());
   if (!dry) removed = co_await stores_.target.remove(context_, keys);
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    const Result<void>* one = removed ? &(*removed)[i] : nullptr;
-    const Error* error = !removed ? &removed.error() : !*one ? &one->error() : nullptr;
+    const Error* error = !removed ? &removed.error() : nullptr;
+    if (removed && !(*removed)[i]) error = &(*removed)[i].error();
     ++(error == nullptr ? resources_.progress.deleted : resources_.progress.delete_failed);
     if (error != nullptr) {
-      tell(EventKind::failed, keys[i], error, "delete");
+      report(EventKind::failed, keys[i], error, "delete");
     } else {
-      tell(dry ? EventKind::would_delete : EventKind::deleted, keys[i], nullptr, {});
+      report(dry ? EventKind::would_delete : EventKind::deleted, keys[i], nullptr, {});
     }
   }
   resources_.slots.release(removed ? Ended::well : Ended::badly, 0);
 }
 
-void Extras::tell(EventKind kind, const std::string& key, const Error* error,
-                  std::string_view message) {
-  const Event event{.kind = kind, .key = key, .bytes = 0, .error = error, .message = message};
-  resources_.observer.on_event(event);
+void Extras::report(EventKind kind, const std::string& key, const Error* error,
+                    std::string_view message) {
+  resources_.observer.on_event({.kind = kind, .key = key, .error = error, .message = message});
 }
 
 }  // namespace godwit::transfer

@@ -46,36 +46,36 @@ class Extras {
   Extras(const Context& context, StorePair stores, ExtrasOptions options,
          const std::string& state_directory, CopyResources resources);
 
-  /// Maximum number of deferred copies, after which copies fail, and maximum number of skipped
-  /// links and special files, after which nothing is deleted.
+  /// Maximum number of deferred copies. Further rejected copies fail immediately.
   static constexpr std::size_t kMaxDeferredCopies = 10'000;
+  /// Maximum number of links and special files in the source. With more, nothing is deleted.
   static constexpr std::size_t kMaxSkippedPaths = 100'000;
 
   void add(std::string key);
-  /// Records a non-object entry (see DiffSink::left_out). Reports it once, unless `filter` excludes
-  /// it.
+  /// Records a link or special file in the source (see DiffSink::left_out), and reports the entry
+  /// once unless `filter` excludes it.
   void leave_out(const std::string& key, std::string_view what, const Filter& filter);
-  /// Returns true if the failed copy was deferred until after the deletes, and so has not failed
-  /// yet.
+  /// Defers a failed copy until after the deletes, if an extra may have caused `error`. Returns
+  /// false if the copy has failed for good.
   [[nodiscard]] bool defer_copy(const ListEntry& source, const Error& error);
   /// Records that the source is not empty. Filtered objects count too.
-  void source_has_some() { source_has_some_ = true; }
+  void mark_source_non_empty() { is_source_non_empty_ = true; }
   /// Call between listing pages. Errors: see `KeySpool::spill`.
   [[nodiscard]] Task<void> spill() { return keys_.spill(); }
 
-  /// Deletes the extras, or records in `run` why not. Then retries the deferred copies on `jobs`,
-  /// which must be idle. Errors: from flushing the target afterwards.
+  /// Deletes the extras, or stores the refusal in `run`. Then retries the deferred copies on
+  /// `jobs`, which must be idle. Errors: from flushing the target afterwards.
   [[nodiscard]] Task<void> remove(RunErrors& run, Jobs& jobs);
 
  private:
   [[nodiscard]] bool is_left_out(std::string_view key) const;
-  [[nodiscard]] Task<void> copy_waiting(RunErrors& run, Jobs& jobs);
-  [[nodiscard]] Result<void> may_go() const;
+  [[nodiscard]] Task<void> copy_deferred(RunErrors& run, Jobs& jobs);
+  [[nodiscard]] Result<void> check_deletes_allowed() const;
   [[nodiscard]] Task<void> remove_all();
-  [[nodiscard]] asio::awaitable<void> keep_what_source_has(std::vector<std::string>& keys);
-  [[nodiscard]] asio::awaitable<void> ask_source(std::string& key);
+  [[nodiscard]] asio::awaitable<void> drop_keys_in_source(std::vector<std::string>& keys);
+  [[nodiscard]] asio::awaitable<void> confirm_absent(std::string& key);
   [[nodiscard]] asio::awaitable<void> remove_batch(std::vector<std::string> keys);
-  void tell(EventKind kind, const std::string& key, const Error* error, std::string_view message);
+  void report(EventKind kind, const std::string& key, const Error* error, std::string_view message);
 
   const Context& context_;
   StorePair stores_;
@@ -83,9 +83,9 @@ class Extras {
   CopyResources resources_;
   KeySpool keys_;
   std::set<std::string, std::less<>> left_out_;
-  std::vector<ListEntry> waiting_;
+  std::vector<ListEntry> deferred_;
   bool removed_ = false;  // `remove` has been called
-  bool source_has_some_ = false;
+  bool is_source_non_empty_ = false;
 };
 
 }  // namespace godwit::transfer

@@ -1,7 +1,11 @@
 #include "transfer/filter.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
+
+#include "base/text.h"
 
 namespace godwit::transfer {
 namespace {
@@ -10,8 +14,7 @@ constexpr std::size_t kMaxAlternatives = 1024;
 constexpr auto kNone = std::string_view::npos;
 
 std::unexpected<Error> bad_pattern(std::string_view pattern, std::string_view why) {
-  return fail(Code::invalid_argument,
-              "pattern '" + std::string(pattern) + "': " + std::string(why));
+  return fail(Code::invalid_argument, fmt::format("pattern '{}': {}", pattern, why));
 }
 
 /// Returns the index of the '}' that matches the '{' at `open`, or kNone.
@@ -150,8 +153,8 @@ struct Star {
 /// Backtracks only to the last star of each kind, since extending an earlier star cannot help.
 template <class F>
 bool match_here(std::string_view pattern, std::string_view text, F may_end) {
-  Star one;
-  Star two;
+  Star single_star;
+  Star double_star;
   std::size_t p = 0;
   std::size_t t = 0;
   for (;;) {
@@ -159,18 +162,19 @@ bool match_here(std::string_view pattern, std::string_view text, F may_end) {
     if (p < pattern.size() && pattern[p] == '*') {
       const bool deep = p + 1 < pattern.size() && pattern[p + 1] == '*';
       p += deep ? 2 : 1;
-      (deep ? two : one) = {p, t};
-      if (deep) one = {};
+      (deep ? double_star : single_star) = {p, t};
+      if (deep) single_star = {};
       continue;
     }
     if (p < pattern.size() && step(pattern, p, text, t)) continue;
-    if (one.pattern != kNone && one.text < text.size() && text[one.text] != '/') {
-      p = one.pattern;
-      t = ++one.text;
-    } else if (two.pattern != kNone && two.text < text.size()) {
-      one = {};
-      p = two.pattern;
-      t = ++two.text;
+    if (single_star.pattern != kNone && single_star.text < text.size() &&
+        text[single_star.text] != '/') {
+      p = single_star.pattern;
+      t = ++single_star.text;
+    } else if (double_star.pattern != kNone && double_star.text < text.size()) {
+      single_star = {};
+      p = double_star.pattern;
+      t = ++double_star.text;
     } else {
       return false;
     }
@@ -261,22 +265,19 @@ Result<std::vector<FilterRule>> parse_rules(std::string_view text) {
   std::vector<FilterRule> rules;
   std::size_t number = 0;
   while (!text.empty()) {
-    const std::size_t end = std::min(text.find('\n'), text.size());
-    std::string_view line = text.substr(0, end);
-    text.remove_prefix(std::min(end + 1, text.size()));
+    std::string_view line = take_until(text, '\n');
     ++number;
     line.remove_prefix(std::min(line.find_first_not_of(kBlank), line.size()));
     line = line.substr(0, line.find_last_not_of(kBlank) + 1);
     if (line.empty() || line[0] == '#' || line[0] == ';') continue;
     const bool known = line.size() > 2 && (line[0] == '+' || line[0] == '-') && line[1] == ' ';
-    const std::string place = "line " + std::to_string(number);
     if (!known) {
       return fail(
-          Error(Code::invalid_argument, place + ": '" + std::string(line) + "' is not a rule")
+          Error(Code::invalid_argument, fmt::format("line {}: '{}' is not a rule", number, line))
               .with_hint("write '+ GLOB' or '- GLOB'"));
     }
     Result<Glob> glob = Glob::parse(line.substr(2));
-    if (!glob) return fail(std::move(glob).error().with_context(place));
+    if (!glob) return fail(std::move(glob).error().with_context(fmt::format("line {}", number)));
     const auto action = line[0] == '+' ? FilterAction::include : FilterAction::exclude;
     rules.push_back({action, *std::move(glob)});
   }

@@ -24,7 +24,6 @@ Task<GcSummary> gc(const Context& context, Store& store, const std::string& pref
       const EventKind done = run == Run::real ? EventKind::deleted : EventKind::would_delete;
       const Event event{.kind = aborted ? done : EventKind::failed,
                         .key = upload.key,
-                        .bytes = 0,
                         .error = aborted ? nullptr : &aborted.error(),
                         .message = upload.id};
       observer.on_event(event);

@@ -1,5 +1,7 @@
 #include "transfer/incoming.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -16,8 +18,8 @@ namespace {
 constexpr Duration kPartAttemptTimeout = std::chrono::minutes(2);
 
 std::unexpected<Error> wrong_size(const Incoming& incoming) {
-  return fail(Error(Code::invalid_argument, "the body's length is not the declared " +
-                                                std::to_string(*incoming.size) + " bytes")
+  return fail(Error(Code::invalid_argument,
+                    fmt::format("the body's length is not the declared {} bytes", *incoming.size))
                   .with(Outcome::not_applied));
 }
 
@@ -27,13 +29,13 @@ Result<Bytes> first_part(const Incoming& incoming, const Capabilities& store) {
   if (!incoming.size) return std::clamp(kUsualPart, store.min_part_size, store.max_part_size);
   const auto layout = choose_layout(*incoming.size, kMaxBufferedBody, store);
   if (layout) return layout->part_size;
-  return fail(Error(Code::limit_exceeded,
-                    "a body of " + format_bytes(*incoming.size) + " exceeds the store's size limit")
+  return fail(Error(Code::limit_exceeded, fmt::format("a body of {} exceeds the store's size limit",
+                                                      format_bytes(*incoming.size)))
                   .with(Outcome::not_applied));
 }
 
 /// Feeds the body to `upload` part by part, at the store's pace.
-Task<void> give_parts(const Context& context, PartUpload& upload, BegunBody& body, Bytes first,
+Task<void> feed_parts(const Context& context, PartUpload& upload, BegunBody& body, Bytes first,
                       const Capabilities& store) {
   Bytes size = 0;
   for (std::uint32_t number = 1;; ++number) {
@@ -43,9 +45,9 @@ Task<void> give_parts(const Context& context, PartUpload& upload, BegunBody& bod
     body.begun.clear();
     const bool is_last = bytes.size() < part_size;
     if (bytes.empty()) break;
-    const PartPosition place{.number = number, .offset = size};
+    const PartPosition position{.number = number, .offset = size};
     size += bytes.size();
-    upload.add({.place = place, .bytes = std::make_shared<const std::string>(std::move(bytes))});
+    upload.add({position, std::move(bytes)});
     // Once the parts have grown, buffer only one at a time.
     const std::size_t held = part_size > first ? 0 : PartUpload::kStreams;
     GODWIT_CO_CHECK(co_await upload.wait_until_outstanding_at_most(context, held));
@@ -62,11 +64,11 @@ Task<PutResult> put_parts(const Context& context, Store& store, const std::strin
   PartUpload upload(context, store, key, options, kPartAttemptTimeout);
   TaskGroup sending(context.world().executor());
   sending.spawn(upload.run());
-  auto given = co_await give_parts(context, upload, body, first, store.capabilities());
-  if (!given) {
+  auto fed = co_await feed_parts(context, upload, body, first, store.capabilities());
+  if (!fed) {
     co_await upload.abandon();
     co_await sending.join();
-    co_return fail(std::move(given).error().with(Outcome::not_applied));
+    co_return fail(std::move(fed).error().with(Outcome::not_applied));
   }
   co_await sending.join();
   co_return co_await upload.complete(context);
@@ -98,8 +100,8 @@ Task<BegunBody> begin_body(const Incoming& incoming) {
                        (*incoming.size >= kMaxBufferedBody || !incoming.may_be_held);
   if (streams || incoming.uploaded != nullptr) co_return body;
   // Read one extra byte to detect a body that is longer than declared.
-  const Bytes most = std::min(incoming.size.value_or(kMaxBufferedBody) + 1, kMaxBufferedBody);
-  GODWIT_CO_TRY(body.begun, co_await read_up_to(*incoming.body, {}, most));
+  const Bytes limit = std::min(incoming.size.value_or(kMaxBufferedBody) + 1, kMaxBufferedBody);
+  GODWIT_CO_TRY(body.begun, co_await read_up_to(*incoming.body, {}, limit));
   body.is_whole = body.begun.size() < kMaxBufferedBody;
   if (body.is_whole && incoming.size && body.begun.size() != *incoming.size) {
     co_return wrong_size(incoming);

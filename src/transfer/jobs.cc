@@ -18,7 +18,7 @@ Ended how_ended(const Error& error) {
 
 }  // namespace
 
-bool Jobs::Later::operator()(const Job& a, const Job& b) const {
+bool Jobs::RunsAfter::operator()(const Job& a, const Job& b) const {
   const ListEntry& x = a.source;
   const ListEntry& y = b.source;
   switch (order) {
@@ -44,38 +44,38 @@ Jobs::Jobs(const Context& context, const TransferOptions& options, Slots& slots,
       slots_(slots),
       work_(work),
       attempts_(std::max<std::size_t>(1, options.attempts)),
-      later_{options.order},
-      room_(context.world().executor()),
+      runs_after_{options.order},
+      has_capacity_(context.world().executor()),
       running_(context.world().executor()) {}
 
 void Jobs::push(Job job) {
   job.number = arrived_++;
   heap_.push_back(std::move(job));
-  std::ranges::push_heap(heap_, later_);
-  pump();
+  std::ranges::push_heap(heap_, runs_after_);
+  start_queued();
 }
 
 asio::awaitable<void> Jobs::room() {
-  while (heap_.size() >= kQueueLength && !dropped_) co_await room_.wait();
+  while (heap_.size() >= kQueueLength && !dropped_) co_await has_capacity_.wait();
 }
 
 asio::awaitable<void> Jobs::join() { co_await running_.join(); }
 
 Job Jobs::pop() {
-  std::ranges::pop_heap(heap_, later_);
+  std::ranges::pop_heap(heap_, runs_after_);
   Job job = std::move(heap_.back());
   heap_.pop_back();
   return job;
 }
 
 // Starts queued jobs. Each finishing job calls this, so the queue is empty when no task is running.
-void Jobs::pump() {
+void Jobs::start_queued() {
   if (!context_.check()) {
     dropped_ = dropped_ || !heap_.empty();
     heap_.clear();
   }
   while (!heap_.empty() && slots_.try_acquire()) running_.spawn(run(pop()));
-  if (heap_.size() < kQueueLength) room_.notify_all();
+  if (heap_.size() < kQueueLength) has_capacity_.notify_all();
 }
 
 asio::awaitable<void> Jobs::run(Job job) {
@@ -91,23 +91,23 @@ asio::awaitable<void> Jobs::run(Job job) {
     } else if (error.retry() == Retry::later && job.tries < attempts_) {
       work_.retrying(job, error);
       const Duration pause = pause_before_retry(job.tries, error);
-      running_.spawn(come_back(std::move(job), pause));
+      running_.spawn(requeue_after(std::move(job), pause));
     } else {
       work_.gave_up(job, error);
     }
   }
-  pump();
+  start_queued();
 }
 
-asio::awaitable<void> Jobs::come_back(Job job, Duration pause) {
+asio::awaitable<void> Jobs::requeue_after(Job job, Duration pause) {
   const Result<void> slept = co_await context_.sleep(pause);
   if (slept) {
     heap_.push_back(std::move(job));
-    std::ranges::push_heap(heap_, later_);
+    std::ranges::push_heap(heap_, runs_after_);
   } else {
     dropped_ = true;
   }
-  pump();
+  start_queued();
 }
 
 // Exponential backoff with full jitter (Brooker, "Exponential Backoff And Jitter", AWS 2015).

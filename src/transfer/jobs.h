@@ -54,14 +54,14 @@ class Jobs {
   [[nodiscard]] bool dropped() const { return dropped_; }
 
  private:
-  struct Later {
+  struct RunsAfter {
     Order order;
     bool operator()(const Job& a, const Job& b) const;
   };
 
-  void pump();
+  void start_queued();
   asio::awaitable<void> run(Job job);
-  asio::awaitable<void> come_back(Job job, Duration pause);
+  asio::awaitable<void> requeue_after(Job job, Duration pause);
   [[nodiscard]] Job pop();
   [[nodiscard]] Duration pause_before_retry(std::size_t tries, const Error& error) const;
 
@@ -69,11 +69,11 @@ class Jobs {
   Slots& slots_;
   Work& work_;
   std::size_t attempts_;
-  Later later_;
+  RunsAfter runs_after_;
   std::vector<Job> heap_;
   std::uint64_t arrived_ = 0;
   bool dropped_ = false;
-  Signal room_;
+  Signal has_capacity_;
   TaskGroup running_;
 };
 

@@ -1,5 +1,7 @@
 #include "transfer/list_diff.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <functional>
 #include <memory>
@@ -24,8 +26,8 @@ constexpr std::size_t kProbesPerSplit = 12;
 struct Range {
   std::string after;
   std::string before;
-  std::string handed;      // the last key passed to the sink
-  std::string empty_from;  // the source has no keys after this; empty if unknown
+  std::string last_emitted;  // the last key passed to the sink
+  std::string empty_from;    // the source has no keys after this; empty if unknown
   std::size_t pages = 0;
   std::size_t pages_at_probe = 0;
 };
@@ -37,13 +39,11 @@ class Side {
 
   Side(Store& store, const Range& range, const DiffOptions& diff, LeftOut left_out = {})
       : store_(store), last_(range.after) {
-    ListOptions options;
-    options.prefix = diff.prefix;
-    options.start_after = range.after;
-    options.end_before = range.before;
-    options.page_size = diff.page_size;
-    options.left_out = std::move(left_out);
-    listing_ = store.list(options);
+    listing_ = store.list({.prefix = diff.prefix,
+                           .start_after = range.after,
+                           .end_before = range.before,
+                           .page_size = diff.page_size,
+                           .left_out = std::move(left_out)});
   }
 
   [[nodiscard]] bool needs_page() const { return at_ == page_.size() && !ended_; }
@@ -72,8 +72,8 @@ class Side {
   [[nodiscard]] std::unexpected<Error> out_of_order(const std::string& key) const {
     return fail(
         Error(Code::corrupted,
-              "the listing is not in key order: '" + key + "' came after '" + last_ + "'")
-            .at({.region = {}, .store = store_.identity().url, .operation = "list", .key = {}}));
+              fmt::format("the listing is not in key order: '{}' came after '{}'", key, last_))
+            .at(location_of(store_, "list", {})));
   }
 
   Store& store_;
@@ -103,7 +103,7 @@ class Diff {
   Task<void> run() {
     auto all = std::make_unique<Range>();
     // Narrow the range to the prefix, so that splits do not land in empty key space.
-    all->handed = options_.prefix;
+    all->last_emitted = options_.prefix;
     all->before = prefix_upper_bound(options_.prefix);
     start(std::move(all));
     const bool anywhere =
@@ -167,7 +167,7 @@ class Diff {
       ListEntry* t = target.front(range.before);
       if (s == nullptr && t == nullptr) return true;
       const int order = s == nullptr ? 1 : t == nullptr ? -1 : s->key.compare(t->key);
-      range.handed = order <= 0 ? s->key : t->key;
+      range.last_emitted = order <= 0 ? s->key : t->key;
       sink_.pair(order <= 0 ? s : nullptr, order >= 0 ? t : nullptr);
       if (order <= 0) source.pop();
       if (order >= 0) target.pop();
@@ -205,12 +205,12 @@ class Diff {
     range->pages_at_probe = range->pages;
     for (std::size_t probe = 0; probe < kProbesPerSplit; ++probe) {
       const std::string& high = range->empty_from.empty() ? range->before : range->empty_from;
-      const std::optional<std::string> middle = key_between(range->handed, high);
+      const std::optional<std::string> middle = key_between(range->last_emitted, high);
       if (!middle) co_return;
       const Result<bool> found = co_await has_source_keys(*middle, range->before);
       if (!found || !is_walking(range)) co_return;
       if (*found) {
-        if (range->handed < *middle) cut(*range, *middle);
+        if (range->last_emitted < *middle) cut(*range, *middle);
         co_return;
       }
       range->empty_from = *middle;
@@ -218,11 +218,8 @@ class Diff {
   }
 
   Task<bool> has_source_keys(const std::string& after, const std::string& before) {
-    ListOptions probe;
-    probe.prefix = options_.prefix;
-    probe.start_after = after;
-    probe.end_before = before;
-    probe.page_size = 1;
+    const ListOptions probe{
+        .prefix = options_.prefix, .start_after = after, .end_before = before, .page_size = 1};
     const std::unique_ptr<Listing> listing = source_.list(probe);
     GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context_));
     co_return !page.empty();
@@ -231,7 +228,7 @@ class Diff {
   void cut(Range& range, const std::string& middle) {
     auto far = std::make_unique<Range>();
     far->after = middle;
-    far->handed = middle;
+    far->last_emitted = middle;
     far->before = std::exchange(range.before, just_after(middle));
     far->empty_from = std::exchange(range.empty_from, std::string());
     start(std::move(far));

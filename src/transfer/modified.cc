@@ -8,7 +8,7 @@
 namespace godwit::transfer {
 
 std::optional<WallTime> parse_modified(std::string_view text) {
-  // beyond the year 2486, where file system times end
+  // Larger values are rejected. File system times end in the year 2486, before this limit.
   constexpr std::int64_t kMaxEpochSeconds = 17'000'000'000;
   std::int64_t seconds = 0;
   const char* end = text.data() + text.size();
@@ -25,9 +25,9 @@ std::optional<WallTime> parse_modified(std::string_view text) {
 }
 
 WallTime modified_of(const ObjectInfo& info) {
-  const auto told = info.metadata.user.find(kModifiedMetadata);
-  if (told == info.metadata.user.end()) return info.modified;
-  return parse_modified(told->second).value_or(info.modified);
+  const auto field = info.metadata.user.find(kModifiedMetadata);
+  if (field == info.metadata.user.end()) return info.modified;
+  return parse_modified(field->second).value_or(info.modified);
 }
 
 }  // namespace godwit::transfer

@@ -37,17 +37,17 @@ std::vector<Bytes> part_sizes_of(std::vector<Bytes> sizes) {
   return sizes;
 }
 
-std::optional<PartLayout> layout_from_part_sizes(Bytes size, const std::vector<Bytes>& cuts) {
-  if (cuts.empty()) return std::nullopt;
-  PartLayout layout{size, std::max<Bytes>(cuts.back(), 1)};
+std::optional<PartLayout> layout_from_part_sizes(Bytes size, const std::vector<Bytes>& part_sizes) {
+  if (part_sizes.empty()) return std::nullopt;
+  PartLayout layout{size, std::max<Bytes>(part_sizes.back(), 1)};
   Bytes end = 0;
-  for (std::size_t i = 0; i + 1 < cuts.size(); ++i) {
-    if (cuts[i] > size - end) return std::nullopt;
-    end += cuts[i];
+  for (std::size_t i = 0; i + 1 < part_sizes.size(); ++i) {
+    if (part_sizes[i] > size - end) return std::nullopt;
+    end += part_sizes[i];
     layout.uneven_ends.push_back(end);
   }
   // The repeating size must be 0 exactly when no bytes remain.
-  if ((cuts.back() == 0) != (end == size)) return std::nullopt;
+  if ((part_sizes.back() == 0) != (end == size)) return std::nullopt;
   return layout;
 }
 

@@ -18,19 +18,22 @@ struct PartLayout {
 
   [[nodiscard]] std::uint32_t count() const;
   [[nodiscard]] Bytes offset(std::uint32_t number) const;
-  /// part size; `number` is from 1 to count()
+  /// Returns the size of the part `number`, which is from 1 to `count()`.
   [[nodiscard]] Bytes part(std::uint32_t number) const;
 };
 
-/// Compresses a list of part sizes into "cuts", where the last size repeats until the object ends.
+/// Shortens a list of part sizes to the compact form, in which the last size repeats until the
+/// object ends.
 [[nodiscard]] std::vector<Bytes> part_sizes_of(std::vector<Bytes> sizes);
-/// Expands `cuts` for an object of `size` bytes. Returns nullopt if they do not fit that size.
-[[nodiscard]] std::optional<PartLayout> layout_from_part_sizes(Bytes size,
-                                                               const std::vector<Bytes>& cuts);
+/// Expands compact part sizes for an object of `size` bytes. Returns nullopt if the part sizes
+/// cannot add up to `size`.
+[[nodiscard]] std::optional<PartLayout> layout_from_part_sizes(
+    Bytes size, const std::vector<Bytes>& part_sizes);
 
-/// `guess_part_sizes` returns up to `kMaxGuesses` part sizes, in whole MiB, that divide `size`
-/// bytes into `parts` parts. The defaults of common uploaders come first. The result may be empty.
 inline constexpr std::size_t kMaxGuesses = 6;
+
+/// Returns up to `kMaxGuesses` part sizes, in whole MiB, that divide `size` bytes into `parts`
+/// parts. The defaults of common uploaders come first. The result may be empty.
 [[nodiscard]] std::vector<Bytes> guess_part_sizes(Bytes size, std::uint32_t parts);
 
 /// Returns the layout with the smallest parts of at least `wanted` bytes that `target` accepts, or

@@ -22,12 +22,4 @@ template <class Send>
   }
 }
 
-/// Returns the error for a part whose ETag at the target differs from the MD5 of the data sent.
-[[nodiscard]] inline Error other_part(const PartInfo& arrived, const std::string& md5) {
-  return Error(Code::corrupted, "part " + std::to_string(arrived.number) +
-                                    " arrived with the checksum " + arrived.etag + ", expected " +
-                                    md5)
-      .with(Retry::later);
-}
-
 }  // namespace godwit::transfer

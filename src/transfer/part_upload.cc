@@ -17,12 +17,11 @@ constexpr Duration kAbortTimeout = 5s;
 }  // namespace
 
 PartUpload::PartUpload(const Context& context, Store& store, std::string key, PutOptions options,
-                       Duration patience)
+                       Duration attempt_timeout)
     : context_(context),
       multipart_(*store.multipart()),
-      returns_md5_(store.capabilities().put_returns_md5),
       options_(std::move(options)),
-      patience_(patience),
+      attempt_timeout_(attempt_timeout),
       stopped_(context.cancel()),
       upload_{.key = std::move(key), .id = {}, .started = {}},
       more_(context.world().executor()) {
@@ -44,7 +43,7 @@ asio::awaitable<void> PartUpload::run() {
     error_ = Error(Code::cancelled, "the upload was stopped");
   pending_.clear();
   ended_ = true;
-  changed();
+  progressed_.notify_all();
 }
 
 asio::awaitable<void> PartUpload::stream() {
@@ -60,12 +59,12 @@ asio::awaitable<void> PartUpload::stream() {
     auto sent = co_await send(part);
     --sending_;
     if (sent) {
-      arrived_[part.place.number] = *std::move(sent);
+      arrived_[part.position.number] = *std::move(sent);
     } else if (!error_) {
       error_ = std::move(sent).error();
       more_.notify_all();
     }
-    changed();
+    progressed_.notify_all();
   }
 }
 
@@ -76,15 +75,12 @@ Task<PartInfo> PartUpload::send(const BodyPart& part) {
 }
 
 Task<PartInfo> PartUpload::send_once(const BodyPart& part) {
-  ViewBody body(as_bytes(*part.bytes));
-  const Upload upload{.body = &body, .size = part.bytes->size()};
+  ViewBody body(as_bytes(part.bytes));
+  const Upload upload{.body = &body, .size = part.bytes.size()};
   const Bytes usual_parts = std::max<Bytes>(1, upload.size / kUsualPart);
-  const Context patient =
-      context_.with_timeout(patience_ * static_cast<Duration::rep>(usual_parts));
-  GODWIT_CO_TRY(PartInfo sent, co_await multipart_.put_part(patient, upload_, part.place, upload));
-  const bool proven = !returns_md5_ || part.md5.empty() || sent.etag == part.md5;
-  if (!proven) co_return fail(other_part(sent, part.md5));
-  co_return sent;
+  const Context attempt =
+      context_.with_timeout(attempt_timeout_ * static_cast<Duration::rep>(usual_parts));
+  co_return co_await multipart_.put_part(attempt, upload_, part.position, upload);
 }
 
 void PartUpload::add(BodyPart part) {
@@ -98,14 +94,15 @@ void PartUpload::finish_input() {
   more_.notify_all();
 }
 
-Task<void> PartUpload::wait_until_outstanding_at_most(const Context& context, std::size_t most) {
-  while (!error_ && behind() > most) GODWIT_CO_CHECK(co_await wait(context));
+Task<void> PartUpload::wait_until_outstanding_at_most(const Context& context, std::size_t limit) {
+  const auto has_capacity = [&] { return error_ || pending_.size() + sending_ <= limit; };
+  GODWIT_CO_CHECK(co_await progressed_.wait_until(context, has_capacity));
   if (error_) co_return fail(Error(*error_));
   co_return Result<void>();
 }
 
 Task<void> PartUpload::until_sent(const Context& context) {
-  while (!ended_) GODWIT_CO_CHECK(co_await wait(context));
+  GODWIT_CO_CHECK(co_await progressed_.wait_until(context, [this] { return ended_; }));
   if (error_) co_return fail(Error(*error_));
   co_return Result<void>();
 }
@@ -119,30 +116,14 @@ Task<PutResult> PartUpload::complete(const Context& context, const Precondition&
   co_return co_await multipart_.complete(context, upload_, parts, options);
 }
 
-asio::awaitable<void> PartUpload::stop() {
-  stopped_.cancel();
-  const Context until_it_has(context_.world());
-  while (!ended_) (void)co_await wait(until_it_has);
-}
-
 asio::awaitable<void> PartUpload::abandon() {
-  co_await stop();
+  stopped_.cancel();
+  const Context uninterruptible(context_.world());
+  // The upload's error no longer matters.
+  std::ignore = co_await until_sent(uninterruptible);
   if (upload_.id.empty()) co_return;
-  const Context last = Context(context_.world()).with_timeout(kAbortTimeout);
+  const Context last = uninterruptible.with_timeout(kAbortTimeout);
   (void)co_await multipart_.abort(last, upload_);
 }
-
-std::optional<std::string> PartUpload::id() const {
-  if (upload_.id.empty()) return std::nullopt;
-  return upload_.id;
-}
-
-Task<void> PartUpload::wait(const Context& context) {
-  const CancelScope either(context, heard_.token());
-  (void)co_await context.world().sleep_until(context.deadline(), either.context().cancel());
-  co_return context.check();
-}
-
-void PartUpload::changed() { std::exchange(heard_, CancelSource()).cancel(); }
 
 }  // namespace godwit::transfer

@@ -1,5 +1,7 @@
 #include "transfer/parts_copy.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -14,9 +16,9 @@ namespace {
 using namespace std::chrono_literals;
 
 /// If the first byte arrives faster than this, one stream can saturate the link.
-constexpr Duration kNearby = 10ms;
-/// Length of a file's prefix that is read before its parts; see `prove_source`.
-constexpr Bytes kBeginning = 4 * kKiB;
+constexpr Duration kLowLatency = 10ms;
+/// Length of a file's prefix that is read before its parts; see `verify_source`.
+constexpr Bytes kPrefixLength = 4 * kKiB;
 
 /// The part layout and verification method of one attempt.
 struct Plan {
@@ -30,33 +32,34 @@ struct Plan {
 /// Copies one object with one plan.
 class PartsCopy {
  public:
-  PartsCopy(const Context& context, const PartsCopyNeeds& needs, const ObjectInfo& source,
+  PartsCopy(const Context& context, const PartsCopyParams& params, const ObjectInfo& source,
             const std::string& target_key, Plan plan)
       : context_(context),
-        needs_(needs),
+        params_(params),
         source_(source),
         target_key_(target_key),
         plan_(std::move(plan)),
-        multipart_(*needs.stores.target.multipart()),
-        in_service_(same_service(needs.stores)),
-        checkpoint_(needs.resources.world, needs.options.state_directory,
-                    needs.stores.source.identity().place + "/" + source.key,
-                    needs.stores.target.identity().place + "/" + target_key),
-        put_options_(put_options_for(needs.stores, source, needs.resources.annotate)),
-        streams_(needs.resources.world.executor()) {}
+        multipart_(*params.stores.target.multipart()),
+        in_service_(same_service(params.stores)),
+        checkpoint_(params.resources.world, params.options.state_directory,
+                    params.stores.source.identity().place + "/" + source.key,
+                    params.stores.target.identity().place + "/" + target_key),
+        put_options_(put_options_for(params.stores, source, params.resources.annotate)),
+        streams_(params.resources.world.executor()) {}
 
   /// Returns false, after aborting the upload, if the parts do not reproduce the source's ETag.
   Task<bool> run() {
     Result<bool> done = co_await upload_all();
     if (!done) {
-      if (co_await was_freed(done.error())) done = fail(std::move(done).error().with(Retry::later));
+      if (co_await was_aborted_externally(done.error()))
+        done = fail(std::move(done).error().with(Retry::later));
     }
     // The target is unchanged until `complete` is called.
     if (!done && !completes_) done = fail(std::move(done).error().with(Outcome::not_applied));
     const bool keep =
         !done && (done.error().retry() == Retry::later || done.error().code() == Code::cancelled);
-    const bool resumable = !needs_.options.state_directory.empty();
-    if ((!done && (!keep || !resumable)) || (done && !*done)) co_await give_up();
+    const bool resumable = !params_.options.state_directory.empty();
+    if ((!done && (!keep || !resumable)) || (done && !*done)) co_await abort_upload();
     co_return done;
   }
 
@@ -77,10 +80,10 @@ class PartsCopy {
       parts.push_back(std::move(part));
     }
     if (plan_.must_match_source && compose_etag(md5s) != source_.etag) co_return false;
-    GODWIT_CO_CHECK(co_await prove_source(md5s));
+    GODWIT_CO_CHECK(co_await verify_source(md5s));
     PutOptions options = put_options_;
-    options.condition = needs_.replaced.condition;
-    options.etag = needs_.replaced.etag;
+    options.condition = params_.replaced.condition;
+    options.etag = params_.replaced.etag;
     completes_ = true;
     GODWIT_CO_CHECK(co_await multipart_.complete(context_, upload_, parts, options));
     // The copy has succeeded. A leftover checkpoint will be recognized as stale.
@@ -91,9 +94,9 @@ class PartsCopy {
   /// Verifies that a source file that changed during the copy was only appended to, like a log. The
   /// parts were read at different times, so the copied range must still match them. The first
   /// bytes, read before any part, detect a rewritten file.
-  Task<void> prove_source(const std::vector<std::string>& md5s) {
+  Task<void> verify_source(const std::vector<std::string>& md5s) {
     if (!may_be_appended_to()) co_return Result<void>();
-    Store& source = needs_.stores.source;
+    Store& source = params_.stores.source;
     GODWIT_CO_TRY(const ObjectInfo now, co_await source.head(context_, source_.key));
     if (now.etag == source_.etag) co_return Result<void>();
     const std::string sent = compose_etag(md5s).value_or("");
@@ -109,23 +112,23 @@ class PartsCopy {
   }
 
   Task<std::string> read_beginning(std::string if_match) {
-    const ByteRange range{0, std::min(kBeginning, source_.size)};
+    const ByteRange range{0, std::min(kPrefixLength, source_.size)};
     const GetOptions options{.range = range, .if_match = std::move(if_match)};
     auto got = co_await get(options);
     if (!got) co_return fail(std::move(got).error().with(Retry::later));
-    co_return co_await read_all(*got->body, kBeginning);
+    co_return co_await read_all(*got->body, kPrefixLength);
   }
 
   /// Reads from the source. An invalid range means that the source has shrunk.
   Task<GetResult> get(const GetOptions& options) {
-    auto got = co_await needs_.stores.source.get(context_, source_.key, options);
+    auto got = co_await params_.stores.source.get(context_, source_.key, options);
     const bool is_shorter = !got && got.error().code() == Code::invalid_argument;
     if (is_shorter) co_return replaced();
     co_return got;
   }
 
   [[nodiscard]] bool may_be_appended_to() const {
-    return needs_.stores.source.capabilities().keeps_modified && !in_service_ && source_.size > 0;
+    return params_.stores.source.capabilities().keeps_modified && !in_service_ && source_.size > 0;
   }
 
   static std::unexpected<Error> replaced() {
@@ -134,18 +137,18 @@ class PartsCopy {
 
   /// Resumes the upload of an earlier run, or creates a new upload.
   Task<void> open() {
-    std::optional<UploadState> left;
-    if (needs_.begun != nullptr) {
-      left = *needs_.begun;
+    std::optional<UploadState> saved;
+    if (params_.begun != nullptr) {
+      saved = *params_.begun;
     } else {
-      left = co_await checkpoint_.load();
+      saved = co_await checkpoint_.load();
     }
-    if (left && is_of_source(*left)) {
-      GODWIT_CO_TRY(const bool resumed, co_await resume(*left));
+    if (saved && is_of_source(*saved)) {
+      GODWIT_CO_TRY(const bool resumed, co_await resume(*saved));
       if (resumed) co_return co_await checkpoint_.begin(state_);
-    } else if (left && needs_.begun == nullptr) {
+    } else if (saved && params_.begun == nullptr) {
       // Abort the stale upload now, because its checkpoint is about to be overwritten.
-      const UploadId outdated{.key = target_key_, .id = left->upload_id};
+      const UploadId outdated{.key = target_key_, .id = saved->upload_id};
       (void)co_await multipart_.abort(context_, outdated);
     }
     GODWIT_CO_TRY(upload_, co_await multipart_.create(context_, target_key_, put_options_));
@@ -158,39 +161,35 @@ class PartsCopy {
     co_return co_await checkpoint_.begin(state_);
   }
 
-  [[nodiscard]] bool is_of_source(const UploadState& left) const {
-    return left.source_etag == source_.etag && left.size == source_.size &&
-           left.metadata == fingerprint(put_options_.metadata) &&
-           left.part_size == plan_.layout.part_size;
+  [[nodiscard]] bool is_of_source(const UploadState& saved) const {
+    return saved.source_etag == source_.etag && saved.size == source_.size &&
+           saved.metadata == fingerprint(put_options_.metadata) &&
+           saved.part_size == plan_.layout.part_size;
   }
 
-  /// Loads the uploaded parts of `left`. Returns false if the upload no longer exists.
-  Task<bool> resume(const UploadState& left) {
+  /// Loads the uploaded parts of `saved`. Returns false if the upload no longer exists.
+  Task<bool> resume(const UploadState& saved) {
     context_.world().mark("a copy goes on from what an upload holds");
-    upload_ = {.key = target_key_, .id = left.upload_id, .started = {}, .notes = left.notes};
+    upload_ = {.key = target_key_, .id = saved.upload_id, .started = {}, .notes = saved.notes};
     Result<std::vector<PartInfo>> arrived = co_await multipart_.parts(context_, upload_);
     if (!arrived && arrived.error().retry() == Retry::later) co_return fail(Error(arrived.error()));
     if (!arrived) co_return false;
-    state_ = left;
+    state_ = saved;
     Bytes bytes = 0;
     for (PartInfo& part : *arrived) {
       if (part.number == 0 || part.number > plan_.layout.count()) continue;
       if (part.size != plan_.layout.part(part.number)) continue;
-      if (plan_.hash_parts && !was_proven(part)) continue;
+      if (plan_.hash_parts && !was_verified(part)) continue;
       bytes += part.size;
       parts_[part.number] = std::move(part);
     }
-    const Event event{.kind = EventKind::resumed,
-                      .key = source_.key,
-                      .bytes = bytes,
-                      .error = nullptr,
-                      .message = {}};
-    needs_.resources.observer.on_event(event);
+    params_.resources.observer.on_event(
+        {.kind = EventKind::resumed, .key = source_.key, .bytes = bytes});
     co_return true;
   }
 
-  [[nodiscard]] bool was_proven(const PartInfo& part) const {
-    if (needs_.begun != nullptr) return true;
+  [[nodiscard]] bool was_verified(const PartInfo& part) const {
+    if (params_.begun != nullptr) return true;
     const auto md5 = state_.part_md5s.find(part.number);
     if (md5 == state_.part_md5s.end()) return false;
     return !target_returns_md5() || md5->second == part.etag;
@@ -226,21 +225,21 @@ class PartsCopy {
   asio::awaitable<void> extra_stream() {
     const Bytes before = moved_;
     co_await stream();
-    needs_.resources.slots.release(error_ ? Ended::badly : Ended::well, moved_ - before);
+    params_.resources.slots.release(error_ ? Ended::badly : Ended::well, moved_ - before);
   }
 
   /// On a high-latency link, adds more part streams if slots are free.
-  void widen(Duration first_byte_after) {
-    if (std::exchange(widened_, true) || first_byte_after < kNearby) return;
-    for (std::size_t i = 1; i < needs_.options.part_streams; ++i) {
-      if (!needs_.resources.slots.try_acquire()) break;
+  void add_streams(Duration first_byte_after) {
+    if (std::exchange(has_added_streams_, true) || first_byte_after < kLowLatency) return;
+    for (std::size_t i = 1; i < params_.options.part_streams; ++i) {
+      if (!params_.resources.slots.try_acquire()) break;
       streams_.spawn(extra_stream());
     }
   }
 
   Task<PartInfo> send_with_retries(std::uint32_t number) {
     auto send = [this, number] { return send_once(number); };
-    co_return co_await send_with_tries(context_, send, needs_.resources.progress.retries);
+    co_return co_await send_with_tries(context_, send, params_.resources.progress.retries);
   }
 
   Task<PartInfo> send_once(std::uint32_t number) {
@@ -253,19 +252,19 @@ class PartsCopy {
   Task<PartInfo> send_empty(std::uint32_t number) {
     ViewBody nothing({});
     const Upload part{&nothing, 0};
-    const PartPosition place{number, plan_.layout.offset(number)};
+    const PartPosition position{number, plan_.layout.offset(number)};
     state_.part_md5s[number] = to_hex(md5({}));
-    co_return co_await multipart_.put_part(context_, upload_, place, part);
+    co_return co_await multipart_.put_part(context_, upload_, position, part);
   }
 
   Task<PartInfo> copy_part(std::uint32_t number) {
-    CopySource from;
-    from.store = &needs_.stores.source;
-    from.key = source_.key;
-    from.if_match = source_.etag;
-    from.range = ByteRange{plan_.layout.offset(number), plan_.layout.part(number)};
-    const PartPosition place{number, plan_.layout.offset(number)};
-    co_return co_await multipart_.copy_part(context_, upload_, place, from);
+    const CopySource from{
+        .store = &params_.stores.source,
+        .key = source_.key,
+        .if_match = source_.etag,
+        .range = ByteRange{plan_.layout.offset(number), plan_.layout.part(number)}};
+    const PartPosition position{number, plan_.layout.offset(number)};
+    co_return co_await multipart_.copy_part(context_, upload_, position, from);
   }
 
   Task<PartInfo> send(std::uint32_t number) {
@@ -273,43 +272,48 @@ class PartsCopy {
     GetOptions options;
     if (plan_.layout.count() > 1) options.range = ByteRange{plan_.layout.offset(number), size};
     if (!may_be_appended_to()) options.if_match = source_.etag;
-    const MonoTime asked = needs_.resources.world.mono_now();
+    const MonoTime asked = params_.resources.world.mono_now();
     GODWIT_CO_TRY(GetResult got, co_await get(options));
     const bool appended = may_be_appended_to() && got.info.size > source_.size;
     if (got.info.etag != source_.etag && !appended) co_return replaced();
-    widen(needs_.resources.world.mono_now() - asked);
+    add_streams(params_.resources.world.mono_now() - asked);
     Bytes sent = 0;
-    MeteredBody metered(*got.body, context_, needs_.bandwidth, sent);
+    MeteredBody metered(*got.body, context_, params_.bandwidth, sent);
     HashingBody hashing(metered, std::nullopt, {});
     const Upload part{plan_.hash_parts ? static_cast<Body*>(&hashing) : &metered, size};
-    const PartPosition place{number, plan_.layout.offset(number)};
-    Result<PartInfo> put = co_await multipart_.put_part(context_, upload_, place, part);
+    const PartPosition position{number, plan_.layout.offset(number)};
+    Result<PartInfo> put = co_await multipart_.put_part(context_, upload_, position, part);
     moved_ += sent;
-    needs_.resources.progress.bytes += sent;
+    params_.resources.progress.bytes += sent;
     if (!put) co_return put;
-    if (plan_.hash_parts) GODWIT_CO_CHECK(co_await prove_part(*put, hashing.etag()));
+    if (plan_.hash_parts) GODWIT_CO_CHECK(co_await verify_part(*put, hashing.etag()));
     const std::vector<std::string> notes = std::exchange(put->notes, {});
     GODWIT_CO_CHECK(co_await checkpoint_.add_notes(notes));
     co_return put;
   }
 
-  Task<void> prove_part(const PartInfo& part, const std::string& md5) {
-    if (target_returns_md5() && part.etag != md5) co_return fail(other_part(part, md5));
+  Task<void> verify_part(const PartInfo& part, const std::string& md5) {
+    if (target_returns_md5() && part.etag != md5) {
+      co_return fail(
+          Error(Code::corrupted, fmt::format("part {} arrived with the checksum {}, expected {}",
+                                             part.number, part.etag, md5))
+              .with(Retry::later));
+    }
     state_.part_md5s[part.number] = md5;
     co_return co_await checkpoint_.add_part(part.number, md5);
   }
 
   /// Returns true if the upload was aborted externally, by `godwit gc` or a bucket lifecycle rule.
   /// Checks with the target, because not_found may also refer to the source.
-  asio::awaitable<bool> was_freed(const Error& error) {
+  asio::awaitable<bool> was_aborted_externally(const Error& error) {
     if (error.code() != Code::not_found || upload_.id.empty()) co_return false;
     const Result<std::vector<PartInfo>> arrived = co_await multipart_.parts(context_, upload_);
-    const bool freed = !arrived && arrived.error().code() == Code::not_found;
-    if (freed) context_.world().mark("an upload was freed by somebody else");
-    co_return freed;
+    const bool is_aborted = !arrived && arrived.error().code() == Code::not_found;
+    if (is_aborted) context_.world().mark("an upload was freed by somebody else");
+    co_return is_aborted;
   }
 
-  asio::awaitable<void> give_up() {
+  asio::awaitable<void> abort_upload() {
     if (upload_.id.empty()) co_return;
     // Abort on a best-effort basis, even after cancellation. `godwit gc` removes any leftovers.
     const Context last = Context(context_.world()).with_timeout(5s);
@@ -318,11 +322,11 @@ class PartsCopy {
   }
 
   [[nodiscard]] bool target_returns_md5() const {
-    return needs_.stores.target.capabilities().put_returns_md5;
+    return params_.stores.target.capabilities().put_returns_md5;
   }
 
   const Context& context_;
-  const PartsCopyNeeds& needs_;
+  const PartsCopyParams& params_;
   const ObjectInfo& source_;
   const std::string& target_key_;
   Plan plan_;
@@ -335,7 +339,7 @@ class PartsCopy {
   std::string beginning_;                    // the first bytes of a source file
   std::map<std::uint32_t, PartInfo> parts_;  // uploaded parts
   std::uint32_t next_ = 1;
-  bool widened_ = false;
+  bool has_added_streams_ = false;
   bool completes_ = false;
   Bytes moved_ = 0;
   std::optional<Error> error_;
@@ -343,22 +347,23 @@ class PartsCopy {
 };
 
 /// Returns the candidate plans, most likely first. The last plan does not depend on a guess.
-Result<std::vector<Plan>> plans_for(const PartsCopyNeeds& needs, const ObjectInfo& info) {
-  const Capabilities& from = needs.stores.source.capabilities();
-  const Capabilities& to = needs.stores.target.capabilities();
+Result<std::vector<Plan>> plans_for(const PartsCopyParams& params, const ObjectInfo& info) {
+  const Capabilities& from = params.stores.source.capabilities();
+  const Capabilities& to = params.stores.target.capabilities();
   std::vector<Plan> plans;
   const auto token = from.etag_is_md5 ? ContentEtag::parse(info.etag) : std::nullopt;
-  if (needs.begun != nullptr) {
-    const PartLayout layout{info.size, needs.begun->part_size};
+  if (params.begun != nullptr) {
+    const PartLayout layout{info.size, params.begun->part_size};
     const bool comparable = token && token->parts == layout.count() && to.put_returns_md5;
     plans.push_back({.layout = layout, .must_match_source = comparable});
   }
-  const auto told = token ? layout_from_part_sizes(info.size, needs.cuts) : std::nullopt;
-  if (told && told->count() == token->parts && fits(*told, to)) {
-    return std::vector<Plan>{{*told, !to.put_returns_md5, true}};
+  const auto given_layout =
+      token ? layout_from_part_sizes(info.size, params.part_sizes) : std::nullopt;
+  if (given_layout && given_layout->count() == token->parts && fits(*given_layout, to)) {
+    return std::vector<Plan>{{*given_layout, !to.put_returns_md5, true}};
   }
-  const bool cut_evenly = info.part_size != Bytes{0};
-  if (token && token->parts > 0 && cut_evenly) {
+  const bool has_even_parts = info.part_size != Bytes{0};
+  if (token && token->parts > 0 && has_even_parts) {
     const std::vector<Bytes> sizes = info.part_size ? std::vector<Bytes>{*info.part_size}
                                                     : guess_part_sizes(info.size, token->parts);
     for (const Bytes part_size : sizes) {
@@ -368,10 +373,11 @@ Result<std::vector<Plan>> plans_for(const PartsCopyNeeds& needs, const ObjectInf
     // The part size is known, so a mismatch means corruption and needs no fallback plan.
     if (info.part_size && !plans.empty()) return plans;
   }
-  const std::optional<PartLayout> own = choose_layout(info.size, needs.options.part_size, to);
+  const std::optional<PartLayout> own = choose_layout(info.size, params.options.part_size, to);
   if (!own && plans.empty()) {
-    return fail(Code::invalid_argument,
-                "an object of " + format_bytes(info.size) + " exceeds the target's size limit");
+    return fail(
+        Code::invalid_argument,
+        fmt::format("an object of {} exceeds the target's size limit", format_bytes(info.size)));
   }
   if (own) plans.push_back({*own, to.put_returns_md5, false});
   return plans;
@@ -379,27 +385,25 @@ Result<std::vector<Plan>> plans_for(const PartsCopyNeeds& needs, const ObjectInf
 
 }  // namespace
 
-Task<Bytes> copy_in_parts(const Context& context, const PartsCopyNeeds& needs,
+Task<Bytes> copy_in_parts(const Context& context, const PartsCopyParams& params,
                           const std::string& source_key, const std::string& target_key) {
-  GODWIT_CO_TRY(const ObjectInfo info, co_await needs.stores.source.head(context, source_key));
-  if (!needs.version.empty() && info.etag != needs.version) {
+  GODWIT_CO_TRY(const ObjectInfo info, co_await params.stores.source.head(context, source_key));
+  if (!params.version.empty() && info.etag != params.version) {
     co_return fail(Error(Code::precondition_failed, "the source was replaced")
-                       .at(location_of(needs.stores.source, "get", source_key)));
+                       .at(location_of(params.stores.source, "get", source_key)));
   }
-  GODWIT_CO_TRY(const std::vector<Plan> plans, plans_for(needs, info));
+  GODWIT_CO_TRY(const std::vector<Plan> plans, plans_for(params, info));
   Bytes moved = 0;
   for (const Plan& plan : plans) {
-    PartsCopy copy(context, needs, info, target_key, plan);
+    PartsCopy copy(context, params, info, target_key, plan);
     const Result<bool> done = co_await copy.run();
     moved += copy.moved();
     if (!done) co_return fail(Error(done.error()));
     if (*done) co_return moved;
   }
-  co_return fail(Error(Code::corrupted,
-                       "the uploaded parts do not match the source's "
-                       "ETag " +
-                           info.etag)
-                     .with(Retry::later));
+  co_return fail(
+      Error(Code::corrupted, "the uploaded parts do not match the source's ETag " + info.etag)
+          .with(Retry::later));
 }
 
 }  // namespace godwit::transfer

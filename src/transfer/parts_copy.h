@@ -13,7 +13,7 @@
 namespace godwit::transfer {
 
 /// The parameters and resources for one multipart copy.
-struct PartsCopyNeeds {
+struct PartsCopyParams {
   StorePair stores;
   const TransferOptions& options;
   CopyResources resources;
@@ -23,7 +23,7 @@ struct PartsCopyNeeds {
   const Precondition& replaced;
   /// The required source ETag. Empty accepts the version current at the start of the copy.
   std::string version = {};
-  std::vector<Bytes> cuts = {};  ///< see Copier::keep_etag
+  std::vector<Bytes> part_sizes = {};  ///< see Copier::keep_etag
 };
 
 /// Returns the put options for a copy of `info`: metadata, mtime, permissions and content ETag.
@@ -37,8 +37,8 @@ struct PartsCopyNeeds {
 /// failure or cancellation keeps the upload and checkpoint; other failures abort the upload. An
 /// upload that was aborted externally is a transient failure, and the next attempt starts a new
 /// upload.
-/// Errors: as for Copier::copy; precondition_failed if the source's ETag is not `needs.version`.
-[[nodiscard]] Task<Bytes> copy_in_parts(const Context& context, const PartsCopyNeeds& needs,
+/// Errors: as for Copier::copy; precondition_failed if the source's ETag is not `params.version`.
+[[nodiscard]] Task<Bytes> copy_in_parts(const Context& context, const PartsCopyParams& params,
                                         const std::string& source_key,
                                         const std::string& target_key);
 

@@ -1,5 +1,7 @@
 #include "transfer/path_gate.h"
 
+#include <fmt/format.h>
+
 #include <string>
 #include <utility>
 
@@ -33,7 +35,7 @@ bool PathGate::takes(ListEntry& source, const ListEntry* target) {
     return false;
   }
   if (!held_.empty() && lies_below(source.key, held_.back().entry.key)) {
-    leave_out(source.key, "the target has an object '" + held_.back().entry.key + "'");
+    leave_out(source.key, fmt::format("the target has an object '{}'", held_.back().entry.key));
     return true;
   }
   held_.emplace_back().entry = std::move(source);
@@ -48,7 +50,7 @@ void PathGate::decide(std::string_view next) {
     const bool has_others = lies_below(next, key);
     if (may_be_followed(next, key) || (has_others && last.at_target)) return;
     if (has_others) {
-      leave_out(key, "the key is a prefix of other keys, such as '" + std::string(next) + "'");
+      leave_out(key, fmt::format("the key is a prefix of other keys, such as '{}'", next));
     } else if (!last.at_target) {
       copy(std::move(last.entry));
     }
@@ -62,17 +64,13 @@ void PathGate::finish(const Result<void>& listed) {
 
 void PathGate::copy(ListEntry entry) {
   resources_.progress.bytes_queued += entry.size;
-  Job job;
-  job.source = std::move(entry);
-  jobs_.push(std::move(job));
+  jobs_.push({.source = std::move(entry)});
 }
 
 void PathGate::leave_out(std::string_view key, std::string_view why) {
   ++resources_.progress.skipped;
   const std::string message = "left out: " + std::string(why);
-  const Event event{
-      .kind = EventKind::note, .key = key, .bytes = 0, .error = nullptr, .message = message};
-  resources_.observer.on_event(event);
+  resources_.observer.on_event({.kind = EventKind::note, .key = key, .message = message});
 }
 
 }  // namespace godwit::transfer

@@ -57,22 +57,22 @@ std::vector<Retained> apply(const Retention& retention, std::vector<ListEntry> b
       Rule{"hourly", retention.hourly, hour_of}, Rule{"daily", retention.daily, day_of},
       Rule{"weekly", retention.weekly, week_of}, Rule{"monthly", retention.monthly, month_of},
       Rule{"yearly", retention.yearly, year_of}};
-  std::vector<Retained> judged;
+  std::vector<Retained> results;
   for (ListEntry& backup : backups) {
-    const WallTime newest = judged.empty() ? backup.modified : judged.front().backup.modified;
-    Retained one;
-    if (judged.empty()) one.reasons.emplace_back("newest");
-    if (judged.size() < retention.last) one.reasons.emplace_back("last");
+    const WallTime newest = results.empty() ? backup.modified : results.front().backup.modified;
+    Retained retained;
+    if (results.empty()) retained.reasons.emplace_back("newest");
+    if (results.size() < retention.last) retained.reasons.emplace_back("last");
     const bool within =
         retention.within > Duration::zero() && newest - backup.modified <= retention.within;
-    if (within) one.reasons.emplace_back("within");
+    if (within) retained.reasons.emplace_back("within");
     for (Rule& rule : rules) {
-      if (rule.keeps(backup.modified)) one.reasons.emplace_back(rule.name);
+      if (rule.keeps(backup.modified)) retained.reasons.emplace_back(rule.name);
     }
-    one.backup = std::move(backup);
-    judged.push_back(std::move(one));
+    retained.backup = std::move(backup);
+    results.push_back(std::move(retained));
   }
-  return judged;
+  return results;
 }
 
 }  // namespace godwit::transfer

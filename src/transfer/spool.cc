@@ -1,5 +1,7 @@
 #include "transfer/spool.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cstring>
 #include <iterator>
@@ -83,7 +85,8 @@ Task<void> KeySpool::read_back() {
   GODWIT_CO_TRY(const std::string text, co_await run_blocking(world_, std::move(read)));
   std::vector<std::string> keys;
   const std::size_t used = take_records(text, keys);
-  if (used == 0) co_return fail(Code::corrupted, "the list of keys in " + path_ + " is damaged");
+  if (used == 0)
+    co_return fail(Code::corrupted, fmt::format("the list of keys in {} is damaged", path_));
   read_ += used;
   // The keys still in memory follow the keys from the file.
   keys.insert(keys.end(),
@@ -94,9 +97,9 @@ Task<void> KeySpool::read_back() {
   co_return Result<void>();
 }
 
-Task<std::vector<std::string>> KeySpool::next(std::size_t most) {
-  if (read_ < written_ && keys_.size() - given_ < most) GODWIT_CO_CHECK(co_await read_back());
-  const std::size_t count = std::min(most, keys_.size() - given_);
+Task<std::vector<std::string>> KeySpool::next(std::size_t limit) {
+  if (read_ < written_ && keys_.size() - given_ < limit) GODWIT_CO_CHECK(co_await read_back());
+  const std::size_t count = std::min(limit, keys_.size() - given_);
   const auto from = keys_.begin() + static_cast<std::ptrdiff_t>(given_);
   std::vector<std::string> batch(
       std::make_move_iterator(from),

@@ -7,13 +7,15 @@
 // The names reveal nothing about the content, because encryption hides only bodies.
 #include "transfer/staged_uploads.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <charconv>
 #include <memory>
 #include <optional>
 #include <utility>
 
-#include "store/etag.h"
+#include "store/errors.h"
 #include "store/objects.h"
 #include "store/packed_metadata.h"
 #include "store/receive.h"
@@ -30,7 +32,7 @@ constexpr Bytes kMaxRecordSize = 64 * kKiB;
 /// Returns a new ID of the form "SECONDS-RANDOM".
 std::string new_id(World& world) {
   const auto now = std::chrono::floor<std::chrono::seconds>(world.wall_now());
-  return std::to_string(now.time_since_epoch().count()) + "-" + std::to_string(world.random());
+  return fmt::format("{}-{}", now.time_since_epoch().count(), world.random());
 }
 
 WallTime time_of(std::string_view id) {
@@ -43,20 +45,20 @@ WallTime time_of(std::string_view id) {
 Result<std::string> folder_of(const UploadId& upload) {
   if (upload.id.empty() || upload.id.size() > 64 ||
       upload.id.find_first_not_of("0123456789-") != std::string::npos) {
-    return fail(Code::not_found, "there is no such upload");
+    return no_such_upload();
   }
-  return std::string(kStaged) + upload.id + "/";
+  return fmt::format("{}{}/", kStaged, upload.id);
 }
 
-Task<void> put_note(const Context& context, Store& store, std::string key, std::string note) {
-  ViewBody body(as_bytes(note));
-  const Upload upload{&body, note.size()};
+Task<void> put_record(const Context& context, Store& store, std::string key, std::string record) {
+  ViewBody body(as_bytes(record));
+  const Upload upload{&body, record.size()};
   const PutOptions options;
   GODWIT_CO_CHECK(co_await store.put(context, key, upload, options));
   co_return Result<void>();
 }
 
-Task<std::string> read_note(const Context& context, Store& store, std::string key) {
+Task<std::string> read_record(const Context& context, Store& store, std::string key) {
   const GetOptions whole;
   GODWIT_CO_TRY(const GetResult got, co_await store.get(context, key, whole));
   co_return co_await read_all(*got.body, kMaxRecordSize);
@@ -82,18 +84,19 @@ struct Staged {
 };
 
 Task<Staged> read_upload(const Context& context, Store& store, std::string folder) {
-  auto note = co_await read_note(context, store, folder + "upload");
-  if (!note && note.error().code() != Code::not_found) co_return fail(std::move(note).error());
-  Unpacker packed(note ? std::string_view(*note) : "");
+  auto record = co_await read_record(context, store, folder + "upload");
+  if (!record && record.error().code() != Code::not_found)
+    co_return fail(std::move(record).error());
+  Unpacker packed(record ? std::string_view(*record) : "");
   Staged staged{std::move(folder), packed.text(), unpack_metadata(packed)};
-  if (!packed.whole()) co_return fail(Code::not_found, "there is no such upload");
+  if (!packed.whole()) co_return no_such_upload();
   co_return staged;
 }
 
 Task<Staged> open_upload(const Context& context, Store& store, const UploadId& upload) {
   GODWIT_CO_TRY(std::string folder, folder_of(upload));
   GODWIT_CO_TRY(Staged staged, co_await read_upload(context, store, std::move(folder)));
-  if (staged.key != upload.key) co_return fail(Code::not_found, "there is no such upload");
+  if (staged.key != upload.key) co_return no_such_upload();
   co_return staged;
 }
 
@@ -103,8 +106,8 @@ struct StagedPart {
 };
 
 Task<StagedPart> read_part(const Context& context, Store& store, std::string key) {
-  GODWIT_CO_TRY(const std::string note, co_await read_note(context, store, key));
-  Unpacker packed(note);
+  GODWIT_CO_TRY(const std::string record, co_await read_record(context, store, key));
+  Unpacker packed(record);
   StagedPart part{{static_cast<std::uint32_t>(packed.number()), packed.number(), packed.text()},
                   packed.text()};
   if (!packed.whole()) co_return fail(Code::corrupted, key + " is not a valid part record");
@@ -148,12 +151,9 @@ class JoinedParts final : public Body {
   Task<void> open_next() {
     const PartInfo& wanted = left_.front();
     left_ = left_.subspan(1);
-    const std::string number = std::to_string(wanted.number);
-    GODWIT_CO_TRY(const StagedPart part,
-                  co_await read_part(context_, store_, folder_ + "parts/" + number));
-    if (part.info.etag != wanted.etag) {
-      co_return fail(Code::invalid_argument, "part " + number + " does not match an uploaded part");
-    }
+    const std::string key = fmt::format("{}parts/{}", folder_, wanted.number);
+    GODWIT_CO_TRY(const StagedPart part, co_await read_part(context_, store_, key));
+    if (part.info.etag != wanted.etag) co_return part_mismatch(wanted.number);
     const GetOptions whole;
     GODWIT_CO_TRY(GetResult got, co_await store_.get(context_, part.bytes, whole));
     part_ = std::move(got.body);
@@ -179,29 +179,29 @@ Task<UploadId> StagedUploads::create(const Context& context, const std::string& 
   }
   UploadId upload{key, new_id(context.world())};
   GODWIT_CO_TRY(const std::string folder, folder_of(upload));
-  Packer note;
-  note.add(std::string_view(key));
-  pack(note, options.metadata);
-  GODWIT_CO_CHECK(co_await put_note(context, store_, folder + "upload", note.take()));
+  Packer record;
+  record.add(std::string_view(key));
+  pack(record, options.metadata);
+  GODWIT_CO_CHECK(co_await put_record(context, store_, folder + "upload", record.take()));
   co_return upload;
 }
 
 Task<PartInfo> StagedUploads::put_part(const Context& context, const UploadId& upload,
-                                       PartPosition place, Upload part) {
+                                       PartPosition position, Upload part) {
   GODWIT_CO_TRY(const Staged staged, co_await open_upload(context, store_, upload));
-  const std::string bytes = staged.folder + "bytes/" + new_id(context.world());
+  const std::string bytes = fmt::format("{}bytes/{}", staged.folder, new_id(context.world()));
   Md5Body hashed(*part.body);
   const Upload body{&hashed, part.size};
   const PutOptions options;
   GODWIT_CO_CHECK(co_await store_.put(context, bytes, body, options));
-  PartInfo info{place.number, part.size, hashed.finish()};
-  Packer note;
-  note.add(std::uint64_t{info.number});
-  note.add(info.size);
-  note.add(std::string_view(info.etag));
-  note.add(std::string_view(bytes));
-  const std::string key = staged.folder + "parts/" + std::to_string(info.number);
-  GODWIT_CO_CHECK(co_await put_note(context, store_, key, note.take()));
+  PartInfo info{position.number, part.size, hashed.finish()};
+  Packer record;
+  record.add(std::uint64_t{info.number});
+  record.add(info.size);
+  record.add(std::string_view(info.etag));
+  record.add(std::string_view(bytes));
+  const std::string key = fmt::format("{}parts/{}", staged.folder, info.number);
+  GODWIT_CO_CHECK(co_await put_record(context, store_, key, record.take()));
   auto is_open = co_await open_upload(context, store_, upload);
   if (is_open) co_return info;
   // The upload ended concurrently, and its cleanup may have missed this part.
@@ -210,7 +210,7 @@ Task<PartInfo> StagedUploads::put_part(const Context& context, const UploadId& u
 }
 
 Task<PartInfo> StagedUploads::copy_part(const Context& /*context*/, const UploadId& /*upload*/,
-                                        PartPosition /*place*/, const CopySource& /*source*/) {
+                                        PartPosition /*position*/, const CopySource& /*source*/) {
   co_return fail(Code::unsupported, "the store cannot copy parts");
 }
 
@@ -249,15 +249,15 @@ Task<PutResult> StagedUploads::complete(const Context& context, const UploadId& 
 Task<void> StagedUploads::abort(const Context& context, const UploadId& upload) {
   GODWIT_CO_TRY(const std::string folder, folder_of(upload));
   // Close the upload first, so that a part that misses the listing below cleans up after itself.
-  const std::string note = folder + "upload";
-  GODWIT_CO_CHECK(co_await remove_one(context, store_, note));
+  const std::string record = folder + "upload";
+  GODWIT_CO_CHECK(co_await remove_one(context, store_, record));
   GODWIT_CO_TRY(const std::vector<std::string> keys,
                 co_await names_below(context, store_, folder, Depth::all));
   for (std::span<const std::string> left = keys; !left.empty();) {
     const auto some = left.first(std::min(left.size(), store_.capabilities().max_removes));
     left = left.subspan(some.size());
     GODWIT_CO_TRY(auto removed, co_await store_.remove(context, some));
-    for (Result<void>& each : removed) GODWIT_CO_CHECK(std::move(each));
+    for (Result<void>& result : removed) GODWIT_CO_CHECK(std::move(result));
   }
   co_return Result<void>();
 }

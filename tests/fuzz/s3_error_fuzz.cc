@@ -25,7 +25,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (event == XmlReader::Event::end) --open;
   }
   if (const auto text = resolve_references(xml)) must(text->size() <= size);
-  const Refusal refusal{
+  const ErrorResponse refusal{
       .status = 403, .code = find_text(xml, "Code"), .message = find_text(xml, "Message")};
   (void)root_name(xml);
   http::Headers headers;
