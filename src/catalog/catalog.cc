@@ -15,7 +15,7 @@ ReplicaId random_id(World& world) { return 1 + (world.random() >> (64 - kIdBits)
 struct Catalog::Batch {
   explicit Batch(const asio::any_io_executor& executor) : done(executor) {}
   std::vector<Step> steps;
-  std::vector<Ended> ended;
+  std::vector<OnCommit> on_commit;
   std::vector<Read> reads;  ///< run after the steps are on stable storage
   kv::Durability durability = kv::Durability::later;
   Result<void> result;
@@ -58,7 +58,7 @@ Task<void> Catalog::commit(Step step, kv::Durability durability) {
   next_->steps.push_back(std::move(step));
   if (durability == kv::Durability::now) next_->durability = durability;
   const std::shared_ptr<Batch> batch = next_;
-  co_return co_await join(*batch);
+  co_return co_await wait_for(*batch);
 }
 
 Task<void> Catalog::set(CatalogTables::Flag flag, bool value, kv::Durability durability) {
@@ -69,13 +69,13 @@ Task<void> Catalog::set(CatalogTables::Flag flag, bool value, kv::Durability dur
   return commit(std::move(step), durability);
 }
 
-void Catalog::write_behind(Step step, Ended ended) {
+void Catalog::write_behind(Step step, OnCommit on_commit) {
   next_->steps.push_back(std::move(step));
-  next_->ended.push_back(std::move(ended));
+  next_->on_commit.push_back(std::move(on_commit));
   wake_.notify_one();
 }
 
-Task<void> Catalog::join(Batch& batch) {
+Task<void> Catalog::wait_for(Batch& batch) {
   wake_.notify_one();
   while (!batch.is_done) co_await batch.done.wait();
   co_return batch.result;
@@ -84,13 +84,13 @@ Task<void> Catalog::join(Batch& batch) {
 Task<void> Catalog::commit(Read read) {
   const std::shared_ptr<Batch> batch = next_;
   batch->reads.push_back(std::move(read));
-  co_return co_await join(*batch);
+  co_return co_await wait_for(*batch);
 }
 
-Task<Page> Catalog::read_feed(FeedPosition after, std::size_t most) {
+Task<Page> Catalog::read_feed(FeedPosition after, std::size_t limit) {
   Page page;
-  Read read = [&page, after, most](const CatalogTables& tables) -> Result<void> {
-    GODWIT_TRY(page, tables.page(after, most));
+  Read read = [&page, after, limit](const CatalogTables& tables) -> Result<void> {
+    GODWIT_TRY(page, tables.page(after, limit));
     return {};
   };
   GODWIT_CO_CHECK(co_await commit(std::move(read)));
@@ -112,11 +112,11 @@ Task<FeedEntry> Catalog::read_key(const std::string& key) {
 Task<Known> Catalog::find(const std::string& key) const {
   // Read the intent first: if it ends concurrently, the record read below includes its result.
   const auto pending = pending_.find(key);
-  Known known;
+  Known state;
   if (pending != pending_.end()) {
-    known.pending = pending->second.shows;
-    known.change = pending->second.change;
-    known.expected_object = pending->second.expected_object;
+    state.pending = pending->second.shows;
+    state.change = pending->second.change;
+    state.expected_object = pending->second.expected_object;
   }
   auto work = [&database = *database_, &key]() -> Result<Entry> {
     GODWIT_TRY(const auto row, database.get(record_key(key)));
@@ -129,9 +129,9 @@ Task<Known> Catalog::find(const std::string& key) const {
     entry = co_await run_blocking(world_, std::move(work));
   }
   GODWIT_CO_CHECK(entry);
-  known.record = std::move(entry->record);
-  known.stored = std::move(entry->stored);
-  co_return known;
+  state.record = std::move(entry->record);
+  state.stored = std::move(entry->stored);
+  co_return state;
 }
 
 Task<Entry> Catalog::find_latest(const std::string& key) {
@@ -155,25 +155,25 @@ Task<std::vector<Row>> Catalog::rows(const std::string& prefix, const std::strin
     const kv::Range range = rows_below(record_key(prefix), record_key(after));
     GODWIT_TRY(const auto found, database_->scan(range));
     std::vector<Row> rows;
-    for (const kv::Row& each : found) {
-      GODWIT_TRY(Entry entry, decode_entry(each.value));
-      rows.push_back({each.key.substr(1), std::move(entry)});
+    for (const kv::Row& row : found) {
+      GODWIT_TRY(Entry entry, decode_entry(row.value));
+      rows.push_back({row.key.substr(1), std::move(entry)});
     }
     return rows;
   };
   co_return co_await run_blocking(world_, std::move(work));
 }
 
-Task<std::vector<Row>> Catalog::gaps(Gap gap, const std::string& after, std::size_t most) const {
+Task<std::vector<Row>> Catalog::gaps(Gap gap, const std::string& after, std::size_t limit) const {
   auto work = [&]() -> Result<std::vector<Row>> {
     kv::Range range = rows_below(gap_key(gap, ""), gap_key(gap, after));
-    range.most = most;
+    range.most = limit;
     GODWIT_TRY(const auto found, database_->scan(range));
     std::vector<Row> rows;
-    for (const kv::Row& each : found) {
-      std::string key = each.key.substr(1);
+    for (const kv::Row& row : found) {
+      std::string key = row.key.substr(1);
       GODWIT_TRY(Entry entry, CatalogTables::find(Changes(*database_), key));
-      const HybridTime since{Unpacker(each.value).number()};
+      const HybridTime since{Unpacker(row.value).number()};
       rows.push_back({std::move(key), std::move(entry), since});
     }
     return rows;
@@ -186,10 +186,10 @@ asio::awaitable<void> Catalog::work() {
     while (next_->steps.empty() && next_->reads.empty() && !is_closing_) co_await wake_.wait();
     if (next_->steps.empty() && next_->reads.empty()) co_return;
     const auto batch = std::exchange(next_, std::make_shared<Batch>(world_.executor()));
-    auto work = [this, batch] { return carry_out(*batch); };
+    auto work = [this, batch] { return execute(*batch); };
     batch->result = co_await run_blocking(world_, std::move(work));
     if (batch->result) publish(*batch);
-    for (Ended& each : batch->ended) each(batch->result);
+    for (OnCommit& callback : batch->on_commit) callback(batch->result);
     batch->is_done = true;
     batch->done.notify_all();
     if (!batch->steps.empty()) wake();
@@ -209,17 +209,17 @@ void Catalog::wake() {
 void Catalog::publish(Batch& batch) {
   self_ = std::move(batch.self);
   if (batch.is_loaded) pending_.clear();
-  for (PendingWrite& each : batch.pending) {
-    if (each.shows) {
-      const std::string key = each.key;
-      pending_[key] = std::move(each);
+  for (PendingWrite& write : batch.pending) {
+    if (write.shows) {
+      const std::string key = write.key;
+      pending_[key] = std::move(write);
     } else {
-      pending_.erase(each.key);
+      pending_.erase(write.key);
     }
   }
 }
 
-Result<void> Catalog::carry_out(Batch& batch) {
+Result<void> Catalog::execute(Batch& batch) {
   batch.is_loaded = !tables_;
   if (!tables_) {
     GODWIT_TRY(tables_, CatalogTables::load(*database_, fresh_id_));

@@ -62,12 +62,13 @@ class Catalog {
     if (!committed) co_return std::unexpected(std::move(committed).error());
     co_return *std::move(result);
   }
+  /// Sets one flag of the replica's state.
   [[nodiscard]] Task<void> set(CatalogTables::Flag flag, bool value, kv::Durability durability);
-  /// `write_behind` does not wait: it calls `ended` on the executor with the commit's result.
-  using Ended = std::move_only_function<void(const Result<void>&)>;
-  void write_behind(Step step, Ended ended);
-  /// Returns up to `most` feed rows after `after`. Syncs first, so peers see only durable state.
-  [[nodiscard]] Task<Page> read_feed(FeedPosition after, std::size_t most);
+  /// `write_behind` does not wait: it calls `on_commit` on the executor with the commit's result.
+  using OnCommit = std::move_only_function<void(const Result<void>&)>;
+  void write_behind(Step step, OnCommit on_commit);
+  /// Returns up to `limit` feed rows after `after`. Syncs first, so peers see only durable state.
+  [[nodiscard]] Task<Page> read_feed(FeedPosition after, std::size_t limit);
   /// Like `read_feed`, for a single key.
   [[nodiscard]] Task<FeedEntry> read_key(const std::string& key);
   /// Returns the committed state of `key` without waiting for queued writes.
@@ -80,9 +81,9 @@ class Catalog {
   /// order. An empty result marks the end.
   [[nodiscard]] Task<std::vector<Row>> rows(const std::string& prefix,
                                             const std::string& after) const;
-  /// Returns up to `most` rows after `after` that have `gap`, which is Gap::refused or Gap::held.
+  /// Returns up to `limit` rows after `after` that have `gap`, which is Gap::refused or Gap::held.
   [[nodiscard]] Task<std::vector<Row>> gaps(Gap gap, const std::string& after,
-                                            std::size_t most) const;
+                                            std::size_t limit) const;
   [[nodiscard]] Task<std::optional<LastComparison>> last_comparison() const;
   /// Returns the unfinished intents by key. After a restart, these are the in-doubt writes.
   [[nodiscard]] const std::unordered_map<std::string, PendingWrite>& pending() const {
@@ -105,10 +106,10 @@ class Catalog {
 
   Catalog(World& world, std::unique_ptr<kv::Database> database);
   [[nodiscard]] Task<void> commit(Step step, kv::Durability durability);
-  [[nodiscard]] Task<void> join(Batch& batch);
+  [[nodiscard]] Task<void> wait_for(Batch& batch);
   [[nodiscard]] Task<void> commit(Read read);
   [[nodiscard]] asio::awaitable<void> work();
-  [[nodiscard]] Result<void> carry_out(Batch& batch);
+  [[nodiscard]] Result<void> execute(Batch& batch);
   void publish(Batch& batch);
 
   World& world_;

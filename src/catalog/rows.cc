@@ -1,5 +1,7 @@
 #include "catalog/rows.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -25,13 +27,14 @@ std::string numbered(char kind, std::uint64_t number) {
 
 void add_versions(Packer& packer, const std::vector<Version>& versions) {
   pack_into(packer, versions.size());
-  for (const Version& each : versions) pack_into(packer, each.dot, each.time.value);
+  for (const Version& version : versions) pack_into(packer, version.dot, version.time.value);
 }
 
 bool read_versions(Unpacker& row, std::vector<Version>& versions) {
-  Version one;
-  for (auto left = row.number(); left > 0 && unpack_from(row, one.dot, one.time.value); --left) {
-    versions.push_back(one);
+  Version version;
+  for (auto left = row.number(); left > 0 && unpack_from(row, version.dot, version.time.value);
+       --left) {
+    versions.push_back(version);
   }
   return !row.is_broken();
 }
@@ -39,23 +42,23 @@ bool read_versions(Unpacker& row, std::vector<Version>& versions) {
 // Trailing default fields are omitted: most keys have no gap or epoch and were written once.
 
 bool has_epochs(const std::vector<Version>& versions) {
-  return std::ranges::any_of(versions, [](const Version& each) { return each.epoch != 1; });
+  return std::ranges::any_of(versions, [](const Version& version) { return version.epoch != 1; });
 }
 
-bool goes_on(const Unpacker& row) { return !row.whole() && !row.is_broken(); }
+bool has_more(const Unpacker& row) { return !row.whole() && !row.is_broken(); }
 
 void add_epochs(Packer& packer, const std::vector<Version>& versions) {
-  for (const Version& each : versions) packer.add(std::uint64_t{each.epoch});
+  for (const Version& version : versions) packer.add(std::uint64_t{version.epoch});
 }
 
 void read_epochs(Unpacker& row, std::vector<Version>& versions) {
-  if (!goes_on(row)) return;
-  for (Version& each : versions) each.epoch = static_cast<std::uint32_t>(row.number());
+  if (!has_more(row)) return;
+  for (Version& version : versions) version.epoch = static_cast<std::uint32_t>(row.number());
 }
 
 template <class T>
-Result<T> if_whole(bool is_whole, T value) {
-  if (is_whole) return value;
+Result<T> if_valid(bool is_valid, T value) {
+  if (is_valid) return value;
   return fail(Code::corrupted, "the catalog contains a corrupt row");
 }
 
@@ -71,9 +74,8 @@ std::string encode(const Entry& entry) {
   const Record& record = entry.record;
   // A record's context always covers its versions, so omit their dots.
   std::vector<Dot> beyond;
-  std::ranges::copy_if(record.context.dots(), std::back_inserter(beyond), [&](const Dot& dot) {
-    return std::ranges::find(record.versions, dot, &Version::dot) == record.versions.end();
-  });
+  std::ranges::copy_if(record.context.dots(), std::back_inserter(beyond),
+                       [&](const Dot& dot) { return !holds(record.versions, dot); });
   Packer packer;
   add_versions(packer, record.versions);
   pack_into(packer, beyond, entry.position, entry.stored.size, entry.stored.etag);
@@ -93,10 +95,10 @@ std::string encode(const Intent& intent) {
   add_versions(packer, intent.change.versions);
   pack_into(packer, intent.change.context, intent.shows);
   const StoredObject& expected_object = intent.expected_object;
-  const bool is_expected_object = expected_object != StoredObject();
-  if (is_expected_object || has_epochs(intent.change.versions))
+  const bool has_expected_object = expected_object != StoredObject();
+  if (has_expected_object || has_epochs(intent.change.versions))
     add_epochs(packer, intent.change.versions);
-  if (is_expected_object) pack_into(packer, expected_object.etag, expected_object.cuts);
+  if (has_expected_object) pack_into(packer, expected_object.etag, expected_object.cuts);
   return packer.take();
 }
 
@@ -105,16 +107,16 @@ std::string encode(const LastComparison& comparison) { return pack(comparison); 
 Result<ReplicaState> decode_self(std::string_view row) {
   std::uint64_t format = Unpacker(row).number();
   if (format != kFormat) {
-    return fail(Error(Code::unsupported, "the catalog has format " + std::to_string(format))
+    return fail(Error(Code::unsupported, fmt::format("the catalog has format {}", format))
                     .with_hint("use the godwit release that wrote the catalog"));
   }
   ReplicaState self;
   std::uint64_t flags = 0;
-  const bool is_whole = unpack(row, format, self.id, self.counter, self.clock, self.seen_in_records,
+  const bool is_valid = unpack(row, format, self.id, self.counter, self.clock, self.seen_in_records,
                                self.last, self.read_from, self.read_by, self.is_paused, flags);
   self.is_complete = (flags & kComplete) != 0;
   self.may_vote = (flags & kNewcomer) == 0;
-  return if_whole(is_whole, std::move(self));
+  return if_valid(is_valid, std::move(self));
 }
 
 Result<Entry> decode_entry(std::string_view text) {
@@ -124,15 +126,15 @@ Result<Entry> decode_entry(std::string_view text) {
   const bool is_read =
       read_versions(row, record.versions) &&
       unpack_from(row, record.context, entry.position, entry.stored.size, entry.stored.etag);
-  for (const Version& each : record.versions) record.context.raise(each.dot);
-  if (goes_on(row)) {
+  for (const Version& version : record.versions) record.context.raise(version.dot);
+  if (has_more(row)) {
     entry.stored.refusal = row.text();
-    entry.stored.gap = goes_on(row) ? static_cast<Gap>(row.number()) : Gap::refused;
+    entry.stored.gap = has_more(row) ? static_cast<Gap>(row.number()) : Gap::refused;
   }
   read_epochs(row, record.versions);
-  entry.exists_since = goes_on(row) ? row.number() : entry.position;
-  const bool has_rest = !goes_on(row) || unpack_from(row, entry.stored.cuts);
-  return if_whole(is_read && has_rest && row.whole(), std::move(entry));
+  entry.exists_since = has_more(row) ? row.number() : entry.position;
+  const bool has_rest = !has_more(row) || unpack_from(row, entry.stored.cuts);
+  return if_valid(is_read && has_rest && row.whole(), std::move(entry));
 }
 
 Result<Intent> decode_intent(std::string_view text) {
@@ -145,14 +147,14 @@ Result<Intent> decode_intent(std::string_view text) {
   if (own.counter > 0) intent.own = own;
   read_epochs(row, intent.change.versions);
   const bool has_rest =
-      !goes_on(row) || unpack_from(row, intent.expected_object.etag, intent.expected_object.cuts);
-  return if_whole(is_read && has_rest && row.whole(), std::move(intent));
+      !has_more(row) || unpack_from(row, intent.expected_object.etag, intent.expected_object.cuts);
+  return if_valid(is_read && has_rest && row.whole(), std::move(intent));
 }
 
 Result<LastComparison> decode_comparison(std::string_view row) {
   LastComparison comparison;
-  const bool is_whole = unpack(row, comparison);
-  return if_whole(is_whole, std::move(comparison));
+  const bool is_valid = unpack(row, comparison);
+  return if_valid(is_valid, std::move(comparison));
 }
 
 std::string record_key(std::string_view key) { return std::string("r").append(key); }
@@ -176,20 +178,20 @@ std::uint64_t number_of(std::string_view row_key) {
 }
 
 Result<std::optional<std::string>> Changes::get(const std::string& key) const {
-  const auto known = rows_.find(key);
-  if (known != rows_.end()) return known->second.value;
+  const auto cached = rows_.find(key);
+  if (cached != rows_.end()) return cached->second.value;
   GODWIT_TRY(auto value, database_.get(key));
   rows_[key].value = value;
   return value;
 }
 
 void Changes::single_delete(const std::string& key) {
-  const auto known = rows_.find(key);
-  const bool is_new = known != rows_.end() && known->second.is_changed;
+  const auto cached = rows_.find(key);
+  const bool is_new = cached != rows_.end() && cached->second.is_changed;
   if (is_new) {
-    rows_.erase(known);  // the put is in this batch
+    rows_.erase(cached);  // the put is in this batch
   } else {
-    rows_[key] = {.value = std::nullopt, .is_changed = true, .is_once = true};
+    rows_[key] = {.value = std::nullopt, .is_changed = true, .is_single_delete = true};
   }
 }
 
@@ -199,7 +201,7 @@ kv::Batch Changes::take_batch() {
     if (!row.is_changed) continue;
     if (row.value) {
       batch.put(key, *std::move(row.value));
-    } else if (row.is_once) {
+    } else if (row.is_single_delete) {
       batch.single_delete(key);
     } else {
       batch.erase(key);

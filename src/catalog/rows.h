@@ -73,8 +73,8 @@ struct StoredObject {
   std::string etag;  ///< empty if unknown, or if there is no object
   Gap gap = Gap::none;
   std::string refusal = {};  ///< for Gap::refused: the store's error message
-  /// The part sizes of the client's multipart upload (transfer::cuts_of), or empty if unknown.
-  /// Copies use the same sizes, so that they get the same ETag.
+  /// The part sizes of the client's multipart upload (transfer::part_sizes_of), or empty if
+  /// unknown. Copies use the same sizes, so that they get the same ETag.
   std::vector<Bytes> cuts = {};
   [[nodiscard]] bool is_removed() const { return gap == Gap::kept || gap == Gap::held; }
   bool operator==(const StoredObject&) const = default;
@@ -144,7 +144,7 @@ class Changes {
   struct Row {
     std::optional<std::string> value;  ///< absent: the row does not exist
     bool is_changed = false;
-    bool is_once = false;  ///< see kv::Batch::erase_once
+    bool is_single_delete = false;  ///< see `single_delete`
   };
 
   kv::Database& database_;

@@ -47,10 +47,10 @@ Clock seen(const Record& record, const Clock& clock) {
 Record after_write(const Record& old, const Dot& dot, std::optional<HybridTime> time,
                    const Clock& context, std::uint32_t epoch) {
   Record next = old;
-  std::erase_if(next.versions, [&](const Version& each) { return context.covers(each.dot); });
+  std::erase_if(next.versions, [&](const Version& version) { return context.covers(version.dot); });
   if (time) {
-    const Version version{.dot = dot, .time = *time, .epoch = epoch};
-    next.versions.insert(std::ranges::upper_bound(next.versions, version), version);
+    const Version written{.dot = dot, .time = *time, .epoch = epoch};
+    next.versions.insert(std::ranges::upper_bound(next.versions, written), written);
   }
   next.context.join(context);
   next.context.raise(dot);
@@ -59,25 +59,26 @@ Record after_write(const Record& old, const Dot& dot, std::optional<HybridTime> 
 
 Merged merge(const Record& old, const Clock& known, const Record& offer) {
   Merged merged;
-  for (const Version& each : old.versions) {
-    const bool is_replaced = !holds(offer.versions, each.dot) && offer.context.covers(each.dot);
-    if (!is_replaced) merged.versions.push_back(each);
+  for (const Version& version : old.versions) {
+    const bool is_replaced =
+        !holds(offer.versions, version.dot) && offer.context.covers(version.dot);
+    if (!is_replaced) merged.versions.push_back(version);
   }
-  for (const Version& each : offer.versions) {
-    if (holds(old.versions, each.dot)) continue;
-    if (known.covers(each.dot)) {
+  for (const Version& version : offer.versions) {
+    if (holds(old.versions, version.dot)) continue;
+    if (known.covers(version.dot)) {
       merged.is_stale = true;  // seen here before, and since replaced
     } else {
-      merged.versions.push_back(each);
+      merged.versions.push_back(version);
     }
   }
   std::ranges::sort(merged.versions);
   return merged;
 }
 
-Record join(const Record& one, const Record& other) {
-  Record both{.versions = merge(one, one.context, other).versions, .context = one.context};
-  both.context.join(other.context);
+Record join(const Record& ours, const Record& theirs) {
+  Record both{.versions = merge(ours, ours.context, theirs).versions, .context = ours.context};
+  both.context.join(theirs.context);
   return both;
 }
 

@@ -87,7 +87,7 @@ struct Merged {
 [[nodiscard]] Merged merge(const Record& old, const Clock& known, const Record& offer);
 
 /// Merges two replicas' records of a key. Each `context` must be complete, as from `seen()`.
-[[nodiscard]] Record join(const Record& one, const Record& other);
+[[nodiscard]] Record join(const Record& ours, const Record& theirs);
 /// Returns true if merging `offer` would change the versions of `known`. Contexts as for `join`.
 [[nodiscard]] bool is_news(const Record& offer, const Record& known);
 

@@ -50,8 +50,8 @@ Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fres
     GODWIT_TRY(self, decode_self(*row));
   }
   CatalogTables tables(database, std::move(self));
-  const auto load_intent = [&tables](const kv::Row& each) -> Result<void> {
-    GODWIT_TRY(Intent intent, decode_intent(each.value));
+  const auto load_intent = [&tables](const kv::Row& intent_row) -> Result<void> {
+    GODWIT_TRY(Intent intent, decode_intent(intent_row.value));
     const bool is_own = intent.own && intent.own->replica == tables.self_.id;
     if (is_own) tables.in_flight_.insert(intent.own->counter);
     tables.last_intent_ = intent.number;
@@ -63,7 +63,7 @@ Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fres
   GODWIT_CHECK(count_gaps(database, Gap::refused, tables.self_.refused));
   GODWIT_CHECK(count_gaps(database, Gap::held, tables.self_.held));
   const std::map<ReplicaId, FeedPosition> read_by = tables.self_.read_by;
-  for (const auto& [peer, position] : read_by) GODWIT_CHECK(tables.find_missing(peer));
+  for (const auto& [peer, position] : read_by) GODWIT_CHECK(tables.find_first_unread(peer));
   return tables;
 }
 
@@ -71,7 +71,7 @@ Result<Intent> CatalogTables::begin(Changes& changes, const std::string& key,
                                     std::optional<HybridTime> time, std::optional<Clock> context,
                                     std::uint32_t epoch, StoredObject expected_object) {
   GODWIT_TRY(Entry old, find(changes, key));
-  for (const Version& each : old.record.versions) epoch = std::max(epoch, each.epoch);
+  for (const Version& version : old.record.versions) epoch = std::max(epoch, version.epoch);
   if (!context) context = seen(old.record, self_.clock);
   const Dot dot{.replica = self_.id, .counter = ++self_.counter};
   Intent intent{.own = dot,
@@ -110,11 +110,11 @@ Result<void> CatalogTables::finish(Changes& changes, const std::string& key,
   if (!intent.own) {
     if (!stored) return {};
     GODWIT_CHECK(take(changes, key, intent.change));
-    return note_stored(changes, key, *stored);
+    return set_stored(changes, key, *stored);
   }
   if (intent.own->replica == self_.id) in_flight_.erase(intent.own->counter);
   // The clock may cover the dot even if the write failed, because no peer has seen that dot.
-  know(*intent.own);
+  cover(*intent.own);
   if (!stored) return {};
   return finish_applied(changes, intent, *stored);
 }
@@ -135,11 +135,11 @@ Result<void> CatalogTables::finish_applied(Changes& changes, const Intent& inten
   return {};
 }
 
-Result<void> CatalogTables::note_stored(Changes& changes, const std::string& key,
-                                        const StoredObject& stored) {
+Result<void> CatalogTables::set_stored(Changes& changes, const std::string& key,
+                                       const StoredObject& stored) {
   GODWIT_TRY(Entry entry, find(changes, key));
   if (entry.position == 0 || entry.stored == stored) return {};
-  note_gap(changes, key, entry.stored, stored);
+  update_gap(changes, key, entry.stored, stored);
   entry.stored = stored;
   changes.put(record_key(key), encode(entry));
   return {};
@@ -148,7 +148,7 @@ Result<void> CatalogTables::note_stored(Changes& changes, const std::string& key
 Result<void> CatalogTables::take(Changes& changes, const std::string& key, const Record& offer) {
   GODWIT_TRY(const Entry old, find(changes, key));
   Merged merged = merge(old.record, seen(old.record, self_.clock), offer);
-  for (const Version& each : offer.versions) know(each.dot);
+  for (const Version& version : offer.versions) cover(version.dot);
   const bool is_news = merged.versions != old.record.versions || merged.is_stale ||
                        !seen(old.record, self_.clock).covers(offer.context);
   if (!is_news) return {};
@@ -163,14 +163,14 @@ void CatalogTables::advance(ReplicaId peer, FeedPosition position, const Clock* 
   if (clock != nullptr) self_.clock.join(*clock);
 }
 
-Result<void> CatalogTables::note_read_by(ReplicaId peer, FeedPosition position) {
+Result<void> CatalogTables::set_read_by(ReplicaId peer, FeedPosition position) {
   self_.read_by[peer] = position;
-  return find_missing(peer);
+  return find_first_unread(peer);
 }
 
 /// Records the first feed position that `peer` has not read. The position is kept until the peer
 /// reads further, so that rewriting a key does not reduce the reported lag.
-Result<void> CatalogTables::find_missing(ReplicaId peer) {
+Result<void> CatalogTables::find_first_unread(ReplicaId peer) {
   self_.missing.erase(peer);
   const FeedPosition read_by = self_.read_by[peer];
   if (read_by >= self_.last) return {};
@@ -194,16 +194,17 @@ void CatalogTables::forget(ReplicaId peer) {
 }
 
 Result<void> CatalogTables::collect(Changes& changes, const std::vector<ReplicaId>& peers) {
-  FeedPosition passed = self_.last;
-  for (const ReplicaId peer : peers) passed = std::min(passed, position_of(self_.read_by, peer));
-  const kv::Range range{.first = removed_key(0), .end = removed_key(passed + 1)};
+  FeedPosition read_by_all = self_.last;
+  for (const ReplicaId peer : peers)
+    read_by_all = std::min(read_by_all, position_of(self_.read_by, peer));
+  const kv::Range range{.first = removed_key(0), .end = removed_key(read_by_all + 1)};
   return for_each_row(*database_, range, [&](const kv::Row& row) -> Result<void> {
     const std::string& key = row.value;
     GODWIT_TRY(const Entry entry, find(changes, key));
-    const bool is_there = entry.position == number_of(row.key) && entry.record.versions.empty();
+    const bool is_current = entry.position == number_of(row.key) && entry.record.versions.empty();
     const bool is_idle = !intents_.contains(key);
-    if (!is_there || !is_idle || !self_.clock.covers(entry.record.context)) return {};
-    note_gap(changes, key, entry.stored, {});
+    if (!is_current || !is_idle || !self_.clock.covers(entry.record.context)) return {};
+    update_gap(changes, key, entry.stored, {});
     changes.erase(record_key(key));
     changes.single_delete(feed_key(entry.position));
     changes.single_delete(row.key);
@@ -211,12 +212,12 @@ Result<void> CatalogTables::collect(Changes& changes, const std::vector<ReplicaI
   });
 }
 
-Result<Page> CatalogTables::page(FeedPosition after, std::size_t most) const {
+Result<Page> CatalogTables::page(FeedPosition after, std::size_t limit) const {
   Page page{.end = after, .clock = self_.clock};
   const kv::Range range{.first = feed_key(after + 1),
                         .end = end_of('f'),
-                        .most = most,
-                        .most_bytes = most * kMaxRowSize};
+                        .most = limit,
+                        .most_bytes = limit * kMaxRowSize};
   GODWIT_TRY(const auto rows, database_->scan(range));
   const Changes none(*database_);
   for (const kv::Row& row : rows) {
@@ -224,7 +225,7 @@ Result<Page> CatalogTables::page(FeedPosition after, std::size_t most) const {
     page.end = number_of(row.key);
     page.offers.push_back({row.value, std::move(entry.record), page.end, std::move(entry.stored)});
   }
-  page.is_last = rows.size() < most;
+  page.is_last = rows.size() < limit;
   if (page.is_last) page.end = self_.last;
   return page;
 }
@@ -236,7 +237,7 @@ Result<Entry> CatalogTables::find(const Changes& changes, const std::string& key
 
 /// Advances the clock for `dot`. Local dots are covered up to the oldest write in flight. A remote
 /// dot is covered only if it is the next in sequence; gaps close when the peer's clock is joined.
-void CatalogTables::know(const Dot& dot) {
+void CatalogTables::cover(const Dot& dot) {
   if (dot.replica != self_.id) {
     if (dot.counter == self_.clock.of(dot.replica) + 1) self_.clock.raise(dot);
     return;
@@ -252,8 +253,8 @@ Result<void> CatalogTables::keep(Changes& changes, const std::string& key, Recor
 }
 
 /// Updates the rows and counts of the gaps that await review.
-void CatalogTables::note_gap(Changes& changes, const std::string& key, const StoredObject& before,
-                             const StoredObject& now) {
+void CatalogTables::update_gap(Changes& changes, const std::string& key, const StoredObject& before,
+                               const StoredObject& now) {
   if (before.gap == now.gap) return;
   for (const Gap gap : {Gap::refused, Gap::held}) {
     std::uint64_t& count = gap == Gap::refused ? self_.refused : self_.held;
@@ -275,7 +276,7 @@ void CatalogTables::replace(Changes& changes, const std::string& key, const Entr
     changes.single_delete(feed_key(old.position));
     if (old.record.versions.empty()) changes.single_delete(removed_key(old.position));
   }
-  note_gap(changes, key, old.stored, stored);
+  update_gap(changes, key, old.stored, stored);
   self_.seen_in_records.join(record.context);
   // Omit the dots that the replica's clock already covers.
   Clock beyond;
@@ -286,12 +287,12 @@ void CatalogTables::replace(Changes& changes, const std::string& key, const Entr
   for (const auto& [peer, read_by] : self_.read_by) self_.missing.try_emplace(peer, self_.last);
   if (record.versions.empty()) changes.put(removed_key(self_.last), key);
   changes.put(feed_key(self_.last), key);
-  const bool stays = !old.record.versions.empty() && !record.versions.empty();
+  const bool still_exists = !old.record.versions.empty() && !record.versions.empty();
   const Entry entry{
       .record = {.versions = std::move(record.versions), .context = std::move(beyond)},
       .position = self_.last,
       .stored = stored,
-      .exists_since = stays ? old.exists_since : self_.last};
+      .exists_since = still_exists ? old.exists_since : self_.last};
   changes.put(record_key(key), encode(entry));
 }
 

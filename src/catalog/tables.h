@@ -62,12 +62,12 @@ class CatalogTables {
   /// REQUIRES: the key has no intent, and `offer.context` is complete.
   [[nodiscard]] Result<void> take(Changes& changes, const std::string& key, const Record& offer);
   /// Updates the stored attributes of the key without changing its version.
-  [[nodiscard]] Result<void> note_stored(Changes& changes, const std::string& key,
-                                         const StoredObject& stored);
+  [[nodiscard]] Result<void> set_stored(Changes& changes, const std::string& key,
+                                        const StoredObject& stored);
   /// Records the position read in `peer`'s feed. Pass `clock` only from the feed's last page.
   void advance(ReplicaId peer, FeedPosition position, const Clock* clock);
   /// Records that `peer` has read this replica's feed up to `position`.
-  [[nodiscard]] Result<void> note_read_by(ReplicaId peer, FeedPosition position);
+  [[nodiscard]] Result<void> set_read_by(ReplicaId peer, FeedPosition position);
   /// Gives the replica a new ID, because its catalog is outdated and would reuse counters. Peers
   /// then read its feed from the start, and respond to stale offers with the deletes that they have
   /// already garbage-collected.
@@ -81,8 +81,8 @@ class CatalogTables {
 
   // The following readers see only committed rows, not uncommitted `changes`.
 
-  /// Returns up to `most` feed rows after position `after`.
-  [[nodiscard]] Result<Page> page(FeedPosition after, std::size_t most) const;
+  /// Returns up to `limit` feed rows after position `after`.
+  [[nodiscard]] Result<Page> page(FeedPosition after, std::size_t limit) const;
 
   [[nodiscard]] const ReplicaState& self() const { return self_; }
   [[nodiscard]] const std::map<std::string, Intent>& intents() const { return intents_; }
@@ -107,10 +107,10 @@ class CatalogTables {
   void replace(Changes& changes, const std::string& key, const Entry& old, Record record,
                const StoredObject& stored);
   const Intent& open(Changes& changes, const std::string& key, Intent intent);
-  [[nodiscard]] Result<void> find_missing(ReplicaId peer);
-  void note_gap(Changes& changes, const std::string& key, const StoredObject& before,
-                const StoredObject& now);
-  void know(const Dot& dot);
+  [[nodiscard]] Result<void> find_first_unread(ReplicaId peer);
+  void update_gap(Changes& changes, const std::string& key, const StoredObject& before,
+                  const StoredObject& now);
+  void cover(const Dot& dot);
 
   kv::Database* database_;
   ReplicaState self_;

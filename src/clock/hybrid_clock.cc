@@ -1,5 +1,7 @@
 #include "clock/hybrid_clock.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 namespace godwit {
@@ -25,10 +27,10 @@ Result<void> HybridClock::observe(HybridTime remote, WallTime now) {
   if (remote <= last_) return {};
   if (remote.wall() > now + max_drift_) {
     return fail(
-        Error(Code::precondition_failed, "a remote timestamp is " +
-                                             format_duration(remote.wall() - now) +
-                                             " ahead of the local clock; at most " +
-                                             format_duration(max_drift_) + " is accepted")
+        Error(
+            Code::precondition_failed,
+            fmt::format("a remote timestamp is {} ahead of the local clock; at most {} is accepted",
+                        format_duration(remote.wall() - now), format_duration(max_drift_)))
             .with_hint("synchronize the clocks of both machines, or raise max_clock_drift"));
   }
   last_ = remote;

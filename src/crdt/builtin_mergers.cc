@@ -1,5 +1,7 @@
 #include "crdt/builtin_mergers.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <compare>
 #include <map>
@@ -19,13 +21,14 @@ using Json = nlohmann::json;
 
 Result<void> check_counts(const std::string& name, const Json& counts) {
   if ((name != "p" && name != "n") || !counts.is_object()) {
-    return fail(Error(Code::invalid_argument, "not a counter: unexpected member '" + name + "'")
-                    .with_hint(R"(a counter is {"p": {NODE: COUNT}, "n": {NODE: COUNT}})"));
+    return fail(
+        Error(Code::invalid_argument, fmt::format("not a counter: unexpected member '{}'", name))
+            .with_hint(R"(a counter is {"p": {NODE: COUNT}, "n": {NODE: COUNT}})"));
   }
   for (const auto& [node, count] : counts.items()) {
     if (count.is_number_unsigned()) continue;
     return fail(Error(Code::invalid_argument,
-                      "not a count: " + count.dump() + " of the node '" + node + "'")
+                      fmt::format("not a count: {} of the node '{}'", count.dump(), node))
                     .with_hint("counts are non-negative 64-bit integers; decrements are counted in "
                                "\"n\""));
   }
@@ -50,19 +53,19 @@ int rank_of(const Json& value) {
   return value.is_array() ? 5 : 6;
 }
 
-Json join(const Json& one, const Json& other);
+Json join(const Json& left, const Json& right);
 
 /// Returns the canonical form of `value`, which a join with itself leaves unchanged.
-Json settled(const Json& value) {
+Json canonical(const Json& value) {
   if (!value.is_structured()) return value;
   return join(value, value.is_array() ? Json::array() : Json::object());
 }
 
-Json join_arrays(const Json& one, const Json& other) {
+Json join_arrays(const Json& left, const Json& right) {
   std::map<std::string, Json> elements;
-  for (const Json* const side : {&one, &other}) {
-    for (const Json& each : *side) {
-      Json element = settled(each);
+  for (const Json* const side : {&left, &right}) {
+    for (const Json& item : *side) {
+      Json element = canonical(item);
       std::string text = element.dump();
       elements.emplace(std::move(text), std::move(element));
     }
@@ -72,27 +75,27 @@ Json join_arrays(const Json& one, const Json& other) {
   return all;
 }
 
-Json join_objects(const Json& one, const Json& other) {
+Json join_objects(const Json& left, const Json& right) {
   Json all = Json::object();
-  for (const auto& [name, value] : one.items()) all[name] = settled(value);
-  for (const auto& [name, value] : other.items()) {
-    const auto known = all.find(name);
-    all[name] = known == all.end() ? settled(value) : join(*known, value);
+  for (const auto& [name, value] : left.items()) all[name] = canonical(value);
+  for (const auto& [name, value] : right.items()) {
+    const auto existing = all.find(name);
+    all[name] = existing == all.end() ? canonical(value) : join(*existing, value);
   }
   return all;
 }
 
 /// Returns the least upper bound of two JSON values.
-Json join(const Json& one, const Json& other) {
-  const int rank = rank_of(one);
-  if (rank != rank_of(other)) return settled(rank > rank_of(other) ? one : other);
-  if (one.is_object()) return join_objects(one, other);
-  if (one.is_array()) return join_arrays(one, other);
+Json join(const Json& left, const Json& right) {
+  const int rank = rank_of(left);
+  if (rank != rank_of(right)) return canonical(rank > rank_of(right) ? left : right);
+  if (left.is_object()) return join_objects(left, right);
+  if (left.is_array()) return join_arrays(left, right);
   // A long double holds 64-bit integers and doubles exactly. The text orders 1 and 1.0.
   const auto key = [](const Json& value) {
     return std::pair(value.is_number() ? value.get<long double>() : 0, value.dump());
   };
-  return key(one) < key(other) ? other : one;
+  return key(left) < key(right) ? right : left;
 }
 
 // Sets.
@@ -115,26 +118,26 @@ bool all_digits(std::string_view text) {
   return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
-/// A number in canonical form: no leading zeros in `whole`, no trailing zeros in `fraction`.
+/// A number in canonical form: no leading zeros in `integer`, no trailing zeros in `fraction`.
 struct Decimal {
   bool negative = false;
-  std::string whole;
+  std::string integer;
   std::string fraction;
 
   [[nodiscard]] std::string to_text() const {
-    return (negative ? "-" : "") + (whole.empty() ? "0" : whole) +
-           (fraction.empty() ? "" : "." + fraction);
+    return fmt::format("{}{}{}{}", negative ? "-" : "", integer.empty() ? "0" : integer,
+                       fraction.empty() ? "" : ".", fraction);
   }
   std::strong_ordering operator<=>(const Decimal& other) const {
     if (negative != other.negative) return other.negative <=> negative;
-    return negative ? other.compare_size(*this) : compare_size(other);
+    return negative ? other.compare_magnitude(*this) : compare_magnitude(other);
   }
   bool operator==(const Decimal&) const = default;
 
  private:
-  [[nodiscard]] std::strong_ordering compare_size(const Decimal& other) const {
-    if (whole.size() != other.whole.size()) return whole.size() <=> other.whole.size();
-    if (whole != other.whole) return whole <=> other.whole;
+  [[nodiscard]] std::strong_ordering compare_magnitude(const Decimal& other) const {
+    if (integer.size() != other.integer.size()) return integer.size() <=> other.integer.size();
+    if (integer != other.integer) return integer <=> other.integer;
     return fraction <=> other.fraction;
   }
 };
@@ -147,19 +150,19 @@ Result<Decimal> read_decimal(std::string_view body) {
   decimal.negative = text.starts_with('-');
   if (decimal.negative) text.remove_prefix(1);
   const std::size_t point = std::min(text.find('.'), text.size());
-  std::string_view whole = text.substr(0, point);
+  std::string_view integer = text.substr(0, point);
   std::string_view fraction = text.substr(point);
   const bool has_fraction = !fraction.empty();
   if (has_fraction) fraction.remove_prefix(1);
-  if (!all_digits(whole) || (has_fraction && !all_digits(fraction))) {
+  if (!all_digits(integer) || (has_fraction && !all_digits(fraction))) {
     return fail(
         Error(Code::invalid_argument, "not a decimal number")
             .with_hint("use digits and a decimal point without an exponent, such as -12.50"));
   }
-  whole.remove_prefix(std::min(whole.find_first_not_of('0'), whole.size()));
-  decimal.whole = whole;
+  integer.remove_prefix(std::min(integer.find_first_not_of('0'), integer.size()));
+  decimal.integer = integer;
   decimal.fraction = fraction.substr(0, fraction.find_last_not_of('0') + 1);
-  if (decimal.whole.empty() && decimal.fraction.empty()) decimal.negative = false;
+  if (decimal.integer.empty() && decimal.fraction.empty()) decimal.negative = false;
   return decimal;
 }
 
@@ -196,12 +199,7 @@ Result<std::string> merge_sets(const MergeInput& input) {
   std::set<std::string> elements;
   GODWIT_CHECK(add_elements(input.ours.body, elements));
   GODWIT_CHECK(add_elements(input.theirs.body, elements));
-  std::string merged = "[";
-  for (const std::string& element : elements) {
-    if (merged.size() > 1) merged += ',';
-    merged += element;
-  }
-  return merged + "]";
+  return fmt::format("[{}]", fmt::join(elements, ","));
 }
 
 Result<std::string> merge_max(const MergeInput& input) {

@@ -23,7 +23,7 @@ namespace godwit {
 /// has the newer x. The result's `note` therefore lists the values that are older than the result,
 /// as {VERSION: [FIRST, COUNT, ...]}: runs of value indexes in document order. The note is empty if
 /// there are no such values.
-/// Additional errors: limit_exceeded if the note exceeds kLongestNote, because the note is stored
+/// Additional errors: limit_exceeded if the note exceeds kMaxNoteSize, because the note is stored
 /// in the object's metadata. The note grows with the number of runs.
 [[nodiscard]] Result<MergeSide> merge_json(const MergeInput& input);
 /// Maximum size of a merge note. S3 limits an object's user metadata to 2 KiB.

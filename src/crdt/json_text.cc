@@ -1,5 +1,7 @@
 #include "crdt/json_text.h"
 
+#include <fmt/format.h>
+
 #include <nlohmann/json.hpp>
 
 namespace godwit {
@@ -14,7 +16,7 @@ Result<nlohmann::json> parse_json(std::string_view text) {
   nlohmann::json json = nlohmann::json::parse(text, keep, false);
   if (too_deep) {
     return fail(Code::invalid_argument,
-                "the JSON is nested more than " + std::to_string(kDeepestJson) + " levels deep");
+                fmt::format("the JSON is nested more than {} levels deep", kDeepestJson));
   }
   if (json.is_discarded()) return fail(Code::invalid_argument, "not JSON");
   return json;

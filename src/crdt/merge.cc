@@ -1,5 +1,7 @@
 #include "crdt/merge.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <exception>
 #include <utility>
@@ -11,58 +13,58 @@
 namespace godwit {
 namespace {
 
-std::string checksum_of(const std::string& body) { return std::to_string(crc32c(as_bytes(body))); }
+std::string checksum_of(const std::string& body) { return fmt::to_string(crc32c(as_bytes(body))); }
 
-Result<void> check_size(const std::string& body, std::string_view whose) {
+Result<void> check_size(const std::string& body, std::string_view description) {
   if (body.size() <= kLargestMergeBody) return {};
-  return fail(Code::limit_exceeded, std::string(whose) + " has " + format_bytes(body.size()) +
-                                        "; at most " + format_bytes(kLargestMergeBody) +
-                                        " can be merged");
+  return fail(Code::limit_exceeded,
+              fmt::format("{} has {}; at most {} can be merged", description,
+                          format_bytes(body.size()), format_bytes(kLargestMergeBody)));
 }
 
 /// The result of a trial merge. `side` is absent if the merger failed.
-struct Made {
+struct TrialResult {
   std::optional<MergeSide> side;
   std::string text;  // the body, or the error
-  bool operator==(const Made& other) const {
+  bool operator==(const TrialResult& other) const {
     if (!side || !other.side) return side.has_value() == other.side.has_value();
     return text == other.text && side->note == other.side->note;
   }
 };
 
 /// Checks the merge laws on sample inputs.
-class Trial {
+class LawChecker {
  public:
-  Trial(const AnnotatedMerger& merger, const std::string& content_type)
+  LawChecker(const AnnotatedMerger& merger, const std::string& content_type)
       : merger_(merger), content_type_(content_type) {}
 
-  [[nodiscard]] std::optional<BrokenLaw> pair(const MergeSide& a, const MergeSide& b) const {
-    const Made both = merged(made(a), made(b));
-    const Made mirrored = merged(made(b), made(a));
+  [[nodiscard]] std::optional<BrokenLaw> check_pair(const MergeSide& a, const MergeSide& b) const {
+    const TrialResult both = merged(as_result(a), as_result(b));
+    const TrialResult mirrored = merged(as_result(b), as_result(a));
     if (both != mirrored) return broken(MergeLaw::commutative, {a, b}, both, mirrored);
     if (!both.side) return std::nullopt;
     for (const MergeSide& part : {a, b}) {
-      const Made again = merged(both, made(part));
+      const TrialResult again = merged(both, as_result(part));
       if (again != both) return broken(MergeLaw::idempotent, {a, b}, both, again);
     }
     return std::nullopt;
   }
 
-  [[nodiscard]] std::optional<BrokenLaw> triple(const MergeSide& a, const MergeSide& b,
-                                                const MergeSide& c) const {
-    const Made left_first = merged(merged(made(a), made(b)), made(c));
-    const Made right_first = merged(made(a), merged(made(b), made(c)));
+  [[nodiscard]] std::optional<BrokenLaw> check_triple(const MergeSide& a, const MergeSide& b,
+                                                      const MergeSide& c) const {
+    const TrialResult left_first = merged(merged(as_result(a), as_result(b)), as_result(c));
+    const TrialResult right_first = merged(as_result(a), merged(as_result(b), as_result(c)));
     if (left_first == right_first) return std::nullopt;
     return broken(MergeLaw::associative, {a, b, c}, left_first, right_first);
   }
 
  private:
-  static Made made(const MergeSide& side) { return {side, side.body}; }
-  static BrokenLaw broken(MergeLaw law, std::vector<MergeSide> on, const Made& one,
-                          const Made& other) {
+  static TrialResult as_result(const MergeSide& side) { return {side, side.body}; }
+  static BrokenLaw broken(MergeLaw law, std::vector<MergeSide> on, const TrialResult& one,
+                          const TrialResult& other) {
     return {.law = law, .on = std::move(on), .one = one.text, .other = other.text};
   }
-  [[nodiscard]] Made merged(const Made& ours, const Made& theirs) const {
+  [[nodiscard]] TrialResult merged(const TrialResult& ours, const TrialResult& theirs) const {
     if (!ours.side || !theirs.side) return ours.side ? theirs : ours;
     Result<MergeSide> both = call_merger(merger_, {*ours.side, *theirs.side, content_type_});
     if (!both) return {std::nullopt, both.error().to_string()};
@@ -111,13 +113,14 @@ Result<void> Mergers::add(const std::string& name, Merger merger) {
     return fail(Code::invalid_argument, "a merger needs a name and a function");
   }
   if (mergers_.emplace(name, joiner_of(std::move(merger))).second) return {};
-  return fail(Code::precondition_failed, "the merger '" + name + "' is already registered");
+  return fail(Code::precondition_failed,
+              fmt::format("the merger '{}' is already registered", name));
 }
 
 Result<AnnotatedMerger> Mergers::find(std::string_view name) const {
   const auto found = mergers_.find(name);
   if (found == mergers_.end()) {
-    return fail(Error(Code::invalid_argument, "'" + std::string(name) + "' is not a known merger")
+    return fail(Error(Code::invalid_argument, fmt::format("'{}' is not a known merger", name))
                     .with_hint(suggest(name, names())));
   }
   return [merger = found->second](const MergeInput& input) { return call_merger(merger, input); };
@@ -147,17 +150,17 @@ std::optional<BrokenLaw> check_merger(const Merger& merger, const std::vector<Me
 std::optional<BrokenLaw> check_joiner(const AnnotatedMerger& merger,
                                       const std::vector<MergeSide>& samples,
                                       const std::string& content_type) {
-  const Trial trial(merger, content_type);
+  const LawChecker checker(merger, content_type);
   const std::size_t count = std::min(samples.size(), kMaxMergeSamples);
   for (std::size_t i = 0; i < count; ++i) {
     for (std::size_t j = 0; j < count; ++j) {
-      if (auto broken = trial.pair(samples[i], samples[j])) return broken;
+      if (auto broken = checker.check_pair(samples[i], samples[j])) return broken;
     }
   }
   for (std::size_t i = 0; i < count * count * count; ++i) {
     const MergeSide& a = samples[i / (count * count)];
     const MergeSide& b = samples[i / count % count];
-    if (auto broken = trial.triple(a, b, samples[i % count])) return broken;
+    if (auto broken = checker.check_triple(a, b, samples[i % count])) return broken;
   }
   return std::nullopt;
 }
@@ -165,8 +168,8 @@ std::optional<BrokenLaw> check_joiner(const AnnotatedMerger& merger,
 // The format is "CHECKSUM VERSION", followed by " NOTE" if there is a note.
 
 std::string to_record(const MergeSide& merged) {
-  const std::string note = merged.note.empty() ? "" : " " + merged.note;
-  return checksum_of(merged.body) + " " + merged.version.to_text() + note;
+  return fmt::format("{} {}{}{}", checksum_of(merged.body), merged.version.to_text(),
+                     merged.note.empty() ? "" : " ", merged.note);
 }
 
 MergeSide as_merged(MergeSide side, std::string_view record) {

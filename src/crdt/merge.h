@@ -19,6 +19,7 @@ inline constexpr Bytes kLargestMergeBody = 4 * kMiB;
 
 /// A merger that also returns the newer version and a note, so its result can be merged again.
 using AnnotatedMerger = std::function<Result<MergeSide>(const MergeInput&)>;
+/// Adapts a plain merger. Its results have the newer input's version and no note.
 [[nodiscard]] AnnotatedMerger joiner_of(Merger merger);
 
 /// Invokes `merger` with size limits and exception handling. Every merge goes through here.
@@ -43,7 +44,7 @@ class Mergers {
   std::map<std::string, AnnotatedMerger, std::less<>> mergers_;
 };
 
-/// Like `check_merger`, for a Joiner. Also compares the notes of the results.
+/// Like `check_merger`, for an AnnotatedMerger. Also compares the notes of the results.
 [[nodiscard]] std::optional<BrokenLaw> check_joiner(const AnnotatedMerger& merger,
                                                     const std::vector<MergeSide>& samples,
                                                     const std::string& content_type);

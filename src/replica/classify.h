@@ -13,7 +13,7 @@ namespace godwit::replica {
 enum class Finding : std::uint8_t {
   external,           ///< an external write, to be imported as a write of this replica
   unmanaged,          ///< an unmanaged object: an external write at a target, left untouched
-  unheard_write,      ///< a write of the group that the catalog does not know yet
+  unknown_write,      ///< a write of the group that the catalog does not know yet
   replaced_write,     ///< a write of the group that has since been overwritten or deleted
   reused_stamp,       ///< has the stamp of a replaced write, but appears to be an external write
   recorded,           ///< the expected version, with a different ETag
@@ -33,7 +33,7 @@ struct KeyRecord {
   std::optional<catalog::Version> expected;  ///< the version that the store should hold, if any
   catalog::StoredObject stored;              ///< the recorded attributes of `expected`
   catalog::Clock seen;                       ///< covers all known writes, current or replaced
-  bool is_of_target = false;                 ///< at a target, external writes replace no versions
+  bool is_at_target = false;                 ///< at a target, external writes replace no versions
   bool others_write = false;                 ///< Detection::others_write
   bool has_late_writes = true;  ///< the store may still apply a request that was abandoned
 };

@@ -34,7 +34,7 @@ TEST(Classify, classifies_each_kind_of_unexpected_object) {
        possibly_recorded},
       {"an older write", kReplaced, 3, kBefore, true, replaced_write, replaced_write},
       {"a write of a removed key", kReplaced, 3, kBefore, false, replaced_write, replaced_write},
-      {"a later write", kUnheard, 3, kBefore, true, unheard_write, unheard_write},
+      {"a later write", kUnheard, 3, kBefore, true, unknown_write, unknown_write},
       {"no stamp", {}, 3, kBefore, true, external, possibly_recorded},
       {"no stamp, after the copy", {}, 3, kAfter, true, external, possibly_recorded},
       {"an unknown key, no stamp", {}, 3, kBefore, false, external, removed},
@@ -66,13 +66,13 @@ TEST(Classify, treats_an_old_stamp_as_an_external_edit_only_when_likely) {
   record.others_write = true;
   EXPECT_EQ(classify(object, record, std::nullopt), Finding::reused_stamp);
   EXPECT_EQ(classify(object, record, RestoredStore{kCopied}), Finding::replaced_write);
-  record.is_of_target = true;
+  record.is_at_target = true;
   EXPECT_EQ(classify(object, record, std::nullopt), Finding::replaced_write);
 }
 
 TEST(Classify, leaves_unmanaged_objects_at_a_target_alone) {
   const FoundObject object{.stamp = {}, .size = 3, .modified = kAfter};
-  const KeyRecord record{.expected = {}, .stored = {}, .seen = {}, .is_of_target = true};
+  const KeyRecord record{.expected = {}, .stored = {}, .seen = {}, .is_at_target = true};
   EXPECT_EQ(classify(object, record, std::nullopt), Finding::unmanaged);
   EXPECT_EQ(classify(object, record, RestoredStore{kCopied}), Finding::unmanaged);
 }

@@ -27,7 +27,7 @@ class Differences {
       : catalog_(catalog),
         options_(std::move(options)),
         listing_(store.list({.prefix = options_.prefix, .start_after = options_.start_after})),
-        known_up_to_(options_.start_after) {}
+        last_row_key_(options_.start_after) {}
 
   /// Returns those of the next thousand keys that may differ. Errors: listing and catalog errors.
   [[nodiscard]] Task<std::vector<std::string>> next(const Context& context);
@@ -43,12 +43,12 @@ class Differences {
   Options options_;
   std::unique_ptr<Listing> listing_;
   std::deque<ListEntry> listed_;
-  std::deque<catalog::Row> known_;
-  std::string known_up_to_;
+  std::deque<catalog::Row> rows_;
+  std::string last_row_key_;
   std::string last_key_;
   std::uint64_t total_ = 0;
   bool is_all_listed_ = false;
-  bool is_all_known_ = false;
+  bool has_all_rows_ = false;
   bool has_ended_ = false;
 };
 

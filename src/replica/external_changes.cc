@@ -15,7 +15,7 @@ bool ExternalChanges::is_ready(const std::string& key, Duration age, MonoTime no
 }
 
 void ExternalChanges::forget_before(MonoTime scan) {
-  std::erase_if(being_written_, [scan](const auto& each) { return each.second.last < scan; });
+  std::erase_if(being_written_, [scan](const auto& tracked) { return tracked.second.last < scan; });
 }
 
 Duration ExternalChanges::longest_wait(MonoTime now) const {

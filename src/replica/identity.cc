@@ -1,5 +1,7 @@
 #include "replica/identity.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include <utility>
@@ -12,9 +14,9 @@ using Json = nlohmann::json;
 /// The marker's key. A store belongs to one group, so it has one marker.
 const std::string kMarkerKey = ".godwit/group";
 constexpr int kFormat = 1;
-constexpr Bytes kLargest = 64 * kKiB;
+constexpr Bytes kMaxMarkerSize = 64 * kKiB;
 /// Tolerance between the time recorded in a marker and the marker's modification time.
-constexpr Duration kSameTime = std::chrono::seconds(5);
+constexpr Duration kTimeTolerance = std::chrono::seconds(5);
 
 std::int64_t to_number(WallTime time) {
   return std::chrono::floor<std::chrono::milliseconds>(time.time_since_epoch()).count();
@@ -29,15 +31,15 @@ WallTime to_time(std::int64_t milliseconds) {
 /// object may be a restored one.
 WallTime restored_until(const Json& marker, WallTime modified) {
   const WallTime put = to_time(marker.value("time", to_number(modified)));
-  return modified - put < kSameTime ? modified : WallTime::max();
+  return modified - put < kTimeTolerance ? modified : WallTime::max();
 }
 
 /// Fails with precondition_failed if the marker has changed or is missing.
 Task<void> check_marker(const Context& context, Store& store, const std::string& etag) {
-  const auto there = co_await store.head(context, kMarkerKey);
-  if (there && there->etag == etag) co_return Result<void>();
-  if (!there && there.error().code() != Code::not_found) {
-    co_return std::unexpected(there.error());
+  const auto current = co_await store.head(context, kMarkerKey);
+  if (current && current->etag == etag) co_return Result<void>();
+  if (!current && current.error().code() != Code::not_found) {
+    co_return std::unexpected(current.error());
   }
   co_return fail(Error(Code::precondition_failed, "the marker has changed since it was read")
                      .at(location_of(store, "put", kMarkerKey)));
@@ -47,57 +49,57 @@ Task<void> check_marker(const Context& context, Store& store, const std::string&
 
 Identity::Identity(Store& store, LastMarkers& markers, std::string group, std::string name)
     : store_(store), markers_(markers), group_(std::move(group)), name_(std::move(name)) {
-  const auto known = markers_.of(name_);
-  if (store_.mount_point() != nullptr && known) store_.mount_point()->bind(known->place);
+  const auto latest = markers_.of(name_);
+  if (store_.mount_point() != nullptr && latest) store_.mount_point()->bind(latest->place);
 }
 
 Task<Continuity> Identity::check(const Context& context) {
-  GODWIT_CO_TRY(const bool is_elsewhere, co_await this->is_elsewhere(context));
-  GODWIT_CO_TRY(there_, co_await read(context));
+  GODWIT_CO_TRY(const bool has_moved, co_await this->has_moved(context));
+  GODWIT_CO_TRY(number_, co_await read(context));
   if (markers_.is_copy() && !is_marked_) co_return Continuity::ahead;
-  const auto number = there_ > 0 ? std::optional(there_) : std::nullopt;
-  const auto known = markers_.of(name_);
-  const Continuity continuity = is_elsewhere ? Continuity::rolled_back : judge(known, number);
-  if (continuity == Continuity::rolled_back) copy_ = RestoredStore{.made = changed_};
-  if (is_elsewhere) co_return continuity;
+  const auto number = number_ > 0 ? std::optional(number_) : std::nullopt;
+  const auto latest = markers_.of(name_);
+  const Continuity continuity = has_moved ? Continuity::rolled_back : judge(latest, number);
+  if (continuity == Continuity::rolled_back) copy_ = RestoredStore{.made = restored_until_};
+  if (has_moved) co_return continuity;
   // A marker with a lower number may be a late write of a previous process.
-  const bool is_of_others = is_marked_ && writer_ != self_ && known && there_ >= known->sent;
-  if (!is_of_others) co_return continuity;
+  const bool is_foreign = is_marked_ && writer_ != writer_id_ && latest && number_ >= latest->sent;
+  if (!is_foreign) co_return continuity;
   co_return fail(
       Error(Code::precondition_failed, store_.identity().url + " is now served by another process")
           .with_hint("stop one of the two processes and restart the other"));
 }
 
-Task<bool> Identity::is_whole(const Context& context) const {
-  const auto known = markers_.of(name_);
+Task<bool> Identity::is_intact(const Context& context) const {
+  const auto latest = markers_.of(name_);
   const GetOptions options;
   auto got = co_await store_.get(context, kMarkerKey, options);
   if (!got && got.error().code() == Code::not_found) co_return false;
   if (!got) co_return std::unexpected(std::move(got).error());
-  GODWIT_CO_TRY(const std::string text, co_await read_all(*got->body, kLargest));
+  GODWIT_CO_TRY(const std::string text, co_await read_all(*got->body, kMaxMarkerSize));
   const Json json = Json::parse(text, nullptr, false);
-  co_return known&& json.is_object() && !json.contains("copy") &&
-      json.value("number", std::uint64_t{1}) >= known->shown;
+  co_return latest&& json.is_object() && !json.contains("copy") &&
+      json.value("number", std::uint64_t{1}) >= latest->shown;
 }
 
 /// Returns true if the path now leads to a different directory that has this store's marker, that
 /// is, to a copy that may replace the store. Any other directory fails with unavailable, because it
 /// may be the empty mount point of an unmounted disk. The store is never bound to an unnamed
 /// location, even briefly, because concurrent writes would go there.
-Task<bool> Identity::is_elsewhere(const Context& context) {
-  MountPoint* const place = store_.mount_point();
-  const auto known = markers_.of(name_);
-  if (place == nullptr || !known || known->place.empty()) co_return false;
-  const auto there = co_await place->name(context);
-  if (there && *there == known->place) co_return false;
-  if (!there && there.error().code() != Code::unavailable) {
-    co_return std::unexpected(there.error());
+Task<bool> Identity::has_moved(const Context& context) {
+  MountPoint* const mount = store_.mount_point();
+  const auto latest = markers_.of(name_);
+  if (mount == nullptr || !latest || latest->place.empty()) co_return false;
+  const auto current = co_await mount->name(context);
+  if (current && *current == latest->place) co_return false;
+  if (!current && current.error().code() != Code::unavailable) {
+    co_return std::unexpected(current.error());
   }
-  if (there) {
-    place->bind(*there);
+  if (current) {
+    mount->bind(*current);
     const auto number = co_await read(context);
     if (number && *number > 0) co_return true;
-    place->bind(known->place);
+    mount->bind(latest->place);
   }
   const std::string url = store_.identity().url;
   co_return fail(
@@ -112,12 +114,12 @@ Task<std::uint64_t> Identity::read(const Context& context) {
   const GetOptions options;
   etag_.clear();
   copy_.reset();
-  changed_ = {};
+  restored_until_ = {};
   auto got = co_await store_.get(context, kMarkerKey, options);
   if (!got && got.error().code() == Code::not_found) co_return 0;
   if (!got) co_return std::unexpected(std::move(got).error());
   etag_ = got->info.etag;
-  GODWIT_CO_TRY(const std::string text, co_await read_all(*got->body, kLargest));
+  GODWIT_CO_TRY(const std::string text, co_await read_all(*got->body, kMaxMarkerSize));
   const Json json = Json::parse(text, nullptr, false);
   const bool is_marker = json.is_object() && json.contains("group") && json.contains("target");
   if (!is_marker || !json["group"].is_string() || !json["target"].is_string()) {
@@ -128,22 +130,23 @@ Task<std::uint64_t> Identity::read(const Context& context) {
   const std::string group = json["group"];
   const std::string name = json["target"];
   writer_ = json.value("writer", "");
-  changed_ = restored_until(json, got->info.modified);
+  restored_until_ = restored_until(json, got->info.modified);
   if (json.contains("copy")) copy_ = RestoredStore{.made = to_time(json.value("copy", 0L))};
-  if (copy_) changed_ = std::max(changed_, copy_->made);
+  if (copy_) restored_until_ = std::max(restored_until_, copy_->made);
   if (group == group_ && name == name_) co_return json.value("number", std::uint64_t{1});
   co_return fail(
-      Error(Code::precondition_failed,
-            store_.identity().url + " belongs to the group '" + group + "', as '" + name + "'")
-          .with_hint("use another bucket or prefix, or delete '" + kMarkerKey +
-                     "' from the store if that group no longer exists"));
+      Error(Code::precondition_failed, fmt::format("{} belongs to the group '{}', as '{}'",
+                                                   store_.identity().url, group, name))
+          .with_hint(fmt::format("use another bucket or prefix, or delete '{}' from the store if "
+                                 "that group no longer exists",
+                                 kMarkerKey)));
 }
 
 Task<void> Identity::mark(const Context& context, const std::optional<RestoredStore>& copy) {
   auto put = [this, &context, &copy](std::uint64_t number) {
     return this->put(context, number, copy);
   };
-  NextMarker next{.store = name_, .above = there_, .put = std::move(put)};
+  NextMarker next{.store = name_, .above = number_, .put = std::move(put)};
   GODWIT_CO_CHECK(co_await markers_.mark(std::move(next)));
   co_return Result<void>();
 }
@@ -152,7 +155,7 @@ Task<void> Identity::claim(const Context& context) {
   if (!has_marker()) co_return Result<void>();
   const std::optional<RestoredStore> copy = copy_;
   const bool was_marked = is_marked_;
-  const auto claimed = co_await put(context, there_ + 1, copy);
+  const auto claimed = co_await put(context, number_ + 1, copy);
   is_marked_ = was_marked;
   if (!claimed) co_return std::unexpected(claimed.error());
   co_return Result<void>();
@@ -161,10 +164,10 @@ Task<void> Identity::claim(const Context& context) {
 /// Writes a marker and returns the name of the store's current location.
 Task<std::string> Identity::put(const Context& context, std::uint64_t number,
                                 const std::optional<RestoredStore>& copy) {
-  if (self_.empty()) self_ = std::to_string(context.world().random());
-  Json json = {{"format", kFormat}, {"group", group_},
-               {"target", name_},   {"number", number},
-               {"writer", self_},   {"time", to_number(context.world().wall_now())}};
+  if (writer_id_.empty()) writer_id_ = fmt::to_string(context.world().random());
+  Json json = {{"format", kFormat},    {"group", group_},
+               {"target", name_},      {"number", number},
+               {"writer", writer_id_}, {"time", to_number(context.world().wall_now())}};
   if (copy) json["copy"] = to_number(copy->made);
   const std::string text = json.dump(2) + "\n";
   ViewBody body(as_bytes(text));
@@ -180,13 +183,13 @@ Task<std::string> Identity::put(const Context& context, std::uint64_t number,
   }
   GODWIT_CO_TRY(PutResult put, co_await store_.put(context, kMarkerKey, upload, options));
   etag_ = std::move(put.etag);
-  there_ = number;
+  number_ = number;
   copy_ = copy;
   is_marked_ = true;
-  MountPoint* const place = store_.mount_point();
-  if (place == nullptr) co_return std::string();
-  GODWIT_CO_TRY(std::string name, co_await place->name(context));
-  place->bind(name);
+  MountPoint* const mount = store_.mount_point();
+  if (mount == nullptr) co_return std::string();
+  GODWIT_CO_TRY(std::string name, co_await mount->name(context));
+  mount->bind(name);
   co_return name;
 }
 

@@ -30,9 +30,9 @@ class Identity {
   [[nodiscard]] Task<Continuity> check(const Context& context);
   /// Returns true if the store holds the latest marker or a newer one, without the "copy" flag.
   /// Changes no state, so it may run concurrently with the other calls. Errors: store errors.
-  [[nodiscard]] Task<bool> is_whole(const Context& context) const;
+  [[nodiscard]] Task<bool> is_intact(const Context& context) const;
   /// Returns true if the store had a marker at the last `check` or `mark`.
-  [[nodiscard]] bool has_marker() const { return there_ > 0; }
+  [[nodiscard]] bool has_marker() const { return number_ > 0; }
   /// Set from when the store is found emptied or restored until it is known to be intact again.
   [[nodiscard]] const std::optional<RestoredStore>& copy() const { return copy_; }
   /// Writes the next marker. Pass `copy` before a comparison, and nullopt once the catalog matches
@@ -44,7 +44,7 @@ class Identity {
 
  private:
   [[nodiscard]] Task<std::uint64_t> read(const Context& context);
-  [[nodiscard]] Task<bool> is_elsewhere(const Context& context);
+  [[nodiscard]] Task<bool> has_moved(const Context& context);
   [[nodiscard]] Task<std::string> put(const Context& context, std::uint64_t number,
                                       const std::optional<RestoredStore>& copy);
 
@@ -52,12 +52,12 @@ class Identity {
   LastMarkers& markers_;
   std::string group_;
   std::string name_;
-  std::uint64_t there_ = 0;  ///< the number of the store's marker; 0 if there is none
-  std::string etag_;         ///< the marker's ETag
-  std::string writer_;       ///< the process that wrote the marker
-  WallTime changed_{};       ///< if the store was restored: the latest time of a restored object
+  std::uint64_t number_ = 0;   ///< the number of the store's marker; 0 if there is none
+  std::string etag_;           ///< the marker's ETag
+  std::string writer_;         ///< the process that wrote the marker
+  WallTime restored_until_{};  ///< if the store was restored: the latest time of a restored object
   std::optional<RestoredStore> copy_;
-  std::string self_;        ///< this process's writer ID in markers
+  std::string writer_id_;   ///< this process's writer ID in markers
   bool is_marked_ = false;  ///< this process has written a marker
 };
 

@@ -53,7 +53,7 @@ Task<void> Importer::import_version(const Context& context, const Held& held,
     const bool wins = core_.winner(merged.versions) == version;
     if (!wins && !is_archived) return false;
     GODWIT_CHECK(tables.take(changes, key, offer));
-    if (wins) GODWIT_CHECK(tables.note_stored(changes, key, {object.size, object.etag}));
+    if (wins) GODWIT_CHECK(tables.set_stored(changes, key, {object.size, object.etag}));
     return true;
   };
   GODWIT_CO_TRY(const bool is_recorded, co_await core_.catalog.write(step, kv::Durability::later));
@@ -67,7 +67,7 @@ Task<void> Importer::import_version(const Context& context, const Held& held,
 
 Task<void> Importer::record_stored(const Held& held, StoredObject stored) {
   auto step = [&](CatalogTables& tables, Changes& changes) {
-    return tables.note_stored(changes, held.key(), stored);
+    return tables.set_stored(changes, held.key(), stored);
   };
   co_return co_await core_.catalog.write(step, kv::Durability::later);
 }

@@ -21,7 +21,7 @@ namespace godwit::replica {
 class Newcomer {
  public:
   /// Records that the store has been compared with the catalog.
-  void note_compared(const catalog::ReplicaState& self);
+  void record_comparison(const catalog::ReplicaState& self);
   /// Describes the first unmet condition, naming the peer. Returns "" if the replica may vote.
   [[nodiscard]] std::string missing(const catalog::ReplicaState& self,
                                     const std::vector<Peer*>& peers);
@@ -29,12 +29,12 @@ class Newcomer {
  private:
   /// The end of a peer's feed at the time when the peer had read the new replica's feed.
   struct Goal {
-    catalog::ReplicaId of = 0;
+    catalog::ReplicaId peer_id = 0;
     catalog::FeedPosition position = 0;
     catalog::Clock clock;
   };
-  catalog::ReplicaId id_ = 0;      ///< the new replica's ID
-  catalog::FeedPosition own_ = 0;  ///< the end of its feed when its store was compared
+  catalog::ReplicaId id_ = 0;               ///< the new replica's ID
+  catalog::FeedPosition own_feed_end_ = 0;  ///< the end of its feed when its store was compared
   std::map<const Peer*, Goal> goals_;
 };
 

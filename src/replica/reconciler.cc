@@ -51,13 +51,13 @@ Task<KeyRecord> Reconciler::key_record(const std::string& key) const {
   GODWIT_CO_TRY(const catalog::Known state, co_await core_.catalog.find(key));
   const auto expected = core_.winner(state.record.versions);
   // Treat any change to a retained version as damage, never as an external write.
-  const bool is_of_target = !importer_.accepts_writes() || (expected && is_version_key(key));
+  const bool is_at_target = !importer_.accepts_writes() || (expected && is_version_key(key));
   const bool may_be_external = !is_version_key(key) && !intents_.was_abandoned(key);
   co_return KeyRecord{
       .expected = expected,
       .stored = state.stored,
       .seen = seen(state.record, core_.catalog.self().clock),
-      .is_of_target = is_of_target,
+      .is_at_target = is_at_target,
       .others_write = core_.options.detection.others_write && may_be_external,
       .has_late_writes = !core_.store.capabilities().no_late_writes || !may_be_external};
 }
@@ -141,7 +141,7 @@ Task<ExternalChange> Reconciler::reconcile_object(const Context& context, const 
     GODWIT_CO_CHECK(co_await importer_.import_object(held, object, finding));
     co_return ExternalChange::written;
   }
-  if (finding == Finding::unheard_write) {
+  if (finding == Finding::unknown_write) {
     GODWIT_CO_CHECK(co_await importer_.import_version(context, held, object, *stamp));
     co_return ExternalChange::none;
   }

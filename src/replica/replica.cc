@@ -72,7 +72,7 @@ ReplicaStatus Replica::status() const {
 Task<void> Replica::note_read(const Context& /*context*/, catalog::ReplicaId reader,
                               catalog::FeedPosition position) {
   auto step = [reader, position](catalog::CatalogTables& tables, catalog::Changes& /*changes*/) {
-    return tables.note_read_by(reader, position);
+    return tables.set_read_by(reader, position);
   };
   co_return co_await catalog_->write(step, kv::Durability::later);
 }

@@ -9,14 +9,13 @@ namespace {
 asio::awaitable<void> compare_counters(const Context& context, const std::vector<const Peer*>& own,
                                        RemoteReplica& other, std::optional<bool>& knows_more) {
   constexpr Duration kTimeout = std::chrono::seconds(1);
-  constexpr Duration kBetweenTries = std::chrono::milliseconds(250);
+  constexpr Duration kRetryDelay = std::chrono::milliseconds(250);
   while (!knows_more) {
-    for (const Peer* const each : own) {
-      const auto last = co_await other.last_of(context.with_timeout(kTimeout), each->self().id);
-      if (last) knows_more = knows_more.value_or(false) || *last > each->self().counter;
+    for (const Peer* const replica : own) {
+      const auto last = co_await other.last_of(context.with_timeout(kTimeout), replica->self().id);
+      if (last) knows_more = knows_more.value_or(false) || *last > replica->self().counter;
     }
-    const auto slept = co_await context.sleep(kBetweenTries);
-    if (!slept) co_return;
+    if (!co_await context.sleep(kRetryDelay)) co_return;
   }
 }
 
@@ -25,12 +24,13 @@ asio::awaitable<void> compare_counters(const Context& context, const std::vector
 asio::awaitable<std::optional<bool>> was_restored_from_backup(
     const Context& context, const std::vector<const Peer*>& own,
     const std::vector<RemoteReplica*>& others) {
-  const auto is_new = [](const Peer* each) { return each->self().counter == 0; };
+  const auto is_new = [](const Peer* replica) { return replica->self().counter == 0; };
   if (others.empty() || std::ranges::all_of(own, is_new)) co_return false;
   std::optional<bool> knows_more;
-  TaskGroup asked(context.world().executor());
-  for (auto* const each : others) asked.spawn(compare_counters(context, own, *each, knows_more));
-  co_await asked.join();
+  TaskGroup requests(context.world().executor());
+  for (auto* const replica : others)
+    requests.spawn(compare_counters(context, own, *replica, knows_more));
+  co_await requests.join();
   co_return knows_more;
 }
 

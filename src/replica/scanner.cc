@@ -70,7 +70,7 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
   scan.result.restored = installer_.restored() - restored;
   const LastComparison comparison{
       .by = scan.by, .compared = report.total, .extra = importer_.end_scan(start, report)};
-  const ComparisonCoverage coverage{.is_whole = scan.result.lacks.empty()};
+  const ComparisonCoverage coverage{.is_whole = scan.result.missing_reason.empty()};
   co_return co_await trust_.note_comparison(comparison, coverage);
 }
 
@@ -117,7 +117,7 @@ asio::awaitable<void> Scanner::scan_keys(const Context& context, std::vector<std
     if (affects_only_one_key(change.error().code())) continue;
     // Neither does an object that only an unreachable peer holds. An unreachable local store does.
     const auto probe = co_await look(context, core_.store, key);
-    if (probe) scan.result.lacks = change.error().to_string();
+    if (probe) scan.result.missing_reason = change.error().to_string();
     if (!probe) report.error = change.error();
   }
 }

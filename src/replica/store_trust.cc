@@ -86,10 +86,10 @@ Task<void> StoreTrust::verify(const Context& context) {
   is_open_ = roles_.has_primary;
   readiness_changed_.notify_all();
   if (!is_intact) {
-    GODWIT_CO_TRY(const bool is_whole, co_await compare_store(context, continuity));
-    if (!is_whole) co_return Result<void>();
+    GODWIT_CO_TRY(const bool is_complete, co_await compare_store(context, continuity));
+    if (!is_complete) co_return Result<void>();
   }
-  newcomer_.note_compared(catalog_.self());
+  newcomer_.record_comparison(catalog_.self());
   set_known();
   // Writes that the outdated catalog forgot may still arrive. Keep comparing until they cannot.
   const bool expects_late_writes =
@@ -120,8 +120,8 @@ Task<bool> StoreTrust::compare_store(const Context& context, Continuity continui
   }
   GODWIT_CO_TRY(Comparison compared, co_await compare_(context));
   set_known();
-  if (!compared.lacks.empty()) {
-    incomplete_ = std::move(compared.lacks);
+  if (!compared.missing_reason.empty()) {
+    incomplete_ = std::move(compared.missing_reason);
     lacks_objects_ = true;
     co_return false;
   }
@@ -129,8 +129,8 @@ Task<bool> StoreTrust::compare_store(const Context& context, Continuity continui
   if (continuity != Continuity::same || !copy_) co_return !is_rolled_back;
   const Context probe = context.with_timeout(options_.probe_timeout);
   GODWIT_CO_TRY(const Continuity now, co_await identity_.check(probe));
-  const bool is_whole = now == Continuity::same && compared.restored == 0;
-  co_return is_whole;
+  const bool is_complete = now == Continuity::same && compared.restored == 0;
+  co_return is_complete;
 }
 
 Task<void> StoreTrust::until_known(const Context& context) { return until(context, is_known_); }
@@ -161,7 +161,7 @@ void StoreTrust::set_known() {
 
 Task<bool> StoreTrust::is_whole(const Context& context) {
   if (copy_) co_return false;
-  GODWIT_CO_TRY(const bool has_marker, co_await identity_.is_whole(context));
+  GODWIT_CO_TRY(const bool has_marker, co_await identity_.is_intact(context));
   if (!has_marker) note_failure();
   co_return has_marker && !copy_;
 }

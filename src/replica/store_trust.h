@@ -21,7 +21,7 @@ enum class Outdated : std::uint8_t {
 struct Comparison {
   ScanReport report;
   std::uint64_t restored = 0;  ///< objects repaired because they were missing or unexpected
-  std::string lacks;           ///< why an object could not be restored; empty if none is missing
+  std::string missing_reason;  ///< why an object could not be restored; empty if none is missing
 };
 
 /// The coverage of a comparison: which differences it could have detected.

@@ -143,7 +143,7 @@ class Node {
     tables_->advance(peer.id_, is_end ? page.end : at, is_end ? &page.clock : nullptr);
     write(changes);
     sync();
-    must(peer.tables_->note_read_by(id_, is_end ? page.end : at));
+    must(peer.tables_->set_read_by(id_, is_end ? page.end : at));
     Changes noted(*peer.database_);
     peer.write(noted);
   }

@@ -31,19 +31,19 @@ EXTRAS, GC, PARTS, VERIFY = [f"src/transfer/{name}.cc" for name in ("extras", "g
 # Name, file, what is there once, what takes its place. BUG is true when this mutant is chosen.
 # Rows of the same name are one mutant.
 MUTANTS = [
-    ("write_replaces_all", RULES, "return context.covers(each.dot);", "return BUG || context.covers(each.dot);"),
+    ("write_replaces_all", RULES, "return context.covers(version.dot);", "return BUG || context.covers(version.dot);"),
     ("stale_offer_unheard", RULES, "merged.is_stale = true;", "merged.is_stale = !BUG;"),
-    ("held_by_both_is_replaced", RULES, "!holds(offer.versions, each.dot) &&",
-     "(BUG || !holds(offer.versions, each.dot)) &&"),
-    ("removed_comes_back", RULES, "if (known.covers(each.dot)) {", "if (!BUG && known.covers(each.dot)) {"),
+    ("held_by_both_is_replaced", RULES, "!holds(offer.versions, version.dot) &&",
+     "(BUG || !holds(offer.versions, version.dot)) &&"),
+    ("removed_comes_back", RULES, "if (known.covers(version.dot)) {", "if (!BUG && known.covers(version.dot)) {"),
     ("clock_ahead_of_flight", STATE, "in_flight_.empty() ?", "BUG || in_flight_.empty() ?"),
-    ("failed_write_counts", STATE, "  know(*intent.own);\n  if (!stored) return {};",
-     "  know(*intent.own);\n  if (BUG && !stored) return finish_applied(changes, intent, StoredObject());"
+    ("failed_write_counts", STATE, "  cover(*intent.own);\n  if (!stored) return {};",
+     "  cover(*intent.own);\n  if (BUG && !stored) return finish_applied(changes, intent, StoredObject());"
      "  if (!stored) return {};"),
     ("known_before_merged", STATE, "Merged merged = merge(",
-     "if (BUG) { for (const Version& each : offer.versions) know(each.dot); } Merged merged = merge("),
-    ("removals_collected_early", STATE, "passed = std::min(passed,", "if (!BUG) passed = std::min(passed,"),
-    ("clock_with_each_page", STATE, "page.is_last = rows.size() < most;", "page.is_last = BUG || rows.size() < most;"),
+     "if (BUG) { for (const Version& version : offer.versions) cover(version.dot); } Merged merged = merge("),
+    ("removals_collected_early", STATE, "read_by_all = std::min(", "if (!BUG) read_by_all = std::min("),
+    ("clock_with_each_page", STATE, "page.is_last = rows", "page.is_last = BUG || rows"),
     ("no_intent", INTENTS, "auto begun = co_await core_.catalog.write(step, kv::Durability::now);",
      "const auto durability = BUG ? kv::Durability::later : kv::Durability::now;"
      " auto begun = co_await core_.catalog.write(step, durability);"),
@@ -69,8 +69,8 @@ MUTANTS = [
      "is_end = end_ && (BUG || now.second >= end_->position);"),
     ("feed_waits_for_large_objects", FOLLOWER, "return window_.wants_more(",
      "return !(BUG && !window_.empty()) && window_.wants_more("),
-    ("set_back_trusted", IDENTITY, "judge(known, number);",
-     "BUG ? Continuity::same : judge(known, number);"),
+    ("set_back_trusted", IDENTITY, "judge(latest, number);",
+     "BUG ? Continuity::same : judge(latest, number);"),
     ("outdated_id_kept", VERIFIER, "return continuity == Continuity::ahead || is_copy;",
      "return !BUG && (continuity == Continuity::ahead || is_copy);"),
     ("others_not_asked_what_is_replaced", WRITES, "if (enough == 1 || ", "if (BUG || enough == 1 || "),
