@@ -1,6 +1,7 @@
 #include "postgres/access.h"
 
 #include <arpa/inet.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
@@ -56,18 +57,14 @@ bool hides_all_below(const Json& rule) {
 }
 
 std::string joined(const Json& rule, const char* list) {
-  std::string text;
-  for (const Json& each : rule.value(list, Json::array())) {
-    text += (text.empty() ? "" : ",") + each.get<std::string>();
-  }
-  return text;
+  return fmt::format("{}", fmt::join(rule.value(list, std::vector<std::string>()), ","));
 }
 
 std::string line_of(const Json& rule) {
   const std::string mask = text_of(rule, "netmask");
-  return "line " + std::to_string(rule.value("line", 0)) + ": " + text_of(rule, "type") + " " +
-         joined(rule, "databases") + " " + joined(rule, "users") + " " + text_of(rule, "address") +
-         (mask.empty() ? "" : " " + mask) + " trust";
+  return fmt::format("line {}: {} {} {} {}{} trust", rule.value("line", 0), text_of(rule, "type"),
+                     joined(rule, "databases"), joined(rule, "users"), text_of(rule, "address"),
+                     mask.empty() ? "" : " " + mask);
 }
 
 }  // namespace

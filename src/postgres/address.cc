@@ -1,10 +1,13 @@
 #include "postgres/address.h"
 
+#include <fmt/format.h>
 #include <libpq-fe.h>
 
 #include <algorithm>
 #include <filesystem>
 #include <memory>
+
+#include "postgres/errors.h"
 
 namespace godwit::postgres {
 namespace {
@@ -25,13 +28,12 @@ std::vector<std::string> split(const std::string& list) {
 }
 
 Result<Settings> parse(const std::string& text) {
-  char* complaint = nullptr;
+  char* error_text = nullptr;
   const std::unique_ptr<PQconninfoOption, void (*)(PQconninfoOption*)> options(
-      PQconninfoParse(text.c_str(), &complaint), &PQconninfoFree);
+      PQconninfoParse(text.c_str(), &error_text), &PQconninfoFree);
   if (!options) {
-    std::string why = complaint == nullptr ? "out of memory" : complaint;
-    PQfreemem(complaint);
-    while (why.ends_with('\n')) why.pop_back();
+    const std::string why = trim_newlines(error_text == nullptr ? "out of memory" : error_text);
+    PQfreemem(error_text);
     return fail(
         Error(Code::invalid_argument, "invalid connection string: " + why)
             .with_hint("for example \"host=a port=5432 dbname=orders\" or postgres://a/orders"));
@@ -44,7 +46,7 @@ Result<Settings> parse(const std::string& text) {
 }
 
 /// Returns libpq's default for `keyword`, including values from the environment.
-std::string fallback(const std::string& keyword) {
+std::string libpq_default(const std::string& keyword) {
   const std::unique_ptr<PQconninfoOption, void (*)(PQconninfoOption*)> defaults(PQconndefaults(),
                                                                                 &PQconninfoFree);
   for (const PQconninfoOption* each = defaults.get(); each != nullptr && each->keyword != nullptr;
@@ -56,15 +58,15 @@ std::string fallback(const std::string& keyword) {
 
 std::string port_of(const Address& address) {
   const std::string port = address.setting("port");
-  return port.empty() ? fallback("port") : port;
+  return port.empty() ? libpq_default("port") : port;
 }
 
 std::string name_of(const Address& address) {
   std::string host = address.setting("host");
   if (host.empty()) host = address.setting("hostaddr");
-  if (host.empty()) host = fallback("host");
+  if (host.empty()) host = libpq_default("host");
   if (host.empty()) host = "localhost";
-  return host + ":" + port_of(address);
+  return fmt::format("{}:{}", host, port_of(address));
 }
 
 }  // namespace
@@ -83,7 +85,7 @@ std::string Address::connection_string() const {
   std::string text;
   for (const auto& [keyword, value] : settings) {
     if (keyword == "password") continue;
-    text += (text.empty() ? "" : " ") + keyword + "='";
+    text += fmt::format("{}{}='", text.empty() ? "" : " ", keyword);
     for (const char c : value) {
       if (c == '\\' || c == '\'') text += '\\';
       text += c;
@@ -95,13 +97,13 @@ std::string Address::connection_string() const {
 
 bool is_given(const Address& address, const std::string& keyword) {
   return !address.setting(keyword).empty() || !address.setting("service").empty() ||
-         !fallback(keyword).empty();
+         !libpq_default(keyword).empty();
 }
 
 Address with_local_socket(Address address, const std::string& directory) {
   if (is_given(address, "host") || is_given(address, "hostaddr")) return address;
   std::error_code error;
-  if (std::filesystem::exists(directory + "/.s.PGSQL." + port_of(address), error)) {
+  if (std::filesystem::exists(fmt::format("{}/.s.PGSQL.{}", directory, port_of(address)), error)) {
     address.set("host", directory);
   }
   return address;
@@ -111,18 +113,18 @@ Result<std::vector<Address>> parse_servers(const std::vector<std::string>& texts
   std::vector<Address> servers;
   for (const std::string& text : texts) {
     GODWIT_TRY(Settings settings, parse(text));
-    const Address whole{.name = "", .settings = std::move(settings)};
-    const std::vector<std::string> hosts = split(whole.setting("host"));
-    const std::vector<std::string> addresses = split(whole.setting("hostaddr"));
-    const std::vector<std::string> ports = split(whole.setting("port"));
+    const Address multi_host{.name = "", .settings = std::move(settings)};
+    const std::vector<std::string> hosts = split(multi_host.setting("host"));
+    const std::vector<std::string> addresses = split(multi_host.setting("hostaddr"));
+    const std::vector<std::string> ports = split(multi_host.setting("port"));
     const std::size_t count = std::max(hosts.size(), addresses.size());
     if (ports.size() != 1 && ports.size() != count) {
-      return fail(Code::invalid_argument, std::to_string(ports.size()) + " ports for " +
-                                              std::to_string(count) +
-                                              " hosts in one connection string");
+      return fail(
+          Code::invalid_argument,
+          fmt::format("{} ports for {} hosts in one connection string", ports.size(), count));
     }
     for (std::size_t i = 0; i < count; ++i) {
-      Address server = whole;
+      Address server = multi_host;
       if (hosts.size() == count) server.set("host", hosts[i]);
       if (addresses.size() == count) server.set("hostaddr", addresses[i]);
       server.set("port", ports[ports.size() == 1 ? 0 : i]);

@@ -1,7 +1,6 @@
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <atomic>
-#include <condition_variable>
-#include <mutex>
 
 #include "postgres/cluster_impl.h"
 
@@ -9,11 +8,11 @@ namespace godwit::postgres {
 namespace {
 
 /// Startup time limit once the primary is known or every server has been polled.
-constexpr Duration kForOthers = std::chrono::milliseconds(300);
+constexpr Duration kStandbyGracePeriod = std::chrono::milliseconds(300);
 /// Poll interval during startup, to measure the standbys' lag quickly.
 constexpr Duration kFirstInterval = std::chrono::milliseconds(10);
 /// After a failed poll, the interval is multiplied by this factor.
-constexpr int kRest = 5;
+constexpr int kBackoffFactor = 5;
 
 std::vector<std::string> names_of(const std::vector<Address>& addresses) {
   std::vector<std::string> names;
@@ -31,7 +30,10 @@ Cluster::Impl::Impl(const ClusterOptions& given, std::vector<Address> addresses)
 }
 
 Cluster::Impl::~Impl() {
-  is_stopping = true;
+  {
+    const std::scoped_lock lock(mutex);  // so that no watcher misses the notification
+    is_stopping = true;
+  }
   changed.notify_all();
   for (RealThread& thread : watchers) thread.join();
 }
@@ -41,14 +43,14 @@ void Cluster::Impl::start() {
     watchers.emplace_back([this, i] { watch(i); });
   }
   std::unique_lock lock(mutex);
-  const MonoTime begun = real_mono_now();
+  const MonoTime started = real_mono_now();
   while (!view.is_settled()) {
     const MonoTime now = real_mono_now();
     // The primary is enough to start, but give the standbys a moment to respond.
-    const bool is_enough = view.are_all_known() || view.primary(now);
-    const Duration limit = is_enough ? kForOthers : options.connect_timeout;
-    if (now - begun > limit) break;
-    changed.wait_for(lock, kForOthers / 10);
+    const bool is_enough = view.are_all_polled() || view.primary(now);
+    const Duration limit = is_enough ? kStandbyGracePeriod : options.connect_timeout;
+    if (now - started >= limit) break;
+    changed.wait_for(lock, started + limit - now);
   }
   is_open = true;
 }
@@ -57,30 +59,28 @@ void Cluster::Impl::watch(std::size_t server) {
   // If only one server is configured, discover its standbys by querying it.
   const bool is_alone = servers.size() == 1;
   Watcher watcher(servers[server]->address(),
-                  is_alone ? Watcher::Followers::named : Watcher::Followers::left_out);
+                  is_alone ? Watcher::Followers::query : Watcher::Followers::skip);
   while (!is_stopping) {
     const MonoTime now = real_mono_now();
     {
       const std::scoped_lock lock(mutex);
-      view.asked(server, now);
+      view.on_poll_started(server, now);
     }
     Reached reached{};
-    const WaitLimit patience{.deadline = now + options.connect_timeout,
-                             .should_abort = [this] { return is_stopping.load(); }};
-    const Result<Watcher::Look> look = watcher.look(patience, reached);
+    const WaitLimit limit{.deadline = now + options.connect_timeout,
+                          .should_abort = [this] { return is_stopping.load(); }};
+    const Result<Watcher::Poll> poll = watcher.poll(limit, reached);
     std::unique_lock lock(mutex);
-    if (look) {
-      view.learn_ends(look->ends);
-      view.answered(server, look->sight);
+    if (poll) {
+      view.record_timeline_ends(poll->ends);
+      view.on_poll_succeeded(server, poll->report);
     } else {
-      view.failed(server, look.error(), reached);
+      view.on_poll_failed(server, poll.error(), reached);
     }
     changed.notify_all();
     const Duration interval = is_open ? options.check_interval : kFirstInterval;
-    const MonoTime next = real_mono_now() + interval * (look ? 1 : kRest);
-    while (!is_stopping && real_mono_now() < next) {
-      changed.wait_for(lock, next - real_mono_now());
-    }
+    changed.wait_for(lock, interval * (poll ? 1 : kBackoffFactor),
+                     [this] { return is_stopping.load(); });
   }
 }
 
@@ -92,7 +92,7 @@ Result<std::unique_ptr<Cluster>> Cluster::open(const ClusterOptions& options) {
   if (addresses.empty()) return fail(Code::invalid_argument, "no servers are configured");
   if (addresses.size() > kMaxServers) {
     return fail(Code::invalid_argument,
-                "more than " + std::to_string(kMaxServers) + " servers in one cluster");
+                fmt::format("more than {} servers in one cluster", kMaxServers));
   }
   if (options.max_connections == 0 || options.check_interval <= Duration::zero()) {
     return fail(Code::invalid_argument,
@@ -113,13 +113,13 @@ ClusterStatus Cluster::health() const {
 }
 
 std::optional<Duration> Cluster::lag() const {
-  std::optional<Duration> most;
+  std::optional<Duration> highest;
   for (const ServerStatus& server : health().servers) {
     if (server.role == ServerRole::primary) continue;
     if (!server.lag) return std::nullopt;
-    most = std::max(most.value_or(Duration::zero()), *server.lag);
+    highest = std::max(highest.value_or(Duration::zero()), *server.lag);
   }
-  return most;
+  return highest;
 }
 
 bool Cluster::is_synchronized(Duration max_lag) const {
@@ -127,8 +127,8 @@ bool Cluster::is_synchronized(Duration max_lag) const {
   std::size_t standbys = 0;
   for (const ServerStatus& server : status.servers) {
     if (server.name == status.primary) continue;
-    const bool answers = server.health == Health::healthy || server.health == Health::degraded;
-    if (!answers || !server.lag || *server.lag > max_lag) return false;
+    const bool is_reachable = server.health == Health::healthy || server.health == Health::degraded;
+    if (!is_reachable || !server.lag || *server.lag > max_lag) return false;
     ++standbys;
   }
   return standbys > 0;

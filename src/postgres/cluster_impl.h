@@ -15,7 +15,7 @@
 
 namespace godwit::postgres {
 
-/// Each server needs a watcher thread.
+/// Maximum number of servers in a cluster. Each server needs a watcher thread.
 inline constexpr std::size_t kMaxServers = 32;
 
 /// State shared by all calls on a cluster. `mutex` guards `view`; each `Server` has its own lock.
@@ -26,6 +26,7 @@ struct Cluster::Impl {
 
   /// Starts the watcher threads and waits for the first results.
   void start();
+  /// Polls a server until the cluster is destroyed. Runs on that server's watcher thread.
   void watch(std::size_t server);
   [[nodiscard]] MonoTime deadline(Duration timeout) const {
     return real_mono_now() + (timeout > Duration::zero() ? timeout : options.timeout);

@@ -1,10 +1,10 @@
 #include "postgres/connection.h"
 
+#include <fmt/format.h>
 #include <libpq-fe.h>
 #include <poll.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <ctime>
 
 #include "postgres/errors.h"
@@ -15,29 +15,24 @@ namespace godwit::postgres {
 namespace {
 
 /// How often `WaitLimit::should_abort` is polled.
-constexpr Duration kSlice = std::chrono::milliseconds(50);
+constexpr Duration kAbortCheckInterval = std::chrono::milliseconds(50);
 /// Maximum reads of unsolicited data before an idle connection is discarded.
 constexpr int kMaxPendingReads = 10;
 /// libpq returns one null between results. More nulls mean that no results are pending.
 constexpr int kMaxNullResults = 2;
 
-/// Waits up to `at_most` for the socket. Returns false on timeout.
-bool poll_for(int socket, short events, Duration at_most) {
-  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(at_most);
-  const timespec wait{.tv_sec = seconds.count(), .tv_nsec = (at_most - seconds).count()};
+/// Waits up to `timeout` for the socket. Returns false on timeout.
+bool poll_for(int socket, short events, Duration timeout) {
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(timeout);
+  const timespec wait{.tv_sec = seconds.count(), .tv_nsec = (timeout - seconds).count()};
   pollfd watched{.fd = socket, .events = events, .revents = 0};
   return ::ppoll(&watched, 1, &wait, nullptr) != 0;
-}
-
-std::string trimmed(std::string text) {
-  while (text.ends_with('\n')) text.pop_back();
-  return text;
 }
 
 }  // namespace
 
 Result<std::unique_ptr<Connection>> Connection::open(const Address& address, Use use,
-                                                     const WaitLimit& patience, Reached& reached) {
+                                                     const WaitLimit& limit, Reached& reached) {
   reached = Reached::nobody;
   std::vector<const char*> keywords;
   std::vector<const char*> values;
@@ -55,20 +50,20 @@ Result<std::unique_ptr<Connection>> Connection::open(const Address& address, Use
   values.push_back(nullptr);
   std::unique_ptr<Connection> connection(
       new Connection(PQconnectStartParams(keywords.data(), values.data(), 0)));
-  GODWIT_CHECK(connection->finish_opening(patience, reached));
+  GODWIT_CHECK(connection->finish_opening(limit, reached));
   reached = Reached::server;
   connection->opened_ = real_mono_now();
-  GODWIT_CHECK(connection->greet(use, patience));
+  GODWIT_CHECK(connection->set_up_session(use, limit));
   return connection;
 }
 
 Connection::~Connection() { PQfinish(raw_); }
 
-Result<void> Connection::finish_opening(const WaitLimit& patience, Reached& reached) {
+Result<void> Connection::finish_opening(const WaitLimit& limit, Reached& reached) {
   PostgresPollingStatusType wanted = PGRES_POLLING_WRITING;
   bool is_connected = false;  // TCP alone does not count: a frozen server's kernel accepts too
   while (PQstatus(raw_) != CONNECTION_BAD) {
-    GODWIT_CHECK(await_socket(wanted == PGRES_POLLING_READING ? POLLIN : POLLOUT, patience));
+    GODWIT_CHECK(await_socket(wanted == PGRES_POLLING_READING ? POLLIN : POLLOUT, limit));
     wanted = PQconnectPoll(raw_);
     if (wanted == PGRES_POLLING_OK) return {};
     if (wanted == PGRES_POLLING_FAILED) break;
@@ -78,38 +73,37 @@ Result<void> Connection::finish_opening(const WaitLimit& patience, Reached& reac
   if (is_connected) reached = Reached::server;
   const Code code =
       PQconnectionNeedsPassword(raw_) == 1 ? Code::permission_denied : Code::unavailable;
-  return fail(code, trimmed(PQerrorMessage(raw_)));
+  return fail(code, trim_newlines(PQerrorMessage(raw_)));
 }
 
-Result<void> Connection::greet(Use use, const WaitLimit& patience) {
+Result<void> Connection::set_up_session(Use use, const WaitLimit& limit) {
   PQsetNoticeReceiver(raw_, &Connection::take_notice, this);
   if (PQenterPipelineMode(raw_) != 1) return lost("cannot enter pipeline mode");
   // Enable warnings, because one of them reports that a commit may be lost.
-  const std::string greeting =
+  const std::string setup_sql = fmt::format(
       "select pg_is_in_recovery()::int, system_identifier, bytes_per_wal_segment, "
       "set_config('client_min_messages', 'warning', false), "
-      "set_config('datestyle', 'ISO', false), set_config('intervalstyle', 'iso_8601', false)" +
-      std::string(use == Use::read ? ", set_config('default_transaction_read_only', 'on', false)"
-                                   : "") +
-      " from pg_control_system(), pg_control_init()";
-  std::vector<Statement> statements{{.sql = greeting}};
+      "set_config('datestyle', 'ISO', false), set_config('intervalstyle', 'iso_8601', false){} "
+      "from pg_control_system(), pg_control_init()",
+      use == Use::read ? ", set_config('default_transaction_read_only', 'on', false)" : "");
+  std::vector<Statement> statements{{.sql = setup_sql}};
   // Make the server abort a statement within a second after the client disconnects.
-  constexpr int kFirstWithCheck = 140000;
-  if (PQserverVersion(raw_) >= kFirstWithCheck) {
+  constexpr int kFirstVersionWithCheck = 140000;
+  if (PQserverVersion(raw_) >= kFirstVersionWithCheck) {
     statements.push_back({.sql = "set client_connection_check_interval = 1000"});
   }
-  const std::vector<Result<Rows>> answers = exchange(statements, patience);
-  GODWIT_TRY(const Rows rows, answers.front());
-  greeting_ = {.is_standby = number<int>(rows, 0) == 1,
-               .cluster = number<std::uint64_t>(rows, 1).value_or(0),
-               .segment_size = number<std::uint64_t>(rows, 2).value_or(0)};
+  const std::vector<Result<Rows>> results = exchange(statements, limit);
+  GODWIT_TRY(const Rows rows, results.front());
+  server_info_ = {.is_standby = number<int>(rows, 0) == 1,
+                  .cluster = number<std::uint64_t>(rows, 1).value_or(0),
+                  .segment_size = number<std::uint64_t>(rows, 2).value_or(0)};
   return {};
 }
 
 std::vector<Result<Rows>> Connection::exchange(const std::vector<Statement>& statements,
-                                               const WaitLimit& patience) {
+                                               const WaitLimit& limit) {
   sync_wait_cancelled_ = false;
-  std::vector<Result<Rows>> answers;
+  std::vector<Result<Rows>> results;
   std::size_t sent = 0;
   for (const Statement& statement : statements) {
     std::vector<const char*> values;
@@ -125,21 +119,21 @@ std::vector<Result<Rows>> Connection::exchange(const std::vector<Statement>& sta
     ++sent;
   }
   for (std::size_t i = 0; i < statements.size(); ++i) {
-    answers.push_back(i < sent ? take_result(patience) : lost("the connection was lost"));
+    results.push_back(i < sent ? take_result(limit) : lost("the connection was lost"));
   }
-  return answers;
+  return results;
 }
 
-Result<Rows> Connection::run(const Statement& statement, const WaitLimit& patience) {
-  return std::move(exchange({statement}, patience).front());
+Result<Rows> Connection::run(const Statement& statement, const WaitLimit& limit) {
+  return std::move(exchange({statement}, limit).front());
 }
 
-Result<Rows> Connection::take_result(const WaitLimit& patience) {
+Result<Rows> Connection::take_result(const WaitLimit& limit) {
   std::optional<Error> error;
   Rows rows;
   for (int gaps = 0; gaps <= kMaxNullResults;) {
     if (is_broken_) return lost("the connection was lost");
-    GODWIT_CHECK(await_result(patience));
+    GODWIT_CHECK(await_result(limit));
     const std::shared_ptr<PGresult> result(PQgetResult(raw_), &PQclear);
     if (!result) {
       ++gaps;
@@ -168,11 +162,11 @@ Result<Rows> Connection::take_result(const WaitLimit& patience) {
   return lost("the connection was lost");
 }
 
-Result<void> Connection::await_result(const WaitLimit& patience) {
+Result<void> Connection::await_result(const WaitLimit& limit) {
   while (PQisBusy(raw_) == 1) {
     const int left = PQflush(raw_);
     const auto events = static_cast<short>(left == 1 ? POLLIN | POLLOUT : POLLIN);
-    if (auto waited = await_socket(events, patience); !waited) {
+    if (auto waited = await_socket(events, limit); !waited) {
       is_broken_ = true;
       return fail(std::move(waited).error().with(Outcome::unknown));
     }
@@ -182,13 +176,13 @@ Result<void> Connection::await_result(const WaitLimit& patience) {
   return {};
 }
 
-Result<void> Connection::await_socket(short events, const WaitLimit& patience) {
+Result<void> Connection::await_socket(short events, const WaitLimit& limit) {
   for (;;) {
-    Duration wait = patience.deadline - real_mono_now();
+    Duration wait = limit.deadline - real_mono_now();
     if (wait <= Duration::zero()) return fail(Code::timed_out, "timed out waiting for the server");
-    if (patience.should_abort) {
-      if (patience.should_abort()) return fail(Code::unavailable, "the server stopped responding");
-      wait = std::min(wait, kSlice);
+    if (limit.should_abort) {
+      if (limit.should_abort()) return fail(Code::unavailable, "the server stopped responding");
+      wait = std::min(wait, kAbortCheckInterval);
     }
     if (poll_for(PQsocket(raw_), events, std::min<Duration>(wait, std::chrono::hours(1))))
       return {};
@@ -197,7 +191,7 @@ Result<void> Connection::await_socket(short events, const WaitLimit& patience) {
 
 std::unexpected<Error> Connection::lost(std::string_view what) {
   is_broken_ = true;
-  return fail(Error(Code::unavailable, trimmed(std::string(what))).with(Outcome::unknown));
+  return fail(Error(Code::unavailable, trim_newlines(std::string(what))).with(Outcome::unknown));
 }
 
 bool Connection::is_reusable() {

@@ -3,8 +3,6 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <optional>
-#include <string>
 #include <string_view>
 #include <vector>
 
@@ -43,14 +41,14 @@ class Connection {
   /// a standby may be promoted.
   struct ServerInfo {
     bool is_standby = false;
-    std::uint64_t cluster = 0;
+    std::uint64_t cluster = 0;       ///< the cluster's system identifier
     std::uint64_t segment_size = 0;  ///< WAL segment size in bytes
   };
 
   /// Connects to a server. `reached` reports whether the server responded.
   /// Errors: unavailable, timed_out, permission_denied (missing password), with libpq's message.
   [[nodiscard]] static Result<std::unique_ptr<Connection>> open(const Address& address, Use use,
-                                                                const WaitLimit& patience,
+                                                                const WaitLimit& limit,
                                                                 Reached& reached);
   Connection(Connection&&) = delete;
   ~Connection();
@@ -59,8 +57,8 @@ class Connection {
   /// the later ones. After a timeout or a lost connection, all outstanding statements fail with
   /// timed_out or unavailable and `Outcome::unknown`.
   [[nodiscard]] std::vector<Result<Rows>> exchange(const std::vector<Statement>& statements,
-                                                   const WaitLimit& patience);
-  [[nodiscard]] Result<Rows> run(const Statement& statement, const WaitLimit& patience);
+                                                   const WaitLimit& limit);
+  [[nodiscard]] Result<Rows> run(const Statement& statement, const WaitLimit& limit);
 
   /// Returns true if the connection is open and not in a transaction. Needs no round trip.
   [[nodiscard]] bool is_reusable();
@@ -68,21 +66,22 @@ class Connection {
   /// Returns true if, during the last exchange, PostgreSQL warned that a commit stopped waiting for
   /// its synchronous standbys.
   [[nodiscard]] bool was_sync_wait_cancelled() const { return sync_wait_cancelled_; }
-  [[nodiscard]] const ServerInfo& greeting() const { return greeting_; }
+  [[nodiscard]] const ServerInfo& server_info() const { return server_info_; }
   [[nodiscard]] MonoTime opened() const { return opened_; }
 
  private:
   explicit Connection(pg_conn* raw) : raw_(raw) {}
-  [[nodiscard]] Result<void> finish_opening(const WaitLimit& patience, Reached& reached);
-  [[nodiscard]] Result<void> greet(Use use, const WaitLimit& patience);
-  [[nodiscard]] Result<void> await_socket(short events, const WaitLimit& patience);
-  [[nodiscard]] Result<void> await_result(const WaitLimit& patience);
-  [[nodiscard]] Result<Rows> take_result(const WaitLimit& patience);
+  [[nodiscard]] Result<void> finish_opening(const WaitLimit& limit, Reached& reached);
+  /// Configures the session and reads `ServerInfo`.
+  [[nodiscard]] Result<void> set_up_session(Use use, const WaitLimit& limit);
+  [[nodiscard]] Result<void> await_socket(short events, const WaitLimit& limit);
+  [[nodiscard]] Result<void> await_result(const WaitLimit& limit);
+  [[nodiscard]] Result<Rows> take_result(const WaitLimit& limit);
   [[nodiscard]] std::unexpected<Error> lost(std::string_view what);
   static void take_notice(void* self, const pg_result* notice);
 
   pg_conn* raw_;
-  ServerInfo greeting_;
+  ServerInfo server_info_;
   MonoTime opened_{};
   bool sync_wait_cancelled_ = false;
   bool is_broken_ = false;

@@ -1,5 +1,7 @@
 #include "postgres/doctor.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <set>
 
@@ -91,13 +93,13 @@ void check_servers(const ClusterStatus& status, Findings& findings) {
 
 void check_copies(const ClusterStatus& status, const std::vector<ServerFacts>& servers,
                   Findings& findings) {
-  constexpr std::size_t kEnough = 3;
+  constexpr std::size_t kRecommendedCopies = 3;
   const std::size_t copies = status.servers.size();
-  add(findings, copies < kEnough,
+  add(findings, copies < kRecommendedCopies,
       {.id = "copies",
        .severity = copies < 2 ? Severity::problem : Severity::warning,
        .what = copies == 1 ? "there is one copy of the data"
-                           : "there are " + std::to_string(copies) + " copies of the data",
+                           : fmt::format("there are {} copies of the data", copies),
        .why = "a second failure while a server is being repaired can lose the data",
        .todo = "godwit pg add-replica"});
   std::set<std::string> addresses;
@@ -145,11 +147,11 @@ void check_slots(const ServerFacts& server, Findings& findings) {
         .id = "slot",
         .severity = is_lost ? Severity::problem : Severity::warning,
         .about = server.name,
-        .what = "the slot '" + name + "' is inactive and retains " + format_bytes(kept),
+        .what = fmt::format("the slot '{}' is inactive and retains {}", name, format_bytes(kept)),
         .why = "the retained WAL grows until the standby returns or the disk is full",
-        .todo = "start the standby, or select pg_drop_replication_slot('" + name + "')"};
+        .todo = fmt::format("start the standby, or select pg_drop_replication_slot('{}')", name)};
     if (is_lost) {
-      finding.what = "the slot '" + name + "' is lost";
+      finding.what = fmt::format("the slot '{}' is lost", name);
       finding.why = "the standby was unreachable for too long and can no longer catch up";
       finding.todo = "drop the slot, and recreate the standby: godwit pg add-replica";
     }
@@ -178,29 +180,27 @@ void check_durability(const ServerFacts& server, Findings& findings) {
 }
 
 void check_commits(const ServerFacts& server, Findings& findings) {
-  const Json& lowered = server.told["lowered"];
+  const auto lowered = server.told["lowered"].get<std::vector<std::string>>();
   const bool is_sync = !setting(server, "synchronous_standby_names").empty();
-  std::string who;
-  for (const Json& each : lowered) who += (who.empty() ? "" : "; ") + each.get<std::string>();
   add(findings, !lowered.empty(),
       {.id = "synchronous_commit",
        .severity = is_sync ? Severity::warning : Severity::advice,
        .about = server.name,
-       .what = "synchronous_commit is lowered: " + who,
+       .what = fmt::format("synchronous_commit is lowered: {}", fmt::join(lowered, "; ")),
        .why = "these commits can be lost in a failover, even with synchronous replication",
        .todo = "alter role ... reset synchronous_commit, unless the setting is intended"});
 }
 
 void check_readers(const ServerFacts& server, Findings& findings) {
-  constexpr long kLong = 5000;  // ms
+  constexpr long kMaxDelayMs = 5000;
   const long delay = number(server, "max_standby_streaming_delay");
   const std::string how_long =
       delay < 0 ? "indefinitely" : "for " + format_duration(std::chrono::milliseconds(delay));
-  add(findings, delay < 0 || delay > kLong,
+  add(findings, delay < 0 || delay > kMaxDelayMs,
       {.id = "readers",
        .severity = delay < 0 ? Severity::warning : Severity::advice,
        .about = server.name,
-       .what = "a query can delay replay " + how_long + " (max_standby_streaming_delay)",
+       .what = fmt::format("a query can delay replay {} (max_standby_streaming_delay)", how_long),
        .why = "a failover to this server can be delayed just as long",
        .todo = "alter system set max_standby_streaming_delay = '5s'; select pg_reload_conf()"});
 }
@@ -214,12 +214,12 @@ void check_manager(const std::vector<ServerFacts>& servers, Findings& findings) 
        .what = "no failover manager was detected",
        .why = "if the primary fails, an operator must promote a standby manually",
        .todo = "run Patroni, and test a failover each month"});
-  const auto blind = std::ranges::find_if(
+  const auto unprivileged = std::ranges::find_if(
       servers, [](const ServerFacts& server) { return !server.told.value("sees_all", false); });
-  add(findings, blind != servers.end(),
+  add(findings, unprivileged != servers.end(),
       {.id = "monitor",
        .severity = Severity::advice,
-       .about = blind == servers.end() ? "" : blind->name,
+       .about = unprivileged == servers.end() ? "" : unprivileged->name,
        .what = "this role is not a member of pg_monitor",
        .why = "for minutes after a failover, the standbys' timelines are unknown, so "
               "the primary serves all reads",
@@ -253,15 +253,13 @@ void check_access(const std::vector<ServerFacts>& servers, Findings& findings) {
                                   "pg_hba_file_rules(), to this role"});
       continue;
     }
-    std::string lines;
-    for (const std::string& line : trusting_lines(*rules, proxy_addresses(servers))) {
-      lines += (lines.empty() ? "" : "; ") + line;
-    }
+    const std::vector<std::string> lines = trusting_lines(*rules, proxy_addresses(servers));
     add(findings, !lines.empty(),
         {.id = "trust",
          .severity = Severity::warning,
          .about = server.name,
-         .what = "pg_hba.conf admits a proxy without a password: " + lines,
+         .what = fmt::format("pg_hba.conf admits a proxy without a password: {}",
+                             fmt::join(lines, "; ")),
          .why = "anyone who can connect to the proxy can log in",
          .todo = "replace trust with scram-sha-256, then select pg_reload_conf()"});
   }
@@ -269,12 +267,12 @@ void check_access(const std::vector<ServerFacts>& servers, Findings& findings) {
 
 Result<Json> facts_of(const Address& address, Duration timeout) {
   Reached reached{};
-  const WaitLimit patience{.deadline = real_mono_now() + timeout};
+  const WaitLimit limit{.deadline = real_mono_now() + timeout};
   GODWIT_TRY(const auto connection,
-             Connection::open(address, Connection::Use::read, patience, reached));
-  GODWIT_TRY(const Rows rows, connection->run({.sql = kFacts}, patience));
+             Connection::open(address, Connection::Use::read, limit, reached));
+  GODWIT_TRY(const Rows rows, connection->run({.sql = kFacts}, limit));
   Json facts = Json::parse(rows.at(0, 0).value_or("{}"));
-  const Result<Rows> access = connection->run({.sql = kAccess}, patience);
+  const Result<Rows> access = connection->run({.sql = kAccess}, limit);
   if (access) facts["access"] = Json::parse(access->at(0, 0).value_or("[]"));
   return facts;
 }

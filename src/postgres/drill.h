@@ -11,7 +11,7 @@ namespace godwit::postgres {
 
 struct DrillOptions {
   std::vector<std::string> servers;  ///< like `ClusterOptions::servers`; needs a superuser
-  Duration patience = std::chrono::minutes(2);  ///< timeout for a commit after the crash
+  Duration timeout = std::chrono::minutes(2);  ///< timeout for a commit after the crash
 };
 
 /// The effect of a failover on clients.

@@ -1,5 +1,6 @@
 #include "postgres/errors.h"
 
+#include <fmt/format.h>
 #include <libpq-fe.h>
 
 #include <array>
@@ -37,8 +38,6 @@ std::string field(const PGresult* result, int which) {
   return text == nullptr ? "" : text;
 }
 
-}  // namespace
-
 Code code_of(std::string_view state) {
   for (const Meaning& meaning : kMeanings) {
     if (state.starts_with(meaning.prefix)) return meaning.code;
@@ -46,22 +45,28 @@ Code code_of(std::string_view state) {
   return Code::invalid_argument;
 }
 
+}  // namespace
+
+std::string trim_newlines(std::string text) {
+  while (text.ends_with('\n')) text.pop_back();
+  return text;
+}
+
 Error error_of(const PGresult* result) {
   const std::string state = field(result, PG_DIAG_SQLSTATE);
   std::string text = field(result, PG_DIAG_MESSAGE_PRIMARY);
-  if (text.empty()) text = PQresultErrorMessage(result);
-  while (text.ends_with('\n')) text.pop_back();
+  text = trim_newlines(text.empty() ? PQresultErrorMessage(result) : text);
   const std::string detail = field(result, PG_DIAG_MESSAGE_DETAIL);
   if (!detail.empty()) text += ": " + detail;
-  if (!state.empty()) text += " (" + state + ")";
+  if (!state.empty()) text += fmt::format(" ({})", state);
   Error error(state.empty() ? Code::unavailable : code_of(state), std::move(text));
   // Serialization failures and deadlocks may succeed on retry.
   if (state.starts_with("40")) error = std::move(error).with(Retry::later);
   return std::move(error).with_hint(field(result, PG_DIAG_MESSAGE_HINT));
 }
 
-bool says(const Error& error, std::string_view state) {
-  return error.message().ends_with("(" + std::string(state) + ")");
+bool has_sqlstate(const Error& error, std::string_view state) {
+  return error.message().ends_with(fmt::format("({})", state));
 }
 
 }  // namespace godwit::postgres

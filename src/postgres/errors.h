@@ -1,5 +1,6 @@
 #pragma once
 
+#include <string>
 #include <string_view>
 
 #include "base/result.h"
@@ -11,10 +12,10 @@ namespace godwit::postgres {
 /// Converts a failed result to an Error with PostgreSQL's message, ending in the SQLSTATE.
 [[nodiscard]] Error error_of(const pg_result* result);
 
-/// Maps a SQLSTATE to an error code.
-[[nodiscard]] Code code_of(std::string_view state);
+/// Removes the trailing newlines from a message.
+[[nodiscard]] std::string trim_newlines(std::string text);
 
 /// Returns true if an error from `error_of` has the SQLSTATE `state`, such as "25006".
-[[nodiscard]] bool says(const Error& error, std::string_view state);
+[[nodiscard]] bool has_sqlstate(const Error& error, std::string_view state);
 
 }  // namespace godwit::postgres

@@ -29,20 +29,20 @@ class WalHistory {
   /// Returns the time up to which a standby at `position` has all writes, or nullopt if `position`
   /// precedes the first sample.
   [[nodiscard]] std::optional<MonoTime> time_at(std::uint64_t position) const;
-  [[nodiscard]] bool is_empty() const { return moments_.empty(); }
+  [[nodiscard]] bool is_empty() const { return samples_.empty(); }
   /// These three accessors require a non-empty history.
-  [[nodiscard]] MonoTime first_time() const { return moments_.front().when; }
-  [[nodiscard]] MonoTime last_time() const { return moments_.back().when; }
-  [[nodiscard]] std::uint64_t last_position() const { return moments_.back().position; }
+  [[nodiscard]] MonoTime first_time() const { return samples_.front().when; }
+  [[nodiscard]] MonoTime last_time() const { return samples_.back().when; }
+  [[nodiscard]] std::uint64_t last_position() const { return samples_.back().position; }
 
  private:
-  struct Moment {
+  struct Sample {
     MonoTime when;
     std::uint64_t position = 0;
   };
   void thin_out();
 
-  std::vector<Moment> moments_;
+  std::vector<Sample> samples_;
 };
 
 }  // namespace godwit::postgres

@@ -9,20 +9,10 @@ double milliseconds(Duration duration) {
   return std::chrono::duration<double, std::milli>(duration).count();
 }
 
-/// Duplicates the core's names for `Health`, because this library does not link the core.
-std::string_view name_of(Health health) {
-  switch (health) {
-    case Health::healthy: return "healthy";
-    case Health::degraded: return "degraded";
-    case Health::unhealthy: return "unhealthy";
-    default: return "unknown";
-  }
-}
-
 nlohmann::ordered_json to_object(const ServerStatus& server) {
   nlohmann::ordered_json json{{"name", server.name},
                               {"role", to_string(server.role)},
-                              {"health", name_of(server.health)},
+                              {"health", to_string(server.health)},
                               {"why", server.why},
                               {"timeline", server.timeline},
                               {"position", server.position},

@@ -1,4 +1,6 @@
 // The read path of Cluster.
+#include <fmt/format.h>
+
 #include "postgres/cluster_impl.h"
 #include "postgres/errors.h"
 #include "postgres/number.h"
@@ -11,6 +13,7 @@ constexpr Duration kWaitForStandby = std::chrono::milliseconds(6);
 constexpr Duration kFirstPause = std::chrono::microseconds(100);
 constexpr Duration kMaxPause = std::chrono::milliseconds(50);
 
+/// Reads a standby's replay position and timeline.
 /// Must run as a separate statement before the read. A statement's snapshot is taken at its start,
 /// so a position read in the same statement could be newer than the snapshot.
 constexpr Statement kReplayed{.sql =
@@ -18,12 +21,13 @@ constexpr Statement kReplayed{.sql =
                                   " (select 1) one left join pg_stat_wal_receiver on true"};
 
 /// Returns true if the error is specific to one server, so the read can be retried on another.
-bool is_of_server(const Error& error) {
+bool is_server_specific(const Error& error) {
   switch (error.code()) {
     case Code::unavailable:
     case Code::throttled:
     case Code::corrupted: return true;
-    default: return says(error, "40001") || says(error, "40P01");  // recovery conflict
+    default:
+      return has_sqlstate(error, "40001") || has_sqlstate(error, "40P01");  // recovery conflict
   }
 }
 
@@ -44,14 +48,14 @@ class Cluster::Reading {
     for (;;) {
       GODWIT_TRY(const std::optional<Choice> choice, choose());
       if (!choice) continue;
-      Result<std::optional<Rows>> answer = ask(*choice);
-      if (answer && *answer) return **std::move(answer);
-      if (answer) {
+      Result<std::optional<Rows>> result = read_from(*choice);
+      if (result && *result) return **std::move(result);
+      if (result) {
         pause();
         continue;
       }
-      Error error = std::move(answer).error().with(Outcome::not_applied);
-      if (!is_of_server(error)) return fail(std::move(error));
+      Error error = std::move(result).error().with(Outcome::not_applied);
+      if (!is_server_specific(error)) return fail(std::move(error));
       has_failed_[choice->server] = true;
       last_error_ = std::move(error);
     }
@@ -69,16 +73,16 @@ class Cluster::Reading {
     const MonoTime now = real_mono_now();
     if (options_.token) GODWIT_CHECK(cluster_.view.check(*options_.token));
     const Duration left = deadline_ - now;
-    if (left <= Duration::zero()) return nobody(cluster_.view.primary(now));
+    if (left <= Duration::zero()) return no_server_error(cluster_.view.primary(now));
     const bool is_in_time = !options_.token || now < standby_until_;
     if (is_in_time) {
       if (const auto found = next_standby(now, Wanted::fresh)) return Choice{*found, true};
     }
     const Result<std::size_t> primary = cluster_.view.primary(now);
-    if (primary && may_ask_primary(*primary)) return Choice{*primary, false};
+    if (primary && may_read_primary(*primary)) return Choice{*primary, false};
     const Wanted wanted = options_.max_lag ? Wanted::fresh : Wanted::usable;
     if (const auto found = next_standby(now, wanted)) return Choice{*found, true};
-    if (!cluster_.view.has_seen_primary()) return nobody(primary);
+    if (!cluster_.view.has_seen_primary()) return no_server_error(primary);
     // No server is usable. Wait for the next poll, then retry them all.
     cluster_.changed.wait_for(lock, std::min(left, kMaxPause));
     has_failed_.assign(has_failed_.size(), false);
@@ -101,49 +105,51 @@ class Cluster::Reading {
   }
 
   /// Excludes a former primary whose timeline is older than the token's.
-  bool may_ask_primary(std::size_t primary) const {
+  bool may_read_primary(std::size_t primary) const {
     const bool is_new_enough =
-        !options_.token || cluster_.view.sight(primary)->timeline >= options_.token->timeline;
+        !options_.token || cluster_.view.report(primary)->timeline >= options_.token->timeline;
     return !has_failed_[primary] && is_new_enough;
   }
 
-  std::unexpected<Error> nobody(const Result<std::size_t>& primary) {
+  /// Returns the error for a read that no server can serve.
+  std::unexpected<Error> no_server_error(const Result<std::size_t>& primary) {
     if (last_error_) return fail(*std::move(last_error_));
-    const std::string who =
+    const std::string problem =
         options_.token ? "no standby has this write yet" : "no standby can serve the read";
-    if (primary) return fail(Code::unavailable, who + ", and the primary is unavailable");
-    return fail(Code::unavailable, who + ", and " + primary.error().message());
+    if (primary) return fail(Code::unavailable, problem + ", and the primary is unavailable");
+    return fail(Code::unavailable, fmt::format("{}, and {}", problem, primary.error().message()));
   }
 
   /// Runs the read. Returns nullopt if the standby has not replayed the token's write yet.
-  Result<std::optional<Rows>> ask(const Choice& choice) {
-    const WaitLimit patience{.deadline = deadline_, .should_abort = [this, &choice] {
-                               const std::scoped_lock lock(cluster_.mutex);
-                               return cluster_.view.is_silent(choice.server, real_mono_now());
-                             }};
+  Result<std::optional<Rows>> read_from(const Choice& choice) {
+    const WaitLimit limit{.deadline = deadline_, .should_abort = [this, &choice] {
+                            const std::scoped_lock lock(cluster_.mutex);
+                            return cluster_.view.is_silent(choice.server, real_mono_now());
+                          }};
     GODWIT_TRY(Server::Lease lease,
-               cluster_.servers[choice.server]->lease(Connection::Use::read, patience));
-    if (choice.is_standby && options_.token && !was_seen_to_have_it(choice.server, *lease)) {
-      GODWIT_TRY(const Rows replayed, lease->run(kReplayed, patience));
-      if (!has_it(choice.server, replayed)) return std::optional<Rows>();
+               cluster_.servers[choice.server]->lease(Connection::Use::read, limit));
+    if (choice.is_standby && options_.token && !was_polled_past_token(choice.server, *lease)) {
+      GODWIT_TRY(const Rows replayed, lease->run(kReplayed, limit));
+      if (!has_replayed_token(choice.server, replayed)) return std::optional<Rows>();
     }
-    GODWIT_TRY(Rows rows, lease->run(statement_, patience));
+    GODWIT_TRY(Rows rows, lease->run(statement_, limit));
     return std::optional<Rows>(std::move(rows));
   }
 
   /// Returns true if the watcher saw the standby pass the token after `connection` was opened.
   /// Older observations are invalid because a restart can move a standby backwards.
-  bool was_seen_to_have_it(std::size_t server, const Connection& connection) const {
+  bool was_polled_past_token(std::size_t server, const Connection& connection) const {
     const std::scoped_lock lock(cluster_.mutex);
-    const PollResult* sight = cluster_.view.sight(server);
-    return sight != nullptr && sight->asked > connection.opened() &&
-           cluster_.view.has(*options_.token, sight->timeline, sight->position);
+    const PollResult* report = cluster_.view.report(server);
+    return report != nullptr && report->polled_at > connection.opened() &&
+           cluster_.view.has(*options_.token, report->timeline, report->position);
   }
 
-  bool has_it(std::size_t server, const Rows& replayed) const {
+  /// Returns true if the result of `kReplayed` shows that the standby has the token's write.
+  bool has_replayed_token(std::size_t server, const Rows& replayed) const {
     const std::scoped_lock lock(cluster_.mutex);
-    const PollResult* sight = cluster_.view.sight(server);
-    const std::uint32_t seen = sight == nullptr ? 0 : sight->timeline;
+    const PollResult* report = cluster_.view.report(server);
+    const std::uint32_t seen = report == nullptr ? 0 : report->timeline;
     return cluster_.view.has(*options_.token, number<std::uint32_t>(replayed, 1).value_or(seen),
                              number<std::uint64_t>(replayed, 0).value_or(0));
   }
@@ -168,7 +174,7 @@ Result<Rows> Cluster::read(std::string_view sql, const Values& parameters,
                            const ReadOptions& options) {
   const Statement statement{.sql = sql, .parameters = &parameters};
   Result<Rows> rows = Reading(*impl_, statement, options).run();
-  if (rows || !says(rows.error(), "25006")) return rows;
+  if (rows || !has_sqlstate(rows.error(), "25006")) return rows;
   return fail(std::move(rows).error().with_hint("use write() for statements that modify data"));
 }
 

@@ -1,28 +1,31 @@
 #include "postgres/server.h"
 
+#include <fmt/format.h>
+
 #include "world/real/real_clock.h"
 
 namespace godwit::postgres {
 
-Result<Server::Lease> Server::lease(Connection::Use use, const WaitLimit& patience) {
-  GODWIT_CHECK(wait_for_place(patience));
+Result<Server::Lease> Server::lease(Connection::Use use, const WaitLimit& limit) {
+  GODWIT_CHECK(acquire_slot(limit));
   while (std::unique_ptr<Connection> kept = take_idle(use)) {
     if (kept->is_reusable()) return Lease(*this, use, std::move(kept));
   }
   Reached reached{};
-  Result<std::unique_ptr<Connection>> opened = Connection::open(address_, use, patience, reached);
+  Result<std::unique_ptr<Connection>> opened = Connection::open(address_, use, limit, reached);
   if (opened) return Lease(*this, use, *std::move(opened));
-  leave_place();
+  release_slot();
   return fail(std::move(opened).error().with(Outcome::not_applied));
 }
 
-Result<void> Server::wait_for_place(const WaitLimit& patience) {
+Result<void> Server::acquire_slot(const WaitLimit& limit) {
   std::unique_lock lock(mutex_);
   while (in_use_ == max_connections_) {
-    const Duration left = patience.deadline - real_mono_now();
-    if (left <= Duration::zero() || left_.wait_for(lock, left) == std::cv_status::timeout) {
-      return fail(Error(Code::timed_out, "all " + std::to_string(max_connections_) +
-                                             " connections to " + address_.name + " are in use")
+    const Duration left = limit.deadline - real_mono_now();
+    if (left <= Duration::zero() ||
+        slot_released_.wait_for(lock, left) == std::cv_status::timeout) {
+      return fail(Error(Code::timed_out, fmt::format("all {} connections to {} are in use",
+                                                     max_connections_, address_.name))
                       .with_hint("raise max_connections"));
     }
   }
@@ -39,21 +42,22 @@ std::unique_ptr<Connection> Server::take_idle(Connection::Use use) {
   return last;
 }
 
-void Server::take_back(Connection::Use use, std::unique_ptr<Connection> connection) {
-  if (!connection->is_reusable()) connection.reset();
-  {
+void Server::put_back(Connection::Use use, std::unique_ptr<Connection> connection) {
+  if (connection->is_reusable()) {
     const std::scoped_lock lock(mutex_);
-    if (connection) idle(use).push_back(std::move(connection));
+    idle(use).push_back(std::move(connection));
+  } else {
+    connection.reset();
   }
-  leave_place();
+  release_slot();
 }
 
-void Server::leave_place() {
+void Server::release_slot() {
   {
     const std::scoped_lock lock(mutex_);
     --in_use_;
   }
-  left_.notify_one();
+  slot_released_.notify_one();
 }
 
 }  // namespace godwit::postgres

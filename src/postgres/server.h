@@ -26,10 +26,13 @@ class Server {
     Lease(Lease&& other) noexcept = default;
     Lease& operator=(Lease&&) = delete;
     ~Lease() {
-      if (connection_) server_->take_back(use_, std::move(connection_));
+      if (connection_) server_->put_back(use_, std::move(connection_));
     }
     /// Closes the connection instead of returning it.
-    void discard() { server_->end(std::move(connection_)); }
+    void discard() {
+      connection_.reset();
+      server_->release_slot();
+    }
     [[nodiscard]] const Server& server() const { return *server_; }
     [[nodiscard]] Connection* operator->() const { return connection_.get(); }
     [[nodiscard]] Connection& operator*() const { return *connection_; }
@@ -42,19 +45,15 @@ class Server {
 
   /// Reuses or opens a connection, waiting while all `max_connections` are in use.
   /// Errors: timed_out, and those of `Connection::open`.
-  [[nodiscard]] Result<Lease> lease(Connection::Use use, const WaitLimit& patience);
+  [[nodiscard]] Result<Lease> lease(Connection::Use use, const WaitLimit& limit);
   [[nodiscard]] const Address& address() const { return address_; }
 
  private:
-  void end(std::unique_ptr<Connection> connection) {
-    connection.reset();
-    leave_place();
-  }
   using Idle = std::vector<std::unique_ptr<Connection>>;
-  void take_back(Connection::Use use, std::unique_ptr<Connection> connection);
-  [[nodiscard]] Result<void> wait_for_place(const WaitLimit& patience);
+  void put_back(Connection::Use use, std::unique_ptr<Connection> connection);
+  [[nodiscard]] Result<void> acquire_slot(const WaitLimit& limit);
   [[nodiscard]] std::unique_ptr<Connection> take_idle(Connection::Use use);
-  void leave_place();
+  void release_slot();
   [[nodiscard]] Idle& idle(Connection::Use use) {
     return use == Connection::Use::read ? readers_ : writers_;
   }
@@ -62,7 +61,7 @@ class Server {
   const Address address_;
   const std::size_t max_connections_;
   std::mutex mutex_;
-  std::condition_variable left_;
+  std::condition_variable slot_released_;  ///< notified when `in_use_` falls
   std::size_t in_use_ = 0;
   Idle readers_;  ///< most recently used last
   Idle writers_;

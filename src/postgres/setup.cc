@@ -1,6 +1,7 @@
 #include "postgres/setup.h"
 
 #include <fcntl.h>
+#include <fmt/format.h>
 #include <netinet/in.h>
 #include <spawn.h>
 #include <sys/socket.h>
@@ -13,10 +14,10 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "postgres/connection.h"
 #include "world/real/real_clock.h"
 
@@ -45,10 +46,22 @@ max_standby_streaming_delay = 5s  # maximum time that a query can delay replay a
 #   grant pg_monitor to APPLICATION;   -- lets reads use the standbys after a failover
 )";
 
+constexpr std::string_view kForStandby =
+    "# postgresql.conf of the standby '{name}', in addition to `godwit pg config primary`. An empty"
+    R"(
+# file standby.signal in the data directory makes the server a standby.
+primary_conninfo = 'host={primary} port=5432 user=replicator application_name={name}'
+primary_slot_name = '{name}'
+
+# Create the slot once, on the primary, before the standby starts:
+#   select pg_create_physical_replication_slot('{name}', true);
+)";
+
 /// Runs a query and returns its first value, or "".
-Result<std::string> ask(Connection& primary, std::string_view sql, const Values& parameters = {}) {
-  const WaitLimit patience{.deadline = real_mono_now() + kResponseTimeout};
-  GODWIT_TRY(const Rows rows, primary.run({.sql = sql, .parameters = &parameters}, patience));
+Result<std::string> query_value(Connection& primary, std::string_view sql,
+                                const Values& parameters = {}) {
+  const WaitLimit limit{.deadline = real_mono_now() + kResponseTimeout};
+  GODWIT_TRY(const Rows rows, primary.run({.sql = sql, .parameters = &parameters}, limit));
   return rows.size() == 0 ? "" : std::string(rows.at(0, 0).value_or(""));
 }
 
@@ -86,11 +99,11 @@ std::string major_version_of(const std::string& program) {
   std::array<int, 2> pipe{};
   if (::pipe2(pipe.data(), O_CLOEXEC | O_NONBLOCK) != 0) return "";
   std::string line(kMaxLineLength, '\0');
-  const bool has_answered = run_program(program, {"--version"}, "", pipe[1]).has_value() &&
-                            ::read(pipe[0], line.data(), line.size()) > 0;
+  const bool has_output = run_program(program, {"--version"}, "", pipe[1]).has_value() &&
+                          ::read(pipe[0], line.data(), line.size()) > 0;
   ::close(pipe[0]);
   ::close(pipe[1]);
-  if (!has_answered || !line.contains(kBefore)) return "";
+  if (!has_output || !line.contains(kBefore)) return "";
   line.erase(0, line.find(kBefore) + kBefore.size());
   return line.substr(0, line.find_first_not_of("0123456789"));
 }
@@ -98,32 +111,33 @@ std::string major_version_of(const std::string& program) {
 std::vector<std::string> program_directories(const NewReplica& replica,
                                              const std::string& version) {
   if (!replica.programs.empty()) return {replica.programs};
-  std::vector<std::string> places;
-  std::istringstream path(replica.search_path);
-  for (std::string each; std::getline(path, each, ':');) {
-    if (!each.empty()) places.push_back(each);
+  std::vector<std::string> directories;
+  for (const std::string_view directory : godwit::split(replica.search_path, ':')) {
+    if (!directory.empty()) directories.emplace_back(directory);
   }
-  places.insert(places.end(),
-                {"/usr/lib/postgresql/" + version + "/bin", "/usr/pgsql-" + version + "/bin",
-                 "/usr/local/pgsql/bin", "/usr/local/bin", "/usr/bin"});
-  return places;
+  directories.insert(directories.end(), {fmt::format("/usr/lib/postgresql/{}/bin", version),
+                                         fmt::format("/usr/pgsql-{}/bin", version),
+                                         "/usr/local/pgsql/bin", "/usr/local/bin", "/usr/bin"});
+  return directories;
 }
 
 /// Finds the binaries of the primary's major version, the only one that can start the copy.
 Result<std::string> find_programs(const NewReplica& replica, const std::string& version) {
-  for (const std::string& place : program_directories(replica, version)) {
-    if (replica.starts && major_version_of(place + "/pg_ctl") != version) continue;
-    if (major_version_of(place + "/pg_basebackup") == version) return place;
+  for (const std::string& directory : program_directories(replica, version)) {
+    if (replica.starts && major_version_of(directory + "/pg_ctl") != version) continue;
+    if (major_version_of(directory + "/pg_basebackup") == version) return directory;
   }
   const std::string where = replica.programs.empty() ? "here" : "in " + replica.programs;
-  return fail(Error(Code::invalid_argument,
-                    "the primary runs PostgreSQL " + version + ", which is not installed " + where)
-                  .with_hint("apt install postgresql-" + version + ", or --programs DIRECTORY"));
+  return fail(
+      Error(
+          Code::invalid_argument,
+          fmt::format("the primary runs PostgreSQL {}, which is not installed {}", version, where))
+          .with_hint(fmt::format("apt install postgresql-{}, or --programs DIRECTORY", version)));
 }
 
 Result<void> check_port(const NewReplica& replica, Connection& primary) {
   if (!replica.starts) return {};
-  GODWIT_TRY(const std::string of_primary, ask(primary, "select current_setting('port')"));
+  GODWIT_TRY(const std::string of_primary, query_value(primary, "select current_setting('port')"));
   const std::uint16_t port = replica.port.value_or(
       static_cast<std::uint16_t>(std::strtoul(of_primary.c_str(), nullptr, 10)));
   const int probe = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -139,7 +153,7 @@ Result<void> check_port(const NewReplica& replica, Connection& primary) {
       errno == EADDRINUSE;
   ::close(probe);
   if (!is_taken) return {};
-  return fail(Error(Code::precondition_failed, "port " + std::to_string(port) + " is in use here")
+  return fail(Error(Code::precondition_failed, fmt::format("port {} is in use here", port))
                   .with_hint("nothing was written; choose another --port"));
 }
 
@@ -154,43 +168,45 @@ Result<void> check_directory(const NewReplica& replica) {
 }
 
 Result<void> check_name(const std::string& name) {
-  const bool is_fine = !name.empty() && name.size() <= kMaxSlotNameLength &&
-                       std::ranges::all_of(name, [](unsigned char c) {
-                         return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_';
-                       });
-  if (is_fine) return {};
+  const bool is_valid = !name.empty() && name.size() <= kMaxSlotNameLength &&
+                        std::ranges::all_of(name, [](unsigned char c) {
+                          return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_';
+                        });
+  if (is_valid) return {};
   return fail(Code::invalid_argument,
-              "'" + name + "' is not a valid slot name: use a-z, 0-9 and _");
+              fmt::format("'{}' is not a valid slot name: use a-z, 0-9 and _", name));
 }
 
-Result<void> check_room(const NewReplica& replica, Connection& primary) {
+Result<void> check_disk_space(const NewReplica& replica, Connection& primary) {
   // Add 10% for the WAL written during the copy.
-  GODWIT_TRY(const std::string size,
-             ask(primary, "select (sum(pg_database_size(oid)) * 1.1)::bigint from pg_database"));
+  GODWIT_TRY(
+      const std::string size,
+      query_value(primary, "select (sum(pg_database_size(oid)) * 1.1)::bigint from pg_database"));
   const std::uint64_t needed = std::strtoull(size.c_str(), nullptr, 10);
-  fs::path place = fs::absolute(replica.directory);
+  fs::path directory = fs::absolute(replica.directory);
   std::error_code error;
-  while (!fs::exists(place, error) && place.has_relative_path()) place = place.parent_path();
-  const fs::space_info space = fs::space(place, error);
+  while (!fs::exists(directory, error) && directory.has_relative_path())
+    directory = directory.parent_path();
+  const fs::space_info space = fs::space(directory, error);
   if (error || space.available >= needed) return {};
-  return fail(Error(Code::no_space, "the copy needs " + format_bytes(needed) + ", but only " +
-                                        format_bytes(space.available) + " is free at " +
-                                        place.string())
+  return fail(Error(Code::no_space, fmt::format("the copy needs {}, but only {} is free at {}",
+                                                format_bytes(needed), format_bytes(space.available),
+                                                directory.string()))
                   .with_hint("nothing was written"));
 }
 
 Result<void> check_primary(const NewReplica& replica, Connection& primary) {
-  if (primary.greeting().is_standby) {
+  if (primary.server_info().is_standby) {
     return fail(Error(Code::invalid_argument, "this server is a standby")
                     .with_hint("give the address of the primary, which holds the slots"));
   }
-  GODWIT_TRY(
-      const std::string slot,
-      ask(primary, "select 1 from pg_replication_slots where slot_name = $1", {replica.name}));
+  GODWIT_TRY(const std::string slot,
+             query_value(primary, "select 1 from pg_replication_slots where slot_name = $1",
+                         {replica.name}));
   if (slot.empty()) return {};
-  return fail(
-      Error(Code::precondition_failed, "the primary already has a slot '" + replica.name + "'")
-          .with_hint("choose another --name, or drop the slot if its standby was removed"));
+  return fail(Error(Code::precondition_failed,
+                    fmt::format("the primary already has a slot '{}'", replica.name))
+                  .with_hint("choose another --name, or drop the slot if its standby was removed"));
 }
 
 /// Lists the operator's remaining steps. Call before `complete_settings` creates the missing files.
@@ -208,7 +224,7 @@ Result<std::vector<std::string>> advice_for(const NewReplica& replica, Connectio
         replica.directory);
   }
   GODWIT_TRY(const std::string limit,
-             ask(primary, "select current_setting('max_slot_wal_keep_size', true)"));
+             query_value(primary, "select current_setting('max_slot_wal_keep_size', true)"));
   if (limit == "-1") {
     advice.emplace_back(
         "While the copy is offline, its slot can fill the primary's disk. Set a limit on the "
@@ -226,11 +242,11 @@ Result<void> complete_settings(const NewReplica& replica, Connection& primary) {
   if (!fs::exists(own, error)) {
     // A standby's limits must be at least as high as the primary's.
     GODWIT_TRY(const std::string settings,
-               ask(primary,
-                   "select string_agg(name || ' = ' || setting, e'\\n') from pg_settings "
-                   "where name in ('max_connections', 'max_worker_processes', "
-                   "'max_wal_senders', 'max_prepared_transactions', "
-                   "'max_locks_per_transaction', 'port')"));
+               query_value(primary,
+                           "select string_agg(name || ' = ' || setting, e'\\n') from pg_settings "
+                           "where name in ('max_connections', 'max_worker_processes', "
+                           "'max_wal_senders', 'max_prepared_transactions', "
+                           "'max_locks_per_transaction', 'port')"));
     std::ofstream(own) << "# Written by godwit pg add-replica.\n" << settings << "\n";
   }
   const std::string access = replica.directory + "/pg_hba.conf";
@@ -253,11 +269,12 @@ Result<void> start(const NewReplica& replica, const std::string& programs, Conne
       {"-D", replica.directory, "-l", replica.directory + "/startup.log", "-s", "-w", "start"}));
   const MonoTime deadline = real_mono_now() + kResponseTimeout;
   while (real_mono_now() < deadline) {
-    GODWIT_TRY(const std::string follows,
-               ask(primary,
-                   "select case when exists (select from pg_replication_slots where "
-                   "slot_name = $1 and active) then 1 else (select 0 from pg_sleep(0.2)) end",
-                   {replica.name}));
+    GODWIT_TRY(
+        const std::string follows,
+        query_value(primary,
+                    "select case when exists (select from pg_replication_slots where "
+                    "slot_name = $1 and active) then 1 else (select 0 from pg_sleep(0.2)) end",
+                    {replica.name}));
     if (follows == "1") return {};
   }
   return fail(Code::unavailable, "the standby started but is not streaming from the primary");
@@ -265,26 +282,17 @@ Result<void> start(const NewReplica& replica, const std::string& programs, Conne
 
 /// The copy may have taken hours, so it is kept if the standby fails to start.
 std::string hint_after_failed_start(const NewReplica& replica) {
-  return "see " + replica.directory +
-         "/startup.log. The copy and its slot are kept: fix the problem and "
-         "start the copy with pg_ctl, or remove the copy and run on the primary: select "
-         "pg_drop_replication_slot('" +
-         replica.name + "')";
+  return fmt::format(
+      "see {}/startup.log. The copy and its slot are kept: fix the problem and start the copy with "
+      "pg_ctl, or remove the copy and run on the primary: select pg_drop_replication_slot('{}')",
+      replica.directory, replica.name);
 }
 
 }  // namespace
 
 std::string settings_for(ServerRole role, const Link& link) {
   if (role != ServerRole::standby) return std::string(kForPrimary);
-  return "# postgresql.conf of the standby '" + link.name +
-         "', in addition to `godwit pg config primary`. An empty\n"
-         "# file standby.signal in the data directory makes the server a standby.\n"
-         "primary_conninfo = 'host=" +
-         link.primary + " port=5432 user=replicator application_name=" + link.name + "'\n" +
-         "primary_slot_name = '" + link.name + "'\n\n" +
-         "# Create the slot once, on the primary, before the standby starts:\n"
-         "#   select pg_create_physical_replication_slot('" +
-         link.name + "', true);\n";
+  return fmt::format(kForStandby, fmt::arg("name", link.name), fmt::arg("primary", link.primary));
 }
 
 Result<std::vector<std::string>> add_replica(const NewReplica& replica) {
@@ -301,31 +309,26 @@ Result<std::vector<std::string>> add_replica(const NewReplica& replica) {
   // libpq defaults to the role's name, but a replication role has no database of that name.
   if (!is_given(source, "dbname")) source.set("dbname", "postgres");
   Reached reached{};
-  const WaitLimit patience{.deadline = real_mono_now() + kResponseTimeout};
-  GODWIT_TRY(const auto primary,
-             Connection::open(source, Connection::Use::write, patience, reached));
+  const WaitLimit limit{.deadline = real_mono_now() + kResponseTimeout};
+  GODWIT_TRY(const auto primary, Connection::open(source, Connection::Use::write, limit, reached));
   GODWIT_CHECK(check_primary(replica, *primary));
-  GODWIT_CHECK(check_room(replica, *primary));
+  GODWIT_CHECK(check_disk_space(replica, *primary));
   GODWIT_TRY(const std::string version,
-             ask(*primary, "select current_setting('server_version_num')::int / 10000"));
+             query_value(*primary, "select current_setting('server_version_num')::int / 10000"));
   GODWIT_TRY(const std::string programs, find_programs(replica, version));
   GODWIT_CHECK(check_port(replica, *primary));
 
-  GODWIT_CHECK(
-      ask(*primary, "select pg_create_physical_replication_slot($1, true)", {replica.name}));
+  GODWIT_CHECK(query_value(*primary, "select pg_create_physical_replication_slot($1, true)",
+                           {replica.name}));
   source.set("application_name", replica.name);
-  std::vector<std::string> copy{"-d",  source.connection_string(),
-                                "-D",  replica.directory,
-                                "-S",  replica.name,
-                                "-X",  "stream",
-                                "-R",  "-c",
-                                "fast"};
+  const std::string login = source.connection_string();
+  std::vector<std::string> copy{"-d", login, "-D", replica.directory, "-S", replica.name};
+  copy.insert(copy.end(), {"-X", "stream", "-R", "-c", "fast"});
   if (replica.shows_progress) copy.emplace_back("-P");
-  if (Result<void> copied =
-          run_program(programs + "/pg_basebackup", copy, source.setting("password"));
-      !copied) {
+  Result<void> copied = run_program(programs + "/pg_basebackup", copy, source.setting("password"));
+  if (!copied) {
     // Drop the slot, which would otherwise retain WAL forever.
-    (void)ask(*primary, "select pg_drop_replication_slot($1)", {replica.name});
+    (void)query_value(*primary, "select pg_drop_replication_slot($1)", {replica.name});
     return fail(std::move(copied).error());
   }
   GODWIT_TRY(std::vector<std::string> advice, advice_for(replica, *primary));

@@ -1,6 +1,7 @@
 #include "postgres/token.h"
 
-#include <array>
+#include <fmt/format.h>
+
 #include <charconv>
 
 #include "base/result.h"
@@ -13,6 +14,7 @@ constexpr std::uint64_t kPage = 8192;
 constexpr std::uint64_t kHeader = 24;         // WAL page header
 constexpr std::uint64_t kSegmentHeader = 40;  // header of a segment's first page
 
+/// Consumes a number and the delimiter `end` from `text`; '\0' means the end of the text.
 template <class T>
 bool read_number(std::string_view& text, T& value, int base, char end) {
   const auto [rest, error] = std::from_chars(text.data(), text.data() + text.size(), value, base);
@@ -35,10 +37,7 @@ std::uint64_t before_page_header(std::uint64_t position, std::uint64_t segment_s
 }
 
 std::string Token::to_string() const {
-  std::array<char, 16> digits{};
-  const auto end = std::to_chars(digits.data(), digits.data() + digits.size(), position, 16);
-  return std::to_string(cluster) + "-" + std::to_string(timeline) + "-" +
-         std::string(digits.data(), end.ptr);
+  return fmt::format("{}-{}-{:x}", cluster, timeline, position);
 }
 
 Result<Token> Token::parse(std::string_view text) {
@@ -49,9 +48,9 @@ Result<Token> Token::parse(std::string_view text) {
       read_number(rest, token.position, kHex, '\0') && token.cluster != 0 && token.timeline != 0) {
     return token;
   }
-  constexpr std::size_t kShown = 60;
-  return fail(Error(Code::invalid_argument,
-                    "'" + std::string(text.substr(0, kShown)) + "' is not a valid write token")
+  constexpr std::size_t kMaxQuotedLength = 60;
+  return fail(Error(Code::invalid_argument, fmt::format("'{}' is not a valid write token",
+                                                        text.substr(0, kMaxQuotedLength)))
                   .with_hint("write() returns tokens such as 7722298771963005989-1-40262a8"));
 }
 

@@ -1,5 +1,7 @@
 #include "postgres/view.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -11,125 +13,123 @@ namespace {
 constexpr Duration kMinUnreachableTime = std::chrono::milliseconds(500);
 constexpr int kMaxMissedPolls = 5;
 
-std::string timeline_of(const PollResult& sight) {
-  return " (timeline " + std::to_string(sight.timeline) + ")";
+std::string timeline_of(const PollResult& report) {
+  return fmt::format(" (timeline {})", report.timeline);
 }
 
 }  // namespace
 
 View::View(std::vector<std::string> names, Duration max_lag, Duration check_interval)
-    : max_lag_(max_lag), silence_(std::max(kMinUnreachableTime, kMaxMissedPolls * check_interval)) {
+    : max_lag_(max_lag),
+      unreachable_after_(std::max(kMinUnreachableTime, kMaxMissedPolls * check_interval)) {
   for (std::string& name : names) servers_.push_back({.name = std::move(name)});
 }
 
-void View::asked(std::size_t server, MonoTime now) {
-  Server& asked = servers_[server];
-  if (!asked.asked) asked.asked = now;
+void View::on_poll_started(std::size_t server, MonoTime now) {
+  if (!servers_[server].pending_since) servers_[server].pending_since = now;
 }
 
-void View::answered(std::size_t server, const PollResult& sight) {
-  Server& one = servers_[server];
-  one.asked.reset();
-  one.error.reset();
-  const std::optional<PollResult> before = std::exchange(one.sight, sight);
-  if (cluster_ == 0) cluster_ = sight.cluster;
-  if (sight.cluster != cluster_) return;
-  if (sight.is_standby) {
-    take_standby(one, sight);
+void View::on_poll_succeeded(std::size_t server, const PollResult& report) {
+  Server& state = servers_[server];
+  state.pending_since.reset();
+  state.error.reset();
+  const std::optional<PollResult> before = std::exchange(state.report, report);
+  if (cluster_ == 0) cluster_ = report.cluster;
+  if (report.cluster != cluster_) return;
+  if (report.is_standby) {
+    record_standby(state, report);
   } else {
-    take_primary(sight, before);
+    record_primary(report, before);
   }
 }
 
-void View::failed(std::size_t server, const Error& why, Reached reached) {
-  Server& one = servers_[server];
-  one.asked.reset();
-  one.error = why;
-  one.reached = reached;
+void View::on_poll_failed(std::size_t server, const Error& error, Reached reached) {
+  Server& state = servers_[server];
+  state.pending_since.reset();
+  state.error = error;
+  state.reached = reached;
 }
 
-void View::learn_ends(const std::map<std::uint32_t, std::uint64_t>& ends) {
+void View::record_timeline_ends(const std::map<std::uint32_t, std::uint64_t>& ends) {
   for (const auto& [timeline, end] : ends) ends_[timeline] = end;
 }
 
-void View::take_primary(const PollResult& sight, const std::optional<PollResult>& before) {
-  if (sight.timeline < timeline_) return;  // ignore a former primary
-  if (sight.timeline > timeline_) {
+void View::record_primary(const PollResult& report, const std::optional<PollResult>& before) {
+  if (report.timeline < timeline_) return;  // ignore a former primary
+  if (report.timeline > timeline_) {
     const bool followed_the_last = before && before->is_standby && before->timeline == timeline_;
-    if (sight.promoted_at && followed_the_last) ends_.emplace(timeline_, *sight.promoted_at);
+    if (report.promoted_at && followed_the_last) ends_.emplace(timeline_, *report.promoted_at);
     const auto end = ends_.find(timeline_);
     history_.cut(end == ends_.end() ? 0 : end->second);
-    timeline_ = sight.timeline;
+    timeline_ = report.timeline;
   }
-  clock_offset_ = sight.clock - sight.asked.time_since_epoch();
-  history_.add(sight.asked, sight.position);
+  clock_offset_ = report.clock - report.polled_at.time_since_epoch();
+  history_.add(report.polled_at, report.position);
 }
 
-void View::take_standby(Server& server, const PollResult& sight) {
-  server.has_all = !history_.is_empty() && sight.position >= history_.last_position();
-  server.is_guessed = false;
+void View::record_standby(Server& server, const PollResult& report) {
+  server.is_caught_up = !history_.is_empty() && report.position >= history_.last_position();
+  server.is_lag_estimated = false;
   if (is_diverged(server)) {
     server.lag.reset();
-  } else if (server.has_all) {
+  } else if (server.is_caught_up) {
     server.lag = Duration::zero();
-  } else if (const auto until = history_.time_at(sight.position)) {
-    server.lag = std::max(sight.asked - *until, Duration::zero());
+  } else if (const auto until = history_.time_at(report.position)) {
+    server.lag = std::max(report.polled_at - *until, Duration::zero());
   } else {
-    server.lag = lag_by_commits(sight);
-    server.is_guessed = true;
+    server.lag = lag_by_commits(report);
+    server.is_lag_estimated = true;
   }
   // If the lag is unknown, the standby is behind our first sample, whose age is a lower bound.
-  const bool is_before_history = server.is_guessed && !history_.is_empty();
+  const bool is_before_history = server.is_lag_estimated && !history_.is_empty();
   const Duration least_lag = server.lag.value_or(
-      is_before_history ? sight.asked - history_.first_time() : Duration::zero());
+      is_before_history ? report.polled_at - history_.first_time() : Duration::zero());
   if (least_lag > max_lag_) {
-    server.is_behind = true;
+    server.is_lagging = true;
   } else if (least_lag <= max_lag_ / 2) {
-    server.is_behind = false;
+    server.is_lagging = false;
   }
 }
 
 /// Returns an upper bound on the lag: the age of the last replayed commit.
-std::optional<Duration> View::lag_by_commits(const PollResult& sight) const {
-  if (!sight.last_commit) return std::nullopt;
+std::optional<Duration> View::lag_by_commits(const PollResult& report) const {
+  if (!report.last_commit) return std::nullopt;
   const Duration now =
-      clock_offset_ ? sight.asked.time_since_epoch() + *clock_offset_ : sight.clock;
-  return std::max(now - *sight.last_commit, Duration::zero());
+      clock_offset_ ? report.polled_at.time_since_epoch() + *clock_offset_ : report.clock;
+  return std::max(now - *report.last_commit, Duration::zero());
 }
 
 bool View::is_silent(std::size_t server, MonoTime now) const {
-  const Server& one = servers_[server];
-  return one.asked && now - *one.asked > silence_;
+  const Server& state = servers_[server];
+  return state.pending_since && now - *state.pending_since > unreachable_after_;
 }
 
-bool View::is_heard(const Server& server, MonoTime now) const {
-  const bool is_silent = server.asked && now - *server.asked > silence_;
-  return server.sight && !server.error && !is_silent && server.sight->cluster == cluster_;
+bool View::is_reachable(const Server& server, MonoTime now) const {
+  const bool is_silent = server.pending_since && now - *server.pending_since > unreachable_after_;
+  return server.report && !server.error && !is_silent && server.report->cluster == cluster_;
 }
 
 bool View::claims_writes(const Server& server, MonoTime now) const {
-  return is_heard(server, now) && !server.sight->is_standby;
+  return is_reachable(server, now) && !server.report->is_standby;
 }
 
 /// Returns true if the server continued an old timeline past the point where the cluster forked.
 bool View::is_diverged(const Server& server) const {
-  const auto end = ends_.find(server.sight->timeline);
-  return server.sight->timeline < timeline_ && end != ends_.end() &&
-         server.sight->position > end->second;
+  const auto end = ends_.find(server.report->timeline);
+  return server.report->timeline < timeline_ && end != ends_.end() &&
+         server.report->position > end->second;
 }
 
 Result<std::size_t> View::primary(MonoTime now) const {
   std::optional<std::size_t> found;
-  std::string all;
   std::string claims;
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     const Server& server = servers_[i];
-    all += (all.empty() ? "" : ", ") + describe(server, now);
     if (!claims_writes(server, now)) continue;
-    claims += (claims.empty() ? "" : " and ") + server.name + timeline_of(*server.sight);
+    claims += (claims.empty() ? "" : " and ") + server.name + timeline_of(*server.report);
     // Probably one server under two names. A cloned machine looks the same, so refuse writes.
-    if (found && server.sight->started &&
-        server.sight->started == servers_[*found].sight->started) {
+    if (found && server.report->started &&
+        server.report->started == servers_[*found].report->started) {
       return fail(
           Error(Code::precondition_failed, "the primary seems to be listed twice: " + claims)
               .with_hint("list each server once"));
@@ -140,40 +140,42 @@ Result<std::size_t> View::primary(MonoTime now) const {
     }
     found = i;
   }
-  if (found && servers_[*found].sight->timeline >= timeline_) return *found;
-  return fail(Code::unavailable, "there is no primary: " + all);
+  if (found && servers_[*found].report->timeline >= timeline_) return *found;
+  std::vector<std::string> states;
+  for (const Server& server : servers_) states.push_back(describe(server, now));
+  return fail(Code::unavailable, fmt::format("there is no primary: {}", fmt::join(states, ", ")));
 }
 
 bool View::is_usable(std::size_t server, MonoTime now) const {
-  const Server& one = servers_[server];
-  return is_heard(one, now) && one.sight->is_standby && !is_diverged(one);
+  const Server& state = servers_[server];
+  return is_reachable(state, now) && state.report->is_standby && !is_diverged(state);
 }
 
 bool View::is_fresh(std::size_t server, std::optional<Duration> max_lag, MonoTime now) const {
   if (!is_usable(server, now)) return false;
-  if (!max_lag) return !servers_[server].is_behind;
-  const std::optional<Duration> known = lag(server, now);
-  return known && *known <= *max_lag;
+  if (!max_lag) return !servers_[server].is_lagging;
+  const std::optional<Duration> current_lag = lag(server, now);
+  return current_lag && *current_lag <= *max_lag;
 }
 
 std::optional<Duration> View::lag(std::size_t server, MonoTime now) const {
-  const Server& one = servers_[server];
-  if (!one.sight || !one.sight->is_standby || !one.lag) return std::nullopt;
-  MonoTime as_of = one.sight->asked;
-  if (one.has_all) as_of = std::min(as_of, history_.last_time());
+  const Server& state = servers_[server];
+  if (!state.report || !state.report->is_standby || !state.lag) return std::nullopt;
+  MonoTime as_of = state.report->polled_at;
+  if (state.is_caught_up) as_of = std::min(as_of, history_.last_time());
   const Duration age = now - as_of;
-  return age > silence_ ? *one.lag + age : *one.lag;
+  return age > unreachable_after_ ? *state.lag + age : *state.lag;
 }
 
 Result<void> View::check(const Token& token) const {
   if (cluster_ != 0 && token.cluster != cluster_) {
-    return fail(Code::invalid_argument, "the token belongs to cluster " +
-                                            std::to_string(token.cluster) +
-                                            ", but this is cluster " + std::to_string(cluster_));
+    return fail(Code::invalid_argument,
+                fmt::format("the token belongs to cluster {}, but this is cluster {}",
+                            token.cluster, cluster_));
   }
   if (token.timeline >= timeline_) return {};
   const auto end = ends_.find(token.timeline);
-  const std::string from = "timeline " + std::to_string(token.timeline);
+  const std::string from = fmt::format("timeline {}", token.timeline);
   if (end == ends_.end()) {
     return fail(Error(Code::precondition_failed,
                       "cannot determine whether this write survived the failover from " + from)
@@ -181,10 +183,11 @@ Result<void> View::check(const Token& token) const {
   }
   if (token.position <= end->second) return {};
   // The write may still have survived: a token can be later than its commit.
-  return fail(Error(Code::precondition_failed,
-                    "lost: the failover from " + from +
-                        " resumed before this token, so the write may have been rolled back")
-                  .with_hint("read without the token, and repeat the write if it is missing"));
+  return fail(
+      Error(Code::precondition_failed, fmt::format("lost: the failover from {} resumed before this "
+                                                   "token, so the write may have been rolled back",
+                                                   from))
+          .with_hint("read without the token, and repeat the write if it is missing"));
 }
 
 bool View::has(const Token& token, std::uint32_t timeline, std::uint64_t position) const {
@@ -194,67 +197,72 @@ bool View::has(const Token& token, std::uint32_t timeline, std::uint64_t positio
   return end != ends_.end() && token.position <= end->second;
 }
 
-const PollResult* View::sight(std::size_t server) const {
-  return servers_[server].sight ? &*servers_[server].sight : nullptr;
+const PollResult* View::report(std::size_t server) const {
+  return servers_[server].report ? &*servers_[server].report : nullptr;
 }
 
-bool View::are_all_known() const {
-  return std::ranges::all_of(servers_, [](const Server& each) { return each.sight || each.error; });
+bool View::are_all_polled() const {
+  return std::ranges::all_of(servers_,
+                             [](const Server& each) { return each.report || each.error; });
 }
 
 bool View::is_settled() const {
-  return std::ranges::all_of(
-      servers_, [](const Server& each) { return each.error || (each.sight && !each.is_guessed); });
+  return std::ranges::all_of(servers_, [](const Server& each) {
+    return each.error || (each.report && !each.is_lag_estimated);
+  });
 }
 
 Result<void> View::check_one_cluster() const {
   const Server* first = nullptr;
   for (const Server& server : servers_) {
-    if (!server.sight) continue;
+    if (!server.report) continue;
     if (first == nullptr) first = &server;
-    if (server.sight->cluster == first->sight->cluster) continue;
-    return fail(Code::invalid_argument, "the servers belong to different clusters: " + first->name +
-                                            " of " + std::to_string(first->sight->cluster) + ", " +
-                                            server.name + " of " +
-                                            std::to_string(server.sight->cluster));
+    if (server.report->cluster == first->report->cluster) continue;
+    return fail(
+        Code::invalid_argument,
+        fmt::format("the servers belong to different clusters: {} of {}, {} of {}", first->name,
+                    first->report->cluster, server.name, server.report->cluster));
   }
   return {};
 }
 
 std::string View::describe(const Server& server, MonoTime now) const {
-  if (server.error) return server.name + ": " + server.error->message();
-  if (!is_heard(server, now)) return server.name + " is unreachable";
-  if (server.sight->is_standby) return server.name + " is a standby";
-  return server.name + " is a former primary" + timeline_of(*server.sight);
+  if (server.error) return fmt::format("{}: {}", server.name, server.error->message());
+  if (!is_reachable(server, now)) return server.name + " is unreachable";
+  if (server.report->is_standby) return server.name + " is a standby";
+  return fmt::format("{} is a former primary{}", server.name, timeline_of(*server.report));
 }
 
 ServerStatus View::status_of(std::size_t server, MonoTime now) const {
-  const Server& one = servers_[server];
-  ServerStatus status{.name = one.name};
-  if (one.sight) {
-    status.role = one.sight->is_standby ? ServerRole::standby : ServerRole::primary;
-    status.timeline = one.sight->timeline;
-    status.position = one.sight->position;
+  const Server& state = servers_[server];
+  ServerStatus status{.name = state.name};
+  if (state.report) {
+    status.role = state.report->is_standby ? ServerRole::standby : ServerRole::primary;
+    status.timeline = state.report->timeline;
+    status.position = state.report->position;
     status.lag = lag(server, now);
   }
   const bool is_comparable = status.role == ServerRole::standby && !history_.is_empty() &&
-                             one.sight->cluster == cluster_ && !is_diverged(one);
+                             state.report->cluster == cluster_ && !is_diverged(state);
   if (is_comparable) status.lag_bytes = missing(status.position);
   status.health = Health::degraded;
-  if (one.error) {
-    status.why = one.error->message();
-    if (one.reached == Reached::nobody) status.health = Health::unhealthy;
+  if (state.error) {
+    status.why = state.error->message();
+    if (state.reached == Reached::nobody) status.health = Health::unhealthy;
   } else if (is_silent(server, now)) {
-    status.why = "no response for " + format_duration(now - *one.asked);
+    status.why = "no response for " + format_duration(now - *state.pending_since);
     status.health = Health::unhealthy;
-  } else if (!one.sight) {
+  } else if (!state.report) {
     status.health = Health::unknown;
-  } else if (one.sight->cluster != cluster_) {
-    status.why = "belongs to another cluster, " + std::to_string(one.sight->cluster);
-  } else if (is_diverged(one) || (!one.sight->is_standby && one.sight->timeline < timeline_)) {
-    status.why = "diverged on timeline " + std::to_string(one.sight->timeline) +
-                 ", which the cluster has left: run pg_rewind or take a new base backup";
-  } else if (one.sight->is_standby && one.is_behind) {
+  } else if (state.report->cluster != cluster_) {
+    status.why = fmt::format("belongs to another cluster, {}", state.report->cluster);
+  } else if (is_diverged(state) ||
+             (!state.report->is_standby && state.report->timeline < timeline_)) {
+    status.why = fmt::format(
+        "diverged on timeline {}, which the cluster has left: run pg_rewind or take a new base "
+        "backup",
+        state.report->timeline);
+  } else if (state.report->is_standby && state.is_lagging) {
     status.why = "lags more than " + format_duration(max_lag_);
   } else if (!status.lag && status.lag_bytes.value_or(0) > 0) {
     status.why = "lagging, and has replayed no commit since startup";
@@ -273,7 +281,7 @@ ServerStatus View::status_of(const Follower& follower, const Server& primary) co
   ServerStatus status{.name = follower.name, .role = ServerRole::standby};
   status.health = follower.is_streaming ? Health::healthy : Health::unhealthy;
   if (!follower.is_streaming) status.why = "not streaming from " + primary.name;
-  status.timeline = primary.sight->timeline;
+  status.timeline = primary.report->timeline;
   if (!follower.position) return status;
   status.position = *follower.position;
   status.lag_bytes = missing(*follower.position);
@@ -293,11 +301,12 @@ ClusterStatus View::status(MonoTime now) const {
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     status.servers.push_back(status_of(i, now));
     const Server& server = servers_[i];
-    const bool is_apart =
-        server.sight && !server.error && (server.sight->cluster != cluster_ || is_diverged(server));
-    if (is_apart) status.alarms.push_back(server.name + ": " + status.servers.back().why);
+    const bool has_left_cluster = server.report && !server.error &&
+                                  (server.report->cluster != cluster_ || is_diverged(server));
+    if (has_left_cluster)
+      status.alarms.push_back(fmt::format("{}: {}", server.name, status.servers.back().why));
     if (!claims_writes(server, now)) continue;
-    for (const Follower& each : server.sight->followers) {
+    for (const Follower& each : server.report->followers) {
       status.servers.push_back(status_of(each, server));
     }
   }

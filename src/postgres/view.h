@@ -22,7 +22,7 @@ struct Follower {
 
 /// The result of polling one server.
 struct PollResult {
-  MonoTime asked{};  ///< taken just before the query was sent
+  MonoTime polled_at{};  ///< taken just before the query was sent
   bool is_standby = false;
   std::uint64_t cluster = 0;
   std::uint32_t timeline = 0;
@@ -42,11 +42,11 @@ class View {
   View(std::vector<std::string> names, Duration max_lag, Duration check_interval);
 
   // Inputs from the watchers.
-  void asked(std::size_t server, MonoTime now);
-  void answered(std::size_t server, const PollResult& sight);
-  void failed(std::size_t server, const Error& why, Reached reached);
+  void on_poll_started(std::size_t server, MonoTime now);
+  void on_poll_succeeded(std::size_t server, const PollResult& report);
+  void on_poll_failed(std::size_t server, const Error& error, Reached reached);
   /// Records the end positions of earlier timelines, from the primary's history file.
-  void learn_ends(const std::map<std::uint32_t, std::uint64_t>& ends);
+  void record_timeline_ends(const std::map<std::uint32_t, std::uint64_t>& ends);
 
   // Queries.
 
@@ -60,6 +60,7 @@ class View {
                               MonoTime now) const;
   /// Returns true for a reachable standby that has not diverged, regardless of its lag.
   [[nodiscard]] bool is_usable(std::size_t server, MonoTime now) const;
+  /// Returns true if a poll has been pending for so long that the server counts as unreachable.
   [[nodiscard]] bool is_silent(std::size_t server, MonoTime now) const;
   [[nodiscard]] std::optional<Duration> lag(std::size_t server, MonoTime now) const;
   /// Validates a token. Errors: invalid_argument if it is from another cluster; precondition_failed
@@ -68,31 +69,31 @@ class View {
   /// Returns true if a standby at `timeline` and `position` has the token's write.
   [[nodiscard]] bool has(const Token& token, std::uint32_t timeline, std::uint64_t position) const;
   /// Returns the server's last successful poll, or null.
-  [[nodiscard]] const PollResult* sight(std::size_t server) const;
-  [[nodiscard]] bool knows_end(std::uint32_t timeline) const { return ends_.contains(timeline); }
+  [[nodiscard]] const PollResult* report(std::size_t server) const;
   /// Returns true once every server has responded or failed.
-  [[nodiscard]] bool are_all_known() const;
-  /// Like `are_all_known`, but also requires that no lag is merely estimated.
+  [[nodiscard]] bool are_all_polled() const;
+  /// Like `are_all_polled`, but also requires that no lag is merely estimated.
   [[nodiscard]] bool is_settled() const;
+  /// Errors: invalid_argument if the servers belong to different clusters.
   [[nodiscard]] Result<void> check_one_cluster() const;
   [[nodiscard]] ClusterStatus status(MonoTime now) const;
 
  private:
   struct Server {
     std::string name;
-    std::optional<PollResult> sight;    ///< last successful poll
-    std::optional<Error> error;         ///< set if the latest poll failed
-    Reached reached = Reached::nobody;  ///< qualifies `error`
-    std::optional<MonoTime> asked;      ///< start of the outstanding poll
-    std::optional<Duration> lag;        ///< lag at the time of `sight`
-    bool has_all = false;               ///< had reached the primary's last known position
-    bool is_guessed = false;            ///< `lag` is estimated from commit timestamps
-    bool is_behind = false;             ///< set above `max_lag_`, cleared at half of it
+    std::optional<PollResult> report;       ///< last successful poll
+    std::optional<Error> error;             ///< set if the latest poll failed
+    Reached reached = Reached::nobody;      ///< whether the failed poll reached the server
+    std::optional<MonoTime> pending_since;  ///< start of the outstanding poll
+    std::optional<Duration> lag;            ///< lag at the time of `report`
+    bool is_caught_up = false;              ///< had reached the primary's last known position
+    bool is_lag_estimated = false;          ///< `lag` is estimated from commit timestamps
+    bool is_lagging = false;                ///< set above `max_lag_`, cleared at half of it
   };
-  void take_primary(const PollResult& sight, const std::optional<PollResult>& before);
-  void take_standby(Server& server, const PollResult& sight);
-  [[nodiscard]] std::optional<Duration> lag_by_commits(const PollResult& sight) const;
-  [[nodiscard]] bool is_heard(const Server& server, MonoTime now) const;
+  void record_primary(const PollResult& report, const std::optional<PollResult>& before);
+  void record_standby(Server& server, const PollResult& report);
+  [[nodiscard]] std::optional<Duration> lag_by_commits(const PollResult& report) const;
+  [[nodiscard]] bool is_reachable(const Server& server, MonoTime now) const;
   [[nodiscard]] bool claims_writes(const Server& server, MonoTime now) const;
   [[nodiscard]] bool is_diverged(const Server& server) const;
   [[nodiscard]] std::string describe(const Server& server, MonoTime now) const;
@@ -102,7 +103,7 @@ class View {
 
   std::vector<Server> servers_;
   Duration max_lag_;
-  Duration silence_;  ///< a poll pending this long marks the server unreachable
+  Duration unreachable_after_;  ///< a poll pending this long marks the server unreachable
   std::uint64_t cluster_ = 0;
   std::uint32_t timeline_ = 0;                   ///< newest timeline seen on a primary
   std::map<std::uint32_t, std::uint64_t> ends_;  ///< known end positions of earlier timelines

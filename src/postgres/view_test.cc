@@ -22,22 +22,22 @@ class ViewTest : public testing::Test {
  protected:
   void primary(std::size_t server, Duration when, std::uint64_t position,
                std::uint32_t timeline = 1) {
-    view.answered(server, {.asked = at(when),
-                           .cluster = kCluster,
-                           .timeline = timeline,
-                           .position = position,
-                           .promoted_at = promoted_at,
-                           .clock = when});
+    view.on_poll_succeeded(server, {.polled_at = at(when),
+                                    .cluster = kCluster,
+                                    .timeline = timeline,
+                                    .position = position,
+                                    .promoted_at = promoted_at,
+                                    .clock = when});
   }
   void standby(std::size_t server, Duration when, std::uint64_t position,
                std::uint32_t timeline = 1) {
-    view.answered(server, {.asked = at(when),
-                           .is_standby = true,
-                           .cluster = kCluster,
-                           .timeline = timeline,
-                           .position = position,
-                           .clock = when,
-                           .last_commit = last_commit});
+    view.on_poll_succeeded(server, {.polled_at = at(when),
+                                    .is_standby = true,
+                                    .cluster = kCluster,
+                                    .timeline = timeline,
+                                    .position = position,
+                                    .clock = when,
+                                    .last_commit = last_commit});
   }
 
   View view{{"a", "b", "c"}, seconds(5), milliseconds(100)};
@@ -143,7 +143,7 @@ TEST_F(ViewTest, a_standby_that_is_cut_off_before_its_first_commit_is_not_health
 TEST_F(ViewTest, standbys_serve_reads_with_growing_lag_while_the_primary_is_unreachable) {
   primary(0, seconds(0), 500);
   standby(1, seconds(0), 500);
-  view.failed(0, Error(Code::unavailable, "refused"), Reached::nobody);
+  view.on_poll_failed(0, Error(Code::unavailable, "refused"), Reached::nobody);
   standby(1, seconds(20), 500);
   EXPECT_EQ(view.lag(1, at(seconds(20))), seconds(20));
   EXPECT_TRUE(view.is_fresh(1, std::nullopt, at(seconds(20))));
@@ -179,12 +179,12 @@ TEST_F(ViewTest, a_write_that_the_new_primary_never_had_is_lost) {
 TEST_F(ViewTest, the_fate_of_a_write_after_an_unobserved_failover_is_unknown) {
   primary(1, seconds(1), 750, 2);
   EXPECT_EQ(view.check({kCluster, 1, 10}).error().code(), Code::precondition_failed);
-  view.learn_ends({{1, 700}});
+  view.record_timeline_ends({{1, 700}});
   EXPECT_TRUE(view.check({kCluster, 1, 10}));
 }
 
 TEST_F(ViewTest, a_standby_on_the_old_timeline_does_not_have_a_write_of_the_new_one) {
-  view.learn_ends({{1, 700}});
+  view.record_timeline_ends({{1, 700}});
   EXPECT_FALSE(view.has({kCluster, 2, 800}, 1, 900));
   EXPECT_TRUE(view.has({kCluster, 2, 800}, 2, 800));
   EXPECT_TRUE(view.has({kCluster, 1, 600}, 2, 800));
@@ -203,7 +203,7 @@ TEST_F(ViewTest, two_primaries_block_writes_and_are_reported) {
 
 TEST_F(ViewTest, a_former_primary_gets_no_writes_while_the_new_primary_is_unreachable) {
   primary(1, seconds(1), 750, 2);
-  view.failed(1, Error(Code::unavailable, "refused"), Reached::nobody);
+  view.on_poll_failed(1, Error(Code::unavailable, "refused"), Reached::nobody);
   primary(0, seconds(2), 900, 1);
   const auto writer = view.primary(at(seconds(2)));
   ASSERT_FALSE(writer);
@@ -213,7 +213,7 @@ TEST_F(ViewTest, a_former_primary_gets_no_writes_while_the_new_primary_is_unreac
 TEST_F(ViewTest, only_standbys_are_named_with_their_roles) {
   standby(0, seconds(1), 1);
   standby(1, seconds(1), 1);
-  view.failed(2, Error(Code::unavailable, "connection refused"), Reached::nobody);
+  view.on_poll_failed(2, Error(Code::unavailable, "connection refused"), Reached::nobody);
   EXPECT_EQ(view.primary(at(seconds(1))).error().message(),
             "there is no primary: a is a standby, b is a standby, c: connection refused");
 }
@@ -232,15 +232,15 @@ TEST_F(ViewTest, a_standby_past_the_end_of_its_timeline_is_excluded) {
 TEST_F(ViewTest, an_unresponsive_server_is_excluded_within_half_a_second) {
   primary(0, seconds(0), 500);
   standby(1, seconds(0), 500);
-  view.asked(1, at(milliseconds(100)));
-  view.asked(1, at(milliseconds(550)));
+  view.on_poll_started(1, at(milliseconds(100)));
+  view.on_poll_started(1, at(milliseconds(550)));
   EXPECT_TRUE(view.is_usable(1, at(milliseconds(550))));
   EXPECT_FALSE(view.is_usable(1, at(milliseconds(650))));
 }
 
 TEST_F(ViewTest, servers_of_different_clusters_are_named) {
   primary(0, seconds(0), 500);
-  view.answered(1, {.is_standby = true, .cluster = 8});
+  view.on_poll_succeeded(1, {.is_standby = true, .cluster = 8});
   EXPECT_EQ(view.check_one_cluster().error().message(),
             "the servers belong to different clusters: a of 7, b of 8");
   EXPECT_FALSE(view.is_usable(1, at(seconds(0))));

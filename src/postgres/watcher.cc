@@ -1,8 +1,8 @@
 #include "postgres/watcher.h"
 
-#include <array>
+#include <fmt/format.h>
+
 #include <cstdio>
-#include <utility>
 
 #include "base/text.h"
 #include "postgres/number.h"
@@ -11,8 +11,8 @@
 namespace godwit::postgres {
 namespace {
 
-/// Only members of pg_monitor can see a standby's current timeline. Other roles fall back to the
-/// control file, which lags by minutes.
+/// Reads the fields of a `PollResult`. Only members of pg_monitor can see a standby's current
+/// timeline. Other roles fall back to the control file, which lags by minutes.
 constexpr std::string_view kPollQuery = R"(
 select pg_is_in_recovery()::int,
   case when pg_is_in_recovery() then pg_last_wal_replay_lsn()
@@ -27,7 +27,7 @@ select pg_is_in_recovery()::int,
   extract(epoch from pg_last_xact_replay_timestamp()),
   extract(epoch from pg_postmaster_start_time()))";
 
-/// An inactive slot shows how far its disconnected standby got.
+/// Lists a primary's standbys. An inactive slot shows how far its disconnected standby got.
 constexpr std::string_view kFollowers = R"(
 select coalesce(nullif(application_name, 'walreceiver'), host(client_addr), 'a standby'), 1,
   replay_lsn - '0/0' from pg_stat_replication where state in ('streaming', 'catchup')
@@ -51,53 +51,53 @@ std::map<std::uint32_t, std::uint64_t> parse_timeline_history(std::string_view t
     unsigned timeline = 0;
     unsigned high = 0;
     unsigned low = 0;
-    // NOLINTNEXTLINE(cert-err34-c): what does not fit is left out
+    // NOLINTNEXTLINE(cert-err34-c): malformed lines are skipped
     if (std::sscanf(line.c_str(), "%u %X/%X", &timeline, &high, &low) != 3) continue;
     ends[timeline] = (std::uint64_t{high} << 32) | low;
   }
   return ends;
 }
 
-Result<Watcher::Look> Watcher::look(const WaitLimit& patience, Reached& reached) {
+Result<Watcher::Poll> Watcher::poll(const WaitLimit& limit, Reached& reached) {
   reached = Reached::server;
   if (!connection_) {
-    GODWIT_TRY(connection_, Connection::open(address_, Connection::Use::read, patience, reached));
+    GODWIT_TRY(connection_, Connection::open(address_, Connection::Use::read, limit, reached));
     timeline_ = 0;
   }
-  Result<Look> look = ask(patience);
-  if (look) return look;
+  Result<Poll> poll = query_server(limit);
+  if (poll) return poll;
   connection_.reset();
-  if (look.error().outcome() == Outcome::unknown) reached = Reached::nobody;
-  return look;
+  if (poll.error().outcome() == Outcome::unknown) reached = Reached::nobody;
+  return poll;
 }
 
-Result<Watcher::Look> Watcher::ask(const WaitLimit& patience) {
-  Look look;
-  look.sight.asked = real_mono_now();
-  GODWIT_TRY(const Rows rows, connection_->run({.sql = kPollQuery}, patience));
-  PollResult& sight = look.sight;
-  sight.is_standby = number<int>(rows, 0) == 1;
-  sight.cluster = connection_->greeting().cluster;
-  sight.position = number<std::uint64_t>(rows, 1).value_or(0);
+Result<Watcher::Poll> Watcher::query_server(const WaitLimit& limit) {
+  Poll poll;
+  poll.report.polled_at = real_mono_now();
+  GODWIT_TRY(const Rows rows, connection_->run({.sql = kPollQuery}, limit));
+  PollResult& report = poll.report;
+  report.is_standby = number<int>(rows, 0) == 1;
+  report.cluster = connection_->server_info().cluster;
+  report.position = number<std::uint64_t>(rows, 1).value_or(0);
   timeline_ = std::max(timeline_, number<std::uint32_t>(rows, 2).value_or(0));
-  sight.timeline = timeline_;
+  report.timeline = timeline_;
   // Valid only if promoted during this connection. After a restart it refers to another recovery.
-  if (connection_->greeting().is_standby) sight.promoted_at = number<std::uint64_t>(rows, 3);
-  sight.clock = seconds(rows, 4).value_or(Duration::zero());
-  sight.last_commit = seconds(rows, 5);
-  sight.started = seconds(rows, 6);
-  if (!sight.is_standby && followers_ == Followers::named) {
-    GODWIT_TRY(sight.followers, read_followers(patience));
+  if (connection_->server_info().is_standby) report.promoted_at = number<std::uint64_t>(rows, 3);
+  report.clock = seconds(rows, 4).value_or(Duration::zero());
+  report.last_commit = seconds(rows, 5);
+  report.started = seconds(rows, 6);
+  if (!report.is_standby && followers_ == Followers::query) {
+    GODWIT_TRY(report.followers, read_followers(limit));
   }
-  if (!sight.is_standby && sight.timeline > 1 && read_history_of_ != sight.timeline) {
-    look.ends = read_ends(sight.timeline, patience);
-    read_history_of_ = sight.timeline;
+  if (!report.is_standby && report.timeline > 1 && read_history_of_ != report.timeline) {
+    poll.ends = read_ends(report.timeline, limit);
+    read_history_of_ = report.timeline;
   }
-  return look;
+  return poll;
 }
 
-Result<std::vector<Follower>> Watcher::read_followers(const WaitLimit& patience) {
-  GODWIT_TRY(const Rows rows, connection_->run({.sql = kFollowers}, patience));
+Result<std::vector<Follower>> Watcher::read_followers(const WaitLimit& limit) {
+  GODWIT_TRY(const Rows rows, connection_->run({.sql = kFollowers}, limit));
   std::vector<Follower> followers;
   for (std::size_t i = 0; i < rows.size(); ++i) {
     followers.push_back({.name = std::string(rows.at(i, 0).value_or("")),
@@ -108,18 +108,17 @@ Result<std::vector<Follower>> Watcher::read_followers(const WaitLimit& patience)
 }
 
 std::map<std::uint32_t, std::uint64_t> Watcher::read_ends(std::uint32_t timeline,
-                                                          const WaitLimit& patience) {
+                                                          const WaitLimit& limit) {
   // Check the privilege first, to avoid an error in the server's log.
-  const Result<Rows> may = connection_->run(
+  const Result<Rows> allowed = connection_->run(
       {.sql = "select has_function_privilege('pg_read_file(text,bigint,bigint,boolean)', "
               "'execute')::int"},
-      patience);
-  if (!may || number<int>(*may, 0) != 1) return {};
-  std::array<char, 80> sql{};
-  std::snprintf(sql.data(), sql.size(),
-                "select pg_read_file('pg_wal/%08X.history', 0, 1000000, true)", timeline);
-  const Result<Rows> file = connection_->run({.sql = sql.data()}, patience);
-  return file ? parse_timeline_history(file->at(0, 0).value_or("")) : decltype(Look::ends)();
+      limit);
+  if (!allowed || number<int>(*allowed, 0) != 1) return {};
+  const std::string sql =
+      fmt::format("select pg_read_file('pg_wal/{:08X}.history', 0, 1000000, true)", timeline);
+  const Result<Rows> file = connection_->run({.sql = sql}, limit);
+  return file ? parse_timeline_history(file->at(0, 0).value_or("")) : decltype(Poll::ends)();
 }
 
 }  // namespace godwit::postgres

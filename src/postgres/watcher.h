@@ -14,23 +14,23 @@ namespace godwit::postgres {
 class Watcher {
  public:
   /// Whether to also ask a primary for its standbys.
-  enum class Followers : std::uint8_t { left_out, named };
+  enum class Followers : std::uint8_t { skip, query };
   Watcher(const Address& address, Followers followers) : address_(address), followers_(followers) {}
 
-  struct Look {
-    PollResult sight;
+  struct Poll {
+    PollResult report;
     /// End positions of earlier timelines. Read once per new timeline, if the role has permission.
     std::map<std::uint32_t, std::uint64_t> ends;
   };
   /// Polls the server once. `reached` reports whether it responded.
   /// Errors: those of `Connection::open` and `Connection::run`.
-  [[nodiscard]] Result<Look> look(const WaitLimit& patience, Reached& reached);
+  [[nodiscard]] Result<Poll> poll(const WaitLimit& limit, Reached& reached);
 
  private:
-  [[nodiscard]] Result<Look> ask(const WaitLimit& patience);
-  [[nodiscard]] Result<std::vector<Follower>> read_followers(const WaitLimit& patience);
+  [[nodiscard]] Result<Poll> query_server(const WaitLimit& limit);
+  [[nodiscard]] Result<std::vector<Follower>> read_followers(const WaitLimit& limit);
   [[nodiscard]] std::map<std::uint32_t, std::uint64_t> read_ends(std::uint32_t timeline,
-                                                                 const WaitLimit& patience);
+                                                                 const WaitLimit& limit);
 
   const Address& address_;
   const Followers followers_;

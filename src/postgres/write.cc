@@ -7,17 +7,17 @@ namespace godwit::postgres {
 namespace {
 
 /// Retry delay when the known primary does not accept a connection.
-constexpr Duration kBetweenTries = std::chrono::milliseconds(50);
+constexpr Duration kRetryDelay = std::chrono::milliseconds(50);
 
 /// Reads the WAL position for a token. Pipelined after the write, since an earlier position could
 /// precede the commit.
-constexpr Statement kWhere{
+constexpr Statement kWalPosition{
     .sql =
         "select pg_current_wal_insert_lsn() - '0/0',"
         " ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::int"};
 
-/// Builds the token from the result of `kWhere`, after PostgreSQL reported a successful commit.
-Result<Token> token_of(const Connection& connection, const Result<Rows>& where) {
+/// Builds the token from the result of `kWalPosition`, after a successful commit.
+Result<Token> token_of(const Connection& connection, const Result<Rows>& position) {
   if (connection.was_sync_wait_cancelled()) {
     return fail(Error(Code::cancelled,
                       "the wait for a synchronous standby was cancelled: the write is committed "
@@ -25,11 +25,11 @@ Result<Token> token_of(const Connection& connection, const Result<Rows>& where) 
                     .with(Outcome::unknown)
                     .with_hint("check the data before repeating the write"));
   }
-  if (!where) return fail(Error(where.error()).with(Outcome::applied));
-  const Connection::ServerInfo& server = connection.greeting();
+  if (!position) return fail(Error(position.error()).with(Outcome::applied));
+  const Connection::ServerInfo& server = connection.server_info();
   return Token{.cluster = server.cluster,
-               .timeline = number<std::uint32_t>(*where, 1).value_or(0),
-               .position = before_page_header(number<std::uint64_t>(*where, 0).value_or(0),
+               .timeline = number<std::uint32_t>(*position, 1).value_or(0),
+               .position = before_page_header(number<std::uint64_t>(*position, 0).value_or(0),
                                               server.segment_size)};
 }
 
@@ -38,26 +38,27 @@ Result<Token> token_of(const Connection& connection, const Result<Rows>& where) 
 Result<Server::Lease> Cluster::Impl::lease_primary(MonoTime deadline) {
   for (;;) {
     std::unique_lock lock(mutex);
-    const Result<std::size_t> who = view.primary(real_mono_now());
-    if (!who) {
-      const bool may_come = who.error().code() == Code::unavailable && view.has_seen_primary();
+    const Result<std::size_t> primary = view.primary(real_mono_now());
+    if (!primary) {
+      const bool may_appear =
+          primary.error().code() == Code::unavailable && view.has_seen_primary();
       const Duration left = deadline - real_mono_now();
-      if (!may_come || left <= Duration::zero()) return std::unexpected(who.error());
+      if (!may_appear || left <= Duration::zero()) return std::unexpected(primary.error());
       changed.wait_for(lock, left);
       continue;
     }
     lock.unlock();
     Result<Server::Lease> lease =
-        servers[*who]->lease(Connection::Use::write, {.deadline = deadline});
-    if (lease && !(*lease)->greeting().is_standby) return lease;
+        servers[*primary]->lease(Connection::Use::write, {.deadline = deadline});
+    if (lease && !(*lease)->server_info().is_standby) return lease;
     // Nothing was sent, so retry. Discard a connection opened before the server's promotion.
     if (lease) lease->discard();
-    if (real_mono_now() + kBetweenTries >= deadline) {
-      return lease ? fail(Code::unavailable, servers[*who]->address().name + " is a standby")
+    if (real_mono_now() + kRetryDelay >= deadline) {
+      return lease ? fail(Code::unavailable, servers[*primary]->address().name + " is a standby")
                    : std::move(lease);
     }
     lock.lock();
-    changed.wait_for(lock, kBetweenTries);
+    changed.wait_for(lock, kRetryDelay);
   }
 }
 
@@ -73,57 +74,57 @@ Result<Written> Cluster::write(std::string_view sql, const Values& parameters,
                                const WriteOptions& options) {
   const MonoTime deadline = impl_->deadline(options.timeout);
   GODWIT_TRY(Server::Lease lease, impl_->lease_primary(deadline));
-  std::vector<Result<Rows>> answers =
-      lease->exchange({{.sql = sql, .parameters = &parameters}, kWhere},
+  std::vector<Result<Rows>> results =
+      lease->exchange({{.sql = sql, .parameters = &parameters}, kWalPosition},
                       impl_->wait_limit_for_primary(lease.server(), deadline));
-  if (!answers[0]) return std::unexpected(std::move(answers[0]).error());
+  if (!results[0]) return std::unexpected(std::move(results[0]).error());
   if (lease->is_in_transaction()) {
     return fail(Error(Code::invalid_argument,
                       "write() cannot leave a transaction open; nothing was committed")
                     .with_hint("use transaction() for several statements"));
   }
-  GODWIT_TRY(const Token token, token_of(*lease, answers[1]));
-  return Written{.rows = *std::move(answers[0]), .token = token};
+  GODWIT_TRY(const Token token, token_of(*lease, results[1]));
+  return Written{.rows = *std::move(results[0]), .token = token};
 }
 
 /// An open transaction. Any exit before the commit rolls it back: the pool closes a connection that
 /// is still in a transaction, and the server then aborts the transaction.
 class Transaction::Session {
  public:
-  Session(Server::Lease lease, WaitLimit patience)
-      : lease_(std::move(lease)), patience_(std::move(patience)) {}
+  Session(Server::Lease lease, WaitLimit limit)
+      : lease_(std::move(lease)), limit_(std::move(limit)) {}
 
   Result<Rows> run(std::string_view sql, const Values& parameters) {
     std::vector<Statement> statements;
     if (!std::exchange(has_begun_, true)) statements.push_back({.sql = "begin"});
     statements.push_back({.sql = sql, .parameters = &parameters});
-    std::vector<Result<Rows>> answers = lease_->exchange(statements, patience_);
-    if (answers.back()) return std::move(answers.back());
-    return fail(std::move(answers.back()).error().with(Outcome::not_applied));
+    std::vector<Result<Rows>> results = lease_->exchange(statements, limit_);
+    if (results.back()) return std::move(results.back());
+    return fail(std::move(results.back()).error().with(Outcome::not_applied));
   }
 
   Result<Token> commit() {
     std::vector<Statement> statements;
     if (has_begun_) statements.push_back({.sql = "commit"});
-    statements.push_back(kWhere);
-    const std::vector<Result<Rows>> answers = lease_->exchange(statements, patience_);
-    if (has_begun_ && !answers.front()) return std::unexpected(answers.front().error());
-    if (has_begun_ && answers.front()->command() != "COMMIT") {
+    statements.push_back(kWalPosition);
+    const std::vector<Result<Rows>> results = lease_->exchange(statements, limit_);
+    if (has_begun_ && !results.front()) return std::unexpected(results.front().error());
+    if (has_begun_ && results.front()->command() != "COMMIT") {
       return fail(Code::precondition_failed,
                   "the transaction was rolled back because one of its statements failed");
     }
-    return token_of(*lease_, answers.back());
+    return token_of(*lease_, results.back());
   }
 
-  void undo() {
+  void roll_back() {
     if (has_begun_ && lease_->is_in_transaction()) {
-      (void)lease_->run({.sql = "rollback"}, patience_);
+      (void)lease_->run({.sql = "rollback"}, limit_);
     }
   }
 
  private:
   Server::Lease lease_;
-  WaitLimit patience_;
+  WaitLimit limit_;
   bool has_begun_ = false;
 };
 
@@ -135,11 +136,11 @@ Result<Token> Cluster::transaction(const std::function<Result<void>(Transaction&
                                    const WriteOptions& options) {
   const MonoTime deadline = impl_->deadline(options.timeout);
   GODWIT_TRY(Server::Lease lease, impl_->lease_primary(deadline));
-  const WaitLimit patience = impl_->wait_limit_for_primary(lease.server(), deadline);
-  Transaction::Session session(std::move(lease), patience);
+  const WaitLimit limit = impl_->wait_limit_for_primary(lease.server(), deadline);
+  Transaction::Session session(std::move(lease), limit);
   Transaction transaction(session);
   if (Result<void> done = work(transaction); !done) {
-    session.undo();
+    session.roll_back();
     return std::unexpected(std::move(done).error());
   }
   return session.commit();
