@@ -24,7 +24,7 @@ using SharedPatroni = std::shared_ptr<PatroniArguments>;
 Task<void> show_plan(Session& session, const patroni::MemberApi& api, const PatroniCluster& cluster,
                      std::string to) {
   GODWIT_CO_TRY(const std::vector<patroni::Candidate> candidates,
-                co_await patroni::ask_candidates(session.context(), api, cluster.state));
+                co_await patroni::query_candidates(session.context(), api, cluster.state));
   GODWIT_CO_CHECK(patroni::check_candidates(cluster.state, candidates, to));
   print(session, wants_json(session) ? plan_json(cluster.state, candidates).dump() + "\n"
                                      : plan_view(cluster.state, candidates));

@@ -33,7 +33,7 @@ ServiceJson plan_json(const patroni::State& state, const std::vector<Candidate>&
     ServiceJson lag;
     if (each.lag) lag = *each.lag;
     standbys.push_back(
-        {{"name", each.name}, {"lag_bytes", std::move(lag)}, {"why_not", each.why_not}});
+        {{"name", each.name}, {"lag_bytes", std::move(lag)}, {"why_not", each.obstacle}});
   }
   return {{"leader", state.leader},
           {"synchronous", to_string(state.synchronous)},
@@ -44,7 +44,7 @@ std::string plan_view(const patroni::State& state, const std::vector<Candidate>&
   std::vector<std::vector<std::string>> rows{{"STANDBY", "MISSING", "COULD TAKE OVER"}};
   for (const Candidate& each : candidates) {
     rows.push_back({each.name, each.lag ? format_bytes(*each.lag) : "unknown",
-                    each.why_not.empty() ? "yes" : "no: " + each.why_not});
+                    each.obstacle.empty() ? "yes" : "no: " + each.obstacle});
   }
   const std::string loss = patroni::possible_loss(state);
   return state.leader + " is the leader.\n" + table(rows) +

@@ -14,8 +14,8 @@ TEST(PatroniView, lists_failover_candidates) {
   patroni::State state;
   state.leader = "a";
   const std::vector<patroni::Candidate> candidates{
-      {.name = "b", .lag = 0, .why_not = ""},
-      {.name = "c", .lag = {}, .why_not = "Patroni is unreachable"}};
+      {.name = "b", .lag = 0, .obstacle = ""},
+      {.name = "c", .lag = {}, .obstacle = "Patroni is unreachable"}};
   const std::string text = plan_view(state, candidates);
   EXPECT_THAT(text, testing::StartsWith("a is the leader.\n"));
   EXPECT_THAT(text, HasSubstr("b        0 B      yes\n"));

@@ -1,5 +1,7 @@
 #include "patroni/candidates.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "base/bytes.h"
@@ -26,7 +28,9 @@ std::optional<std::uint64_t> position_of(const MemberReport& report) {
 /// own diverged position before it is rewound.
 std::int64_t timeline_of(const MemberReport& report) { return number_of(report.told, "timeline"); }
 
-std::string why_not(const State& state, const Candidate& candidate, const MemberReport& report) {
+/// Returns why a standby may not be promoted, or "" if it may.
+std::string obstacle_of(const State& state, const Candidate& candidate,
+                        const MemberReport& report) {
   if (report.state != "running" && report.state != "streaming") {
     return "PostgreSQL is " + report.state;
   }
@@ -39,14 +43,15 @@ std::string why_not(const State& state, const Candidate& candidate, const Member
   return *candidate.lag > state.max_lag_on_failover ? "lag exceeds maximum_lag_on_failover" : "";
 }
 
-std::string listed(const std::vector<Candidate>& candidates) {
-  std::string text;
-  for (const Candidate& each : candidates) {
-    text += (text.empty() ? "" : "; ") + each.name + " lags by " +
-            (each.lag ? format_bytes(*each.lag) : "an unknown amount") +
-            (each.why_not.empty() ? "" : ": " + each.why_not);
+std::string describe_lags(const std::vector<Candidate>& candidates) {
+  if (candidates.empty()) return "there is no standby";
+  std::vector<std::string> lags;
+  for (const Candidate& standby : candidates) {
+    lags.push_back(fmt::format("{} lags by {}", standby.name,
+                               standby.lag ? format_bytes(*standby.lag) : "an unknown amount"));
+    if (!standby.obstacle.empty()) lags.back() += ": " + standby.obstacle;
   }
-  return text.empty() ? "there is no standby" : text;
+  return fmt::format("{}", fmt::join(lags, "; "));
 }
 
 }  // namespace
@@ -57,7 +62,7 @@ std::vector<Candidate> candidates_of(const State& state, const Reports& reports)
   std::vector<Candidate> candidates;
   for (const Member& member : state.members) {
     if (member.name == state.leader) continue;
-    Candidate candidate{.name = member.name, .why_not = "Patroni is unreachable"};
+    Candidate candidate{.name = member.name, .obstacle = "Patroni is unreachable"};
     const auto report = reports.find(member.name);
     if (report != reports.end()) {
       const auto received = position_of(report->second);
@@ -67,15 +72,15 @@ std::vector<Candidate> candidates_of(const State& state, const Reports& reports)
       if (written && received && follows) {
         candidate.lag = *written - std::min(*written, *received);
       }
-      candidate.why_not = why_not(state, candidate, report->second);
+      candidate.obstacle = obstacle_of(state, candidate, report->second);
     }
     candidates.push_back(std::move(candidate));
   }
   return candidates;
 }
 
-Task<std::vector<Candidate>> ask_candidates(const Context& context, const MemberApi& api,
-                                            const State& state) {
+Task<std::vector<Candidate>> query_candidates(const Context& context, const MemberApi& api,
+                                              const State& state) {
   std::vector<Member> members = state.members;
   std::ranges::partition(members,
                          [&](const Member& member) { return member.name == state.leader; });
@@ -96,22 +101,23 @@ Result<void> check_candidates(const State& state, const std::vector<Candidate>& 
                     .with_hint("godwit pg resume"));
   }
   if (!to.empty() && to == state.leader) {
-    return fail(Code::precondition_failed, "'" + to + "' is already the leader");
+    return fail(Code::precondition_failed, fmt::format("'{}' is already the leader", to));
   }
   if (!to.empty() && std::ranges::find(candidates, to, &Candidate::name) == candidates.end()) {
     std::vector<std::string> names;
-    for (const Candidate& each : candidates) names.push_back(each.name);
-    return fail(Error(Code::not_found, "the cluster has no member '" + to + "'")
+    for (const Candidate& standby : candidates) names.push_back(standby.name);
+    return fail(Error(Code::not_found, fmt::format("the cluster has no member '{}'", to))
                     .with_hint(suggest(to, names)));
   }
-  const bool is_possible = std::ranges::any_of(candidates, [&](const Candidate& each) {
-    return each.why_not.empty() && (to.empty() || to == each.name);
+  const bool is_possible = std::ranges::any_of(candidates, [&](const Candidate& standby) {
+    return standby.obstacle.empty() && (to.empty() || to == standby.name);
   });
   if (is_possible) return {};
   return fail(
       Error(Code::precondition_failed,
-            (to.empty() ? "no standby could" : "'" + to + "' could not") + " take over from " +
-                state.leader + ": " + listed(candidates))
+            fmt::format("{} take over from {}: {}",
+                        to.empty() ? "no standby could" : fmt::format("'{}' could not", to),
+                        state.leader, describe_lags(candidates)))
           .with_hint("Patroni needs about ten seconds after a start or a failover: try again"));
 }
 

@@ -14,7 +14,7 @@ namespace godwit::patroni {
 struct Candidate {
   std::string name;
   std::optional<Bytes> lag;  ///< WAL not yet received; absent if unknown
-  std::string why_not;       ///< why the standby is ineligible; empty if it is eligible
+  std::string obstacle;      ///< why the standby is ineligible; empty if it is eligible
 };
 
 /// Current reports by member name. Unreachable members are missing.
@@ -24,8 +24,9 @@ using Reports = std::map<std::string, MemberReport>;
 [[nodiscard]] std::vector<Candidate> candidates_of(const State& state, const Reports& reports);
 
 /// Queries all members, the leader first, and evaluates them. Unreachable members are ineligible.
-[[nodiscard]] Task<std::vector<Candidate>> ask_candidates(const Context& context,
-                                                          const MemberApi& api, const State& state);
+[[nodiscard]] Task<std::vector<Candidate>> query_candidates(const Context& context,
+                                                            const MemberApi& api,
+                                                            const State& state);
 
 /// Checks that `to` (or any standby, if empty) could take over. Errors: not_found for an unknown
 /// member; precondition_failed if there is no leader, Patroni is paused, or no suitable standby is

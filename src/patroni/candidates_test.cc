@@ -35,9 +35,9 @@ TEST_F(CandidatesTest, are_standbys_that_have_all_commits) {
   const std::vector<Candidate> candidates = candidates_of(state, reports);
   ASSERT_EQ(candidates.size(), 2U);
   EXPECT_EQ(candidates[0].lag, 0U);
-  EXPECT_EQ(candidates[0].why_not, "");
+  EXPECT_EQ(candidates[0].obstacle, "");
   EXPECT_EQ(candidates[1].lag, 1000U);
-  EXPECT_EQ(candidates[1].why_not, "not a synchronous standby");
+  EXPECT_EQ(candidates[1].obstacle, "not a synchronous standby");
   EXPECT_TRUE(check(""));
   EXPECT_TRUE(check("b"));
   EXPECT_THAT(check("c").error().message(),

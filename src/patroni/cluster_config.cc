@@ -1,5 +1,7 @@
 #include "patroni/cluster_config.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 namespace godwit::patroni {
@@ -8,10 +10,10 @@ namespace {
 /// Converts the shorthand "a:5432" to a libpq connection string.
 std::string connection_string(const std::string& server) {
   const std::size_t colon = server.rfind(':');
-  const bool is_libpqs = server.find_first_of("=/") != std::string::npos;
-  if (is_libpqs) return server;
+  const bool is_libpq_syntax = server.find_first_of("=/") != std::string::npos;
+  if (is_libpq_syntax) return server;
   if (colon == std::string::npos) return "host=" + server;
-  return "host=" + server.substr(0, colon) + " port=" + server.substr(colon + 1);
+  return fmt::format("host={} port={}", server.substr(0, colon), server.substr(colon + 1));
 }
 
 }  // namespace
@@ -37,7 +39,7 @@ Result<void> check(const ClusterConfig& config) {
   const ProxyOptions& proxy = config.proxy;
   if (!proxy.read_write.empty() && proxy.read_write == proxy.read_only) {
     return fail(Error(Code::invalid_argument,
-                      "read_only: " + proxy.read_only + " is already used by read_write")
+                      fmt::format("read_only: {} is already used by read_write", proxy.read_only))
                     .with_hint("use two different ports"));
   }
   return {};

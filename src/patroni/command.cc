@@ -1,6 +1,7 @@
 #include "patroni/command.h"
 
 #include <fcntl.h>
+#include <fmt/format.h>
 #include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -10,13 +11,14 @@
 #include <csignal>
 #include <filesystem>
 #include <optional>
-#include <utility>
+
+#include "postgres/errors.h"
 
 namespace godwit::patroni {
 namespace {
 
 constexpr std::size_t kMaxOutputSize = 4096;
-constexpr Duration kPoll = std::chrono::milliseconds(10);
+constexpr Duration kExitPollInterval = std::chrono::milliseconds(10);
 
 /// Stops the child from inheriting our sockets and files. glibc's closefrom action needs 2.34, but
 /// releases must run on 2.28. `posix_spawn` ignores descriptors that are already closed.
@@ -64,7 +66,7 @@ class Process {
   }
 
   /// Returns the `waitpid` status, or nullopt if the process is still running.
-  [[nodiscard]] std::optional<int> look() {
+  [[nodiscard]] std::optional<int> exit_status() {
     read();
     int status = 0;
     if (::waitpid(child_, &status, WNOHANG) != child_) return std::nullopt;
@@ -80,8 +82,8 @@ class Process {
     for (;;) {
       const ssize_t count = ::read(output_, piece.data(), piece.size());
       if (count <= 0) return;
-      const std::size_t room = kMaxOutputSize - printed_.size();
-      printed_.append(piece.data(), std::min(room, static_cast<std::size_t>(count)));
+      const std::size_t space = kMaxOutputSize - printed_.size();
+      printed_.append(piece.data(), std::min(space, static_cast<std::size_t>(count)));
     }
   }
 
@@ -89,11 +91,6 @@ class Process {
   pid_t child_ = 0;
   std::string printed_;
 };
-
-std::string trimmed(std::string text) {
-  while (text.ends_with('\n')) text.pop_back();
-  return text.empty() ? text : ": " + text;
-}
 
 }  // namespace
 
@@ -105,19 +102,20 @@ Task<std::string> run_command(const Context& context, const std::string& command
   Process process(pipe[0]);
   std::vector<std::string> words{"/bin/sh", "-c", command + " \"$@\"", "sh"};
   words.insert(words.end(), arguments.begin(), arguments.end());
-  const bool is_begun = process.spawn(words, pipe[1]);
+  const bool is_started = process.spawn(words, pipe[1]);
   ::close(pipe[1]);
-  if (!is_begun) co_return fail(Code::unavailable, "cannot run /bin/sh");
+  if (!is_started) co_return fail(Code::unavailable, "cannot run /bin/sh");
   for (;;) {
-    const std::optional<int> status = process.look();
+    const std::optional<int> status = process.exit_status();
     if (status == 0) co_return process.printed();
-    const std::string printed = trimmed(process.printed());
+    std::string printed = postgres::trim_newlines(process.printed());
+    if (!printed.empty()) printed.insert(0, ": ");
     if (status && WIFEXITED(*status)) {
-      const std::string code = std::to_string(WEXITSTATUS(*status));
-      co_return fail(Code::unavailable, "failed with exit code " + code + printed);
+      co_return fail(Code::unavailable,
+                     fmt::format("failed with exit code {}{}", WEXITSTATUS(*status), printed));
     }
     if (status) co_return fail(Code::unavailable, "killed by a signal" + printed);
-    const Result<void> slept = co_await context.sleep(kPoll);
+    const Result<void> slept = co_await context.sleep(kExitPollInterval);
     if (!slept) co_return fail(slept.error().code(), "did not finish in time" + printed);
   }
 }

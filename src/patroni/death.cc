@@ -1,5 +1,7 @@
 #include "patroni/death.h"
 
+#include <fmt/format.h>
+
 namespace godwit::patroni {
 
 std::string why_not_proven_dead(const Evidence& evidence) {
@@ -9,21 +11,21 @@ std::string why_not_proven_dead(const Evidence& evidence) {
     return "the leader's machine is unreachable but may be running";
   if (evidence.patroni == Port::silent)
     return "the leader's Patroni is unreachable but may be running";
-  if (evidence.patroni == Port::open && !evidence.patroni_says_stopped) {
+  if (evidence.patroni == Port::open && !evidence.patroni_reports_stopped) {
     return "the leader's Patroni does not report that PostgreSQL has stopped";
   }
   if (evidence.streaming > 0) {
-    return std::to_string(evidence.streaming) + " standbys still receive WAL from the leader";
+    return fmt::format("{} standbys still receive WAL from the leader", evidence.streaming);
   }
-  if (evidence.answering * 2 <= evidence.others) {
-    return "only " + std::to_string(evidence.answering) + " of the " +
-           std::to_string(evidence.others) + " other members respond";
+  if (evidence.responding * 2 <= evidence.others) {
+    return fmt::format("only {} of the {} other members respond", evidence.responding,
+                       evidence.others);
   }
   return "";
 }
 
 bool is_silent(const Evidence& evidence) {
-  const bool are_we_cut_off = evidence.answering * 2 <= evidence.others;
+  const bool are_we_cut_off = evidence.responding * 2 <= evidence.others;
   return evidence.postgres == Port::silent && evidence.patroni == Port::silent &&
          evidence.recently_contacted == 0 && !are_we_cut_off && !evidence.is_paused;
 }

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <string>
-#include <vector>
 
 #include "patroni/state.h"
 
@@ -16,13 +15,13 @@ enum class Port : std::uint8_t {
 
 /// The observations from one round of probing a suspected leader.
 struct Evidence {
-  Port postgres = Port::silent;        ///< the leader's PostgreSQL port
-  Port patroni = Port::silent;         ///< the leader's Patroni port
-  bool patroni_says_stopped = false;   ///< Patroni reports that PostgreSQL is not running
-  std::size_t others = 0;              ///< members other than the leader
-  std::size_t answering = 0;           ///< of `others`, those that reported their WAL status
-  std::size_t streaming = 0;           ///< of `answering`, those streaming from the leader
-  std::size_t recently_contacted = 0;  ///< of `streaming`, those with a very recent message
+  Port postgres = Port::silent;          ///< the leader's PostgreSQL port
+  Port patroni = Port::silent;           ///< the leader's Patroni port
+  bool patroni_reports_stopped = false;  ///< Patroni reports that PostgreSQL is not running
+  std::size_t others = 0;                ///< members other than the leader
+  std::size_t responding = 0;            ///< of `others`, those that reported their WAL status
+  std::size_t streaming = 0;             ///< of `responding`, those streaming from the leader
+  std::size_t recently_contacted = 0;    ///< of `streaming`, those with a very recent message
   bool is_paused = false;
 };
 

@@ -8,7 +8,7 @@ namespace godwit::patroni {
 namespace {
 
 constexpr Evidence kDead{
-    .postgres = Port::refused, .patroni = Port::refused, .others = 2, .answering = 2};
+    .postgres = Port::refused, .patroni = Port::refused, .others = 2, .responding = 2};
 
 template <class Change>
 std::string with(Change change) {
@@ -21,7 +21,7 @@ TEST(Death, is_proven_by_refused_ports_and_standbys_that_receive_no_wal) {
   EXPECT_EQ(why_not_proven_dead(kDead), "");
   EXPECT_EQ(with([](Evidence& e) {
               e.patroni = Port::open;
-              e.patroni_says_stopped = true;
+              e.patroni_reports_stopped = true;
             }),
             "");
 }
@@ -32,12 +32,12 @@ TEST(Death, is_not_proven_by_partial_evidence) {
   EXPECT_NE(with([](Evidence& e) { e.patroni = Port::silent; }), "");
   EXPECT_NE(with([](Evidence& e) { e.patroni = Port::open; }), "");
   EXPECT_NE(with([](Evidence& e) { e.streaming = 1; }), "");
-  EXPECT_NE(with([](Evidence& e) { e.answering = 1; }), "");
+  EXPECT_NE(with([](Evidence& e) { e.responding = 1; }), "");
   EXPECT_NE(with([](Evidence& e) { e.is_paused = true; }), "");
 }
 
 TEST(Death, is_suspected_if_no_reachable_member_receives_wal_from_the_leader) {
-  const Evidence silent{.others = 2, .answering = 2, .streaming = 2};
+  const Evidence silent{.others = 2, .responding = 2, .streaming = 2};
   EXPECT_TRUE(is_silent(silent));
   const auto is_silent_with = [&](auto change) {
     Evidence evidence = silent;
@@ -47,7 +47,7 @@ TEST(Death, is_suspected_if_no_reachable_member_receives_wal_from_the_leader) {
   EXPECT_FALSE(is_silent_with([](Evidence& e) { e.postgres = Port::refused; }));
   EXPECT_FALSE(is_silent_with([](Evidence& e) { e.patroni = Port::open; }));
   EXPECT_FALSE(is_silent_with([](Evidence& e) { e.recently_contacted = 1; }));
-  EXPECT_FALSE(is_silent_with([](Evidence& e) { e.answering = 1; }));
+  EXPECT_FALSE(is_silent_with([](Evidence& e) { e.responding = 1; }));
   EXPECT_FALSE(is_silent_with([](Evidence& e) { e.is_paused = true; }));
 }
 

@@ -1,5 +1,7 @@
 #include "patroni/doctor.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "base/bytes.h"
@@ -25,12 +27,12 @@ void add(Findings& findings, bool is_wrong, Finding finding) {
 }
 
 /// A setting that `godwit pg setup` recommends, and the consequence of not having it.
-struct Wanted {
-  const char* place;  ///< JSON pointer into the dynamic configuration
+struct Recommendation {
+  const char* path;  ///< JSON pointer into the dynamic configuration
   Severity severity;
   const char* why;
 };
-constexpr Wanted kWanted[] = {
+constexpr Recommendation kRecommendations[] = {
     {"/failsafe_mode", Severity::warning,
      "while etcd is unreachable, the leader steps down and no server accepts writes"},
     {"/primary_start_timeout", Severity::advice,
@@ -41,34 +43,34 @@ constexpr Wanted kWanted[] = {
      "standbys try to connect to the new leader only every 5s, which delays commits"}};
 
 /// Returns Patroni's default for a setting.
-json fallback_of(const std::string& place) {
-  if (place.ends_with("_timeout")) return 300;
-  return place.ends_with("_interval") ? json("5s") : json(false);
+json default_of(const std::string& path) {
+  if (path.ends_with("_timeout")) return 300;
+  return path.ends_with("_interval") ? json("5s") : json(false);
 }
 
 /// Converts a JSON pointer to the notation of `patronictl edit-config --set`.
-std::string dotted(std::string place) {
-  std::ranges::replace(place, '/', '.');
-  return place.substr(1);
+std::string dotted(std::string path) {
+  std::ranges::replace(path, '/', '.');
+  return path.substr(1);
 }
 
 void check_settings(const State& state, const json& settings, Findings& findings) {
   const nlohmann::ordered_json good = dynamic_settings({});
-  for (const Wanted& each : kWanted) {
-    const std::string place = each.place;
+  for (const Recommendation& recommendation : kRecommendations) {
+    const std::string path = recommendation.path;
     // With asynchronous replication, waiting for the leader to restart avoids data loss.
-    if (place.ends_with("_timeout") && state.synchronous == Synchronous::off) continue;
-    const json::json_pointer pointer(place);
-    const json now = settings.contains(pointer) ? settings[pointer] : fallback_of(place);
-    const json wanted = good[nlohmann::ordered_json::json_pointer(place)];
-    const std::string name = dotted(place);
+    if (path.ends_with("_timeout") && state.synchronous == Synchronous::off) continue;
+    const json::json_pointer pointer(path);
+    const json now = settings.contains(pointer) ? settings[pointer] : default_of(path);
+    const json wanted = good[nlohmann::ordered_json::json_pointer(path)];
+    const std::string name = dotted(path);
     const std::string value = wanted.is_string() ? wanted.get<std::string>() : wanted.dump();
     add(findings, now != wanted,
         {.id = "setting",
-         .severity = each.severity,
-         .what = name + " is " + now.dump() + ", not " + wanted.dump(),
-         .why = each.why,
-         .todo = "patronictl edit-config --set " + name + "=" + value});
+         .severity = recommendation.severity,
+         .what = fmt::format("{} is {}, not {}", name, now.dump(), wanted.dump()),
+         .why = recommendation.why,
+         .todo = fmt::format("patronictl edit-config --set {}={}", name, value)});
   }
 }
 
@@ -109,8 +111,8 @@ void check_drill(const json& settings, WallTime now, Findings& findings) {
       {.id = "drill",
        .severity = Severity::warning,
        .what = drills.empty() ? "no failover drill has been run yet"
-                              : "the last failover drill was " +
-                                    format_duration(now - drills.back().when) + " ago",
+                              : fmt::format("the last failover drill was {} ago",
+                                            format_duration(now - drills.back().when)),
        .why = "an untested failover may fail when it is needed",
        .todo = "godwit pg drill, at a quiet hour"});
 }
@@ -119,8 +121,8 @@ void check_drill(const json& settings, WallTime now, Findings& findings) {
 
 std::string possible_loss(const State& state) {
   if (state.synchronous == Synchronous::off) {
-    return "up to " + format_bytes(state.max_lag_on_failover) + ", plus the writes of the last " +
-           format_duration(state.loop_wait);
+    return fmt::format("up to {}, plus the writes of the last {}",
+                       format_bytes(state.max_lag_on_failover), format_duration(state.loop_wait));
   }
   return state.synchronous_standbys.empty() ? "all commits since the last standby disconnected"
                                             : "";

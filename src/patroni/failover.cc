@@ -1,5 +1,7 @@
 #include "patroni/failover.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <string_view>
@@ -12,6 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
+/// Number of consecutive rounds of probes that must agree before godwit acts.
 constexpr int kProofs = 2;
 const std::string kDead = "PostgreSQL is not running";
 constexpr Duration kBetweenProofs = 50ms;
@@ -27,12 +30,12 @@ constexpr Duration kBetweenPings = 200ms;
 constexpr Duration kBetweenChecks = 30s;
 /// The idle connection is replaced at this age, well before PostgreSQL's `authentication_timeout`
 /// (one minute by default) would close it.
-constexpr Duration kHeldFor = 10s;
+constexpr Duration kIdleConnectionLifetime = 10s;
 
 /// Returns true if Patroni reports that PostgreSQL has crashed ("unknown": cause not determined)
 /// or, with synchronous replication, was stopped. After a clean stop Patroni keeps the leader key
 /// until a standby has the last commits; a synchronous standby already has them.
-bool says_ended(const MemberReport& report, Synchronous synchronous) {
+bool reports_stopped(const MemberReport& report, Synchronous synchronous) {
   constexpr std::array<std::string_view, 3> kDied{"crashed", "unknown", "start failed"};
   constexpr std::array<std::string_view, 2> kWasStopped{"stopping", "stopped"};
   const auto is_one_of = [&](const auto& states) {
@@ -45,17 +48,16 @@ bool says_ended(const MemberReport& report, Synchronous synchronous) {
 WalStream stream_of(const MemberReport& report) {
   const auto patroni = report.told.find("patroni");
   const std::string version = patroni == report.told.end() ? "" : text_of(*patroni, "version");
-  const bool says_so = !version.empty() && !version.starts_with("3.0.") && version[0] >= '3';
-  if (!says_so || report.state != "running" || report.role != "replica") return WalStream::unknown;
+  const bool is_reported = !version.empty() && !version.starts_with("3.0.") && version[0] >= '3';
+  if (!is_reported || report.state != "running" || report.role != "replica")
+    return WalStream::unknown;
   const bool streams = text_of(report.told, "replication_state") == "streaming";
-  return streams ? WalStream::runs : WalStream::ended;
+  return streams ? WalStream::streaming : WalStream::ended;
 }
 
 std::string seconds_of(Duration duration) {
   const auto hundredths = std::chrono::duration_cast<std::chrono::milliseconds>(duration) / 10;
-  std::string text = std::to_string(hundredths.count() % 100);
-  if (text.size() < 2) text.insert(0, "0");
-  return std::to_string(hundredths.count() / 100) + "." + text + " s";
+  return fmt::format("{}.{:02} s", hundredths.count() / 100, hundredths.count() % 100);
 }
 
 }  // namespace
@@ -122,9 +124,10 @@ asio::awaitable<void> Failover::follow() {
 
 void Failover::report_next_leader() {
   const ServerAddress* leader = watch_.leader();
-  const bool is_next = ended_ && leader != nullptr && watch_.state()->session != ended_->session;
+  const bool is_next =
+      revoked_ && leader != nullptr && watch_.state()->session != revoked_->session;
   if (!is_next) return;
-  const std::string former = std::exchange(ended_, std::nullopt)->member.name;
+  const std::string former = std::exchange(revoked_, std::nullopt)->member.name;
   const Duration took = world_.mono_now() - proven_;
   if (leader->name == former) {
     emit_event(EventType::primary_healthy, former,
@@ -132,20 +135,20 @@ void Failover::report_next_leader() {
     return;
   }
   counts_.last_failover = took;
-  emit_event(
-      EventType::primary_moved, leader->name,
-      "took over from " + former + ", " + seconds_of(took) + " after the failure was confirmed");
+  emit_event(EventType::primary_moved, leader->name,
+             fmt::format("took over from {}, {} after the failure was confirmed", former,
+                         seconds_of(took)));
 }
 
 asio::awaitable<void> Failover::guard(const Context& context, const Leader& leader) {
   // Connect to each standby in advance, to save time during a failure.
-  (void)co_await look(context, leader);
+  (void)co_await gather_evidence(context, leader);
   Duration pause = kPause;
   while (!context.cancel().cancelled()) {
     const MonoTime begun = world_.mono_now();
-    const bool is_well = co_await hold(context, leader);
+    const bool is_healthy = co_await hold_connection(context, leader);
     if (context.cancel().cancelled()) co_return;
-    if (!is_well) co_await examine(context, leader);
+    if (!is_healthy) co_await examine(context, leader);
     if (world_.mono_now() - begun > kBetweenProofs) {
       pause = kPause;
     } else {
@@ -155,7 +158,7 @@ asio::awaitable<void> Failover::guard(const Context& context, const Leader& lead
   }
 }
 
-asio::awaitable<bool> Failover::hold(const Context& context, const Leader& leader) {
+asio::awaitable<bool> Failover::hold_connection(const Context& context, const Leader& leader) {
   const Context limited = context.with_timeout(kProbeTimeout);
   Connected postgres = co_await machines_.connect(limited, leader.member.host, leader.member.port);
   if (postgres.port != Port::open) co_return false;
@@ -169,8 +172,9 @@ asio::awaitable<bool> Failover::hold(const Context& context, const Leader& leade
   TaskGroup meanwhile(world_.executor());
   meanwhile.spawn(check_permission(held, leader.session));
   if (options_.has_fence_command) meanwhile.spawn(ping(held, leader.member, silence));
-  const MonoTime replaced = world_.mono_now() + kHeldFor;
-  co_await machines_.wait_for_end(held.with_timeout(kHeldFor), std::move(postgres.line));
+  const MonoTime replaced = world_.mono_now() + kIdleConnectionLifetime;
+  co_await machines_.wait_for_close(held.with_timeout(kIdleConnectionLifetime),
+                                    std::move(postgres.socket));
   const bool has_fallen_silent = silence.token().cancelled();
   // Trust an early close only if the last connection survived `authentication_timeout`.
   const bool has_lasted = world_.mono_now() >= replaced;
@@ -183,13 +187,13 @@ asio::awaitable<bool> Failover::hold(const Context& context, const Leader& leade
 
 asio::awaitable<void> Failover::check_permission(Context context, std::int64_t session) {
   if (world_.mono_now() < next_check_) co_return;
-  const Result<void> may_end = co_await etcd_.check_revoke(context, session);
-  const bool is_refused = !may_end && may_end.error().code() == Code::permission_denied;
-  if (!may_end && !is_refused) co_return;
+  const Result<void> may_revoke = co_await etcd_.check_revoke(context, session);
+  const bool is_refused = !may_revoke && may_revoke.error().code() == Code::permission_denied;
+  if (!may_revoke && !is_refused) co_return;
   next_check_ = world_.mono_now() + kBetweenChecks;
   const std::string trouble =
       is_refused ? "cannot revoke etcd leases, so a failover waits for lease expiry: " +
-                       may_end.error().to_string()
+                       may_revoke.error().to_string()
                  : "";
   if (std::exchange(counts_.trouble, trouble) == trouble || trouble.empty()) co_return;
   emit_event(EventType::failover_failed, "", trouble);
@@ -199,53 +203,53 @@ asio::awaitable<void> Failover::ping(Context context, Member leader, CancelSourc
   const Result<http::Url> url = http::parse_url(leader.api);
   if (!url) co_return;
   const http::Endpoint& patroni = url->endpoint;
-  bool has_answered = false;
+  bool has_responded = false;
   while (!context.cancel().cancelled()) {
-    const Context limited = context.with_timeout(has_answered ? kPortTimeout : kProbeTimeout);
-    const Connected answer = co_await machines_.connect(limited, patroni.host, patroni.port);
-    if (answer.port == Port::silent && has_answered) co_return silence.cancel();
-    has_answered = has_answered || answer.port != Port::silent;
+    const Context limited = context.with_timeout(has_responded ? kPortTimeout : kProbeTimeout);
+    const Connected connected = co_await machines_.connect(limited, patroni.host, patroni.port);
+    if (connected.port == Port::silent && has_responded) co_return silence.cancel();
+    has_responded = has_responded || connected.port != Port::silent;
     (void)co_await context.sleep(kBetweenPings);
   }
 }
 
 asio::awaitable<void> Failover::examine(const Context& context, const Leader& leader) {
-  std::string told;
+  bool is_reported = false;
   int proofs = 0;
   int silences = 0;
   Duration pause = kPause;
   while (!context.cancel().cancelled()) {
-    const MonoTime asked = world_.mono_now();
-    const Result<Evidence> seen = co_await look(context, leader);
+    const MonoTime started = world_.mono_now();
+    const Result<Evidence> evidence = co_await gather_evidence(context, leader);
     if (context.cancel().cancelled()) co_return;
     // This process was stalled, so the evidence may be stale.
-    if (world_.mono_now() - asked > 2 * kProbeTimeout) {
+    if (world_.mono_now() - started > 2 * kProbeTimeout) {
       proofs = 0;
       silences = 0;
       continue;
     }
-    if (seen && seen->postgres == Port::open) {
-      if (!told.empty()) emit_event(EventType::primary_healthy, leader.member.name, "");
+    if (evidence && evidence->postgres == Port::open) {
+      if (is_reported) emit_event(EventType::primary_healthy, leader.member.name, "");
       co_return;
     }
-    const std::string life = seen ? why_not_proven_dead(*seen) : seen.error().to_string();
-    if (const std::string why = life.empty() ? kDead : life; told.empty()) {
-      told = why;
-      emit_event(EventType::primary_unhealthy, leader.member.name, why);
+    const std::string doubt =
+        evidence ? why_not_proven_dead(*evidence) : evidence.error().to_string();
+    if (!std::exchange(is_reported, true)) {
+      emit_event(EventType::primary_unhealthy, leader.member.name, doubt.empty() ? kDead : doubt);
     }
-    proofs = life.empty() ? proofs + 1 : 0;
+    proofs = doubt.empty() ? proofs + 1 : 0;
     bool is_dead = proofs >= kProofs;
-    silences = seen && is_silent(*seen) ? silences + 1 : 0;
+    silences = evidence && is_silent(*evidence) ? silences + 1 : 0;
     const bool may_fence = options_.has_fence_command && fenced_ != leader.session;
     if (may_fence && silences >= kProofs) is_dead = co_await fence(context, leader);
     if (is_dead) co_await revoke_lease(leader);
-    const bool may_end = life.empty() && !is_in_cooldown(leader);
-    (void)co_await context.sleep(may_end ? kBetweenProofs : pause);
-    if (!may_end) pause = std::min(pause * 5 / 4, kMaxPause);
+    const bool may_revoke = doubt.empty() && !is_in_cooldown(leader);
+    (void)co_await context.sleep(may_revoke ? kBetweenProofs : pause);
+    if (!may_revoke) pause = std::min(pause * 5 / 4, kMaxPause);
   }
 }
 
-Task<Evidence> Failover::look(const Context& context, const Leader& leader) {
+Task<Evidence> Failover::gather_evidence(const Context& context, const Leader& leader) {
   const Context limited = context.with_timeout(kProbeTimeout);
   Result<etcd::Snapshot> snapshot = co_await etcd_.list(limited, options_.prefix);
   if (!snapshot) co_return fail(std::move(snapshot).error().with_context("etcd is unreachable"));
@@ -253,23 +257,23 @@ Task<Evidence> Failover::look(const Context& context, const Leader& leader) {
   if (state.session != leader.session)
     co_return fail(Code::precondition_failed, "the leader lost the leader key");
   Evidence evidence{.is_paused = state.is_paused};
-  TaskGroup looks(world_.executor());
-  looks.spawn(probe_postgres(limited, leader.member, evidence));
-  looks.spawn(probe_patroni(limited, leader.member, state.synchronous, evidence));
+  TaskGroup probes(world_.executor());
+  probes.spawn(probe_postgres(limited, leader.member, evidence));
+  probes.spawn(probe_patroni(limited, leader.member, state.synchronous, evidence));
   for (const Member& each : state.members) {
     if (each.name == leader.member.name) continue;
     ++evidence.others;
-    looks.spawn(ask_standby(limited, each, state, evidence));
+    probes.spawn(query_standby(limited, each, state, evidence));
   }
-  co_await looks.join();
+  co_await probes.join();
   co_return evidence;
 }
 
 asio::awaitable<void> Failover::probe_postgres(const Context& context, const Member& leader,
                                                Evidence& evidence) {
   const Context limited = context.with_timeout(kPortTimeout);
-  const Connected answer = co_await machines_.connect(limited, leader.host, leader.port);
-  evidence.postgres = answer.port;
+  const Connected connected = co_await machines_.connect(limited, leader.host, leader.port);
+  evidence.postgres = connected.port;
 }
 
 asio::awaitable<void> Failover::probe_patroni(const Context& context, const Member& leader,
@@ -281,27 +285,27 @@ asio::awaitable<void> Failover::probe_patroni(const Context& context, const Memb
   evidence.patroni = (co_await machines_.connect(limited, patroni.host, patroni.port)).port;
   if (evidence.patroni != Port::open) co_return;
   const Result<MemberReport> report = co_await api_.look(context, leader);
-  evidence.patroni_says_stopped = report && says_ended(*report, synchronous);
+  evidence.patroni_reports_stopped = report && reports_stopped(*report, synchronous);
 }
 
-asio::awaitable<void> Failover::ask_standby(const Context& context, const Member& standby,
-                                            const State& state, Evidence& evidence) {
-  Wal wal = co_await machines_.ask_standby(context, standby);
+asio::awaitable<void> Failover::query_standby(const Context& context, const Member& standby,
+                                              const State& state, Evidence& evidence) {
+  Wal wal = co_await machines_.query_standby(context, standby);
   if (wal.stream == WalStream::unknown) {
     // We may be unable to log in, so ask the standby's Patroni.
     const Result<MemberReport> report = co_await api_.look(context, standby);
     if (report) wal.stream = stream_of(*report);
   }
   if (wal.stream == WalStream::unknown) co_return;
-  ++evidence.answering;
+  ++evidence.responding;
   // A cascading standby streams from another standby, which says nothing about the leader.
   const auto is_sender = [&](const Member& each) {
-    return each.name != state.leader && wal.sender == each.host + ":" + std::to_string(each.port);
+    return each.name != state.leader && wal.sender == fmt::format("{}:{}", each.host, each.port);
   };
-  const bool hears_other = std::ranges::any_of(state.members, is_sender);
-  if (wal.stream != WalStream::runs || hears_other) co_return;
+  const bool is_cascading = std::ranges::any_of(state.members, is_sender);
+  if (wal.stream != WalStream::streaming || is_cascading) co_return;
   ++evidence.streaming;
-  if (wal.heard_ago && *wal.heard_ago < kPortTimeout) ++evidence.recently_contacted;
+  if (wal.last_message_age && *wal.last_message_age < kPortTimeout) ++evidence.recently_contacted;
 }
 
 asio::awaitable<bool> Failover::fence(const Context& context, const Leader& leader) {
@@ -310,9 +314,9 @@ asio::awaitable<bool> Failover::fence(const Context& context, const Leader& lead
   const Result<void> fenced = co_await machines_.fence(limited, leader.member);
   if (fenced) co_return true;
   if (!context.cancel().cancelled()) {
-    emit_event(
-        EventType::failover_failed, leader.member.name,
-        "fence_command: " + fenced.error().message() + "; waiting for Patroni's lease to expire");
+    emit_event(EventType::failover_failed, leader.member.name,
+               fmt::format("fence_command: {}; waiting for Patroni's lease to expire",
+                           fenced.error().message()));
   }
   co_return false;
 }
@@ -325,7 +329,7 @@ asio::awaitable<void> Failover::revoke_lease(const Leader& leader) {
   const Result<void> ended = co_await etcd_.revoke(context_, leader.session);
   if (ended) {
     ++counts_.sessions_ended;
-    ended_ = leader;
+    revoked_ = leader;
     proven_ = proven;
     cooldown_until_ = proven + kCooldown;
     emit_event(EventType::failover_triggered, leader.member.name,

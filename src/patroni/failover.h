@@ -63,20 +63,21 @@ class Failover {
   [[nodiscard]] asio::awaitable<void> guard(const Context& context, const Leader& leader);
   /// Holds an idle connection to the leader. Returns false if the leader needs examining: the
   /// connection failed or the machine became unreachable.
-  [[nodiscard]] asio::awaitable<bool> hold(const Context& context, const Leader& leader);
+  [[nodiscard]] asio::awaitable<bool> hold_connection(const Context& context, const Leader& leader);
   /// Warns in advance if etcd would not let us revoke the lease. Checks at most every 30 seconds.
   [[nodiscard]] asio::awaitable<void> check_permission(Context context, std::int64_t session);
   /// Probes the leader's machine and cancels `silence` if it stops responding.
   [[nodiscard]] asio::awaitable<void> ping(Context context, Member leader, CancelSource& silence);
+  /// Probes the leader until it recovers or is replaced. Revokes the lease of a dead leader.
   [[nodiscard]] asio::awaitable<void> examine(const Context& context, const Leader& leader);
-  [[nodiscard]] Task<Evidence> look(const Context& context, const Leader& leader);
+  [[nodiscard]] Task<Evidence> gather_evidence(const Context& context, const Leader& leader);
   [[nodiscard]] asio::awaitable<void> probe_postgres(const Context& context, const Member& leader,
                                                      Evidence& evidence);
   [[nodiscard]] asio::awaitable<void> probe_patroni(const Context& context, const Member& leader,
                                                     Synchronous synchronous, Evidence& evidence);
   /// Adds to `evidence` whether `standby` still receives WAL from the leader.
-  [[nodiscard]] asio::awaitable<void> ask_standby(const Context& context, const Member& standby,
-                                                  const State& state, Evidence& evidence);
+  [[nodiscard]] asio::awaitable<void> query_standby(const Context& context, const Member& standby,
+                                                    const State& state, Evidence& evidence);
   [[nodiscard]] asio::awaitable<bool> fence(const Context& context, const Leader& leader);
   [[nodiscard]] asio::awaitable<void> revoke_lease(const Leader& leader);
   void report_next_leader();
@@ -91,16 +92,16 @@ class Failover {
   const OnEvent on_event_;
 
   Counts counts_;
-  std::optional<Leader> ended_;    ///< the leader whose lease we revoked, until a leader reappears
-  MonoTime proven_{};              ///< when `ended_` was proven dead
-  std::string cooldown_member_;    ///< do not revoke this member's lease ...
-  MonoTime cooldown_until_{};      ///< ... before this time
+  std::optional<Leader> revoked_;  ///< the leader whose lease we revoked, until a leader reappears
+  MonoTime proven_{};              ///< when `revoked_` was proven dead
+  std::string cooldown_member_;    ///< member whose lease is not revoked during the cooldown
+  MonoTime cooldown_until_{};      ///< end of the cooldown
   std::string last_revoke_error_;  ///< last reported revocation error
   MonoTime next_check_{};          ///< time of the next permission check
   std::int64_t fenced_ = 0;        ///< lease for which the fence command last ran
   std::int64_t guarded_ = 0;       ///< lease of the leader being monitored
-  std::int64_t stable_lease_ =
-      0;                         ///< leader's lease, if the last idle connection lasted `kHeldFor`
+  /// The leader's lease, if the last idle connection stayed open until godwit replaced it.
+  std::int64_t stable_lease_ = 0;
   CancelSource leader_changed_;  ///< cancelled when the leader changes
   CancelSource stop_;
   Context context_ = Context(world_).with_cancel(stop_.token()).with_request_id("patroni");

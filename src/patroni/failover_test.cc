@@ -83,7 +83,7 @@ TEST_F(FailoverTest, revokes_the_lease_of_a_dead_leader_immediately) {
 TEST_F(FailoverTest, a_leader_that_streams_to_a_standby_keeps_its_lease) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
     test.die();
-    test.machines.wal = WalStream::runs;
+    test.machines.wal = WalStream::streaming;
     co_await test.pass(10s);
     EXPECT_TRUE(test.etcd.revoked.empty());
     EXPECT_EQ(test.count(EventType::primary_unhealthy), 1);
@@ -99,7 +99,7 @@ TEST_F(FailoverTest, evidence_that_changes_between_two_checks_is_not_proof) {
     int asked = 0;
     // Each check polls both standbys, and every second check finds WAL streaming.
     test.machines.on_ask = [&] {
-      test.machines.wal = asked++ / 2 % 2 == 0 ? WalStream::ended : WalStream::runs;
+      test.machines.wal = asked++ / 2 % 2 == 0 ? WalStream::ended : WalStream::streaming;
     };
     co_await test.pass(10s);
     test.machines.on_ask = nullptr;
@@ -145,7 +145,7 @@ TEST_F(FailoverTest, asks_the_standbys_patroni_if_login_is_denied) {
 TEST_F(FailoverTest, a_cascading_standby_is_not_evidence_of_a_live_leader) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
     test.die();
-    test.machines.wal = WalStream::runs;
+    test.machines.wal = WalStream::streaming;
     test.machines.sender = "10.0.0.2:5432";
     co_await test.pass(100ms);
     EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
@@ -271,7 +271,7 @@ TEST_F(FailoverTest, an_unreachable_machine_that_still_streams_is_not_fenced) {
       [](FailoverTest& test) -> asio::awaitable<void> {
         test.machines.postgres = Port::silent;
         test.machines.api = Port::silent;
-        test.machines.heard_ago = 100ms;
+        test.machines.last_message_age = 100ms;
         co_await test.pass(4s);
         EXPECT_EQ(test.machines.fences, 0);
       },

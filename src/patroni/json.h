@@ -26,8 +26,8 @@ namespace godwit::patroni {
 }
 
 /// Normalizes a role name. Patroni before version 4 reports "master".
-[[nodiscard]] inline std::string role_of(const std::string& told) {
-  return told == "master" ? "primary" : told;
+[[nodiscard]] inline std::string role_of(const std::string& role) {
+  return role == "master" ? "primary" : role;
 }
 
 }  // namespace godwit::patroni

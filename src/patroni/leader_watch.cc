@@ -17,10 +17,11 @@ constexpr Duration kShortInterval = 20ms;
 /// The watch on the key is restarted this often, in case its endpoint has silently failed.
 constexpr Duration kMaxWatchDuration = 20s;
 /// Poll Patroni once etcd has been unreachable for this long.
-constexpr Duration kSilence = 2s;
-constexpr Duration kAskPatroni = 500ms;
+constexpr Duration kEtcdSilenceLimit = 2s;
+/// Interval between polls of Patroni, and the timeout for confirming a promotion.
+constexpr Duration kPatroniInterval = 500ms;
 /// How long Patroni's claim to hold the key is trusted. Far below `ttl`, which is at least 20 s.
-constexpr Duration kTrust = 4s;
+constexpr Duration kClaimLifetime = 4s;
 constexpr Duration kPatroniTimeout = 2s;
 
 bool takes_writes(const std::string& role) {
@@ -43,7 +44,7 @@ std::vector<ServerAddress> followers(const State& state) {
 }
 
 /// Updates a member with a fresh report from its Patroni.
-Member as_told(Member member, const MemberReport& report) {
+Member updated_member(Member member, const MemberReport& report) {
   member.role = report.role;
   member.state = report.state;
   if (is_on(report.told, "sync_standby")) member.role = "sync_standby";
@@ -65,17 +66,16 @@ LeaderWatch::LeaderWatch(World& world, Sources sources)
 
 void LeaderWatch::start() {
   if (sources_.etcd != nullptr) {
-    tasks_.spawn(follow());
+    tasks_.spawn(follow_etcd());
     tasks_.spawn(watch_key());
-    heard_ = world_.mono_now();  // give etcd time to respond first
+    etcd_polled_at_ = world_.mono_now();  // give etcd time to respond first
   }
-  tasks_.spawn(tell_ends());
-  tasks_.spawn(ask_patroni());
+  tasks_.spawn(notify_on_expiry());
+  tasks_.spawn(follow_patroni());
 }
 
 asio::awaitable<void> LeaderWatch::stop() {
   stop_.cancel();
-  pause_.cancel();
   forget_leader();
   co_await tasks_.join();
 }
@@ -97,9 +97,9 @@ void LeaderWatch::forget_leader() {
 }
 
 void LeaderWatch::doubt_leader() {
-  doubted_until_ = world_.mono_now() + kTrust;
+  doubted_until_ = world_.mono_now() + kClaimLifetime;
   forget_leader();
-  pause_.cancel();
+  poll_due_.notify_all();
 }
 
 bool LeaderWatch::has_outlived_session() const {
@@ -111,17 +111,16 @@ bool LeaderWatch::is_missing(const State& state) const {
   return !is_other && state.leading() == nullptr;
 }
 
-asio::awaitable<void> LeaderWatch::follow() {
+asio::awaitable<void> LeaderWatch::follow_etcd() {
   while (!is_stopped()) {
     const std::uint64_t before = changes_;
-    const Result<void> asked = co_await ask_etcd();
+    const Result<void> asked = co_await poll_etcd();
     last_error_ = asked ? "" : asked.error().to_string();
     // The key changed during the poll, so poll again immediately.
     if (before != changes_) continue;
-    pause_ = CancelSource(stop_.token());
     Duration pause = awaits_promotion_ ? kShortInterval : until_next(world_, kInterval);
     if (is_doubted()) pause = kInterval / 10;
-    (void)co_await world_.sleep_until(world_.mono_now() + pause, pause_.token());
+    (void)co_await poll_due_.wait(context_, world_.mono_now() + pause);
   }
 }
 
@@ -130,7 +129,7 @@ asio::awaitable<bool> LeaderWatch::is_promoted(const State& state) {
   if (leader == nullptr) co_return false;
   const bool has_led = takes_writes(leader->role) || promoted_ == state.session;
   if (has_led && !is_doubted()) co_return true;
-  const Context context = context_.with_timeout(kAskPatroni);
+  const Context context = context_.with_timeout(kPatroniInterval);
   const Result<MemberReport> report = co_await sources_.api->look(context, *leader);
   if (!report || !takes_writes(report->role)) co_return false;
   if (is_doubted() && report->state != "running") co_return false;
@@ -139,7 +138,7 @@ asio::awaitable<bool> LeaderWatch::is_promoted(const State& state) {
   co_return true;
 }
 
-Task<void> LeaderWatch::ask_etcd() {
+Task<void> LeaderWatch::poll_etcd() {
   const std::uint64_t before = changes_;
   const MonoTime begun = world_.mono_now();
   GODWIT_CO_TRY(const etcd::Snapshot snapshot,
@@ -164,10 +163,10 @@ Task<void> LeaderWatch::ask_etcd() {
     if (lease) until = asked + lease->left;
   }
   session_end_ = until;
-  const bool takes_them = co_await is_promoted(state);
-  awaits_promotion_ = state.leading() != nullptr && !takes_them;
-  if (!takes_them) until = MonoTime::min();
-  heard_ = begun;
+  const bool is_writable = co_await is_promoted(state);
+  awaits_promotion_ = state.leading() != nullptr && !is_writable;
+  if (!is_writable) until = MonoTime::min();
+  etcd_polled_at_ = begun;
   // Discard the result if the key changed during the poll.
   if (before == changes_) accept(std::move(state), until);
   co_return Result<void>();
@@ -208,7 +207,7 @@ asio::awaitable<void> LeaderWatch::watch_key() {
       } else {
         forget_leader();
       }
-      pause_.cancel();
+      poll_due_.notify_all();
       // Wait for the next poll before watching again.
       while (!is_stopped() && state_->revision == revision) co_await changed(stop_.token());
     } else if (seen.error().code() != Code::timed_out) {
@@ -217,43 +216,44 @@ asio::awaitable<void> LeaderWatch::watch_key() {
   }
 }
 
-asio::awaitable<void> LeaderWatch::tell_ends() {
-  bool was_led = false;
+asio::awaitable<void> LeaderWatch::notify_on_expiry() {
+  bool had_leader = false;
   while (!is_stopped()) {
-    const bool is_led = leader() != nullptr;
-    if (was_led && !is_led) changed_.notify_all();
-    was_led = is_led;
+    const bool has_leader = leader() != nullptr;
+    if (had_leader && !has_leader) changed_.notify_all();
+    had_leader = has_leader;
     MonoTime next = world_.mono_now() + until_next(world_, kInterval);
-    if (is_led) next = std::min(next, certain_until_);
+    if (has_leader) next = std::min(next, certain_until_);
     (void)co_await world_.sleep_until(next, stop_.token());
   }
 }
 
-asio::awaitable<void> LeaderWatch::ask_patroni() {
+asio::awaitable<void> LeaderWatch::follow_patroni() {
   while (!is_stopped()) {
-    const bool is_silent = world_.mono_now() - kSilence > heard_;
-    if (is_silent) co_await ask_members();
-    (void)co_await context_.sleep(is_silent ? kAskPatroni : until_next(world_, kInterval));
+    const bool is_silent = world_.mono_now() - kEtcdSilenceLimit > etcd_polled_at_;
+    if (is_silent) co_await poll_members();
+    (void)co_await context_.sleep(is_silent ? kPatroniInterval : until_next(world_, kInterval));
   }
 }
 
-asio::awaitable<void> LeaderWatch::ask_members() {
+asio::awaitable<void> LeaderWatch::poll_members() {
   const std::uint64_t changes = changes_;
-  const MonoTime heard = heard_;
+  const MonoTime etcd_polled_at = etcd_polled_at_;
   const MonoTime asked = world_.mono_now();
   State state = state_.value_or(State{});
   if (state.members.empty()) state.members = sources_.members;
   std::vector<Key> keys(state.members.size());
   const Context context = context_.with_timeout(kPatroniTimeout);
-  TaskGroup looks(world_.executor());
+  TaskGroup polls(world_.executor());
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    looks.spawn(ask_member(context, state.members[i], keys[i]));
+    polls.spawn(poll_member(context, state.members[i], keys[i]));
   }
-  co_await looks.join();
+  co_await polls.join();
   const bool is_silent = std::ranges::count(keys, Key::unknown) == std::ssize(keys);
   if (sources_.etcd == nullptr) last_error_ = is_silent ? "no Patroni member is reachable" : "";
   // Discard the result if etcd has responded meanwhile, since etcd is authoritative.
-  if (is_silent || is_stopped() || changes != changes_ || heard != heard_) co_return;
+  if (is_silent || is_stopped() || changes != changes_ || etcd_polled_at != etcd_polled_at_)
+    co_return;
   MonoTime until = certain_until_;
   const auto lead = [&](const std::string& name) {
     if (name == state.leader) return;
@@ -265,7 +265,7 @@ asio::awaitable<void> LeaderWatch::ask_members() {
   const auto holders = std::ranges::count(keys, Key::held);
   if (holders == 1) {
     lead(state.members[static_cast<std::size_t>(held - keys.begin())].name);
-    until = std::max(until, asked + kTrust);
+    until = std::max(until, asked + kClaimLifetime);
   } else if (holders == 0) {
     // Clear the leader only if it denies holding the key. An unreachable member may still hold it.
     for (std::size_t i = 0; i < keys.size(); ++i) {
@@ -275,11 +275,11 @@ asio::awaitable<void> LeaderWatch::ask_members() {
   accept(std::move(state), until);
 }
 
-asio::awaitable<void> LeaderWatch::ask_member(const Context& context, Member& member, Key& key) {
+asio::awaitable<void> LeaderWatch::poll_member(const Context& context, Member& member, Key& key) {
   const Result<MemberReport> report = co_await sources_.api->look(context, member);
   if (!report) co_return;
   key = report->has_leader_key && takes_writes(report->role) ? Key::held : Key::not_held;
-  member = as_told(std::move(member), *report);
+  member = updated_member(std::move(member), *report);
 }
 
 }  // namespace godwit::patroni

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "patroni/leadership.h"
+#include "world/condition.h"
 
 namespace godwit::patroni {
 
@@ -58,14 +59,16 @@ class LeaderWatch final : public Leadership {
   /// Whether a member holds the leader key, according to its Patroni.
   enum class Key : std::uint8_t { unknown, not_held, held };
 
-  [[nodiscard]] asio::awaitable<void> follow();
-  [[nodiscard]] Task<void> ask_etcd();
+  [[nodiscard]] asio::awaitable<void> follow_etcd();
+  [[nodiscard]] Task<void> poll_etcd();
   [[nodiscard]] asio::awaitable<bool> is_promoted(const State& state);
   [[nodiscard]] asio::awaitable<void> watch_key();
-  [[nodiscard]] asio::awaitable<void> tell_ends();
-  [[nodiscard]] asio::awaitable<void> ask_patroni();
-  [[nodiscard]] asio::awaitable<void> ask_members();
-  [[nodiscard]] asio::awaitable<void> ask_member(const Context& context, Member& member, Key& key);
+  /// Wakes the callers of `changed` when the leader expires without any poll result.
+  [[nodiscard]] asio::awaitable<void> notify_on_expiry();
+  [[nodiscard]] asio::awaitable<void> follow_patroni();
+  [[nodiscard]] asio::awaitable<void> poll_members();
+  [[nodiscard]] asio::awaitable<void> poll_member(const Context& context, Member& member, Key& key);
+  /// Installs a poll result. Its leader is certain until the time `until`.
   void accept(State state, MonoTime until);
   /// Returns true if only Patroni vouches for the leader, whose lease may have expired.
   [[nodiscard]] bool has_outlived_session() const;
@@ -89,12 +92,12 @@ class LeaderWatch final : public Leadership {
   MonoTime doubted_until_ = MonoTime::min();
   bool is_forgotten_ = false;  ///< forget_leader() was called since the last state update
   std::vector<ServerAddress> standbys_;
-  MonoTime heard_ = MonoTime::min();  ///< start of the last successful etcd poll
-  std::uint64_t changes_ = 0;         ///< counts observed changes of the leader key
+  MonoTime etcd_polled_at_ = MonoTime::min();  ///< start of the last successful etcd poll
+  std::uint64_t changes_ = 0;                  ///< counts observed changes of the leader key
   Signal changed_;
 
   CancelSource stop_;
-  CancelSource pause_;  ///< cancel to poll etcd immediately
+  ConditionVariable poll_due_;  ///< notify to poll etcd immediately
   Context context_ = Context(world_).with_cancel(stop_.token()).with_request_id("patroni");
   TaskGroup tasks_;
 };

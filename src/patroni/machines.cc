@@ -1,7 +1,6 @@
 #include "patroni/machines.h"
 
-#include <netinet/in.h>
-#include <netinet/tcp.h>
+#include <fmt/format.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -16,20 +15,9 @@
 namespace godwit::patroni {
 namespace {
 
-/// TCP keepalive settings, so that the idle connection detects an unreachable machine in seconds.
-constexpr int kFirstProbeSeconds = 1;
-constexpr int kMaxKeepaliveProbes = 2;
-constexpr Duration kAfterRefusal = std::chrono::seconds(5);
-
-void notice_silence(const Socket& socket) {
-  const auto set = [&](int level, int option, int value) {
-    (void)::setsockopt(socket.number(), level, option, &value, sizeof value);
-  };
-  set(SOL_SOCKET, SO_KEEPALIVE, 1);
-  set(IPPROTO_TCP, TCP_KEEPIDLE, kFirstProbeSeconds);
-  set(IPPROTO_TCP, TCP_KEEPINTVL, kFirstProbeSeconds);
-  set(IPPROTO_TCP, TCP_KEEPCNT, kMaxKeepaliveProbes);
-}
+/// Makes the idle connection detect an unreachable machine in seconds.
+constexpr Keepalive kFastKeepalive{.idle_seconds = 1, .interval_seconds = 1, .probes = 2};
+constexpr Duration kLoginRetryDelay = std::chrono::seconds(5);
 
 asio::awaitable<Port> try_address(const Context& context, const SocketAddress& address,
                                   Socket& socket) {
@@ -55,7 +43,7 @@ struct Session {
 };
 
 /// Queries a standby's WAL receiver. Blocks until `deadline` at most.
-Wal ask(Session& session, MonoTime now, MonoTime deadline) {
+Wal query_wal_receiver(Session& session, MonoTime now, MonoTime deadline) {
   using postgres::Connection;
   const postgres::WaitLimit until{.deadline = deadline};
   // The server may have closed the cached connection.
@@ -65,7 +53,8 @@ Wal ask(Session& session, MonoTime now, MonoTime deadline) {
     postgres::Reached reached{};
     auto opened = Connection::open(session.address, Connection::Use::read, until, reached);
     // Back off, because the server logs every rejected login.
-    if (!opened && reached == postgres::Reached::server) session.next_login = now + kAfterRefusal;
+    if (!opened && reached == postgres::Reached::server)
+      session.next_login = now + kLoginRetryDelay;
     if (!opened) return {};
     session.connection = *std::move(opened);
   }
@@ -80,10 +69,10 @@ Wal ask(Session& session, MonoTime now, MonoTime deadline) {
   if (rows->size() == 0) return {.stream = WalStream::ended};
   const std::optional<std::string_view> status = rows->at(0, 0);
   if (!status) return {};
-  Wal wal{.stream = status == "streaming" ? WalStream::runs : WalStream::ended,
+  Wal wal{.stream = status == "streaming" ? WalStream::streaming : WalStream::ended,
           .sender = std::string(rows->at(0, 1).value_or(""))};
-  const auto heard_ago = postgres::number<std::int64_t>(*rows, 2);
-  if (heard_ago) wal.heard_ago = std::chrono::milliseconds(*heard_ago);
+  const auto last_message_age = postgres::number<std::int64_t>(*rows, 2);
+  if (last_message_age) wal.last_message_age = std::chrono::milliseconds(*last_message_age);
   return wal;
 }
 
@@ -101,25 +90,25 @@ class RealMachines final : public Machines {
     const Result<DnsCache::Addresses> addresses = co_await names_.look_up(context, host);
     Connected found;
     if (!addresses) co_return found;
-    const auto line = std::make_shared<Socket>();
+    const auto socket = std::make_shared<Socket>();
     for (const asio::ip::address& each : *addresses) {
       const SocketAddress address(each, port);
-      found.port = co_await try_address(context, address, *line);
-      if (found.port == Port::open) found.line = line;
-      if (found.line) break;
+      found.port = co_await try_address(context, address, *socket);
+      if (found.port == Port::open) found.socket = socket;
+      if (found.socket) break;
     }
     co_return found;
   }
 
-  asio::awaitable<void> wait_for_end(const Context& context, Line line) override {
-    notice_silence(*line);
-    (void)co_await wait_for(context, *line, Ready::to_read);
+  asio::awaitable<void> wait_for_close(const Context& context, SharedSocket socket) override {
+    socket->set_keepalive(kFastKeepalive);
+    (void)co_await wait_for(context, *socket, Ready::to_read);
   }
 
-  asio::awaitable<Wal> ask_standby(const Context& context, const Member& standby) override {
+  asio::awaitable<Wal> query_standby(const Context& context, const Member& standby) override {
     const std::shared_ptr<Session> session = co_await session_with(context, standby);
     auto work = [session, now = world_.mono_now(), deadline = context.deadline()] {
-      return ask(*session, now, deadline);
+      return query_wal_receiver(*session, now, deadline);
     };
     co_return co_await run_blocking(world_, std::move(work));
   }
@@ -133,8 +122,9 @@ class RealMachines final : public Machines {
  private:
   asio::awaitable<std::shared_ptr<Session>> session_with(const Context& context,
                                                          const Member& standby) {
-    const std::string name = standby.host + ":" + std::to_string(standby.port);
-    if (const auto known = sessions_.find(name); known != sessions_.end()) co_return known->second;
+    const std::string name = fmt::format("{}:{}", standby.host, standby.port);
+    if (const auto cached = sessions_.find(name); cached != sessions_.end())
+      co_return cached->second;
     const auto session = std::make_shared<Session>();
     const auto login = co_await find_login(context, names_, logins_, standby);
     if (login && *login != nullptr) {
@@ -161,7 +151,7 @@ class RealMachines final : public Machines {
 Task<const postgres::Address*> find_login(const Context& context, DnsCache& names,
                                           const std::vector<postgres::Address>& logins,
                                           const Member& member) {
-  const std::string port = ":" + std::to_string(member.port);
+  const std::string port = fmt::format(":{}", member.port);
   for (const postgres::Address& each : logins) {
     if (each.name == member.host + port) co_return &each;
   }

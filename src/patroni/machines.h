@@ -1,13 +1,12 @@
 #pragma once
 
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "patroni/death.h"
-#include "patroni/names.h"
+#include "patroni/dns_cache.h"
 #include "patroni/socket.h"
 #include "postgres/address.h"
 #include "world/context.h"
@@ -17,22 +16,22 @@ namespace godwit::patroni {
 /// Whether a standby is receiving WAL.
 enum class WalStream : std::uint8_t {
   unknown,  ///< unreachable, or the user lacks pg_monitor
-  runs,
+  streaming,
   ended
 };
 
 struct Wal {
   WalStream stream = WalStream::unknown;
-  std::string sender;                 ///< "HOST:PORT" of the upstream server
-  std::optional<Duration> heard_ago;  ///< time since the last message from `sender`
+  std::string sender;                        ///< "HOST:PORT" of the upstream server
+  std::optional<Duration> last_message_age;  ///< time since the last message from `sender`
 };
 
 /// A shared connection, closed with its last reference.
-using Line = std::shared_ptr<Socket>;
+using SharedSocket = std::shared_ptr<Socket>;
 
 struct Connected {
   Port port = Port::silent;
-  Line line;  ///< null unless `port` is open
+  SharedSocket socket;  ///< null unless `port` is open
 };
 
 /// Probes the machines of a cluster whose leader may be dead. Tests substitute a fake.
@@ -47,9 +46,10 @@ class Machines {
                                                            std::uint16_t port) = 0;
   /// Waits until the peer closes the connection: immediately if the server dies, within seconds if
   /// its machine becomes unreachable, and at the latest after PostgreSQL's authentication timeout.
-  [[nodiscard]] virtual asio::awaitable<void> wait_for_end(const Context& context, Line line) = 0;
-  [[nodiscard]] virtual asio::awaitable<Wal> ask_standby(const Context& context,
-                                                         const Member& standby) = 0;
+  [[nodiscard]] virtual asio::awaitable<void> wait_for_close(const Context& context,
+                                                             SharedSocket socket) = 0;
+  [[nodiscard]] virtual asio::awaitable<Wal> query_standby(const Context& context,
+                                                           const Member& standby) = 0;
   /// Runs the fence command. Success means that the machine is off.
   /// Errors include the command's output. On timeout the command is killed.
   [[nodiscard]] virtual Task<void> fence(const Context& context, const Member& leader) = 0;

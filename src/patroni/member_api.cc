@@ -1,10 +1,13 @@
 #include "patroni/member_api.h"
 
+#include <fmt/format.h>
+
 #include <optional>
 #include <utility>
 
 #include "base/checksum.h"
 #include "patroni/json.h"
+#include "postgres/errors.h"
 
 namespace godwit::patroni {
 namespace {
@@ -13,16 +16,17 @@ using nlohmann::json;
 
 constexpr unsigned kUnauthorized = 401;
 constexpr unsigned kForbidden = 403;
-constexpr unsigned kOther = 503;  ///< also returned when the server lacks the requested role
+/// Also returned when the server lacks the requested role.
+constexpr unsigned kServiceUnavailable = 503;
 
-Error refusal_of(const Member& member, unsigned status, std::string words) {
-  while (words.ends_with('\n')) words.pop_back();
-  if (words.empty()) words = "status " + std::to_string(status);
+Error error_of(const Member& member, unsigned status, std::string message) {
+  message = postgres::trim_newlines(std::move(message));
+  if (message.empty()) message = fmt::format("status {}", status);
   const Where where{.store = member.api};
   if (status != kUnauthorized && status != kForbidden) {
-    return Error(Code::precondition_failed, std::move(words)).at(where);
+    return Error(Code::precondition_failed, std::move(message)).at(where);
   }
-  return Error(Code::permission_denied, std::move(words))
+  return Error(Code::permission_denied, std::move(message))
       .with_hint("Patroni requires the user and password from `restapi.authentication`")
       .at(where);
 }
@@ -45,8 +49,8 @@ Task<MemberApi::Answer> MemberApi::ask(const Context& context, const Member& mem
     request.headers.set("Content-Type", "application/json");
   }
   if (!login_.user.empty()) {
-    const std::string both = login_.user + ":" + login_.password;
-    request.headers.set("Authorization", "Basic " + to_base64(as_bytes(both)));
+    const std::string credentials = fmt::format("{}:{}", login_.user, login_.password);
+    request.headers.set("Authorization", "Basic " + to_base64(as_bytes(credentials)));
   }
   GODWIT_CO_TRY(const http::Response response, co_await transport_.send(context, request));
   GODWIT_CO_TRY(std::string told, co_await read_all(*response.body, kMiB));
@@ -58,8 +62,8 @@ Task<MemberReport> MemberApi::look(const Context& context, const Member& member)
   const Question question{.method = "GET", .path = "/leader", .body = nullptr};
   GODWIT_CO_TRY(const Answer answer, co_await ask(context, member, question));
   json told = json::parse(answer.told, nullptr, false);
-  if (!told.is_object() || (answer.status != 200 && answer.status != kOther)) {
-    co_return fail(refusal_of(member, answer.status, answer.told));
+  if (!told.is_object() || (answer.status != 200 && answer.status != kServiceUnavailable)) {
+    co_return fail(error_of(member, answer.status, answer.told));
   }
   MemberReport report;
   report.role = role_of(text_of(told, "role"));
@@ -76,7 +80,7 @@ Task<void> MemberApi::switch_over(const Context& context, const State& state,
   Question question{.method = "POST", .path = "/switchover", .body = {{"leader", leader->name}}};
   if (!to.empty()) question.body["candidate"] = to;
   GODWIT_CO_TRY(const Answer answer, co_await ask(context, *leader, question));
-  if (answer.status != 200) co_return fail(refusal_of(*leader, answer.status, answer.told));
+  if (answer.status != 200) co_return fail(error_of(*leader, answer.status, answer.told));
   co_return Result<void>();
 }
 
@@ -87,7 +91,7 @@ Task<void> MemberApi::configure(const Context& context, const State& state,
   for (const Member& member : state.members) {
     const Result<Answer> answer = co_await ask(context, member, question);
     if (answer && answer->status == 200) co_return Result<void>();
-    if (answer) co_return fail(refusal_of(member, answer->status, answer->told));
+    if (answer) co_return fail(error_of(member, answer->status, answer->told));
     error = answer.error();
   }
   if (error) co_return fail(*std::move(error));

@@ -1,17 +1,18 @@
 #include "patroni/proxy.h"
 
+#include <fmt/format.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 
 #include <algorithm>
 #include <cerrno>
-#include <list>
 #include <utility>
 
-#include "patroni/greeting.h"
-#include "patroni/names.h"
+#include "patroni/dns_cache.h"
 #include "patroni/sessions.h"
 #include "patroni/socket.h"
+#include "patroni/startup_message.h"
+#include "world/condition.h"
 
 namespace godwit::patroni {
 namespace {
@@ -19,27 +20,27 @@ namespace {
 using namespace std::chrono_literals;
 
 /// Timeout for a client's startup message.
-constexpr Duration kGreetingLimit = 60s;
+constexpr Duration kStartupTimeout = 60s;
 /// Connect timeout, after which the next address or server is tried.
-constexpr Duration kConnectLimit = 2s;
+constexpr Duration kConnectTimeout = 2s;
 /// Retry delay for a session without a server. Grows with the number of waiters, to keep the total
 /// below `kMaxAttemptsPerSecond` per second. The first success wakes all waiters.
-constexpr Duration kTryAgain = 100ms;
+constexpr Duration kRetryDelay = 100ms;
 constexpr Duration::rep kMaxAttemptsPerSecond = 1000;
-constexpr Duration kCancelLimit = 5s;
+constexpr Duration kCancelTimeout = 5s;
 /// Delay after a failed accept, for example when out of file descriptors.
 constexpr Duration kAcceptPause = 100ms;
 /// Up to this many clients above `max_sessions` get an error message. The rest are just closed.
 constexpr std::size_t kMaxRejectedSessions = 100;
 
 /// An established connection to a server.
-struct Found {
+struct ServerConnection {
   Socket socket;
   std::shared_ptr<Server> server;
 };
 
 /// Caps `wanted` so that sessions use at most half of the file descriptor limit.
-std::size_t most_sessions(std::size_t wanted) {
+std::size_t limit_sessions(std::size_t wanted) {
   constexpr std::size_t kDescriptors = 2;  // per session
   rlimit limit{};
   if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return wanted;
@@ -47,16 +48,16 @@ std::size_t most_sessions(std::size_t wanted) {
 }
 
 /// Reads a startup message, or only its first bytes if the type is unknown.
-Task<std::string> read_greeting(const Context& context, const Socket& client) {
-  std::string greeting;
-  GODWIT_CO_CHECK(co_await read_exactly(context, client, kGreetingHead, greeting));
-  const std::size_t rest = greeting_size(greeting) - kGreetingHead;
-  GODWIT_CO_CHECK(co_await read_exactly(context, client, rest, greeting));
-  co_return std::move(greeting);
+Task<std::string> read_startup(const Context& context, const Socket& client) {
+  std::string startup;
+  GODWIT_CO_CHECK(co_await read_exactly(context, client, kStartupHeaderSize, startup));
+  const std::size_t rest = startup_size(startup) - kStartupHeaderSize;
+  GODWIT_CO_CHECK(co_await read_exactly(context, client, rest, startup));
+  co_return std::move(startup);
 }
 
 /// Sends a short message, which always fits in the nearly empty socket buffer.
-void tell(const Socket& socket, std::string_view text) {
+void send_message(const Socket& socket, std::string_view text) {
   (void)::send(socket.number(), text.data(), text.size(), MSG_NOSIGNAL);
 }
 
@@ -69,7 +70,7 @@ class PostgresProxy final : public Proxy {
         names_(world),
         sessions_(world, leadership),
         tasks_(world.executor()) {
-    options_.max_sessions = most_sessions(options_.max_sessions);
+    options_.max_sessions = limit_sessions(options_.max_sessions);
   }
 
   [[nodiscard]] Result<void> open();
@@ -77,25 +78,24 @@ class PostgresProxy final : public Proxy {
   [[nodiscard]] asio::awaitable<void> close() override;
 
  private:
-  static asio::awaitable<void> accept_all(PostgresProxy& proxy, Socket port, Access access);
-  static asio::awaitable<void> follow(PostgresProxy& proxy);
-  static asio::awaitable<void> serve(PostgresProxy& proxy, Socket client, Access access);
-  static asio::awaitable<void> cancel_at(PostgresProxy& proxy, std::shared_ptr<Server> server,
-                                         std::string request);
+  asio::awaitable<void> accept_all(Socket port, Access access);
+  asio::awaitable<void> follow();
+  asio::awaitable<void> serve(Socket client, Access access);
+  asio::awaitable<void> cancel_at(std::shared_ptr<Server> server, std::string request);
 
   [[nodiscard]] Context until_closed() const {
     return Context(world_).with_cancel(stopping_.token());
   }
   [[nodiscard]] Task<void> begin(Socket& client, Access access);
-  [[nodiscard]] Task<Found> find_server(Access access);
-  [[nodiscard]] Task<Found> connect_to_one(const Context& context, Access access);
+  [[nodiscard]] Task<ServerConnection> find_server(Access access);
+  [[nodiscard]] Task<ServerConnection> connect_to_any(const Context& context, Access access);
   [[nodiscard]] Task<Socket> connect(const Context& context, const ServerAddress& server);
   [[nodiscard]] std::vector<ServerAddress> servers_for(Access access);
-  [[nodiscard]] Task<std::string> ask_for_encryption(const Socket& client, const Found& found,
-                                                     std::string greeting);
-  [[nodiscard]] Task<void> refuse(const Socket& client, std::string greeting, std::string response);
+  [[nodiscard]] Task<std::string> negotiate_encryption(const Socket& client,
+                                                       const ServerConnection& found,
+                                                       std::string startup);
+  [[nodiscard]] Task<void> refuse(const Socket& client, std::string startup, std::string response);
   [[nodiscard]] asio::awaitable<void> cancel_at_all(Access access, std::string request);
-  void wake_waiting();
 
   World& world_;
   Leadership& leadership_;
@@ -103,9 +103,9 @@ class PostgresProxy final : public Proxy {
   DnsCache names_;
   Sessions sessions_;
   CancelSource stopping_;
-  CancelSource waiting_;       // cancel to wake the sessions waiting for a server
-  std::size_t beginning_ = 0;  // clients not yet connected to a server
-  std::size_t turn_ = 0;
+  ConditionVariable server_available_;  ///< wakes the sessions that wait for a server
+  std::size_t connecting_ = 0;          ///< clients not yet connected to a server
+  std::size_t turn_ = 0;                ///< round-robin position among the standbys
   ProxyCounts counts_;
   TaskGroup tasks_;
 };
@@ -119,19 +119,19 @@ Result<void> PostgresProxy::open() {
     GODWIT_TRY(Socket port, listen_at(own));
     ports.emplace_back(std::move(port), access);
   }
-  for (auto& [port, access] : ports) tasks_.spawn(accept_all(*this, std::move(port), access));
-  tasks_.spawn(follow(*this));
+  for (auto& [port, access] : ports) tasks_.spawn(accept_all(std::move(port), access));
+  tasks_.spawn(follow());
   return {};
 }
 
-asio::awaitable<void> PostgresProxy::accept_all(PostgresProxy& proxy, Socket port, Access access) {
-  const Context context = proxy.until_closed();
+asio::awaitable<void> PostgresProxy::accept_all(Socket port, Access access) {
+  const Context context = until_closed();
   while (context.check()) {
     Socket client(::accept4(port.number(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
     if (client.is_open()) {
-      const std::size_t all = proxy.sessions_.count() + proxy.beginning_;
-      if (all >= proxy.options_.max_sessions + kMaxRejectedSessions) continue;
-      proxy.tasks_.spawn(serve(proxy, std::move(client), access));
+      const std::size_t all = sessions_.count() + connecting_;
+      if (all >= options_.max_sessions + kMaxRejectedSessions) continue;
+      tasks_.spawn(serve(std::move(client), access));
     } else if (errno == EAGAIN) {
       (void)co_await wait_for(context, port, Ready::to_read);
     } else {
@@ -140,78 +140,71 @@ asio::awaitable<void> PostgresProxy::accept_all(PostgresProxy& proxy, Socket por
   }
 }
 
-asio::awaitable<void> PostgresProxy::follow(PostgresProxy& proxy) {
-  while (!proxy.stopping_.token().cancelled()) {
-    co_await proxy.leadership_.changed(proxy.stopping_.token());
-    proxy.sessions_.close_former_leader_sessions();
-    proxy.wake_waiting();
+asio::awaitable<void> PostgresProxy::follow() {
+  while (!stopping_.token().cancelled()) {
+    co_await leadership_.changed(stopping_.token());
+    sessions_.close_former_leader_sessions();
+    server_available_.notify_all();
   }
 }
 
-asio::awaitable<void> PostgresProxy::serve(PostgresProxy& proxy, Socket client, Access access) {
-  ++proxy.beginning_;
+asio::awaitable<void> PostgresProxy::serve(Socket client, Access access) {
+  ++connecting_;
   // Fails only if the client disconnects.
-  (void)co_await proxy.begin(client, access);
-  --proxy.beginning_;
+  (void)co_await begin(client, access);
+  --connecting_;
 }
 
 Task<void> PostgresProxy::begin(Socket& client, Access access) {
-  const Context context = until_closed().with_timeout(kGreetingLimit);
-  GODWIT_CO_TRY(std::string greeting, co_await read_greeting(context, client));
-  if (greeting_of(greeting) != StartupKind::cancel) {
-    if (sessions_.count() + beginning_ > options_.max_sessions) {
-      std::string full = refusal("53300", "godwit has reached its session limit",
-                                 "raise max_sessions, or the process's limit of open files");
-      co_return co_await refuse(client, std::move(greeting), std::move(full));
+  const Context context = until_closed().with_timeout(kStartupTimeout);
+  GODWIT_CO_TRY(std::string startup, co_await read_startup(context, client));
+  if (startup_kind_of(startup) != StartupKind::cancel) {
+    if (sessions_.count() + connecting_ > options_.max_sessions) {
+      std::string response =
+          error_response("53300", "godwit has reached its session limit",
+                         "raise max_sessions, or the process's limit of open files");
+      co_return co_await refuse(client, std::move(startup), std::move(response));
     }
-    Result<Found> found = co_await find_server(access);
+    Result<ServerConnection> found = co_await find_server(access);
     if (!found) {
-      std::string nobody = refusal("57P03", found.error().message(), found.error().hint());
-      co_return co_await refuse(client, std::move(greeting), std::move(nobody));
+      std::string response = error_response("57P03", found.error().message(), found.error().hint());
+      co_return co_await refuse(client, std::move(startup), std::move(response));
     }
     if (access == Access::read_only) {
-      GODWIT_CO_TRY(greeting, co_await ask_for_encryption(client, *found, std::move(greeting)));
+      GODWIT_CO_TRY(startup, co_await negotiate_encryption(client, *found, std::move(startup)));
     }
-    if (greeting_of(greeting) != StartupKind::cancel) {
+    if (startup_kind_of(startup) != StartupKind::cancel) {
       ++counts_.begun;
       sessions_.begin(std::move(client), std::move(found->socket), std::move(found->server),
-                      greeting);
+                      startup);
       co_return Result<void>();
     }
   }
-  co_await cancel_at_all(access, std::move(greeting));
+  co_await cancel_at_all(access, std::move(startup));
   co_return Result<void>();
 }
 
 /// Connects to a suitable server, retrying for up to `options_.patience`.
-Task<Found> PostgresProxy::find_server(Access access) {
-  const Context patient = until_closed().with_timeout(options_.patience);
-  Result<Found> found = co_await connect_to_one(patient, access);
+Task<ServerConnection> PostgresProxy::find_server(Access access) {
+  const Context context = until_closed().with_timeout(options_.patience);
+  Result<ServerConnection> found = co_await connect_to_any(context, access);
   if (found) co_return std::move(found);
   ++counts_.waiting;
-  while (!found && found.error().retry() == Retry::later && patient.check()) {
-    {
-      const CancelScope until(patient, waiting_.token());
-      const auto waiting = static_cast<Duration::rep>(counts_.waiting);
-      const Duration pause = kTryAgain + Duration(1s) * waiting / kMaxAttemptsPerSecond;
-      const MonoTime next = std::min(world_.mono_now() + pause, patient.deadline());
-      (void)co_await world_.sleep_until(next, until.context().cancel());
-    }
-    found = co_await connect_to_one(patient, access);
+  while (!found && found.error().retry() == Retry::later && context.check()) {
+    const auto waiting = static_cast<Duration::rep>(counts_.waiting);
+    const Duration pause = kRetryDelay + Duration(1s) * waiting / kMaxAttemptsPerSecond;
+    (void)co_await server_available_.wait(context, world_.mono_now() + pause);
+    found = co_await connect_to_any(context, access);
   }
   --counts_.waiting;
-  if (found) wake_waiting();
+  if (found) server_available_.notify_all();
   co_return std::move(found);
 }
 
-void PostgresProxy::wake_waiting() {
-  CancelSource waiting = std::exchange(waiting_, CancelSource());
-  waiting.cancel();
-}
-
-Task<Found> PostgresProxy::connect_to_one(const Context& context, Access access) {
-  Result<Found> found = fail(Error(Code::unavailable, "the cluster currently has no leader")
-                                 .with_hint("try again; 'godwit pg status' shows the servers"));
+Task<ServerConnection> PostgresProxy::connect_to_any(const Context& context, Access access) {
+  Result<ServerConnection> found =
+      fail(Error(Code::unavailable, "the cluster currently has no leader")
+               .with_hint("try again; 'godwit pg status' shows the servers"));
   const std::vector<ServerAddress> servers = servers_for(access);
   for (const ServerAddress& address : servers) {
     std::shared_ptr<Server> server = sessions_.server_at(address, access);
@@ -219,7 +212,7 @@ Task<Found> PostgresProxy::connect_to_one(const Context& context, Access access)
     if (!socket) {
       found = fail(std::move(socket).error());
     } else if (sessions_.may_relay(*server)) {
-      co_return Found{.socket = *std::move(socket), .server = std::move(server)};
+      co_return ServerConnection{.socket = *std::move(socket), .server = std::move(server)};
     }
   }
   co_return std::move(found);
@@ -227,9 +220,9 @@ Task<Found> PostgresProxy::connect_to_one(const Context& context, Access access)
 
 Task<Socket> PostgresProxy::connect(const Context& context, const ServerAddress& server) {
   GODWIT_CO_TRY(const DnsCache::Addresses addresses, co_await names_.look_up(context, server.host));
-  Result<Socket> socket = fail(Code::unavailable, "'" + server.host + "' has no address");
+  Result<Socket> socket = fail(Code::unavailable, fmt::format("'{}' has no address", server.host));
   for (const asio::ip::address& address : addresses) {
-    const Context brief = context.with_timeout(kConnectLimit);
+    const Context brief = context.with_timeout(kConnectTimeout);
     const SocketAddress to(address, server.port);
     socket = co_await connect_from_non_loopback(brief, to);
     if (socket) break;
@@ -256,32 +249,33 @@ std::vector<ServerAddress> PostgresProxy::servers_for(Access access) {
 
 /// Relays the encryption negotiation. If the server declines, returns the client's next plaintext
 /// message, which may be a cancel request meant for another server. Returns "" if it accepts.
-Task<std::string> PostgresProxy::ask_for_encryption(const Socket& client, const Found& found,
-                                                    std::string greeting) {
-  const Context context = until_closed().with_timeout(kGreetingLimit);
-  while (greeting_of(greeting) == StartupKind::encryption) {
+Task<std::string> PostgresProxy::negotiate_encryption(const Socket& client,
+                                                      const ServerConnection& found,
+                                                      std::string startup) {
+  const Context context = until_closed().with_timeout(kStartupTimeout);
+  while (startup_kind_of(startup) == StartupKind::encryption) {
     if (!sessions_.may_relay(*found.server))
       co_return fail(Code::unavailable, "the server is no longer the leader");
-    tell(found.socket, greeting);
-    std::string answer;
-    GODWIT_CO_CHECK(co_await read_exactly(context, found.socket, 1, answer));
-    tell(client, answer);
-    if (answer != "N") co_return "";
-    GODWIT_CO_TRY(greeting, co_await read_greeting(context, client));
+    send_message(found.socket, startup);
+    std::string reply;
+    GODWIT_CO_CHECK(co_await read_exactly(context, found.socket, 1, reply));
+    send_message(client, reply);
+    if (reply != "N") co_return "";
+    GODWIT_CO_TRY(startup, co_await read_startup(context, client));
   }
-  co_return std::move(greeting);
+  co_return std::move(startup);
 }
 
 /// Sends the error `response`. Declines encryption first, because clients ignore an error sent in
 /// reply to an encryption request.
-Task<void> PostgresProxy::refuse(const Socket& client, std::string greeting, std::string response) {
+Task<void> PostgresProxy::refuse(const Socket& client, std::string startup, std::string response) {
   ++counts_.refused;
-  const Context context = until_closed().with_timeout(kGreetingLimit);
-  while (greeting_of(greeting) == StartupKind::encryption) {
-    tell(client, "N");
-    GODWIT_CO_TRY(greeting, co_await read_greeting(context, client));
+  const Context context = until_closed().with_timeout(kStartupTimeout);
+  while (startup_kind_of(startup) == StartupKind::encryption) {
+    send_message(client, "N");
+    GODWIT_CO_TRY(startup, co_await read_startup(context, client));
   }
-  if (greeting_of(greeting) == StartupKind::start) tell(client, response);
+  if (startup_kind_of(startup) == StartupKind::start) send_message(client, response);
   co_return Result<void>();
 }
 
@@ -290,24 +284,24 @@ asio::awaitable<void> PostgresProxy::cancel_at_all(Access access, std::string re
   TaskGroup requests(world_.executor());
   const std::vector<ServerAddress> servers = servers_for(access);
   for (const ServerAddress& address : servers) {
-    requests.spawn(cancel_at(*this, sessions_.server_at(address, access), request));
+    requests.spawn(cancel_at(sessions_.server_at(address, access), request));
   }
   co_await requests.join();
 }
 
-asio::awaitable<void> PostgresProxy::cancel_at(PostgresProxy& proxy, std::shared_ptr<Server> server,
+asio::awaitable<void> PostgresProxy::cancel_at(std::shared_ptr<Server> server,
                                                std::string request) {
-  const Context context = proxy.until_closed().with_timeout(kCancelLimit);
-  const Result<Socket> socket = co_await proxy.connect(context, server->address);
-  if (!socket || !proxy.sessions_.may_relay(*server)) co_return;
-  tell(*socket, request);
-  std::string answer;  // no reply comes; the server closes the connection when done
-  (void)co_await read_exactly(context, *socket, 1, answer);
+  const Context context = until_closed().with_timeout(kCancelTimeout);
+  const Result<Socket> socket = co_await connect(context, server->address);
+  if (!socket || !sessions_.may_relay(*server)) co_return;
+  send_message(*socket, request);
+  std::string reply;  // no reply comes; the server closes the connection when done
+  (void)co_await read_exactly(context, *socket, 1, reply);
 }
 
 ProxyCounts PostgresProxy::counts() const {
   ProxyCounts counts = counts_;
-  counts.sessions = sessions_.count() + beginning_;
+  counts.sessions = sessions_.count() + connecting_;
   counts.cut = sessions_.cuts();
   counts.bytes = sessions_.bytes();
   return counts;

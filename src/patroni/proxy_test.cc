@@ -9,7 +9,7 @@
 #include <future>
 #include <thread>
 
-#include "patroni/greeting.h"
+#include "patroni/startup_message.h"
 #include "support/eventually.h"
 #include "support/random_bytes.h"
 #include "support/reserved_port.h"

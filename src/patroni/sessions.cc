@@ -14,8 +14,8 @@ Sessions::Sessions(World& world, const Leadership& leadership)
 
 std::shared_ptr<Server> Sessions::server_at(const ServerAddress& address, Access access) {
   std::erase_if(servers_, [](const auto& server) { return server.use_count() == 1; });
-  const auto is_it = [&address](const auto& server) { return server->address == address; };
-  auto found = std::ranges::find_if(servers_, is_it);
+  const auto matches = [&address](const auto& server) { return server->address == address; };
+  auto found = std::ranges::find_if(servers_, matches);
   if (found == servers_.end()) {
     found = servers_.insert(found, std::make_shared<Server>(Server{.address = address}));
   }
@@ -32,12 +32,12 @@ std::size_t Sessions::count_at(const ServerAddress& address) const {
   return 0;
 }
 
-void Sessions::begin(Socket client, Socket server, std::shared_ptr<Server> with,
+void Sessions::begin(Socket client, Socket server, std::shared_ptr<Server> backend,
                      std::string_view first) {
   const auto session = std::make_shared<Session>(
       Session{.client = {.socket = std::move(client), .watch = Watch(executor_)},
               .server = {.socket = std::move(server), .watch = Watch(executor_)},
-              .with = std::move(with)});
+              .backend = std::move(backend)});
   sessions_.push_front(session);
   session->self = sessions_.begin();
   boost::system::error_code full;  // set if the system cannot watch more descriptors
@@ -47,31 +47,31 @@ void Sessions::begin(Socket client, Socket server, std::shared_ptr<Server> with,
   if (full) return end(*session);
   (void)send(*session, session->server, first);
   if (!session->server.socket.is_open()) return;
-  tasks_.spawn(pass(*this, session, session->client, session->server));
-  tasks_.spawn(pass(*this, session, session->server, session->client));
+  tasks_.spawn(relay(*this, session, session->client, session->server));
+  tasks_.spawn(relay(*this, session, session->server, session->client));
 }
 
-asio::awaitable<void> Sessions::pass(Sessions& sessions, std::shared_ptr<Session> session,
-                                     End& from, End& to) {
-  bool goes_on = true;
-  while (goes_on) {
-    const bool is_held_back = !to.unsent.empty();
-    End& next = is_held_back ? to : from;
-    const auto ready = is_held_back ? Watch::wait_write : Watch::wait_read;
+asio::awaitable<void> Sessions::relay(Sessions& sessions, std::shared_ptr<Session> session,
+                                      End& from, End& to) {
+  bool is_relaying = true;
+  while (is_relaying) {
+    const bool has_unsent = !to.unsent.empty();
+    End& next = has_unsent ? to : from;
+    const auto ready = has_unsent ? Watch::wait_write : Watch::wait_read;
     boost::system::error_code ended;
     co_await next.watch.async_wait(ready, asio::redirect_error(asio::use_awaitable, ended));
     // The session may have ended after this wakeup was queued.
     if (ended || !next.socket.is_open()) co_return;
-    if (is_held_back) {
+    if (has_unsent) {
       const std::string unsent = std::exchange(to.unsent, {});
-      goes_on = sessions.send(*session, to, unsent);
+      is_relaying = sessions.send(*session, to, unsent);
     } else {
-      goes_on = sessions.pass_piece(*session, from, to);
+      is_relaying = sessions.relay_block(*session, from, to);
     }
   }
 }
 
-bool Sessions::pass_piece(Session& session, const End& from, End& to) {
+bool Sessions::relay_block(Session& session, const End& from, End& to) {
   const auto count = ::recv(from.socket.number(), buffer_.data(), buffer_.size(), 0);
   if (count > 0) return send(session, to, {buffer_.data(), static_cast<std::size_t>(count)});
   if (count < 0 && errno == EAGAIN) return true;
@@ -86,7 +86,7 @@ bool Sessions::pass_piece(Session& session, const End& from, End& to) {
 
 bool Sessions::send(Session& session, End& to, std::string_view bytes) {
   // Check as late as possible, because the process may have stalled since the read.
-  if (!may_relay(*session.with)) {
+  if (!may_relay(*session.backend)) {
     cut(session);
     return false;
   }
@@ -114,7 +114,7 @@ void Sessions::end(Session& session) {
     if (end->watch.is_open()) (void)end->watch.release();
     end->socket.close();
   }
-  session.with.reset();
+  session.backend.reset();
   sessions_.erase(session.self);
 }
 
@@ -132,7 +132,7 @@ void Sessions::close_former_leader_sessions() {
   }
   for (auto each = sessions_.begin(); each != sessions_.end();) {
     Session& session = **each++;
-    if (!may_relay(*session.with)) cut(session);
+    if (!may_relay(*session.backend)) cut(session);
   }
 }
 

@@ -40,11 +40,12 @@ class Sessions {
   /// Returns false if `server` is a former leader. Costs one clock read.
   [[nodiscard]] bool may_relay(const Server& server) const;
   /// Starts relaying. `first` holds the bytes already read from the client.
-  void begin(Socket client, Socket server, std::shared_ptr<Server> with, std::string_view first);
+  void begin(Socket client, Socket server, std::shared_ptr<Server> backend, std::string_view first);
   /// Closes the sessions of former leaders. Call whenever the leader changes.
   void close_former_leader_sessions();
 
   [[nodiscard]] std::size_t count() const { return sessions_.size(); }
+  /// Returns the number of sessions that were closed because their server lost leadership.
   [[nodiscard]] std::uint64_t cuts() const { return cuts_; }
   [[nodiscard]] Bytes bytes() const { return bytes_; }
   /// Closes all sessions.
@@ -62,17 +63,18 @@ class Sessions {
   struct Session {
     End client;
     End server;
-    std::shared_ptr<Server> with;
+    std::shared_ptr<Server> backend;
     std::list<std::shared_ptr<Session>>::iterator self;
   };
 
   /// Relays one direction of a session.
-  static asio::awaitable<void> pass(Sessions& sessions, std::shared_ptr<Session> session, End& from,
-                                    End& to);
+  static asio::awaitable<void> relay(Sessions& sessions, std::shared_ptr<Session> session,
+                                     End& from, End& to);
   // These two return false when this direction is finished.
-  [[nodiscard]] bool pass_piece(Session& session, const End& from, End& to);
+  [[nodiscard]] bool relay_block(Session& session, const End& from, End& to);
   [[nodiscard]] bool send(Session& session, End& to, std::string_view bytes);
   void end(Session& session);
+  /// Ends a session of a former leader, resetting the connection to that server.
   void cut(Session& session);
 
   const Leadership& leadership_;

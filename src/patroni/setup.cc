@@ -1,13 +1,14 @@
 #include "patroni/setup.h"
 
 #include <arpa/inet.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
 #include <set>
-#include <sstream>
 
 #include "base/checksum.h"
+#include "base/text.h"
 #include "http/transport.h"
 
 namespace godwit::patroni {
@@ -23,8 +24,6 @@ constexpr std::uint16_t kReadWritePort = 5000;
 constexpr std::uint16_t kReadOnlyPort = 5001;
 constexpr unsigned kFirstWithQuorum = 4;
 
-constexpr const char* kHead = "# Written by godwit pg setup.\n";
-
 std::string at(const std::string& host, std::uint16_t port) {
   return http::Endpoint{.host = host, .port = port}.authority();
 }
@@ -33,7 +32,7 @@ std::string url(const std::string& host, std::uint16_t port) { return "http://" 
 
 /// Returns a machine's member name in etcd and Patroni: "orders-1".
 std::string name_of(const Plan& plan, std::size_t machine) {
-  return plan.scope + "-" + std::to_string(machine + 1);
+  return fmt::format("{}-{}", plan.scope, machine + 1);
 }
 
 /// Returns the name of the replication slot that Patroni uses for a member.
@@ -49,38 +48,41 @@ bool is_address(const std::string& text) {
          ::inet_pton(AF_INET6, text.c_str(), bytes.data()) == 1;
 }
 
-/// Writes `value` as block-style YAML, with JSON syntax for the leaves.
-void add_yaml(std::ostream& out, const Json& value, const std::string& indent) {
-  for (const auto& [name, each] : value.items()) {
-    out << indent << (value.is_array() ? "-" : name + ":");
-    if (each.is_structured() && !each.empty() && !value.is_array()) {
-      out << "\n";
-      add_yaml(out, each, indent + "  ");
-    } else {
-      out << " " << each.dump() << "\n";
-    }
+/// Formats `value` as block-style YAML, with JSON syntax for the leaves.
+std::string to_yaml(const Json& value, const std::string& indent) {
+  std::string text;
+  for (const auto& [name, child] : value.items()) {
+    text += indent + (value.is_array() ? "-" : name + ":");
+    const bool is_block = child.is_structured() && !child.empty() && !value.is_array();
+    text += is_block ? "\n" + to_yaml(child, indent + "  ") : fmt::format(" {}\n", child.dump());
   }
+  return text;
 }
+
+constexpr std::string_view kEtcdFile = R"(# Written by godwit pg setup.
+ETCD_NAME="{name}"
+ETCD_DATA_DIR="/var/lib/etcd/{scope}"
+ETCD_LISTEN_PEER_URLS="{peer_url}"
+ETCD_LISTEN_CLIENT_URLS="{client_url},{local_url}"
+ETCD_INITIAL_ADVERTISE_PEER_URLS="{peer_url}"
+ETCD_ADVERTISE_CLIENT_URLS="{client_url}"
+ETCD_INITIAL_CLUSTER="{members}"
+ETCD_INITIAL_CLUSTER_TOKEN="{scope}"
+# Patroni writes every few seconds. Without compaction, etcd would fill up.
+ETCD_AUTO_COMPACTION_RETENTION="1"
+)";
 
 std::string etcd_file(const Plan& plan, std::size_t machine) {
   std::string members;
   for (std::size_t i = 0; i < plan.machines.size(); ++i) {
-    members += (i == 0 ? "" : ",") + name_of(plan, i) + "=" + url(plan.machines[i], kEtcdPeerPort);
+    members += fmt::format("{}{}={}", i == 0 ? "" : ",", name_of(plan, i),
+                           url(plan.machines[i], kEtcdPeerPort));
   }
   const std::string& own = plan.machines[machine];
-  std::ostringstream out;
-  out << kHead << "ETCD_NAME=\"" << name_of(plan, machine) << "\"\n"
-      << "ETCD_DATA_DIR=\"/var/lib/etcd/" << plan.scope << "\"\n"
-      << "ETCD_LISTEN_PEER_URLS=\"" << url(own, kEtcdPeerPort) << "\"\n"
-      << "ETCD_LISTEN_CLIENT_URLS=\"" << url(own, kEtcdPort) << "," << url("127.0.0.1", kEtcdPort)
-      << "\"\n"
-      << "ETCD_INITIAL_ADVERTISE_PEER_URLS=\"" << url(own, kEtcdPeerPort) << "\"\n"
-      << "ETCD_ADVERTISE_CLIENT_URLS=\"" << url(own, kEtcdPort) << "\"\n"
-      << "ETCD_INITIAL_CLUSTER=\"" << members << "\"\n"
-      << "ETCD_INITIAL_CLUSTER_TOKEN=\"" << plan.scope << "\"\n"
-      << "# Patroni writes every few seconds. Without compaction, etcd would fill up.\n"
-      << "ETCD_AUTO_COMPACTION_RETENTION=\"1\"\n";
-  return out.str();
+  return fmt::format(
+      kEtcdFile, fmt::arg("name", name_of(plan, machine)), fmt::arg("scope", plan.scope),
+      fmt::arg("members", members), fmt::arg("peer_url", url(own, kEtcdPeerPort)),
+      fmt::arg("client_url", etcd_url(own)), fmt::arg("local_url", etcd_url("127.0.0.1")));
 }
 
 Json login(const char* role, const Passwords& passwords) {
@@ -93,7 +95,7 @@ Json patroni_config(const Plan& plan, std::size_t machine, const Passwords& pass
   const std::string& own = plan.machines[machine];
   Json etcd = Json::array();
   for (const std::string& host : plan.machines) etcd.push_back(at(host, kEtcdPort));
-  const std::string programs = "/usr/lib/postgresql/" + plan.postgres + "/bin";
+  const std::string programs = fmt::format("/usr/lib/postgresql/{}/bin", plan.postgres);
   return {{"scope", plan.scope},
           {"name", name_of(plan, machine)},
           {"etcd3", {{"hosts", std::move(etcd)}}},
@@ -105,56 +107,57 @@ Json patroni_config(const Plan& plan, std::size_t machine, const Passwords& pass
           {"bootstrap",
            {{"dcs", dynamic_settings(plan)},
             {"initdb", {"data-checksums", {{"encoding", "UTF8"}}, {{"locale", "C.UTF-8"}}}},
-            {"post_bootstrap", programs + "/psql -Xq -v ON_ERROR_STOP=1 -f " + kRolesFile}}},
+            {"post_bootstrap",
+             fmt::format("{}/psql -Xq -v ON_ERROR_STOP=1 -f {}", programs, kRolesFile)}}},
           {"postgresql",
-           {{"listen", own + ",127.0.0.1:" + std::to_string(kPostgresPort)},
+           {{"listen", fmt::format("{},127.0.0.1:{}", own, kPostgresPort)},
             {"connect_address", at(own, kPostgresPort)},
-            {"data_dir", "/var/lib/postgresql/" + plan.postgres + "/" + plan.scope},
+            {"data_dir", fmt::format("/var/lib/postgresql/{}/{}", plan.postgres, plan.scope)},
             {"bin_dir", programs},
-            {"pgpass", "/var/lib/postgresql/" + plan.scope + ".pgpass"},
+            {"pgpass", fmt::format("/var/lib/postgresql/{}.pgpass", plan.scope)},
             {"authentication",
              {{"superuser", login(kSuperuser, passwords)},
               {"replication", login(kReplicator, passwords)}}},
             {"pg_hba",
              {"local all all peer", "host all all all scram-sha-256",
-              std::string("host replication ") + kReplicator + " all scram-sha-256"}},
+              fmt::format("host replication {} all scram-sha-256", kReplicator)}},
             {"parameters", {{"unix_socket_directories", "/var/run/postgresql"}}}}}};
 }
 
 std::string patroni_file(const Plan& plan, std::size_t machine, const Passwords& passwords) {
-  std::ostringstream out;
-  out << kHead
-      << "# bootstrap.dcs is read once, when the cluster is created. To change it later:\n"
-         "#   patronictl -c /etc/patroni/config.yml edit-config\n";
-  add_yaml(out, patroni_config(plan, machine, passwords), "");
-  return out.str();
+  return "# Written by godwit pg setup.\n"
+         "# bootstrap.dcs is read once, when the cluster is created. To change it later:\n"
+         "#   patronictl -c /etc/patroni/config.yml edit-config\n" +
+         to_yaml(patroni_config(plan, machine, passwords), "");
 }
 
 /// Returns the SQL for the monitoring role, which Patroni does not create.
 std::string roles_file(const Passwords& passwords) {
-  const std::string role = kMonitor;
-  return "-- Written by godwit pg setup; run once, when the cluster is created.\ncreate role " +
-         role + " login password '" + passwords.at(role) + "' in role pg_monitor;\n" +
-         "grant select on pg_hba_file_rules to " + role +
-         ";\ngrant execute on function pg_hba_file_rules() to " + role + ";\n";
+  return fmt::format(
+      "-- Written by godwit pg setup; run once, when the cluster is created.\n"
+      "create role {0} login password '{1}' in role pg_monitor;\n"
+      "grant select on pg_hba_file_rules to {0};\n"
+      "grant execute on function pg_hba_file_rules() to {0};\n",
+      kMonitor, passwords.at(kMonitor));
 }
 
-std::string monitor_path(const std::string& scope) { return "/etc/godwit/" + scope + ".pgpass"; }
+std::string monitor_path(const std::string& scope) {
+  return fmt::format("/etc/godwit/{}.pgpass", scope);
+}
 
 }  // namespace
 
 Result<void> check(const Plan& plan) {
-  const bool is_name = !plan.scope.empty() && plan.scope.size() <= 40 &&
-                       std::ranges::all_of(plan.scope, [](unsigned char c) {
-                         return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-';
-                       });
+  const bool is_name =
+      !plan.scope.empty() && plan.scope.size() <= 40 &&
+      plan.scope.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") == std::string::npos;
   if (!is_name) {
     return fail(Code::invalid_argument,
-                "'" + plan.scope + "' is not a valid name: use a-z, 0-9 and -");
+                fmt::format("'{}' is not a valid name: use a-z, 0-9 and -", plan.scope));
   }
   for (const std::string& machine : plan.machines) {
     if (is_address(machine)) continue;
-    return fail(Error(Code::invalid_argument, "'" + machine + "' is not an IP address")
+    return fail(Error(Code::invalid_argument, fmt::format("'{}' is not an IP address", machine))
                     .with_hint("etcd requires IP addresses; try getent hosts " + machine));
   }
   const std::size_t count = std::set(plan.machines.begin(), plan.machines.end()).size();
@@ -178,18 +181,18 @@ Passwords make_passwords(World& world) {
 
 std::string password_file(const Passwords& passwords) {
   std::string text = "# HOST:PORT:DATABASE:ROLE:PASSWORD, by godwit pg setup.\n";
-  for (const auto& [role, password] : passwords) text += "*:*:*:" + role + ":" + password + "\n";
+  for (const auto& [role, password] : passwords)
+    text += fmt::format("*:*:*:{}:{}\n", role, password);
   return text;
 }
 
 Result<Passwords> parse_passwords(const std::string& text) {
   Passwords passwords;
-  std::istringstream lines(text);
-  for (std::string line; std::getline(lines, line);) {
+  for (const std::string_view line : split(text, '\n')) {
     const std::size_t end = line.rfind(':');
     if (line.starts_with('#') || end == std::string::npos || end == 0) continue;
     const std::size_t begin = line.rfind(':', end - 1) + 1;
-    passwords[line.substr(begin, end - begin)] = line.substr(end + 1);
+    passwords[std::string(line.substr(begin, end - begin))] = line.substr(end + 1);
   }
   for (const char* const role : {kSuperuser, kReplicator, kMonitor}) {
     if (passwords[role].empty()) {
@@ -239,20 +242,20 @@ std::string config_section(const Plan& plan, std::size_t machine) {
   std::string servers;
   std::string etcd;
   for (const std::string& host : plan.machines) {
-    servers += "  \"host=" + host + " dbname=postgres user=" + kMonitor +
-               " passfile=" + monitor_path(plan.scope) + "\",\n";
-    etcd += (etcd.empty() ? "\"" : ", \"") + etcd_url(host) + "\"";
+    servers += fmt::format("  \"host={} dbname=postgres user={} passfile={}\",\n", host, kMonitor,
+                           monitor_path(plan.scope));
+    etcd += fmt::format("{}\"{}\"", etcd.empty() ? "" : ", ", etcd_url(host));
   }
   const std::string& own = plan.machines[machine];
-  return "[postgres." + plan.scope + "]\nservers = [\n" + servers + "]\netcd = [" + etcd +
-         "]\nread_write = \"" + at(own, kReadWritePort) + "\"\nread_only = \"" +
-         at(own, kReadOnlyPort) + "\"\n";
+  return fmt::format(
+      "[postgres.{}]\nservers = [\n{}]\netcd = [{}]\nread_write = \"{}\"\nread_only = \"{}\"\n",
+      plan.scope, servers, etcd, at(own, kReadWritePort), at(own, kReadOnlyPort));
 }
 
 std::string etcd_url(const std::string& machine) { return url(machine, kEtcdPort); }
 
 std::string passwords_path(const std::string& scope) {
-  return "/etc/godwit/" + scope + ".passwords";
+  return fmt::format("/etc/godwit/{}.passwords", scope);
 }
 
 }  // namespace godwit::patroni

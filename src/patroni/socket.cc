@@ -1,5 +1,6 @@
 #include "patroni/socket.h"
 
+#include <fmt/format.h>
 #include <ifaddrs.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -16,10 +17,8 @@
 namespace godwit::patroni {
 namespace {
 
-// TCP keepalive settings that detect a vanished machine in about a minute.
-constexpr int kSilenceSeconds = 30;
-constexpr int kProbeSeconds = 10;
-constexpr int kProbes = 3;
+/// Detects a vanished machine in about a minute.
+constexpr Keepalive kSessionKeepalive{.idle_seconds = 30, .interval_seconds = 10, .probes = 3};
 
 std::string message_of(int error) { return std::generic_category().message(error); }
 
@@ -27,18 +26,17 @@ void set(int socket, int level, int option, int value) {
   (void)::setsockopt(socket, level, option, &value, sizeof value);
 }
 
-void prepare(int socket) {
-  set(socket, IPPROTO_TCP, TCP_NODELAY, 1);
-  set(socket, SOL_SOCKET, SO_KEEPALIVE, 1);
-  set(socket, IPPROTO_TCP, TCP_KEEPIDLE, kSilenceSeconds);
-  set(socket, IPPROTO_TCP, TCP_KEEPINTVL, kProbeSeconds);
-  set(socket, IPPROTO_TCP, TCP_KEEPCNT, kProbes);
+std::unexpected<Error> connect_error(const std::string& server, int error) {
+  return fail(Code::unavailable,
+              fmt::format("cannot connect to {}: {}", server, message_of(error)));
 }
 
 Socket open_socket(const SocketAddress& address) {
   Socket socket(
       ::socket(address.protocol().family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  if (socket.is_open()) prepare(socket.number());
+  if (!socket.is_open()) return socket;
+  set(socket.number(), IPPROTO_TCP, TCP_NODELAY, 1);
+  socket.set_keepalive(kSessionKeepalive);
   return socket;
 }
 
@@ -50,35 +48,37 @@ bool is_loopback(const asio::ip::address& address) {
 }
 
 /// Returns a local non-loopback address of the same family as `like`, if there is one.
-std::optional<SocketAddress> outside_address(const SocketAddress& like) {
+std::optional<SocketAddress> non_loopback_address(const SocketAddress& like) {
   ifaddrs* raw = nullptr;
   if (::getifaddrs(&raw) != 0) return std::nullopt;
   const std::unique_ptr<ifaddrs, decltype(&::freeifaddrs)> list(raw, &::freeifaddrs);
-  for (const ifaddrs* one = list.get(); one != nullptr; one = one->ifa_next) {
-    if (one->ifa_addr == nullptr || one->ifa_addr->sa_family != like.protocol().family()) continue;
+  for (const ifaddrs* entry = list.get(); entry != nullptr; entry = entry->ifa_next) {
+    if (entry->ifa_addr == nullptr || entry->ifa_addr->sa_family != like.protocol().family())
+      continue;
     SocketAddress found = like;
-    std::copy_n(reinterpret_cast<const char*>(one->ifa_addr), found.size(),
+    std::copy_n(reinterpret_cast<const char*>(entry->ifa_addr), found.size(),
                 reinterpret_cast<char*>(found.data()));
     found.port(0);
     const asio::ip::address address = found.address();
-    const bool is_of_a_link = address.is_v6() && address.to_v6().is_link_local();
-    if (!is_loopback(address) && !is_of_a_link) return found;
+    const bool is_link_local = address.is_v6() && address.to_v6().is_link_local();
+    if (!is_loopback(address) && !is_link_local) return found;
   }
   return std::nullopt;
 }
 
 std::unexpected<Error> only_loopback(const std::string& server) {
-  return fail(Error(Code::unavailable, "cannot connect to " + server +
-                                           ": this machine has only loopback addresses, from "
-                                           "which PostgreSQL may trust any client")
-                  .with(Retry::never)
-                  .with_hint("give PostgreSQL's network address, not a loopback address"));
+  return fail(
+      Error(Code::unavailable, fmt::format("cannot connect to {}: this machine has only loopback "
+                                           "addresses, from which PostgreSQL may trust any client",
+                                           server))
+          .with(Retry::never)
+          .with_hint("give PostgreSQL's network address, not a loopback address"));
 }
 
 std::string name_of(const SocketAddress& address) {
   const std::string host = address.address().to_string();
-  const std::string port = ":" + std::to_string(address.port());
-  return (address.address().is_v6() ? "[" + host + "]" : host) + port;
+  return fmt::format("{}:{}", address.address().is_v6() ? fmt::format("[{}]", host) : host,
+                     address.port());
 }
 
 /// Checks that a non-blocking connect succeeded and did not use a loopback source address.
@@ -86,9 +86,7 @@ Result<void> check_connected(const Socket& socket, const std::string& server) {
   int error = 0;
   socklen_t size = sizeof error;
   ::getsockopt(socket.number(), SOL_SOCKET, SO_ERROR, &error, &size);
-  if (error != 0) {
-    return fail(Code::unavailable, "cannot connect to " + server + ": " + message_of(error));
-  }
+  if (error != 0) return connect_error(server, error);
   SocketAddress own;
   socklen_t length = static_cast<socklen_t>(own.capacity());
   if (::getsockname(socket.number(), own.data(), &length) != 0 || is_loopback(own.address())) {
@@ -103,9 +101,16 @@ void Socket::close() {
   if (is_open()) ::close(std::exchange(number_, -1));
 }
 
+void Socket::set_keepalive(const Keepalive& keepalive) const {
+  set(number_, SOL_SOCKET, SO_KEEPALIVE, 1);
+  set(number_, IPPROTO_TCP, TCP_KEEPIDLE, keepalive.idle_seconds);
+  set(number_, IPPROTO_TCP, TCP_KEEPINTVL, keepalive.interval_seconds);
+  set(number_, IPPROTO_TCP, TCP_KEEPCNT, keepalive.probes);
+}
+
 void Socket::reset_when_closed() {
-  const linger at_once{.l_onoff = 1, .l_linger = 0};
-  (void)::setsockopt(number_, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+  const linger no_linger{.l_onoff = 1, .l_linger = 0};
+  (void)::setsockopt(number_, SOL_SOCKET, SO_LINGER, &no_linger, sizeof no_linger);
 }
 
 Result<SocketAddress> parse_socket_address(const std::string& text) {
@@ -119,8 +124,9 @@ Result<SocketAddress> parse_socket_address(const std::string& text) {
   boost::system::error_code not_an_address;
   const auto address = asio::ip::make_address(host, not_an_address);
   if (not_an_address || not_a_port != std::errc() || rest != end || port == 0) {
-    return fail(Error(Code::invalid_argument, "'" + text + "' is not an IP address with a port")
-                    .with_hint("for example 0.0.0.0:5000 or [::]:5000"));
+    return fail(
+        Error(Code::invalid_argument, fmt::format("'{}' is not an IP address with a port", text))
+            .with_hint("for example 0.0.0.0:5000 or [::]:5000"));
   }
   return SocketAddress(address, port);
 }
@@ -133,7 +139,8 @@ Result<Socket> listen_at(const SocketAddress& address) {
       ::listen(socket.number(), SOMAXCONN) == 0;
   if (listens) return socket;
   const int error = errno;
-  const std::string what = "cannot listen on " + name_of(address) + ": " + message_of(error);
+  const std::string what =
+      fmt::format("cannot listen on {}: {}", name_of(address), message_of(error));
   if (error == EADDRINUSE) {
     return fail(Error(Code::precondition_failed, what).with_hint("is godwit already running?"));
   }
@@ -147,24 +154,20 @@ Result<Socket> listen_at(const SocketAddress& address) {
 Task<Socket> connect_from_non_loopback(const Context& context, const SocketAddress& server) {
   const std::string name = name_of(server);
   Socket socket = open_socket(server);
-  if (!socket.is_open()) {
-    co_return fail(Code::unavailable, "cannot connect to " + name + ": " + message_of(errno));
-  }
+  if (!socket.is_open()) co_return connect_error(name, errno);
   if (is_loopback(server.address())) {
-    const std::optional<SocketAddress> own = outside_address(server);
+    const std::optional<SocketAddress> own = non_loopback_address(server);
     if (!own) co_return only_loopback(name);
     // Defer port selection to connect(), so that ports can be shared between destinations.
     set(socket.number(), IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1);
     if (::bind(socket.number(), own->data(), static_cast<socklen_t>(own->size())) != 0) {
-      co_return fail(Code::unavailable, "cannot connect to " + name + " from " +
-                                            own->address().to_string() + ": " + message_of(errno));
+      co_return fail(Code::unavailable, fmt::format("cannot connect to {} from {}: {}", name,
+                                                    own->address().to_string(), message_of(errno)));
     }
   }
   const int begun =
       ::connect(socket.number(), server.data(), static_cast<socklen_t>(server.size()));
-  if (begun != 0 && errno != EINPROGRESS) {
-    co_return fail(Code::unavailable, "cannot connect to " + name + ": " + message_of(errno));
-  }
+  if (begun != 0 && errno != EINPROGRESS) co_return connect_error(name, errno);
   if (begun != 0) {
     Result<void> ready = co_await wait_for(context, socket, Ready::to_write);
     if (!ready) co_return fail(std::move(ready).error().with_context("connect to " + name));

@@ -9,6 +9,13 @@
 
 namespace godwit::patroni {
 
+/// TCP keepalive settings.
+struct Keepalive {
+  int idle_seconds;      ///< idle time before the first probe
+  int interval_seconds;  ///< time between probes
+  int probes;            ///< unanswered probes after which the connection fails
+};
+
 /// Owns a non-blocking TCP socket, either connected or listening.
 class Socket {
  public:
@@ -24,6 +31,7 @@ class Socket {
   [[nodiscard]] int number() const { return number_; }
   [[nodiscard]] bool is_open() const { return number_ >= 0; }
   void close();
+  void set_keepalive(const Keepalive& keepalive) const;
   /// Makes close() reset the connection and discard unsent data.
   void reset_when_closed();
 

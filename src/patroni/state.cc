@@ -1,5 +1,7 @@
 #include "patroni/state.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <charconv>
 #include <nlohmann/json.hpp>
@@ -15,7 +17,7 @@ namespace {
 
 using nlohmann::json;
 
-constexpr std::uint16_t kUsualPort = 5432;
+constexpr std::uint16_t kDefaultPort = 5432;
 constexpr std::string_view kMembers = "members/";
 
 Result<json> parse(const etcd::KeyValue& key) {
@@ -33,59 +35,58 @@ void read_address(std::string_view url, Member& member) {
   const std::size_t colon = url.find(':', bracket == url.npos ? 0 : bracket);
   member.host = url.substr(0, colon);
   if (bracket != url.npos) member.host = url.substr(1, bracket - 1);
-  member.port = kUsualPort;
+  member.port = kDefaultPort;
   if (colon == url.npos) return;
   std::from_chars(url.data() + colon + 1, url.data() + url.size(), member.port);
 }
 
-Member read_member(std::string name, const json& told) {
+Member read_member(std::string name, const json& value) {
   Member member{.name = std::move(name),
-                .role = role_of(text_of(told, "role")),
-                .state = text_of(told, "state"),
-                .timeline = static_cast<std::uint32_t>(number_of(told, "timeline")),
-                .position = static_cast<std::uint64_t>(number_of(told, "xlog_location"))};
-  read_address(text_of(told, "conn_url"), member);
-  const std::string api = text_of(told, "api_url");
+                .role = role_of(text_of(value, "role")),
+                .state = text_of(value, "state"),
+                .timeline = static_cast<std::uint32_t>(number_of(value, "timeline")),
+                .position = static_cast<std::uint64_t>(number_of(value, "xlog_location"))};
+  read_address(text_of(value, "conn_url"), member);
+  const std::string api = text_of(value, "api_url");
   const std::size_t host = api.find("://");
   member.api = api.substr(0, host == api.npos ? host : api.find('/', host + 3));
   // Reported since Patroni 3.1.
-  const std::string follows = text_of(told, "replication_state");
+  const std::string follows = text_of(value, "replication_state");
   if (member.state == "running" && !follows.empty()) member.state = follows;
   return member;
 }
 
-void read_config(const json& told, State& state) {
-  if (told.contains("ttl")) state.ttl = std::chrono::seconds(number_of(told, "ttl"));
-  if (told.contains("loop_wait")) {
-    state.loop_wait = std::chrono::seconds(number_of(told, "loop_wait"));
+void read_config(const json& value, State& state) {
+  if (value.contains("ttl")) state.ttl = std::chrono::seconds(number_of(value, "ttl"));
+  if (value.contains("loop_wait")) {
+    state.loop_wait = std::chrono::seconds(number_of(value, "loop_wait"));
   }
-  if (told.contains("maximum_lag_on_failover")) {
-    state.max_lag_on_failover = static_cast<Bytes>(number_of(told, "maximum_lag_on_failover"));
+  if (value.contains("maximum_lag_on_failover")) {
+    state.max_lag_on_failover = static_cast<Bytes>(number_of(value, "maximum_lag_on_failover"));
   }
-  state.is_paused = is_on(told, "pause");
-  state.has_failsafe_mode = is_on(told, "failsafe_mode");
-  if (is_on(told, "synchronous_mode")) state.synchronous = Synchronous::on;
-  if (text_of(told, "synchronous_mode") == "quorum") state.synchronous = Synchronous::quorum;
+  state.is_paused = is_on(value, "pause");
+  state.has_failsafe_mode = is_on(value, "failsafe_mode");
+  if (is_on(value, "synchronous_mode")) state.synchronous = Synchronous::on;
+  if (text_of(value, "synchronous_mode") == "quorum") state.synchronous = Synchronous::quorum;
 }
 
 /// Splits "a,b".
 std::vector<std::string> read_names(std::string_view list) {
   std::vector<std::string> names;
-  while (!list.empty()) {
-    const std::string_view name = take_until(list, ',');
+  for (const std::string_view name : split(list, ',')) {
     if (!name.empty()) names.emplace_back(name);
   }
   return names;
 }
 
 /// Parses [[1, 67108864, "no recovery target specified", "2026-01-31T05:00:00+00:00", "b"], ...].
-std::vector<Promotion> read_history(const json& told) {
+std::vector<Promotion> read_history(const json& value) {
   const auto word = [](const json& line, std::size_t at) {
     return line.size() > at && line[at].is_string() ? line[at].get<std::string>() : "";
   };
   std::vector<Promotion> history;
-  if (!told.is_array()) return history;
-  for (const json& line : told) {
+  if (!value.is_array()) return history;
+  for (const json& line : value) {
     if (!line.is_array() || line.size() < 3) continue;
     if (!line[0].is_number_integer() || !line[1].is_number_integer()) continue;
     history.push_back({.timeline = line[0].get<std::uint32_t>(),
@@ -97,13 +98,13 @@ std::vector<Promotion> read_history(const json& told) {
   return history;
 }
 
-/// Sets the roles of the synchronous standbys, which Patroni stores as "replica" and lists apart.
-void name_synchronous(State& state) {
+/// Sets the roles of the synchronous standbys, which Patroni records as plain "replica".
+void mark_synchronous_standbys(State& state) {
   if (state.synchronous == Synchronous::off) state.synchronous_standbys.clear();
   for (Member& member : state.members) {
     const std::vector<std::string>& names = state.synchronous_standbys;
-    const bool is_one = std::ranges::find(names, member.name) != names.end();
-    if (!is_one || member.role != "replica") continue;
+    const bool is_synchronous = std::ranges::find(names, member.name) != names.end();
+    if (!is_synchronous || member.role != "replica") continue;
     member.role = state.synchronous == Synchronous::quorum ? "quorum_standby" : "sync_standby";
   }
 }
@@ -128,7 +129,7 @@ std::string prefix_of(const std::string& name_space, const std::string& scope) {
   std::string_view inner = name_space;
   while (inner.starts_with('/')) inner.remove_prefix(1);
   while (inner.ends_with('/')) inner.remove_suffix(1);
-  return (inner.empty() ? "/" : "/" + std::string(inner) + "/") + scope + "/";
+  return inner.empty() ? fmt::format("/{}/", scope) : fmt::format("/{}/{}/", inner, scope);
 }
 
 Result<State> parse_state(const etcd::Snapshot& snapshot, const std::string& prefix) {
@@ -141,21 +142,21 @@ Result<State> parse_state(const etcd::Snapshot& snapshot, const std::string& pre
       state.leader = each.value;
       state.session = each.lease;
     } else if (name.starts_with(kMembers)) {
-      GODWIT_TRY(const json told, parse(each));
-      state.members.push_back(read_member(name.substr(kMembers.size()), told));
+      GODWIT_TRY(const json value, parse(each));
+      state.members.push_back(read_member(name.substr(kMembers.size()), value));
     } else if (name == "config") {
-      GODWIT_TRY(const json told, parse(each));
-      read_config(told, state);
+      GODWIT_TRY(const json value, parse(each));
+      read_config(value, state);
       state.settings = each.value;
     } else if (name == "sync") {
-      GODWIT_TRY(const json told, parse(each));
-      state.synchronous_standbys = read_names(text_of(told, "sync_standby"));
+      GODWIT_TRY(const json value, parse(each));
+      state.synchronous_standbys = read_names(text_of(value, "sync_standby"));
     } else if (name == "history") {
-      GODWIT_TRY(const json told, parse(each));
-      state.history = read_history(told);
+      GODWIT_TRY(const json value, parse(each));
+      state.history = read_history(value);
     }
   }
-  name_synchronous(state);
+  mark_synchronous_standbys(state);
   return state;
 }
 
@@ -172,13 +173,12 @@ Task<State> read_state(const Context& context, etcd::Client& etcd, const std::st
     const std::size_t end = each.key.find('/', root.size());
     if (end != std::string::npos) scopes.insert(each.key.substr(root.size(), end - root.size()));
   }
-  std::string names;
-  for (const std::string& each : scopes) names += (names.empty() ? "" : ", ") + each;
-  co_return fail(Error(Code::not_found, "there is no Patroni cluster '" + scope + "' under " + root)
-                     .with_hint(names.empty()
-                                    ? "no clusters found: does Patroni use this etcd, with "
-                                      "`etcd3:`?"
-                                    : "known clusters: " + names));
+  const std::string hint = scopes.empty()
+                               ? "no clusters found: does Patroni use this etcd, with `etcd3:`?"
+                               : fmt::format("known clusters: {}", fmt::join(scopes, ", "));
+  co_return fail(
+      Error(Code::not_found, fmt::format("there is no Patroni cluster '{}' under {}", scope, root))
+          .with_hint(hint));
 }
 
 }  // namespace godwit::patroni

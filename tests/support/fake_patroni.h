@@ -156,11 +156,11 @@ class FakeMachines final : public patroni::Machines {
     (void)co_await context.sleep(std::chrono::milliseconds(1));
     patroni::Port found = patroni::Port::open;
     if (host == leader) found = port == kPostgres ? postgres : api;
-    patroni::Connected connected{.port = found, .line = nullptr};
-    if (found == patroni::Port::open) connected.line = std::make_shared<patroni::Socket>();
+    patroni::Connected connected{.port = found, .socket = nullptr};
+    if (found == patroni::Port::open) connected.socket = std::make_shared<patroni::Socket>();
     co_return connected;
   }
-  asio::awaitable<void> wait_for_end(const Context& context, patroni::Line) override {
+  asio::awaitable<void> wait_for_close(const Context& context, patroni::SharedSocket) override {
     ++held;
     World& world = context.world();
     while (postgres == patroni::Port::open && context.check()) {
@@ -169,9 +169,9 @@ class FakeMachines final : public patroni::Machines {
     }
     --held;
   }
-  asio::awaitable<patroni::Wal> ask_standby(const Context&, const patroni::Member&) override {
+  asio::awaitable<patroni::Wal> query_standby(const Context&, const patroni::Member&) override {
     if (on_ask) on_ask();
-    co_return patroni::Wal{.stream = wal, .sender = sender, .heard_ago = heard_ago};
+    co_return patroni::Wal{.stream = wal, .sender = sender, .last_message_age = last_message_age};
   }
   Task<void> fence(const Context& context, const patroni::Member&) override {
     ++fences;
@@ -182,9 +182,9 @@ class FakeMachines final : public patroni::Machines {
   std::string leader;
   patroni::Port postgres = patroni::Port::open;
   patroni::Port api = patroni::Port::open;  ///< Patroni's REST API
-  patroni::WalStream wal = patroni::WalStream::runs;
+  patroni::WalStream wal = patroni::WalStream::streaming;
   std::string sender = "10.0.0.1:5432";  ///< the standbys' WAL sender
-  std::optional<Duration> heard_ago;
+  std::optional<Duration> last_message_age;
   std::function<void()> on_ask;
   Result<void> fence_result;
   int fences = 0;

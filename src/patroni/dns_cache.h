@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "world/condition.h"
 #include "world/context.h"
 #include "world/signal.h"
 
@@ -28,18 +29,18 @@ class DnsCache {
   [[nodiscard]] asio::awaitable<void> close() { return tasks_.join(); }
 
  private:
-  struct Name {
+  struct Entry {
     Addresses addresses;
-    std::string trouble;  ///< last lookup error
-    MonoTime answered_at{};
-    CancelSource answered;  ///< cancelled when the current lookup completes
-    bool is_asked = false;
+    std::string last_error;  ///< last lookup error
+    MonoTime resolved_at{};
+    bool is_resolving = false;
+    ConditionVariable resolved;  ///< notified when the current lookup completes
   };
 
-  static asio::awaitable<void> ask(DnsCache& names, std::string host);
+  asio::awaitable<void> refresh(std::string host);
 
   World& world_;
-  std::map<std::string, Name> names_;
+  std::map<std::string, Entry> entries_;
   TaskGroup tasks_;
 };
 

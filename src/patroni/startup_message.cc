@@ -1,4 +1,4 @@
-#include "patroni/greeting.h"
+#include "patroni/startup_message.h"
 
 namespace godwit::patroni {
 namespace {
@@ -19,22 +19,23 @@ std::uint32_t number_at(std::string_view bytes, std::size_t at) {
 
 }  // namespace
 
-StartupKind greeting_of(std::string_view head) {
-  if (head.size() < kGreetingHead) return StartupKind::unknown;
+StartupKind startup_kind_of(std::string_view head) {
+  if (head.size() < kStartupHeaderSize) return StartupKind::unknown;
   const std::uint32_t size = number_at(head, 0);
   const std::uint32_t code = number_at(head, 4);
-  if (size < kGreetingHead || size > kMaxStartupSize) return StartupKind::unknown;
+  if (size < kStartupHeaderSize || size > kMaxStartupSize) return StartupKind::unknown;
   if (code == kCancel) return StartupKind::cancel;
   if (code == kTls || code == kGssapi) return StartupKind::encryption;
   if (code >= kOldestProtocol && code < kNewestProtocol) return StartupKind::start;
   return StartupKind::unknown;
 }
 
-std::size_t greeting_size(std::string_view head) {
-  return greeting_of(head) == StartupKind::unknown ? head.size() : number_at(head, 0);
+std::size_t startup_size(std::string_view head) {
+  return startup_kind_of(head) == StartupKind::unknown ? head.size() : number_at(head, 0);
 }
 
-std::string refusal(std::string_view state, std::string_view message, std::string_view hint) {
+std::string error_response(std::string_view state, std::string_view message,
+                           std::string_view hint) {
   std::string fields;
   const auto add = [&fields](char field, std::string_view value) {
     if (value.empty()) return;

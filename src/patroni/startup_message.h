@@ -16,16 +16,16 @@ enum class StartupKind : std::uint8_t {
 };
 
 /// Number of bytes that identify the message type.
-constexpr std::size_t kGreetingHead = 8;
+constexpr std::size_t kStartupHeaderSize = 8;
 /// PostgreSQL's limit on the size of a startup message.
 constexpr std::size_t kMaxStartupSize = 10'000;
 
-[[nodiscard]] StartupKind greeting_of(std::string_view head);
+[[nodiscard]] StartupKind startup_kind_of(std::string_view head);
 /// Returns the message size including `head`, or just the size of `head` for an unknown type.
-[[nodiscard]] std::size_t greeting_size(std::string_view head);
+[[nodiscard]] std::size_t startup_size(std::string_view head);
 
 /// Builds a FATAL ErrorResponse with the SQLSTATE `state`.
-[[nodiscard]] std::string refusal(std::string_view state, std::string_view message,
-                                  std::string_view hint);
+[[nodiscard]] std::string error_response(std::string_view state, std::string_view message,
+                                         std::string_view hint);
 
 }  // namespace godwit::patroni
