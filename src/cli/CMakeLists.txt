@@ -8,5 +8,5 @@ godwit_add_library(cli
        postgres patroni config daemon
   LINK CLI11::CLI11 nlohmann_json::nlohmann_json
   TESTS cli_test.cc doctor_view_test.cc job_view_test.cc output_test.cc patroni_view_test.cc postgres_view_test.cc review_view_test.cc service_view_test.cc)
-# Commands in larger batches would collide on private names such as `print`.
+# Commands in larger batches would collide on private names such as `run_drill`.
 set_target_properties(godwit_cli PROPERTIES UNITY_BUILD_BATCH_SIZE 8)

@@ -1,5 +1,7 @@
 #include "cli/app.h"
 
+#include <fmt/format.h>
+
 #include <CLI/CLI.hpp>
 
 #include "base/suggest.h"
@@ -61,11 +63,9 @@ std::string explain(const CLI::App& app, const CLI::ParseError& error,
   const CLI::App* used = &app;
   std::size_t after = 0;  // index of the argument after the name of `used`
   for (std::size_t i = 0; i < arguments.size(); ++i) {
-    for (const CLI::App* command : used->get_subcommands({})) {
-      if (command->get_name() != arguments[i]) continue;
+    if (const CLI::App* command = find_subcommand(*used, arguments[i])) {
       used = command;
       after = i + 1;
-      break;
     }
   }
   std::vector<std::string> commands;
@@ -80,14 +80,15 @@ std::string explain(const CLI::App& app, const CLI::ParseError& error,
     if (!argument.starts_with("--")) {
       const bool first = !commands.empty() && &argument == arguments.data() + after;
       if (first)
-        return "'" + argument + "' is not a command (" + hint_of_command(argument, commands) + ")";
+        return fmt::format("'{}' is not a command ({})", argument,
+                           hint_of_command(argument, commands));
       continue;
     }
     const std::string name = argument.substr(0, argument.find('='));
     if (std::ranges::find(flags, name) == flags.end()) {
       const auto near = nearest(name, flags);
-      text = "'" + name + "' is not an option of " + used->get_name();
-      return near ? text + " (did you mean '" + *near + "'?)" : text;
+      text = fmt::format("'{}' is not an option of {}", name, used->get_name());
+      return near ? fmt::format("{} (did you mean '{}'?)", text, *near) : text;
     }
   }
   return text;
@@ -136,6 +137,12 @@ int run_command(std::vector<std::string> arguments, const Streams& streams) {
 }
 
 }  // namespace
+
+const CLI::App* find_subcommand(const CLI::App& parent, const std::string& name) {
+  const std::vector<const CLI::App*> commands = parent.get_subcommands({});
+  const auto found = std::ranges::find(commands, name, &CLI::App::get_name);
+  return found == commands.end() ? nullptr : *found;
+}
 
 int run_app(std::vector<std::string> arguments, const Streams& streams) {
   const int exit_code = run_command(std::move(arguments), streams);

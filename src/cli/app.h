@@ -14,43 +14,43 @@ namespace godwit::cli {
 /// Runs a command line and returns the exit code. `arguments` excludes the program name.
 [[nodiscard]] int run_app(std::vector<std::string> arguments, const Streams& streams);
 
+/// Returns the direct subcommand of `parent` with this name, or null.
+[[nodiscard]] const CLI::App* find_subcommand(const CLI::App& parent, const std::string& name);
+
 /// The subcommand to run. Each `add_*` function below sets `chosen` when its command is parsed.
+/// Most add the one command in their name.
 using ChosenCommand = Session::Command;
 
 /// Adds `sync copy verify repair gc`.
 void add_sync_commands(CLI::App& app, ChosenCommand& chosen);
 /// Adds `ls cat put get head rm`.
 void add_object_commands(CLI::App& app, ChosenCommand& chosen);
-/// Adds `link`.
 void add_link_command(CLI::App& app, ChosenCommand& chosen);
-/// Adds `prune`.
 void add_prune_command(CLI::App& app, ChosenCommand& chosen);
-/// Adds `bench-store`.
 void add_bench_command(CLI::App& app, ChosenCommand& chosen);
 /// The arguments of `run`, which creates its own World instead of using a Session.
 struct RunRequest {
   bool chosen = false;
   std::vector<std::string> settings;  ///< SECTION.KEY=VALUE
 };
-/// Adds `run`.
 void add_run_command(CLI::App& app, RunRequest& request);
 /// Runs the daemon until it stops, and returns the exit code.
 [[nodiscard]] int run_service(const RunRequest& request, const GlobalOptions& options,
                               const Streams& streams);
 /// Adds `status lag queue events targets failover switchover failback`.
 void add_service_commands(CLI::App& app, ChosenCommand& chosen);
-/// Adds `review`.
 void add_review_command(CLI::App& app, ChosenCommand& chosen);
 /// Adds `versions restore`.
 void add_version_commands(CLI::App& app, ChosenCommand& chosen);
 /// Adds `drill doctor jobs`.
 void add_upkeep_commands(CLI::App& app, ChosenCommand& chosen);
-/// Adds `pg`.
 void add_postgres_command(CLI::App& app, ChosenCommand& chosen);
-/// Adds `config`.
 void add_config_command(CLI::App& app, ChosenCommand& chosen);
-/// Adds `key`.
 void add_key_command(CLI::App& app, ChosenCommand& chosen);
+/// Adds `pg setup`.
+void add_setup_command(CLI::App& pg, ChosenCommand& chosen);
+/// Adds `switchover drill pause resume history` to `pg`.
+void add_patroni_commands(CLI::App& pg, ChosenCommand& chosen);
 /// Adds `completions` and the hidden command `complete`.
 void add_completions_command(CLI::App& app, ChosenCommand& chosen);
 /// Adds the hidden command `reference`.

@@ -1,9 +1,8 @@
-#include <CLI/CLI.hpp>
-#include <array>
-#include <cstdio>
+#include <fmt/format.h>
+
 #include <memory>
 
-#include "cli/app.h"
+#include "cli/command.h"
 #include "world/signal.h"
 
 namespace godwit::cli {
@@ -15,7 +14,6 @@ struct BenchArguments {
   std::size_t objects = 1000;
   std::size_t concurrency = 16;
 };
-using SharedBench = std::shared_ptr<BenchArguments>;
 
 /// The measurements for one kind of operation.
 struct Phase {
@@ -49,16 +47,16 @@ class Bench {
     ListOptions options;
     options.prefix = prefix_;
     const std::unique_ptr<Listing> listing = store_.list(options);
-    const Context last(session_.world());
+    const Context cleanup(session_.world());  // not cancelled by Ctrl-C
     for (;;) {
-      GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(last));
+      GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(cleanup));
       if (page.empty()) co_return Result<void>();
       for (std::size_t at = 0; at < page.size();) {
         std::vector<std::string> keys;
         while (at < page.size() && keys.size() < store_.capabilities().max_removes) {
           keys.push_back(page[at++].key);
         }
-        GODWIT_CO_CHECK(co_await store_.remove(last, keys));
+        GODWIT_CO_CHECK(co_await store_.remove(cleanup, keys));
       }
     }
   }
@@ -68,7 +66,7 @@ class Bench {
     while (next_ < objects && session_.context().check()) {
       const std::string key = prefix_ + std::to_string(next_++);
       const MonoTime start = session_.world().mono_now();
-      const Result<void> done = co_await once(operation, key);
+      const Result<void> done = co_await perform(operation, key);
       if (done) {
         phase.latencies.push_back(session_.world().mono_now() - start);
       } else if (phase.failed++ == 0) {
@@ -77,7 +75,7 @@ class Bench {
     }
   }
 
-  Task<void> once(Operation operation, const std::string& key) {
+  Task<void> perform(Operation operation, const std::string& key) {
     if (operation == Operation::put) {
       ViewBody body(as_bytes(body_));
       const Upload upload{&body, body_.size()};
@@ -105,29 +103,27 @@ double milliseconds(Duration duration) {
 std::string report(Phase& phase, Bytes size) {
   std::ranges::sort(phase.latencies);
   const std::size_t count = phase.latencies.size();
-  const auto at = [&phase, count](double share) {
+  const auto quantile = [&phase, count](double share) {
     const auto index = static_cast<std::size_t>(share * static_cast<double>(count));
     return count == 0 ? 0.0 : milliseconds(phase.latencies[std::min(index, count - 1)]);
   };
   const double seconds = std::max(std::chrono::duration<double>(phase.elapsed).count(), 1e-9);
   const double rate = static_cast<double>(count) / seconds;
-  std::array<char, 160> text{};
-  std::snprintf(text.data(), text.size(),
-                "%-4s %8.0f obj/s  %12s/s  p50 %7.2f ms  p99 %7.2f ms  %zu failed", phase.name,
-                rate, format_bytes(static_cast<Bytes>(rate * static_cast<double>(size))).c_str(),
-                at(0.5), at(0.99), phase.failed);
-  return text.data();
+  return fmt::format("{:<4} {:8.0f} obj/s  {:>12}/s  p50 {:7.2f} ms  p99 {:7.2f} ms  {} failed",
+                     phase.name, rate,
+                     format_bytes(static_cast<Bytes>(rate * static_cast<double>(size))),
+                     quantile(0.5), quantile(0.99), phase.failed);
 }
 
-Task<int> run_bench(Session& session, SharedBench a) {
-  GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open_tree(a->location, Role::target));
-  GODWIT_CO_TRY(const Bytes size, parse_bytes(a->size));
+Task<int> run_bench(Session& session, const BenchArguments& a) {
+  GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open_tree(a.location, Role::target));
+  GODWIT_CO_TRY(const Bytes size, parse_bytes(a.size));
   // Use a random prefix, so that existing objects are never touched.
-  const std::string prefix = "godwit-bench-" + std::to_string(session.world().random()) + "/";
+  const std::string prefix = fmt::format("godwit-bench-{}/", session.world().random());
   Bench bench(session, *store, prefix, size);
   std::size_t failed = 0;
   for (const Operation operation : {Operation::put, Operation::get}) {
-    Phase phase = co_await bench.run(operation, *a);
+    Phase phase = co_await bench.run(operation, a);
     session.output().line(report(phase, size));
     failed += phase.failed;
   }
@@ -140,16 +136,14 @@ Task<int> run_bench(Session& session, SharedBench a) {
 
 void add_bench_command(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<BenchArguments>();
-  CLI::App& command =
-      *app.add_subcommand("bench-store", "benchmark a store under a temporary prefix");
+  CLI::App& command = add_command(app, chosen, a, "bench-store",
+                                  "benchmark a store under a temporary prefix", run_bench);
   command.add_option("STORE", a->location, "store to benchmark")->required();
   command.add_option("--size", a->size, "size of each object")->capture_default_str();
   command.add_option("--objects", a->objects, "number of objects")->capture_default_str();
   command.add_option("--concurrency", a->concurrency, "number of concurrent requests")
       ->capture_default_str();
   command.footer("\nExamples:\n  godwit bench-store --size 1MiB --objects 200 s3://b");
-  command.callback(
-      [&chosen, a] { chosen = [a](Session& session) { return run_bench(session, a); }; });
 }
 
 }  // namespace godwit::cli

@@ -1,7 +1,7 @@
-#include <CLI/CLI.hpp>
 #include <memory>
 
-#include "cli/app.h"
+#include "base/text.h"
+#include "cli/command.h"
 
 namespace godwit::cli {
 namespace {
@@ -16,121 +16,108 @@ struct Candidate {
 using Candidates = std::vector<Candidate>;
 
 /// The parser state just before the word being completed.
-struct Typed {
-  const CLI::App* command = nullptr;      ///< null until a command has been typed
-  const CLI::Option* awaited = nullptr;   ///< an option that still needs its value
-  std::vector<const CLI::Option*> names;  ///< the command's remaining positional arguments
+struct ParseState {
+  const CLI::App* command;                      ///< the innermost command typed so far, or the root
+  const CLI::Option* pending_option = nullptr;  ///< an option that still needs its value
+  std::vector<const CLI::Option*> positionals;  ///< the command's remaining positional arguments
 };
 
 bool takes_value(const CLI::Option& option) { return option.get_items_expected_max() > 0; }
 
-std::vector<const CLI::Option*> arguments_of(const CLI::App& command) {
-  std::vector<const CLI::Option*> all;
-  for (const CLI::Option* option : command.get_options()) {
-    if (option->get_positional()) all.push_back(option);
-  }
-  return all;
-}
+bool is_positional(const CLI::Option* option) { return option->get_positional(); }
 
-/// Returns the subcommand named `word` at this position, or null.
-const CLI::App* command_of(const CLI::App& app, const Typed& typed, const std::string& word) {
-  const CLI::App& above = typed.command == nullptr ? app : *typed.command;
-  for (const CLI::App* command : above.get_subcommands({})) {
-    if (command->get_name() == word) return command;
-  }
-  return nullptr;
-}
-
-Typed read(const CLI::App& app, std::span<const std::string> words) {
-  Typed typed;
+ParseState parse_words(const CLI::App& app, std::span<const std::string> words) {
+  ParseState state{.command = &app};
   for (const std::string& word : words) {
-    if (typed.awaited != nullptr) {
-      typed.awaited = nullptr;
+    if (state.pending_option != nullptr) {
+      state.pending_option = nullptr;
     } else if (word.starts_with("-") && word.size() > 1) {
-      const CLI::Option* option =
-          typed.command == nullptr ? nullptr : typed.command->get_option_no_throw(word);
+      const CLI::Option* option = state.command->get_option_no_throw(word);
       if (option == nullptr) option = app.get_option_no_throw(word);
-      if (option != nullptr && takes_value(*option)) typed.awaited = option;
-    } else if (const CLI::App* inner = command_of(app, typed, word); inner != nullptr) {
-      typed.command = inner;
-      typed.names = arguments_of(*inner);
-    } else if (!typed.names.empty()) {
-      typed.names.erase(typed.names.begin());
+      if (option != nullptr && takes_value(*option)) state.pending_option = option;
+    } else if (const CLI::App* inner = find_subcommand(*state.command, word)) {
+      state.command = inner;
+      state.positionals = inner->get_options(is_positional);
+    } else if (!state.positionals.empty()) {
+      state.positionals.erase(state.positionals.begin());
     }
   }
-  return typed;
+  return state;
 }
 
 /// Extracts the choices of a CLI::IsMember option from its type name, such as "{size,time}".
 Candidates choices_of(const CLI::Option& option) {
-  Candidates all;
+  Candidates candidates;
   const std::string type = option.get_type_name();
   const std::size_t open = type.find('{');
-  if (open == std::string::npos) return all;
-  std::istringstream words(type.substr(open + 1, type.find('}') - open - 1));
-  for (std::string word; std::getline(words, word, ',');) all.push_back({word, ""});
-  return all;
+  if (open == std::string::npos) return candidates;
+  const std::string list = type.substr(open + 1, type.find('}') - open - 1);
+  for (const std::string_view word : split(list, ','))
+    candidates.push_back({std::string(word), ""});
+  return candidates;
 }
 
 /// Returns the group or store names from the config that fit `option`, if any.
 Candidates names_of(const CLI::App& command, const CLI::Option& option, const Config& config) {
-  Candidates all;
+  Candidates candidates;
   const std::string name = option.get_name();
   if (name == "GROUP" || name == "--group") {
-    for (const std::string& group : config.groups) all.push_back({group, "group"});
-    return all;
+    for (const std::string& group : config.groups) candidates.push_back({group, "group"});
+    return candidates;
   }
-  const bool asks_daemon = command.get_option_no_throw("--api") != nullptr;
-  const bool is_place = name == "LOCATION" || name == "OBJECT" || name == "SOURCE" ||
-                        name == "TARGET" || name == "STORE";
-  if (!is_place) return all;
+  const bool calls_daemon = command.get_option_no_throw("--api") != nullptr;
+  const bool is_location = name == "LOCATION" || name == "OBJECT" || name == "SOURCE" ||
+                           name == "TARGET" || name == "STORE";
+  if (!is_location) return candidates;
   for (const auto& [store, spec] : config.remotes) {
-    all.push_back({asks_daemon ? store : store + ":", "store"});
+    candidates.push_back({calls_daemon ? store : store + ":", "store"});
   }
-  return all;
+  return candidates;
 }
 
 Candidates options_of(const CLI::App& app, const CLI::App* command) {
-  Candidates all;
+  Candidates candidates;
   for (const CLI::App* source : {command, &app}) {
-    if (source == nullptr) continue;
     for (const CLI::Option* option : source->get_options()) {
       for (const std::string& name : option->get_lnames()) {
-        all.push_back({"--" + name, option->get_description()});
+        candidates.push_back({"--" + name, option->get_description()});
       }
     }
+    if (source == &app) break;  // `command` may be the root itself
   }
-  return all;
+  return candidates;
 }
 
 Candidates candidates_of(const CLI::App& app, const Config& config,
                          const std::vector<std::string>& words) {
   const std::string last = words.empty() ? "" : words.back();
-  const Typed typed =
-      read(app, std::span(words).first(words.size() - std::min<std::size_t>(words.size(), 1)));
-  if (typed.awaited == nullptr && last.starts_with("-")) return options_of(app, typed.command);
-  const CLI::App& above = typed.command == nullptr ? app : *typed.command;
-  if (typed.awaited == nullptr && !above.get_subcommands({}).empty()) {
+  const ParseState state = parse_words(
+      app, std::span(words).first(words.size() - std::min<std::size_t>(words.size(), 1)));
+  if (state.pending_option == nullptr && last.starts_with("-"))
+    return options_of(app, state.command);
+  const CLI::App& parent = *state.command;
+  if (state.pending_option == nullptr && !parent.get_subcommands({}).empty()) {
     Candidates commands;
-    for (const CLI::App* command : above.get_subcommands({})) {
+    for (const CLI::App* command : parent.get_subcommands({})) {
       if (command->get_group().empty()) continue;
       commands.push_back({command->get_name(), command->get_description()});
     }
     return commands;
   }
-  const CLI::Option* wanted = typed.awaited;
-  if (wanted == nullptr && !typed.names.empty()) wanted = typed.names.front();
+  const CLI::Option* wanted = state.pending_option;
+  if (wanted == nullptr && !state.positionals.empty()) wanted = state.positionals.front();
   if (wanted == nullptr) return {};
   Candidates choices = choices_of(*wanted);
   if (!choices.empty()) return choices;
-  return names_of(typed.command == nullptr ? app : *typed.command, *wanted, config);
+  return names_of(parent, *wanted, config);
 }
 
 Task<int> complete(Session& session, const CLI::App& app, std::vector<std::string> words) {
   const std::string last = words.empty() ? "" : words.back();
-  for (const Candidate& each : candidates_of(app, session.config(), words)) {
-    if (!each.word.starts_with(last)) continue;
-    session.streams().out << each.word << (each.help.empty() ? "" : "\t") << each.help << "\n";
+  for (const Candidate& candidate : candidates_of(app, session.config(), words)) {
+    if (!candidate.word.starts_with(last)) continue;
+    session.streams().out << candidate.word << (candidate.help.empty() ? "" : "\t")
+                          << candidate.help << "\n";
   }
   co_return kDone;
 }
@@ -141,7 +128,7 @@ constexpr const char* kBash =
     R"(# bash completion of godwit: godwit completions bash > /etc/bash_completion.d/godwit
 _godwit() {
   COMPREPLY=()
-  # Behind "STORE:", which is three words here, stands a key.
+  # An object key follows "STORE:". bash splits words at the colon.
   if [[ ${COMP_WORDS[COMP_CWORD]} == : || ${COMP_WORDS[COMP_CWORD-1]} == : ]]; then
     compopt +o default
     return
@@ -176,8 +163,8 @@ end
 complete -c godwit -a '(__godwit_complete)'
 )";
 
-Task<int> print(Session& session, std::string text) {
-  session.streams().out << text;
+Task<int> print_script(Session& session, const std::string& shell) {
+  print(session, shell == "bash" ? kBash : shell == "zsh" ? kZsh : kFish);
   co_return kDone;
 }
 
@@ -185,22 +172,19 @@ Task<int> print(Session& session, std::string text) {
 
 void add_completions_command(CLI::App& app, ChosenCommand& chosen) {
   const auto shell = std::make_shared<std::string>();
-  CLI::App& command = *app.add_subcommand("completions", "print a shell completion script");
+  CLI::App& command = add_command(app, chosen, shell, "completions",
+                                  "print a shell completion script", print_script);
   command.add_option("SHELL", *shell, "bash, zsh or fish")
       ->required()
       ->check(CLI::IsMember({"bash", "zsh", "fish"}));
   command.footer("\nExamples:\n  godwit completions bash > /etc/bash_completion.d/godwit");
-  command.callback([&chosen, shell] {
-    const std::string text = *shell == "bash" ? kBash : *shell == "zsh" ? kZsh : kFish;
-    chosen = [text](Session& session) { return print(session, text); };
-  });
 
   const auto words = std::make_shared<std::vector<std::string>>();
-  CLI::App& asked = *app.add_subcommand("complete", "print the completions of the last word");
+  CLI::App& hidden = *app.add_subcommand("complete", "print the completions of the last word");
   // An empty group hides the command from the help.
-  asked.group("");
-  asked.add_option("WORDS", *words, "after `--`: the command line so far, without `godwit`");
-  asked.callback([&chosen, &app, words] {
+  hidden.group("");
+  hidden.add_option("WORDS", *words, "after `--`: the command line so far, without `godwit`");
+  hidden.callback([&chosen, &app, words] {
     chosen = [&app, words](Session& session) { return complete(session, app, *words); };
   });
 }

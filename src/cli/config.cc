@@ -1,7 +1,10 @@
 #include "cli/config.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
+#include "base/text.h"
 #include "config/config.h"
 #include "daemon/request.h"
 #include "world/disk.h"
@@ -25,17 +28,17 @@ Result<StoreSpec> rclone_remote(const std::string& file, const std::string& name
     return spec;
   }
   if (type != "s3") {
-    return fail(Error(Code::unsupported, file + ": remote '" + name + "' is of type '" + type + "'")
-                    .with_hint("godwit supports only rclone remotes of type s3 and local"));
+    return fail(
+        Error(Code::unsupported, fmt::format("{}: remote '{}' is of type '{}'", file, name, type))
+            .with_hint("godwit supports only rclone remotes of type s3 and local"));
   }
   spec.scheme = "s3";
-  std::string endpoint = get("endpoint");
-  if (!endpoint.empty() && endpoint.find("://") == std::string::npos)
-    endpoint.insert(0, "https://");
-  if (!endpoint.empty()) spec.options["endpoint"] = endpoint;
-  if (!get("region").empty()) spec.options["region"] = get("region");
-  if (!get("profile").empty()) spec.options["profile"] = get("profile");
-  if (!get("storage_class").empty()) spec.options["storage_class"] = get("storage_class");
+  for (const char* option : {"endpoint", "region", "profile", "storage_class"}) {
+    if (!get(option).empty()) spec.options[option] = get(option);
+  }
+  const std::string endpoint = get("endpoint");
+  if (!endpoint.empty() && !endpoint.contains("://"))
+    spec.options["endpoint"] = "https://" + endpoint;
   if (get("force_path_style") == "false") spec.options["addressing"] = "virtual";
   if (!get("access_key_id").empty()) {
     spec.secrets["access_key"] = get("access_key_id");
@@ -45,10 +48,11 @@ Result<StoreSpec> rclone_remote(const std::string& file, const std::string& name
   return spec;
 }
 
-std::string trim(const std::string& text) {
+/// Like `trim`, but also strips carriage returns.
+std::string trim_line(std::string_view text) {
   const std::size_t first = text.find_first_not_of(" \t\r");
   if (first == std::string::npos) return {};
-  return text.substr(first, text.find_last_not_of(" \t\r") - first + 1);
+  return std::string(text.substr(first, text.find_last_not_of(" \t\r") - first + 1));
 }
 
 /// Returns the API's URL, using loopback for a wildcard listen address.
@@ -59,8 +63,8 @@ Result<std::string> api_url(const config::ApiConfig& api) {
   if (at.address.empty() || at.address == "0.0.0.0") at.address = "127.0.0.1";
   if (at.address == "::") at.address = "::1";
   const bool is_v6 = at.address.contains(':');
-  return (api.certificate_file.empty() ? "http://" : "https://") +
-         (is_v6 ? "[" + at.address + "]" : at.address) + ":" + std::to_string(at.port);
+  return fmt::format("{}://{}:{}", api.certificate_file.empty() ? "http" : "https",
+                     is_v6 ? fmt::format("[{}]", at.address) : at.address, at.port);
 }
 
 }  // namespace
@@ -69,10 +73,8 @@ Result<std::map<std::string, Result<StoreSpec>>> parse_rclone(const std::string&
                                                               const std::string& file) {
   std::map<std::string, std::map<std::string, std::string>> sections;
   std::string section;
-  for (std::size_t at = 0; at < text.size();) {
-    const std::size_t end = std::min(text.find('\n', at), text.size());
-    const std::string line = trim(text.substr(at, end - at));
-    at = end + 1;
+  for (const std::string_view raw_line : split(text, '\n')) {
+    const std::string line = trim_line(raw_line);
     if (line.empty() || line[0] == '#' || line[0] == ';') continue;
     if (line.starts_with("RCLONE_ENCRYPT_")) {
       return fail(Error(Code::unsupported, file + " is encrypted")
@@ -85,9 +87,10 @@ Result<std::map<std::string, Result<StoreSpec>>> parse_rclone(const std::string&
     }
     const std::size_t equals = line.find('=');
     if (equals == std::string::npos || section.empty()) {
-      return fail(Code::invalid_argument, file + ": '" + line + "' is not a valid setting");
+      return fail(Code::invalid_argument,
+                  fmt::format("{}: '{}' is not a valid setting", file, line));
     }
-    sections[section][trim(line.substr(0, equals))] = trim(line.substr(equals + 1));
+    sections[section][trim_line(line.substr(0, equals))] = trim_line(line.substr(equals + 1));
   }
   std::map<std::string, Result<StoreSpec>> remotes;
   for (const auto& [name, values] : sections) {
@@ -120,9 +123,9 @@ void add_rclone(Config& config, World& world) {
 
 }  // namespace
 
-Result<Config> load_config(World& world, const std::string& named,
+Result<Config> load_config(World& world, const std::string& explicit_path,
                            const std::string& working_directory) {
-  GODWIT_TRY(config::Config read, config::load_config(world, named, working_directory));
+  GODWIT_TRY(config::Config read, config::load_config(world, explicit_path, working_directory));
   Config config{.remotes = std::move(read.stores), .file = std::move(read.file)};
   for (const ReplicationConfig& group : read.groups) config.groups.push_back(group.name);
   GODWIT_TRY(config.api, api_url(read.api));

@@ -23,7 +23,7 @@ struct Config {
 /// Loads godwit.toml (see `config::load_config`), then adds the remotes from $RCLONE_CONFIG or
 /// ~/.config/rclone/rclone.conf. godwit.toml wins if both define a name. An unreadable or encrypted
 /// rclone.conf is recorded in `unusable` and is not an error.
-[[nodiscard]] Result<Config> load_config(World& world, const std::string& named,
+[[nodiscard]] Result<Config> load_config(World& world, const std::string& explicit_path,
                                          const std::string& working_directory);
 
 /// Parses the text of an rclone.conf. Exposed for tests.

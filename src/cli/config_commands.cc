@@ -1,7 +1,8 @@
-#include <CLI/CLI.hpp>
+#include <fmt/format.h>
+
 #include <memory>
 
-#include "cli/app.h"
+#include "cli/command.h"
 #include "config/config.h"
 #include "store/coding/coding_spec.h"
 #include "store/coding/key_file.h"
@@ -12,11 +13,11 @@ namespace {
 void describe_s3(Session& session, const config::S3Config& s3) {
   const gateway::Config& config = s3.gateway;
   const std::string scheme = s3.certificate_file.empty() ? "http://" : "https://";
-  session.output().line("s3 on " + scheme + s3.listen + ": " +
-                        counted(config.keys.size(), "access key"));
-  for (const auto& [name, place] : config.buckets) {
-    session.output().line("  " + name + " = group " + place.group +
-                          (place.prefix.empty() ? "" : ", prefix " + place.prefix));
+  session.output().line(
+      fmt::format("s3 on {}{}: {}", scheme, s3.listen, counted(config.keys.size(), "access key")));
+  for (const auto& [name, bucket] : config.buckets) {
+    session.output().line(fmt::format("  {} = group {}{}", name, bucket.group,
+                                      bucket.prefix.empty() ? "" : ", prefix " + bucket.prefix));
   }
   if (config.new_buckets_in.empty()) return;
   session.output().line("  clients create buckets in group " + config.new_buckets_in);
@@ -28,40 +29,40 @@ Result<void> check_keys(World& world, const std::string& name, StoreSpec spec) {
   GODWIT_TRY(const auto coding, coding::take_coding(spec));
   if (!coding || coding->key_file.empty()) return {};
   const auto keys = coding::load_keys(world, coding->key_file);
-  if (!keys) return fail(Error(keys.error()).with_context("[stores." + name + "]"));
+  if (!keys) return fail(Error(keys.error()).with_context(fmt::format("[stores.{}]", name)));
   return {};
 }
 
-Task<int> check_config(Session& session, std::string file) {
-  const std::string& named = file.empty() ? session.config().file : file;
-  GODWIT_CO_TRY(config::Config config,
-                config::load_config(session.world(), named, session.streams().working_directory));
+Task<int> check_config(Session& session, const std::string& file) {
+  const std::string& explicit_path = file.empty() ? session.config().file : file;
+  GODWIT_CO_TRY(config::Config config, config::load_config(session.world(), explicit_path,
+                                                           session.streams().working_directory));
   GODWIT_CO_CHECK(config::add_group_of_environment(session.world(), config));
   GODWIT_CO_CHECK(config::check_listen_security(config.api));
   for (const auto& [name, spec] : config.stores) {
     GODWIT_CO_CHECK(check_keys(session.world(), name, spec));
   }
   GODWIT_CO_CHECK(check_places(config.groups, config.node.data_dir));
-  std::string text = config.file.empty() ? std::string("no file") : config.file;
-  text +=
-      ": " + counted(config.stores.size(), "store") + ", " + counted(config.groups.size(), "group");
-  session.output().line(text);
-  const auto where = [](const auto& store) {
+  session.output().line(fmt::format("{}: {}, {}", config.file.empty() ? "no file" : config.file,
+                                    counted(config.stores.size(), "store"),
+                                    counted(config.groups.size(), "group")));
+  const auto location_of = [](const auto& store) {
     return store.node.empty() ? store.url : "the node " + store.node;
   };
   for (const ReplicationConfig& group : config.groups) {
     if (group.topology != Topology::primary_replica) {
-      session.output().line("group " + group.name + ": " + counted(group.replicas.size(), "store") +
-                            " accepting writes");
+      session.output().line(fmt::format("group {}: {} accepting writes", group.name,
+                                        counted(group.replicas.size(), "store")));
     } else {
-      session.output().line("group " + group.name + ": " + group.primary.name + " = " +
-                            where(group.primary) + ", " + counted(group.targets.size(), "target"));
+      session.output().line(fmt::format("group {}: {} = {}, {}", group.name, group.primary.name,
+                                        location_of(group.primary),
+                                        counted(group.targets.size(), "target")));
     }
     for (const StoreConfig& replica : group.replicas) {
-      session.output().line("  " + replica.name + " = " + where(replica));
+      session.output().line(fmt::format("  {} = {}", replica.name, location_of(replica)));
     }
     for (const ReplicaTarget& target : group.targets) {
-      session.output().line("  " + target.name + " = " + where(target));
+      session.output().line(fmt::format("  {} = {}", target.name, location_of(target)));
     }
   }
   if (config.s3) describe_s3(session, *config.s3);
@@ -71,20 +72,16 @@ Task<int> check_config(Session& session, std::string file) {
 }  // namespace
 
 void add_config_command(CLI::App& app, ChosenCommand& chosen) {
-  struct Arguments {
-    std::string action;
-    std::string file;
-  };
-  const auto a = std::make_shared<Arguments>();
-  CLI::App& command = *app.add_subcommand("config", "check godwit.toml for errors");
-  command.add_option("ACTION", a->action, "check: validate the file and print a summary")
+  const auto file = std::make_shared<std::string>();
+  CLI::App& command =
+      add_command(app, chosen, file, "config", "check godwit.toml for errors", check_config);
+  command.add_option("ACTION", "check: validate the file and print a summary")
+      ->type_name("TEXT")
       ->required()
       ->check(CLI::IsMember({"check"}));
-  command.add_option("FILE", a->file, "file to check (default: the file that `run` would read)");
+  command.add_option("FILE", *file, "file to check (default: the file that `run` would read)");
   command.footer(
       "\nExamples:\n  godwit config check\n  godwit config check /etc/godwit/godwit.toml");
-  command.callback(
-      [&chosen, a] { chosen = [a](Session& session) { return check_config(session, a->file); }; });
 }
 
 }  // namespace godwit::cli

@@ -1,5 +1,10 @@
 #pragma once
 
+#include <string>
+#include <utility>
+
+#include "base/result.h"
+
 namespace godwit::cli {
 
 /// Process exit codes, documented in `--help` and docs/reference/cli.md.
@@ -13,5 +18,10 @@ enum ExitCode : int {
   kUnproven = 6,     ///< verify found no differences but could not prove equality
   kInterrupted = 130
 };
+
+/// Returns an invalid_argument error, which ends a command with `kUsage`.
+[[nodiscard]] inline std::unexpected<Error> usage_error(std::string message, std::string hint) {
+  return fail(Error(Code::invalid_argument, std::move(message)).with_hint(std::move(hint)));
+}
 
 }  // namespace godwit::cli

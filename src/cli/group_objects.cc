@@ -1,5 +1,7 @@
 #include "cli/group_objects.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -22,9 +24,9 @@ std::optional<std::string> group_of(Session& session, const std::string& text) {
       config.remotes.contains(name) || std::ranges::find(schemes, name) != schemes.end();
   if (is_store) return std::nullopt;
   const bool is_group = std::ranges::find(config.groups, name) != config.groups.end();
-  const bool may_be_one =
+  const bool may_be_group =
       config.groups.empty() && session.world().environment("GODWIT_API").has_value();
-  return is_group || may_be_one ? std::optional(std::move(name)) : std::nullopt;
+  return is_group || may_be_group ? std::optional(std::move(name)) : std::nullopt;
 }
 
 }  // namespace
@@ -39,13 +41,11 @@ Result<std::optional<GroupObject>> GroupObject::find(Session& session, const std
   const auto group = group_of(session, text);
   if (!group) return std::nullopt;
   std::string key = text.substr(group->size() + 1);
-  if (key.empty() || key.ends_with('/')) key += name.substr(name.find_last_of('/') + 1);
+  if (key.empty() || key.ends_with('/')) key += base_name(name);
   if (key.empty() || key.ends_with('/')) {
-    return fail(Error(Code::invalid_argument, "'" + text + "' does not name an object")
-                    .with_hint("append a key"));
+    return usage_error(fmt::format("'{}' does not name an object", text), "append a key");
   }
-  const ServiceOptions service;
-  GODWIT_TRY(ServiceClient client, ServiceClient::make(session, service));
+  GODWIT_TRY(ServiceClient client, ServiceClient::make(session, {}));
   return GroupObject(std::move(client), *group, std::move(key));
 }
 
@@ -59,16 +59,16 @@ Task<void> GroupObject::put(Body& body, Bytes size, const Metadata& metadata) {
   co_return Result<void>();
 }
 
-Task<GroupObject::Found> GroupObject::get() {
+Task<GroupObject::Download> GroupObject::get() {
   const ServiceCall call{.path = path_};
-  GODWIT_CO_TRY(http::Response response, co_await client_.ask(call));
+  GODWIT_CO_TRY(http::Response response, co_await client_.open_response(call));
   const auto length = response.headers.find("Content-Length");
   const auto size = length ? s3::to_size(*length) : std::nullopt;
   if (!size) co_return fail(Code::corrupted, "the daemon's response has no valid Content-Length");
   const auto modified = response.headers.find("Last-Modified");
-  co_return Found{.body = std::move(response.body),
-                  .size = *size,
-                  .modified = modified ? s3::parse_http_date(*modified) : std::nullopt};
+  co_return Download{.body = std::move(response.body),
+                     .size = *size,
+                     .modified = modified ? s3::parse_http_date(*modified) : std::nullopt};
 }
 
 }  // namespace godwit::cli

@@ -23,12 +23,13 @@ class GroupObject {
   /// Uploads the object. `size` may be `http::kUnknownSize`. Errors: see `ServiceClient`.
   [[nodiscard]] Task<void> put(Body& body, Bytes size, const Metadata& metadata);
 
-  struct Found {
+  /// The streaming body and the attributes of an object.
+  struct Download {
     std::unique_ptr<Body> body;
     Bytes size = 0;
     std::optional<WallTime> modified;
   };
-  [[nodiscard]] Task<Found> get();
+  [[nodiscard]] Task<Download> get();
 
   [[nodiscard]] const std::string& key() const { return key_; }
 

@@ -1,14 +1,13 @@
 #include "cli/job_view.h"
 
-#include "base/duration.h"
+#include <fmt/format.h>
+
 #include "cli/exit_code.h"
 #include "cli/json_fields.h"
-#include "cli/output.h"
+#include "cli/progress_line.h"
 
 namespace godwit::cli {
 namespace {
-
-constexpr std::uint64_t kBar = 20;  ///< width of the progress bar
 
 /// Formats a duration field, or "-" if absent.
 std::string time_of(const ServiceJson& json, const char* name) {
@@ -24,25 +23,23 @@ std::string result_of(const ServiceJson& store) {
 /// Returns "50%, 1200 of about 2400", "1200 done" (unknown total), or "" (no progress yet).
 std::string progress_of(const ServiceJson& job) {
   if (!job.contains("done")) return "";
-  const std::string done = format_count(count_of(job, "done"));
-  if (!job.contains("percent")) return done + " done";
-  const char* of = job.value("total_is_estimate", false) ? " of about " : " of ";
-  return format_count(count_of(job, "percent")) + "%, " + done + of +
-         format_count(count_of(job, "total"));
+  if (!job.contains("percent")) return count_text(job, "done") + " done";
+  return fmt::format("{}%, {} of {}{}", count_of(job, "percent"), count_of(job, "done"),
+                     job.value("total_is_estimate", false) ? "about " : "", count_of(job, "total"));
 }
 
 std::string state_of(const ServiceJson& job) {
   if (job.value("cancelling", false)) return "cancelling";
   std::string state = text_of(job, "state");
-  const std::string far = progress_of(job);
-  return state == "running" && !far.empty() ? state + " " + far : state;
+  const std::string progress = progress_of(job);
+  return state == "running" && !progress.empty() ? fmt::format("{} {}", state, progress) : state;
 }
 
 /// For a verify without findings, returns the number of objects not proven equal.
 std::uint64_t unproven_of(const ServiceJson& job) {
   const auto report = job.find("report");
-  const bool well = text_of(job, "kind") == "verify" && job.value("all_well", false);
-  return well && report != job.end() ? count_of(*report, "unproven") : 0;
+  const bool is_clean_verify = text_of(job, "kind") == "verify" && job.value("all_well", false);
+  return is_clean_verify && report != job.end() ? count_of(*report, "unproven") : 0;
 }
 
 std::string outcome_of(const ServiceJson& job) {
@@ -53,12 +50,12 @@ std::string outcome_of(const ServiceJson& job) {
   const std::uint64_t in_flight = report == job.end() ? 0 : count_of(*report, "in_flight");
   const bool all_well = job.value("all_well", false);
   if (const std::uint64_t unproven = unproven_of(job); unproven > 0) {
-    return format_count(unproven) +
-           " unproven, no differences found; use --level checksum for a stronger check";
+    return fmt::format(
+        "{} unproven, no differences found; use --level checksum for a stronger check", unproven);
   }
   std::string text;
-  if (found > 0) text = format_count(found) + " found";
-  if (in_flight > 0) text += (text.empty() ? "" : ", ") + format_count(in_flight) + " in flight";
+  if (found > 0) text = fmt::format("{} found", found);
+  if (in_flight > 0) text += fmt::format("{}{} in flight", text.empty() ? "" : ", ", in_flight);
   if (!text.empty()) return text + (all_well ? ", all resolved" : "");
   return job.contains("all_well") ? (all_well ? "no problems" : "problems remain") : "";
 }
@@ -66,25 +63,25 @@ std::string outcome_of(const ServiceJson& job) {
 /// Explains why the target still differs from the primary.
 std::string failures_text(const ServiceJson& job) {
   const ServiceJson& report = job["report"];
-  const std::string only = text_of(job, "target");
-  const std::string failed = "failed; see `godwit review --kind dead_letter" +
-                             (only.empty() ? "" : " --store " + only) + " --group " +
-                             text_of(job, "group") + "`";
+  const std::string target_name = text_of(job, "target");
+  const std::string failed =
+      fmt::format("failed; see `godwit review --kind dead_letter{} --group {}`",
+                  target_name.empty() ? "" : " --store " + target_name, text_of(job, "group"));
   std::string text;
   for (const auto& [name, what] :
        {std::pair<const char*, std::string>{"unchanged", "left unchanged"},
         {"failed", failed},
         {"pending", "pending"}}) {
     if (const auto count = count_of(report, name); count > 0) {
-      text += format_count(count) + " " + what + "\n";
+      text += fmt::format("{} {}\n", count, what);
     }
   }
   for (const ServiceJson& target : list_of(report, "targets")) {
     const std::string error = text_of(target, "error");
-    if (!error.empty()) text += text_of(target, "target") + ": " + error + "\n";
+    if (!error.empty()) text += fmt::format("{}: {}\n", text_of(target, "target"), error);
   }
   const std::string error = text_of(report, "error");
-  return error.empty() ? text : text + "aborted: " + error + "\n";
+  return error.empty() ? text : text + fmt::format("aborted: {}\n", error);
 }
 
 }  // namespace
@@ -94,21 +91,17 @@ std::string jobs_view(const ServiceJson& jobs) {
   std::vector<std::vector<std::string>> rows = {
       {"JOB", "KIND", "GROUP", "TARGET", "STATE", "TIME", ""}};
   for (const ServiceJson& job : jobs) {
-    rows.push_back({std::to_string(count_of(job, "id")), text_of(job, "kind"),
-                    text_of(job, "group"), text_of(job, "target"), state_of(job),
-                    duration_of(job, "elapsed_ms"), outcome_of(job)});
+    rows.push_back({count_text(job, "id"), text_of(job, "kind"), text_of(job, "group"),
+                    text_of(job, "target"), state_of(job), duration_of(job, "elapsed_ms"),
+                    outcome_of(job)});
   }
   return table(rows);
 }
 
 std::string job_line(const ServiceJson& job, std::size_t width) {
-  std::string line;
-  if (job.contains("percent")) {
-    const std::uint64_t full = std::min<std::uint64_t>(count_of(job, "percent"), 100) * kBar / 100;
-    line = "[" + std::string(full, '#') + std::string(kBar - full, '.') + "] ";
-  }
-  line += text_of(job, "kind") + " " + text_of(job, "group") + " " + state_of(job) + ", " +
-          duration_of(job, "elapsed_ms");
+  std::string line = job.contains("percent") ? progress_bar(count_of(job, "percent")) : "";
+  line += fmt::format("{} {} {}, {}", text_of(job, "kind"), text_of(job, "group"), state_of(job),
+                      duration_of(job, "elapsed_ms"));
   return line.substr(0, width);
 }
 
@@ -116,18 +109,18 @@ std::string job_view(const ServiceJson& job) {
   const ServiceJson& findings = list_of(job, "findings");
   std::string text;
   for (const ServiceJson& finding : findings) {
-    const std::string why = text_of(finding, "error");
-    text += text_of(finding, "finding") + " " + text_of(finding, "key") +
-            (why.empty() ? "" : "  " + why) + "\n";
+    const std::string cause = text_of(finding, "error");
+    text += fmt::format("{} {}{}\n", text_of(finding, "finding"), text_of(finding, "key"),
+                        cause.empty() ? "" : "  " + cause);
   }
   const std::uint64_t found = count_of(job, "findings_count");
   if (found > findings.size()) {
-    text += "and " + format_count(found - findings.size()) + " more\n";
+    text += fmt::format("and {} more\n", found - findings.size());
   }
   const std::string target = text_of(job, "target");
-  text += text_of(job, "kind") + " of " + text_of(job, "group") +
-          (target.empty() ? "" : " at " + target) + ": " + outcome_of(job) + ", in " +
-          duration_of(job, "elapsed_ms") + "\n";
+  text += fmt::format("{} of {}{}: {}, in {}\n", text_of(job, "kind"), text_of(job, "group"),
+                      target.empty() ? "" : " at " + target, outcome_of(job),
+                      duration_of(job, "elapsed_ms"));
   return job.contains("report") ? text + failures_text(job) : text;
 }
 
@@ -139,15 +132,15 @@ int exit_code_of_job(const ServiceJson& job) {
   return found ? kDifferences : kPartial;
 }
 
-int worse_of(int one, int other) {
-  if (one == kUnproven) std::swap(one, other);
-  const bool found_some = one != kDone;
-  return other == kUnproven && found_some ? one : std::max(one, other);
+int worse_of(int first, int second) {
+  if (first == kUnproven) std::swap(first, second);
+  const bool has_findings = first != kDone;
+  return second == kUnproven && has_findings ? first : std::max(first, second);
 }
 
 std::string drill_view(const ServiceJson& job) {
   const std::string name = "Drill of " + text_of(job, "group");
-  if (!job.contains("report")) return name + " " + outcome_of(job) + "\n";
+  if (!job.contains("report")) return fmt::format("{} {}\n", name, outcome_of(job));
   const ServiceJson& report = job["report"];
   std::vector<std::vector<std::string>> rows = {
       {"STORE", "REGION", "ROLE", "WRITTEN", "READ BACK", "REMOVED", "RESULT"}};
@@ -156,17 +149,17 @@ std::string drill_view(const ServiceJson& job) {
     rows.push_back({text_of(store, "store"), text_of(store, "region"), text_of(store, "role"),
                     time_of(store, "written_ms"), store.value("verified", false) ? "all" : "-",
                     time_of(store, "removed_ms"), result_of(store)});
-    const std::string why = text_of(store, "why");
-    if (why.empty()) continue;
+    const std::string cause = text_of(store, "why");
+    if (cause.empty()) continue;
     const std::string hint = text_of(store, "hint");
-    failures += text_of(store, "store") + ": " + why + "\n";
-    if (!hint.empty()) failures += "  " + hint + "\n";
+    failures += fmt::format("{}: {}\n", text_of(store, "store"), cause);
+    if (!hint.empty()) failures += fmt::format("  {}\n", hint);
   }
-  std::string text = name + ": " + result_of(report) + ", in " + duration_of(report, "took_ms") +
-                     "\n" + table(rows) + failures;
+  std::string text = fmt::format("{}: {}, in {}\n{}{}", name, result_of(report),
+                                 duration_of(report, "took_ms"), table(rows), failures);
   if (!report.value("cleaned", false)) {
-    text += "The object " + text_of(report, "key") +
-            " was not removed; the next drill will remove it.\n";
+    text += fmt::format("The object {} was not removed; the next drill will remove it.\n",
+                        text_of(report, "key"));
   }
   return text;
 }

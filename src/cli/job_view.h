@@ -26,6 +26,6 @@ namespace godwit::cli {
 [[nodiscard]] int exit_code_of_drill(const ServiceJson& job);
 
 /// Returns the more severe of two job exit codes. kUnproven ranks just above kDone.
-[[nodiscard]] int worse_of(int one, int other);
+[[nodiscard]] int worse_of(int first, int second);
 
 }  // namespace godwit::cli

@@ -9,6 +9,7 @@
 // Accessors for the daemon's JSON responses. Missing fields yield an empty or zero value.
 namespace godwit::cli {
 
+/// Returns a string field, escaped for printing on one line.
 [[nodiscard]] inline std::string text_of(const ServiceJson& json, const char* name) {
   const auto found = json.find(name);
   return found != json.end() && found->is_string() ? escape_key(found->get<std::string>()) : "";
@@ -23,8 +24,12 @@ namespace godwit::cli {
   return static_cast<std::uint64_t>(number_of(json, name));
 }
 
-[[nodiscard]] inline std::string format_count(std::uint64_t count) { return std::to_string(count); }
+/// Formats a count field as a decimal number.
+[[nodiscard]] inline std::string count_text(const ServiceJson& json, const char* name) {
+  return std::to_string(count_of(json, name));
+}
 
+/// Formats a field that holds milliseconds.
 [[nodiscard]] inline std::string duration_of(const ServiceJson& json, const char* name) {
   const double ms = number_of(json, name);
   if (ms <= 0) return "0";

@@ -1,9 +1,7 @@
-#include <CLI/CLI.hpp>
 #include <memory>
-#include <nlohmann/json.hpp>
 
 #include "base/duration.h"
-#include "cli/app.h"
+#include "cli/command.h"
 #include "store/s3/s3_store.h"
 
 namespace godwit::cli {
@@ -13,21 +11,15 @@ struct LinkArguments {
   std::string location;
   std::string expires = "1h";
 };
-using SharedLink = std::shared_ptr<LinkArguments>;
 
-Task<int> run_link(Session& session, SharedLink a) {
-  GODWIT_CO_TRY(const Duration lifetime, parse_duration(a->expires));
-  GODWIT_CO_TRY(Location location, session.locate(a->location, LocationKind::object));
+Task<int> run_link(Session& session, const LinkArguments& a) {
+  GODWIT_CO_TRY(const Duration lifetime, parse_duration(a.expires));
+  GODWIT_CO_TRY(Location location, session.locate(a.location, LocationKind::object));
   GODWIT_CO_TRY(const auto store, session.open(std::move(location.spec), Role::source));
   GODWIT_CO_TRY(const std::string url,
                 co_await s3::presign_get(session.context(), *store, location.key, lifetime));
-  if (session.output().format() == Format::json) {
-    const WallTime ends = session.world().wall_now() + lifetime;
-    const nlohmann::ordered_json json{{"url", url}, {"expires", format_time(ends)}};
-    session.output().line(json.dump());
-  } else {
-    session.output().line(url);
-  }
+  const WallTime expires = session.world().wall_now() + lifetime;
+  print_result(session, {{"url", url}, {"expires", format_time(expires)}}, url + "\n");
   co_return kDone;
 }
 
@@ -35,7 +27,8 @@ Task<int> run_link(Session& session, SharedLink a) {
 
 void add_link_command(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<LinkArguments>();
-  CLI::App& command = *app.add_subcommand("link", "print a presigned download URL for an object");
+  CLI::App& command =
+      add_command(app, chosen, a, "link", "print a presigned download URL for an object", run_link);
   command.add_option("OBJECT", a->location, "object in an S3 store")->required();
   command.add_option("--expires", a->expires, "validity period, up to 7d")->capture_default_str();
   command.footer(
@@ -44,8 +37,6 @@ void add_link_command(CLI::App& app, ChosenCommand& chosen) {
       "validity earlier.\n\nExamples:\n"
       "  godwit link s3://b/a.iso\n  curl -o a.iso \"$(godwit link s3://b/a.iso --expires "
       "10m)\"");
-  command.callback(
-      [&chosen, a] { chosen = [a](Session& session) { return run_link(session, a); }; });
 }
 
 }  // namespace godwit::cli

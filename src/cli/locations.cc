@@ -1,8 +1,11 @@
 #include "cli/locations.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "base/suggest.h"
+#include "cli/exit_code.h"
 #include "store/plain_name.h"
 #include "store/schemes/schemes.h"
 
@@ -28,8 +31,9 @@ void append(StoreSpec& spec, std::string rest) {
     rest.erase(0, std::min(slash + 1, rest.size()));
   }
   if (rest.empty()) return;
-  const bool joint = spec.prefix.empty() || spec.prefix.ends_with('/') || rest.starts_with('/');
-  spec.prefix += joint ? rest : "/" + rest;
+  const bool has_separator =
+      spec.prefix.empty() || spec.prefix.ends_with('/') || rest.starts_with('/');
+  spec.prefix += has_separator ? rest : "/" + rest;
 }
 
 std::unexpected<Error> no_such_remote(const std::string& text, const std::string& name,
@@ -37,19 +41,18 @@ std::unexpected<Error> no_such_remote(const std::string& text, const std::string
   const auto unusable = config.unusable.find(name);
   if (unusable != config.unusable.end()) return fail(Error(unusable->second));
   if (std::ranges::count(config.groups, name) > 0) {
-    return fail(
-        Error(Code::invalid_argument, "'" + name + "' is a group, but this command needs a store")
-            .with_hint("put, get and cat accept GROUP:KEY; to import a folder, copy it to the "
-                       "primary and run `godwit jobs sync`"));
+    return usage_error(fmt::format("'{}' is a group, but this command needs a store", name),
+                       "put, get and cat accept GROUP:KEY; to import a folder, copy it to the "
+                       "primary and run `godwit jobs sync`");
   }
-  std::vector<std::string> known = scheme_names();
-  for (const auto& [remote, spec] : config.remotes) known.push_back(remote);
-  std::string message = "'" + name + "' is neither a store type nor a remote in godwit.toml";
+  std::vector<std::string> candidates = scheme_names();
+  for (const auto& [remote, spec] : config.remotes) candidates.push_back(remote);
+  std::string message =
+      fmt::format("'{}' is neither a store type nor a remote in godwit.toml", name);
   const auto rclone = config.unusable.find("");
   if (rclone != config.unusable.end()) message += "; " + rclone->second.message();
-  return fail(
-      Error(Code::invalid_argument, std::move(message))
-          .with_hint(suggest(name, known) + "; for a file with that name, write './" + text + "'"));
+  return usage_error(std::move(message), fmt::format("{}; for a file with that name, write './{}'",
+                                                     suggest(name, candidates), text));
 }
 
 Result<StoreSpec> parse_remote(const std::string& text, const Config& config) {
@@ -61,8 +64,8 @@ Result<StoreSpec> parse_remote(const std::string& text, const Config& config) {
   GODWIT_TRY(std::string rest, parse_plain_name(text.substr(colon + 1)));
   append(spec, std::move(rest));
   if (spec.scheme == "s3" && spec.name.empty()) {
-    return fail(Error(Code::invalid_argument, "'" + text + "' does not name a bucket")
-                    .with_hint("write " + name + ":BUCKET/PREFIX"));
+    return usage_error(fmt::format("'{}' does not name a bucket", text),
+                       fmt::format("write {}:BUCKET/PREFIX", name));
   }
   return spec;
 }
@@ -94,20 +97,20 @@ void split_key(Location& location) {
 
 }  // namespace
 
-Result<Location> parse_location(const std::string& text, LocationKind names, const Config& config,
+Result<Location> parse_location(const std::string& text, LocationKind kind, const Config& config,
                                 const std::string& working_directory) {
   Location location;
   GODWIT_TRY(location.spec, parse_spec(text, config, working_directory));
   StoreSpec& spec = location.spec;
-  if (names == LocationKind::tree) {
-    const bool bare = spec.scheme != "file" && !spec.prefix.empty() && !spec.prefix.ends_with('/');
-    if (bare) spec.prefix += '/';
+  if (kind == LocationKind::tree) {
+    const bool needs_slash =
+        spec.scheme != "file" && !spec.prefix.empty() && !spec.prefix.ends_with('/');
+    if (needs_slash) spec.prefix += '/';
     return location;
   }
   split_key(location);
   if (location.key.empty()) {
-    return fail(Error(Code::invalid_argument, "'" + text + "' does not name an object")
-                    .with_hint("append a key"));
+    return usage_error(fmt::format("'{}' does not name an object", text), "append a key");
   }
   return location;
 }

@@ -1,9 +1,9 @@
-#include <CLI/CLI.hpp>
-#include <array>
+#include <fmt/format.h>
+
 #include <memory>
 
 #include "base/text.h"
-#include "cli/app.h"
+#include "cli/command.h"
 #include "cli/group_objects.h"
 #include "cli/standard_streams.h"
 #include "store/objects.h"
@@ -28,7 +28,6 @@ struct ObjectArguments {
   bool yes = false;
   bool dry_run = false;
 };
-using SharedObject = std::shared_ptr<ObjectArguments>;
 
 struct OpenObject {
   std::unique_ptr<Store> store;
@@ -36,19 +35,16 @@ struct OpenObject {
 };
 
 Result<OpenObject> open_object(Session& session, const std::string& text) {
-  GODWIT_TRY(Location location, session.locate(text, LocationKind::object));
-  OpenObject object;
-  object.key = location.key;
-  GODWIT_TRY(object.store, session.open(std::move(location.spec), Role::source));
-  return object;
+  GODWIT_TRY(const Location location, session.locate(text, LocationKind::object));
+  GODWIT_TRY(auto store, session.open(location.spec, Role::source));
+  return OpenObject{std::move(store), location.key};
 }
 
-/// `below` is the prefix that was listed.
+/// Prints one entry of a listing. `below` is the prefix that was listed.
 void print_entry(Session& session, ListEntry entry, const std::string& below,
                  const ObjectArguments& a) {
   // Mark a key that ends like URL options with '?', so that it can be pasted into a location.
-  const bool is_text = session.output().format() == Format::text;
-  if (is_text && needs_closing(below + entry.key)) entry.key += '?';
+  if (!wants_json(session) && needs_closing(below + entry.key)) entry.key += '?';
   session.output().entry(entry, a.long_format ? Detail::verbose : Detail::normal);
 }
 
@@ -60,23 +56,23 @@ Task<void> print_object(Session& session, const ObjectArguments& a) {
   // Ignore errors, so that a user with only list permission sees an empty result.
   if (!info) co_return Result<void>();
   ListEntry entry = row_of(*info);
-  entry.key.erase(0, entry.key.find_last_of('/') + 1);
+  entry.key = base_name(entry.key);
   print_entry(session, std::move(entry), "", a);
   co_return Result<void>();
 }
 
 bool is_regular(Session& session, const std::string& path) {
-  const Result<FileStat> there = session.world().disk().stat(path);
-  return there && there->type == FileType::regular;
+  const Result<FileStat> existing = session.world().disk().stat(path);
+  return existing && existing->type == FileType::regular;
 }
 
-Task<int> run_ls(Session& session, SharedObject a) {
-  GODWIT_CO_TRY(const Location location, session.locate(a->location, LocationKind::tree));
+Task<int> run_ls(Session& session, const ObjectArguments& a) {
+  GODWIT_CO_TRY(const Location location, session.locate(a.location, LocationKind::tree));
   const std::string& below = location.spec.prefix;
   const bool is_file = location.spec.scheme == "file" && is_regular(session, below);
   GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open(location.spec, Role::source));
   ListOptions options;
-  options.depth = a->recursive ? Depth::all : Depth::level;
+  options.depth = a.recursive ? Depth::all : Depth::level;
   const std::unique_ptr<Listing> listing = store->list(options);
   bool any = false;
   while (!is_file) {
@@ -84,24 +80,21 @@ Task<int> run_ls(Session& session, SharedObject a) {
     // Also stop if standard output has been closed.
     if (page.empty() || !session.streams().out) break;
     any = true;
-    for (ListEntry& entry : page) print_entry(session, std::move(entry), below, *a);
+    for (ListEntry& entry : page) print_entry(session, std::move(entry), below, a);
   }
-  if (!any) GODWIT_CO_CHECK(co_await print_object(session, *a));
+  if (!any) GODWIT_CO_CHECK(co_await print_object(session, a));
   co_return kDone;
 }
 
 Result<OpenObject> open_destination(Session& session, const std::string& text,
                                     const std::string& source) {
-  const std::string name = source.substr(source.find_last_of('/') + 1);
-  GODWIT_TRY(Location location, session.locate_destination(text, name));
-  OpenObject object;
-  object.key = location.key;
-  GODWIT_TRY(object.store, session.open(std::move(location.spec), Role::target));
-  return object;
+  GODWIT_TRY(const Location location, session.locate_destination(text, base_name(source)));
+  GODWIT_TRY(auto store, session.open(location.spec, Role::target));
+  return OpenObject{std::move(store), location.key};
 }
 
-Task<int> run_head(Session& session, SharedObject a) {
-  GODWIT_CO_TRY(const OpenObject object, open_object(session, a->location));
+Task<int> run_head(Session& session, const ObjectArguments& a) {
+  GODWIT_CO_TRY(const OpenObject object, open_object(session, a.location));
   GODWIT_CO_TRY(const ObjectInfo info, co_await object.store->head(session.context(), object.key));
   session.output().info(info);
   co_return kDone;
@@ -119,20 +112,20 @@ Task<int> print_body(Session& session, Body& body) {
   }
 }
 
-Task<int> run_cat(Session& session, SharedObject a) {
-  GODWIT_CO_TRY(auto of_group, GroupObject::find(session, a->location, ""));
-  if (of_group) {
-    GODWIT_CO_TRY(const GroupObject::Found found, co_await of_group->get());
-    co_return co_await print_body(session, *found.body);
+Task<int> run_cat(Session& session, const ObjectArguments& a) {
+  GODWIT_CO_TRY(auto in_group, GroupObject::find(session, a.location, ""));
+  if (in_group) {
+    GODWIT_CO_TRY(const GroupObject::Download download, co_await in_group->get());
+    co_return co_await print_body(session, *download.body);
   }
-  GODWIT_CO_TRY(const OpenObject object, open_object(session, a->location));
+  GODWIT_CO_TRY(const OpenObject object, open_object(session, a.location));
   const GetOptions options;
   GODWIT_CO_TRY(GetResult got, co_await object.store->get(session.context(), object.key, options));
   co_return co_await print_body(session, *got.body);
 }
 
 /// Returns the source object's metadata. Adds a hint to not_found if the key is a folder.
-Task<ObjectInfo> look(Session& session, const OpenObject& object) {
+Task<ObjectInfo> head_source(Session& session, const OpenObject& object) {
   Result<ObjectInfo> info = co_await object.store->head(session.context(), object.key);
   if (info || info.error().code() != Code::not_found) co_return info;
   ListOptions below;
@@ -148,7 +141,7 @@ Task<ObjectInfo> look(Session& session, const OpenObject& object) {
 /// Copies one object with the transfer engine, which uses multipart uploads where appropriate.
 Task<void> copy_one(Session& session, const OpenObject& from, const OpenObject& to,
                     const transfer::Annotate* annotate) {
-  GODWIT_CO_TRY(const ObjectInfo info, co_await look(session, from));
+  GODWIT_CO_TRY(const ObjectInfo info, co_await head_source(session, from));
   const transfer::TransferOptions options;
   transfer::Progress progress;
   transfer::Slots slots(session.world(), std::nullopt);
@@ -160,21 +153,21 @@ Task<void> copy_one(Session& session, const OpenObject& from, const OpenObject& 
   co_return Result<void>();
 }
 
-Task<int> get_of_group(Session& session, GroupObject& from, const std::string& target) {
+Task<int> get_from_group(Session& session, GroupObject& from, const std::string& target) {
   GODWIT_CO_TRY(const OpenObject to, open_destination(session, target, from.key()));
-  GODWIT_CO_TRY(const GroupObject::Found found, co_await from.get());
-  const PutOptions options{.modified = found.modified};
-  const Upload upload{found.body.get(), found.size};
+  GODWIT_CO_TRY(const GroupObject::Download download, co_await from.get());
+  const PutOptions options{.modified = download.modified};
+  const Upload upload{download.body.get(), download.size};
   GODWIT_CO_CHECK(co_await to.store->put(session.context(), to.key, upload, options));
   co_return kDone;
 }
 
-Task<int> run_get(Session& session, SharedObject a) {
-  if (a->file == "-") co_return co_await run_cat(session, a);
-  const std::string target = a->file.empty() ? "./" : a->file;
-  GODWIT_CO_TRY(auto of_group, GroupObject::find(session, a->location, ""));
-  if (of_group) co_return co_await get_of_group(session, *of_group, target);
-  GODWIT_CO_TRY(const OpenObject from, open_object(session, a->location));
+Task<int> run_get(Session& session, const ObjectArguments& a) {
+  if (a.file == "-") co_return co_await run_cat(session, a);
+  const std::string target = a.file.empty() ? "./" : a.file;
+  GODWIT_CO_TRY(auto in_group, GroupObject::find(session, a.location, ""));
+  if (in_group) co_return co_await get_from_group(session, *in_group, target);
+  GODWIT_CO_TRY(const OpenObject from, open_object(session, a.location));
   GODWIT_CO_TRY(const OpenObject to, open_destination(session, target, from.key));
   GODWIT_CO_CHECK(co_await copy_one(session, from, to, nullptr));
   co_return kDone;
@@ -186,8 +179,8 @@ Result<PutOptions> parse_put(const ObjectArguments& a) {
   for (const std::string& item : a.metadata) {
     const std::size_t equals = item.find('=');
     if (equals == std::string::npos || equals == 0) {
-      return fail(Error(Code::invalid_argument, "'" + item + "' is not valid metadata")
-                      .with_hint("write --metadata NAME=VALUE"));
+      return usage_error(fmt::format("'{}' is not valid metadata", item),
+                         "write --metadata NAME=VALUE");
     }
     options.metadata.user[lower(item.substr(0, equals))] = item.substr(equals + 1);
   }
@@ -240,16 +233,16 @@ Task<int> put_into_group(Session& session, GroupObject& to, const std::string& f
   co_return kDone;
 }
 
-Task<int> run_put(Session& session, SharedObject a) {
-  GODWIT_CO_TRY(PutOptions options, parse_put(*a));
-  const std::string name = a->file == "-" ? "stdin" : a->file;
-  GODWIT_CO_TRY(auto of_group, GroupObject::find(session, a->location, name));
-  if (of_group) co_return co_await put_into_group(session, *of_group, a->file, options);
-  GODWIT_CO_TRY(const OpenObject to, open_destination(session, a->location, name));
+Task<int> run_put(Session& session, const ObjectArguments& a) {
+  GODWIT_CO_TRY(PutOptions options, parse_put(a));
+  const std::string name = a.file == "-" ? "stdin" : a.file;
+  GODWIT_CO_TRY(auto in_group, GroupObject::find(session, a.location, name));
+  if (in_group) co_return co_await put_into_group(session, *in_group, a.file, options);
+  GODWIT_CO_TRY(const OpenObject to, open_destination(session, a.location, name));
   std::string& type = options.metadata.content_type;
-  if (type.empty()) type = default_content_type(to, a->file);
-  if (a->file == "-") co_return co_await put_stdin(session, to, options);
-  GODWIT_CO_TRY(const OpenObject from, open_object(session, a->file));
+  if (type.empty()) type = default_content_type(to, a.file);
+  if (a.file == "-") co_return co_await put_stdin(session, to, options);
+  GODWIT_CO_TRY(const OpenObject from, open_object(session, a.file));
   // Use the metadata from the command line instead of the file's.
   const transfer::Annotate annotate = [&options](const ObjectInfo&, PutOptions& copy) {
     copy.metadata = options.metadata;
@@ -258,6 +251,7 @@ Task<int> run_put(Session& session, SharedObject a) {
   co_return kDone;
 }
 
+/// Deletes `keys`, prints each failure, and returns the number of failures.
 Task<std::size_t> remove_batch(Session& session, Store& store, std::vector<std::string> keys,
                                const ObjectArguments& a) {
   std::size_t failed = 0;
@@ -286,9 +280,9 @@ Task<std::size_t> remove_marker(Session& session, const ObjectArguments& a) {
   const std::string marker = std::exchange(folder.spec.prefix, {});
   if (folder.spec.scheme == "file" || marker.empty()) co_return std::size_t{0};
   GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open(folder.spec, Role::source));
-  const auto there = co_await store->head(session.context(), marker);
-  if (!there && there.error().code() == Code::not_found) co_return std::size_t{0};
-  if (!there) co_return fail(Error(there.error()));
+  const auto existing = co_await store->head(session.context(), marker);
+  if (!existing && existing.error().code() == Code::not_found) co_return std::size_t{0};
+  if (!existing) co_return fail(Error(existing.error()));
   std::vector<std::string> keys = {marker};
   co_return co_await remove_batch(session, *store, std::move(keys), a);
 }
@@ -306,54 +300,43 @@ Task<int> run_rm_tree(Session& session, const ObjectArguments& a) {
     if (page.empty()) break;
     std::vector<std::string> keys;
     for (const ListEntry& entry : page) keys.push_back(entry.key);
-    GODWIT_CO_TRY(const std::size_t bad,
+    GODWIT_CO_TRY(const std::size_t failures,
                   co_await remove_batch(session, *store, std::move(keys), a));
-    failed += bad;
+    failed += failures;
   }
-  GODWIT_CO_TRY(const std::size_t bad, co_await remove_marker(session, a));
-  failed += bad;
+  GODWIT_CO_TRY(const std::size_t failures, co_await remove_marker(session, a));
+  failed += failures;
   co_return failed > 0 ? kPartial : kDone;
 }
 
-Task<int> run_rm(Session& session, SharedObject a) {
-  if (a->recursive) co_return co_await run_rm_tree(session, *a);
-  GODWIT_CO_TRY(const OpenObject object, open_object(session, a->location));
+Task<int> run_rm(Session& session, const ObjectArguments& a) {
+  if (a.recursive) co_return co_await run_rm_tree(session, a);
+  GODWIT_CO_TRY(const OpenObject object, open_object(session, a.location));
   // S3 reports success for deleting a missing key. Check first, to catch typos.
   GODWIT_CO_CHECK(co_await object.store->head(session.context(), object.key));
   std::vector<std::string> keys = {object.key};
   GODWIT_CO_TRY(const std::size_t failed,
-                co_await remove_batch(session, *object.store, std::move(keys), *a));
+                co_await remove_batch(session, *object.store, std::move(keys), a));
   co_return failed > 0 ? kFatal : kDone;
-}
-
-using ObjectRunner = Task<int> (*)(Session&, SharedObject);
-
-CLI::App& add(CLI::App& app, ChosenCommand& chosen, const SharedObject& a, const char* name,
-              const char* help, ObjectRunner runner) {
-  CLI::App& command = *app.add_subcommand(name, help);
-  command.callback([&chosen, a, runner] {
-    chosen = [a, runner](Session& session) { return runner(session, a); };
-  });
-  return command;
 }
 
 }  // namespace
 
 void add_object_commands(CLI::App& app, ChosenCommand& chosen) {
   auto a = std::make_shared<ObjectArguments>();
-  CLI::App& ls = add(app, chosen, a, "ls", "list keys", run_ls);
+  CLI::App& ls = add_command(app, chosen, a, "ls", "list keys", run_ls);
   ls.add_option("LOCATION", a->location, "location to list")->required();
   ls.add_flag("-l,--long", a->long_format, "also print sizes and modification times");
   ls.add_flag("-r,--recursive", a->recursive, "list all levels below the prefix");
   ls.footer("\nExamples:\n  godwit ls -l s3://b/logs\n  godwit ls -r --json /srv/data");
 
   a = std::make_shared<ObjectArguments>();
-  CLI::App& cat = add(app, chosen, a, "cat", "print an object", run_cat);
+  CLI::App& cat = add_command(app, chosen, a, "cat", "print an object", run_cat);
   cat.add_option("OBJECT", a->location, "object to print")->required();
   cat.footer("\nExamples:\n  godwit cat s3://b/a.log | grep error");
 
   a = std::make_shared<ObjectArguments>();
-  CLI::App& get = add(app, chosen, a, "get", "download an object to a file", run_get);
+  CLI::App& get = add_command(app, chosen, a, "get", "download an object to a file", run_get);
   get.add_option("OBJECT", a->location, "object to download")->required();
   get.add_option("FILE", a->file, "destination (default: the object's name; '-': standard output)");
   get.footer(
@@ -362,7 +345,7 @@ void add_object_commands(CLI::App& app, ChosenCommand& chosen) {
       "  godwit get GROUP:a.iso    # the acknowledged version, from a running daemon");
 
   a = std::make_shared<ObjectArguments>();
-  CLI::App& put = add(app, chosen, a, "put", "upload a file as an object", run_put);
+  CLI::App& put = add_command(app, chosen, a, "put", "upload a file as an object", run_put);
   put.add_option("FILE", a->file, "file to upload ('-': standard input)")->required();
   put.add_option("OBJECT", a->location, "destination; a trailing '/' keeps the file name")
       ->required();
@@ -375,12 +358,12 @@ void add_object_commands(CLI::App& app, ChosenCommand& chosen) {
 
   a = std::make_shared<ObjectArguments>();
   CLI::App& head =
-      add(app, chosen, a, "head", "print the size and metadata of an object", run_head);
+      add_command(app, chosen, a, "head", "print the size and metadata of an object", run_head);
   head.add_option("OBJECT", a->location, "object to inspect")->required();
   head.footer("\nExamples:\n  godwit head s3://b/a.iso\n  godwit head --json /srv/data/a");
 
   a = std::make_shared<ObjectArguments>();
-  CLI::App& rm = add(app, chosen, a, "rm", "remove objects", run_rm);
+  CLI::App& rm = add_command(app, chosen, a, "rm", "remove objects", run_rm);
   rm.add_option("LOCATION", a->location, "object to remove, or a prefix with --recursive")
       ->required();
   rm.add_flag("-r,--recursive", a->recursive, "remove all objects under the prefix");

@@ -1,7 +1,8 @@
 #include "cli/output.h"
 
-#include <array>
-#include <cstdio>
+#include <fmt/format.h>
+
+#include <cctype>
 #include <nlohmann/json.hpp>
 
 #include "base/utf8.h"
@@ -53,13 +54,9 @@ Json to_json(const transfer::VerifySummary& found) {
           {"unreadable", found.unreadable}, {"bytes_read", found.bytes_read}};
 }
 
-std::string count(std::uint64_t number, const char* what) {
-  return std::to_string(number) + " " + what;
-}
-
 /// Returns "3 deleted", or "3 would be deleted" for a dry run.
-std::string done(std::uint64_t number, const char* what, transfer::Run run) {
-  return count(number, run == transfer::Run::dry ? "would be " : "") + what;
+std::string done(std::uint64_t number, const char* verb, transfer::Run run) {
+  return fmt::format("{} {}{}", number, run == transfer::Run::dry ? "would be " : "", verb);
 }
 
 std::string rate(Bytes bytes, Duration elapsed) {
@@ -67,13 +64,8 @@ std::string rate(Bytes bytes, Duration elapsed) {
   return format_bytes(static_cast<Bytes>(static_cast<double>(bytes) / time)) + "/s";
 }
 
-bool always_printed(EventKind kind) {
-  switch (kind) {
-    case EventKind::copied:
-    case EventKind::deleted:
-    case EventKind::retried: return false;
-    default: return true;
-  }
+bool is_verbose_only(EventKind kind) {
+  return kind == EventKind::copied || kind == EventKind::deleted || kind == EventKind::retried;
 }
 
 }  // namespace
@@ -101,23 +93,24 @@ std::string shell_quote_key(std::string_view key) {
 }
 
 std::string counted(std::uint64_t number, const std::string& what) {
-  return std::to_string(number) + " " + what + (number == 1 ? "" : "s");
+  return fmt::format("{} {}{}", number, what, number == 1 ? "" : "s");
+}
+
+std::string upper(std::string text) {
+  for (char& c : text) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+  return text;
 }
 
 std::string format_time(WallTime time) {
   const auto day = std::chrono::floor<std::chrono::days>(time);
   const std::chrono::year_month_day date(day);
   const std::chrono::hh_mm_ss clock(std::chrono::floor<std::chrono::seconds>(time - day));
-  std::array<char, 40> text{};
-  std::snprintf(text.data(), text.size(), "%04d-%02u-%02u %02d:%02d:%02dZ",
-                static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
-                static_cast<unsigned>(date.day()), static_cast<int>(clock.hours().count()),
-                static_cast<int>(clock.minutes().count()),
-                static_cast<int>(clock.seconds().count()));
-  return text.data();
+  return fmt::format("{:04}-{:02}-{:02} {:02}:{:02}:{:02}Z", static_cast<int>(date.year()),
+                     static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()),
+                     clock.hours().count(), clock.minutes().count(), clock.seconds().count());
 }
 
-void Output::print_line(const std::string& text) {
+void Output::line(const std::string& text) {
   before_line();
   out_ << text << '\n';
 }
@@ -127,49 +120,53 @@ void Output::print_error_line(const std::string& text) {
   err_ << text << '\n' << std::flush;
 }
 
+void Output::print_run_error(const std::optional<Error>& error) {
+  if (error && format_ == Format::text) print_error_line("godwit: " + error->to_string());
+}
+
 void Output::on_event(const transfer::Event& event) {
   if (format_ == Format::json) {
     Json json = {{"event", to_string(event.kind)}, {"key", std::string(event.key)}};
     if (event.bytes > 0) json["bytes"] = event.bytes;
     if (!event.message.empty()) json["message"] = std::string(event.message);
     if (event.error != nullptr) json["error"] = to_json(*event.error);
-    print_line(dump(json));
+    line(dump(json));
     return;
   }
   const std::string kind(to_string(event.kind));
   if (event.kind == EventKind::failed || event.kind == EventKind::unreadable) {
     std::string why = event.error == nullptr ? std::string() : ": " + event.error->to_string();
-    print_error_line(kind + " " + escape_key(event.key) + why);
+    print_error_line(fmt::format("{} {}{}", kind, escape_key(event.key), why));
     return;
   }
   if (detail_ == Detail::quiet) return;
-  if (!always_printed(event.kind) && detail_ != Detail::verbose) return;
-  std::string text = kind + " " + escape_key(event.key);
+  if (is_verbose_only(event.kind) && detail_ != Detail::verbose) return;
+  std::string text = fmt::format("{} {}", kind, escape_key(event.key));
   if (event.kind == EventKind::resumed)
-    text += " (" + format_bytes(event.bytes) + " already transferred)";
+    text += fmt::format(" ({} already transferred)", format_bytes(event.bytes));
   if (!event.message.empty()) text += ": " + std::string(event.message);
-  print_line(text);
+  line(text);
 }
 
 void Output::error(const Error& error) {
   if (format_ == Format::json) {
     Json json = {{"event", "error"}, {"key", error.where().key}};
     json["error"] = to_json(error);
-    if (!refused_request.empty()) json["request_id"] = refused_request;
-    print_line(dump(json));
+    if (!failed_request_id.empty()) json["request_id"] = failed_request_id;
+    line(dump(json));
   }
-  const std::string request = refused_request.empty() ? "" : " [request " + refused_request + "]";
-  print_error_line("godwit: " + error.to_string() + request);
+  const std::string request =
+      failed_request_id.empty() ? "" : fmt::format(" [request {}]", failed_request_id);
+  print_error_line(fmt::format("godwit: {}{}", error.to_string(), request));
 }
 
 void Output::summary(const transfer::SyncSummary& summary, const Traffic& traffic,
                      transfer::Run run) {
   progress_ = nullptr;
   const transfer::Progress& p = summary.progress;
-  for (const auto* problem :
-       {&summary.listing_error, &summary.delete_refused, &summary.interrupted}) {
-    if (*problem && format_ == Format::text) print_error_line("godwit: " + (*problem)->to_string());
-  }
+  print_run_error(summary.listing_error);
+  print_run_error(summary.delete_refused);
+  print_run_error(summary.interrupted);
   if (format_ == Format::json) {
     Json json = {{"event", "summary"}};
     if (run == transfer::Run::dry) json["dry_run"] = true;
@@ -179,24 +176,24 @@ void Output::summary(const transfer::SyncSummary& summary, const Traffic& traffi
     add_error(json, "listing_error", summary.listing_error);
     add_error(json, "delete_refused", summary.delete_refused);
     add_error(json, "interrupted", summary.interrupted);
-    print_line(dump(json));
+    line(dump(json));
   } else if (detail_ != Detail::quiet) {
-    std::string text = count(p.total, "objects: ") + done(p.replicated, "replicated, ", run) +
-                       count(p.skipped, "skipped, ") + count(p.failed, "failed");
+    std::string text = fmt::format("{} objects: {}, {} skipped, {} failed", p.total,
+                                   done(p.replicated, "replicated", run), p.skipped, p.failed);
     if (p.deleted + p.delete_failed > 0) text += ", " + done(p.deleted, "deleted", run);
-    if (p.delete_failed > 0) text += ", " + count(p.delete_failed, "deletes failed");
-    text += "; " + format_bytes(p.bytes) + " in " + format_duration(summary.elapsed) + " (" +
-            rate(p.bytes, summary.elapsed) + "), " + count(traffic.requests, "requests");
+    if (p.delete_failed > 0) text += fmt::format(", {} deletes failed", p.delete_failed);
+    text += fmt::format("; {} in {} ({}), {} requests", format_bytes(p.bytes),
+                        format_duration(summary.elapsed), rate(p.bytes, summary.elapsed),
+                        traffic.requests);
     if (summary.interrupted) text += "; interrupted: run the command again to resume";
-    print_line(text);
+    line(text);
   }
 }
 
 void Output::summary(const transfer::VerifySummary& found, const Traffic& traffic) {
   progress_ = nullptr;
-  for (const auto* problem : {&found.listing_error, &found.interrupted}) {
-    if (*problem && format_ == Format::text) print_error_line("godwit: " + (*problem)->to_string());
-  }
+  print_run_error(found.listing_error);
+  print_run_error(found.interrupted);
   if (format_ == Format::json) {
     Json json = {{"event", "summary"}};
     json.update(to_json(found));
@@ -204,25 +201,24 @@ void Output::summary(const transfer::VerifySummary& found, const Traffic& traffi
     json["seconds"] = seconds(found.elapsed);
     add_error(json, "listing_error", found.listing_error);
     add_error(json, "interrupted", found.interrupted);
-    print_line(dump(json));
+    line(dump(json));
     return;
   }
   if (detail_ == Detail::quiet) return;
-  print_line(count(found.total, "objects: ") + count(found.same, "same, ") +
-             count(found.unproven, "unproven, ") + count(found.missing, "missing, ") +
-             count(found.different, "different, ") + count(found.extra, "extra, ") +
-             count(found.metadata_only, "metadata only, ") +
-             count(found.unreadable, "unreadable; ") + format_bytes(found.bytes_read) +
-             " read in " + format_duration(found.elapsed) + ", " +
-             count(traffic.requests, "requests"));
+  line(fmt::format(
+      "{} objects: {} same, {} unproven, {} missing, {} different, {} extra, {} metadata only, {} "
+      "unreadable; {} read in {}, {} requests",
+      found.total, found.same, found.unproven, found.missing, found.different, found.extra,
+      found.metadata_only, found.unreadable, format_bytes(found.bytes_read),
+      format_duration(found.elapsed), traffic.requests));
   if (found.doubtful > 0) {
-    print_line(count(found.doubtful,
-                     "doubtful: not flushed to disk before a power loss; sync copies them again"));
+    line(fmt::format("{} doubtful: not flushed to disk before a power loss; sync copies them again",
+                     found.doubtful));
   }
   if (found.unproven > 0) {
-    print_line(count(found.unproven,
-                     "unproven: sizes match, but listings cannot prove equal content; use --level "
-                     "checksum"));
+    line(fmt::format(
+        "{} unproven: sizes match, but listings cannot prove equal content; use --level checksum",
+        found.unproven));
   }
 }
 
@@ -239,14 +235,13 @@ void Output::summary(const transfer::RepairSummary& summary, const Traffic& traf
     add_error(json, "listing_error", summary.found.listing_error);
     add_error(json, "delete_refused", summary.delete_refused);
     add_error(json, "interrupted", summary.found.interrupted);
-    print_line(dump(json));
+    line(dump(json));
     return;
   }
   this->summary(summary.found, traffic);
-  if (summary.delete_refused) print_error_line("godwit: " + summary.delete_refused->to_string());
-  print_line(done(summary.progress.replicated, "repaired, ", run) +
-             done(summary.progress.deleted, "deleted, ", run) +
-             count(summary.progress.failed, "failed"));
+  print_run_error(summary.delete_refused);
+  line(fmt::format("{}, {}, {} failed", done(summary.progress.replicated, "repaired", run),
+                   done(summary.progress.deleted, "deleted", run), summary.progress.failed));
 }
 
 void Output::summary(const transfer::GcSummary& summary, transfer::Run run) {
@@ -255,13 +250,13 @@ void Output::summary(const transfer::GcSummary& summary, transfer::Run run) {
                        {"found", summary.found},
                        {"removed", summary.removed},
                        {"failed", summary.failed}};
-    print_line(dump(json));
+    line(dump(json));
     return;
   }
   const std::uint64_t young = summary.found - summary.removed - summary.failed;
-  print_line(count(summary.found, "unfinished uploads, ") +
-             done(summary.removed, "removed, ", run) + count(summary.failed, "failed") +
-             (young > 0 ? ", " + count(young, "younger than --older-than") : ""));
+  line(fmt::format("{} unfinished uploads, {}, {} failed{}", summary.found,
+                   done(summary.removed, "removed", run), summary.failed,
+                   young > 0 ? fmt::format(", {} younger than --older-than", young) : ""));
 }
 
 void Output::entry(const ListEntry& entry, Detail detail) {
@@ -274,18 +269,16 @@ void Output::entry(const ListEntry& entry, Detail detail) {
       json["etag"] = entry.etag;
       json["modified"] = format_time(entry.modified);
     }
-    print_line(dump(json));
+    line(dump(json));
     return;
   }
   if (detail != Detail::verbose) {
-    print_line(shell_quote_key(entry.key));
+    line(shell_quote_key(entry.key));
     return;
   }
-  std::array<char, 64> columns{};
   const std::string time = entry.is_prefix ? std::string() : format_time(entry.modified);
   const std::string size = entry.is_prefix ? "-" : std::to_string(entry.size);
-  std::snprintf(columns.data(), columns.size(), "%14s  %20s  ", size.c_str(), time.c_str());
-  print_line(columns.data() + shell_quote_key(entry.key));
+  line(fmt::format("{:>14}  {:>20}  {}", size, time, shell_quote_key(entry.key)));
 }
 
 void Output::info(const ObjectInfo& info) {
@@ -310,15 +303,13 @@ void Output::info(const ObjectInfo& info) {
   if (!m.user.empty()) json["user"] = m.user;
   if (!m.tags.empty()) json["tags"] = m.tags;
   if (format_ == Format::json) {
-    print_line(dump(json));
+    line(dump(json));
     return;
   }
   for (const auto& [name, value] : json.items()) {
-    print_line(name + ": " +
-               (value.is_string() ? escape_key(value.get<std::string>()) : dump(value)));
+    line(fmt::format("{}: {}", name,
+                     value.is_string() ? escape_key(value.get<std::string>()) : dump(value)));
   }
 }
-
-void Output::line(const std::string& text) { print_line(text); }
 
 }  // namespace godwit::cli

@@ -35,23 +35,24 @@ class Output final : public transfer::Observer {
   void summary(const transfer::VerifySummary& summary, const Traffic& traffic);
   void summary(const transfer::RepairSummary& summary, const Traffic& traffic, transfer::Run run);
   void summary(const transfer::GcSummary& summary, transfer::Run run);
+  /// Prints one key of a listing; with `Detail::verbose`, also its size and time.
   void entry(const ListEntry& entry, Detail detail);
   void info(const ObjectInfo& info);
   void line(const std::string& text);
 
   [[nodiscard]] Format format() const { return format_; }
   [[nodiscard]] Detail detail() const { return detail_; }
-  [[nodiscard]] std::ostream& out() { return out_; }
   /// Returns the current run's counters, or null before it starts and after its summary.
   [[nodiscard]] const transfer::Progress* progress() const { return progress_; }
   /// Called before each line is printed, to erase the progress line.
   std::function<void()> before_line = [] {};
   /// The daemon's request ID if the last request failed, otherwise empty. Printed with the error,
   /// so that the user can search the daemon's log.
-  std::string refused_request;
+  std::string failed_request_id;
 
  private:
-  void print_line(const std::string& text);
+  /// Prints `error`, if any, as text. In JSON the summary contains the error instead.
+  void print_run_error(const std::optional<Error>& error);
   void print_error_line(const std::string& text);
 
   std::ostream& out_;
@@ -67,6 +68,8 @@ class Output final : public transfer::Observer {
 [[nodiscard]] std::string shell_quote_key(std::string_view key);
 /// Formats a count: "1 key", "3 keys".
 [[nodiscard]] std::string counted(std::uint64_t number, const std::string& what);
+/// Converts ASCII letters to upper case.
+[[nodiscard]] std::string upper(std::string text);
 /// Formats a time in UTC: "2026-11-21 05:31:10Z".
 [[nodiscard]] std::string format_time(WallTime time);
 

@@ -81,7 +81,7 @@ TEST(Output, error_is_printed_as_text_and_json) {
 
 TEST(Output, daemon_error_includes_the_request_id) {
   Screen screen(Format::json);
-  screen.output.refused_request = "r-1";
+  screen.output.failed_request_id = "r-1";
   screen.output.error(broken());
   EXPECT_EQ(screen.json()["request_id"], "r-1");
   EXPECT_TRUE(screen.err.str().ends_with("the line is cut [request r-1]\n")) << screen.err.str();

@@ -1,27 +1,22 @@
 #include "cli/patroni_cluster.h"
 
+#include <fmt/format.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <ranges>
 
 #include "config/config.h"
 
 namespace godwit::cli {
 namespace {
 
-std::string listed(const std::vector<patroni::ClusterConfig>& clusters) {
-  std::string names;
-  for (const patroni::ClusterConfig& each : clusters) {
-    names += (names.empty() ? "" : ", ") + each.name;
-  }
-  return names;
-}
-
 /// If no servers are configured, uses the members registered in etcd.
 void add_servers(PatroniCluster& cluster) {
   if (!cluster.config.servers.empty()) return;
   for (const patroni::Member& member : cluster.state.members) {
-    cluster.config.servers.push_back("host=" + member.host +
-                                     " port=" + std::to_string(member.port) + " dbname=postgres");
+    cluster.config.servers.push_back(
+        fmt::format("host={} port={} dbname=postgres", member.host, member.port));
   }
 }
 
@@ -53,20 +48,20 @@ Result<patroni::ClusterConfig> find_cluster(Session& session, const ClusterChoic
                                   .name_space = choice.name_space};
     config.etcd.endpoints = choice.etcd;
     if (!config.scope.empty()) return config;
-    return fail(Error(Code::invalid_argument, "no cluster specified").with_hint("--scope NAME"));
+    return usage_error("no cluster specified", "--scope NAME");
   }
   GODWIT_TRY(std::vector<patroni::ClusterConfig> clusters, known_clusters(session));
   if (clusters.empty()) {
-    return fail(Error(Code::invalid_argument, "godwit.toml has no [postgres.NAME]")
-                    .with_hint("specify the cluster with --etcd http://HOST:2379 --scope NAME"));
+    return usage_error("godwit.toml has no [postgres.NAME]",
+                       "specify the cluster with --etcd http://HOST:2379 --scope NAME");
   }
   if (choice.name.empty() && clusters.size() == 1) return std::move(clusters.front());
   const auto found = std::ranges::find(clusters, choice.name, &patroni::ClusterConfig::name);
   if (found != clusters.end()) return std::move(*found);
-  return fail(Error(Code::invalid_argument, choice.name.empty()
-                                                ? std::string("no cluster specified")
-                                                : "there is no cluster '" + choice.name + "'")
-                  .with_hint("known clusters: " + listed(clusters)));
+  const auto names = clusters | std::views::transform(&patroni::ClusterConfig::name);
+  return usage_error(choice.name.empty() ? "no cluster specified"
+                                         : fmt::format("there is no cluster '{}'", choice.name),
+                     fmt::format("known clusters: {}", fmt::join(names, ", ")));
 }
 
 Task<PatroniCluster> fetch_cluster(Session& session, ClusterChoice choice) {

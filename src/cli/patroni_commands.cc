@@ -1,10 +1,8 @@
-#include <CLI/CLI.hpp>
 #include <memory>
 
+#include "cli/command.h"
 #include "cli/patroni_cluster.h"
 #include "cli/patroni_view.h"
-#include "cli/pg_commands.h"
-#include "cli/service_command.h"
 #include "patroni/setup.h"
 #include "world/disk.h"
 
@@ -18,40 +16,37 @@ struct PatroniArguments {
   bool yes = false;
   bool dry_run = false;
 };
-using SharedPatroni = std::shared_ptr<PatroniArguments>;
 
 /// Prints the candidates for promotion. Fails if `to` is ineligible, or if no standby is eligible.
-Task<void> show_plan(Session& session, const patroni::MemberApi& api, const PatroniCluster& cluster,
-                     std::string to) {
+Task<void> print_plan(Session& session, const patroni::MemberApi& api,
+                      const PatroniCluster& cluster, std::string to) {
   GODWIT_CO_TRY(const std::vector<patroni::Candidate> candidates,
                 co_await patroni::query_candidates(session.context(), api, cluster.state));
   GODWIT_CO_CHECK(patroni::check_candidates(cluster.state, candidates, to));
-  print(session, wants_json(session) ? plan_json(cluster.state, candidates).dump() + "\n"
-                                     : plan_view(cluster.state, candidates));
+  print_result(session, plan_json(cluster.state, candidates), plan_view(cluster.state, candidates));
   co_return Result<void>();
 }
 
 /// Returns true if the user confirmed with --yes. Otherwise prints that nothing was changed.
-bool is_wanted(Session& session, const PatroniArguments& a) {
+bool is_confirmed(Session& session, const PatroniArguments& a) {
   if (a.yes && !a.dry_run) return true;
-  print(session, wants_json(session) ? "" : "Nothing has changed; add --yes to proceed.\n");
+  print_text(session, "Nothing has changed; add --yes to proceed.\n");
   return false;
 }
 
-Task<int> run_switchover(Session& session, SharedPatroni a) {
-  GODWIT_CO_TRY(const PatroniCluster cluster, co_await fetch_cluster(session, a->choice));
+Task<int> run_switchover(Session& session, const PatroniArguments& a) {
+  GODWIT_CO_TRY(const PatroniCluster cluster, co_await fetch_cluster(session, a.choice));
   const patroni::MemberApi api(session.client(), cluster.config.login);
-  GODWIT_CO_CHECK(co_await show_plan(session, api, cluster, a->to));
-  if (!is_wanted(session, *a)) co_return kDone;
-  GODWIT_CO_CHECK(co_await api.switch_over(session.context(), cluster.state, a->to));
+  GODWIT_CO_CHECK(co_await print_plan(session, api, cluster, a.to));
+  if (!is_confirmed(session, a)) co_return kDone;
+  GODWIT_CO_CHECK(co_await api.switch_over(session.context(), cluster.state, a.to));
   const patroni::ClusterConfig& config = cluster.config;
   GODWIT_CO_TRY(const patroni::State now,
                 co_await patroni::read_state(session.context(), *cluster.etcd, config.name_space,
                                              config.scope));
   const ServiceJson moved{{"before", cluster.state.leader}, {"after", now.leader}};
-  print(session, wants_json(session)
-                     ? moved.dump() + "\n"
-                     : (now.leader.empty() ? "No member" : now.leader) + " is the leader now.\n");
+  print_result(session, moved,
+               (now.leader.empty() ? "No member" : now.leader) + " is the leader now.\n");
   co_return now.leader.empty() || now.leader == cluster.state.leader ? kFatal : kDone;
 }
 
@@ -72,98 +67,97 @@ Result<std::vector<std::string>> superuser_logins(Session& session,
   return logins;
 }
 
-Task<int> run_drill(Session& session, SharedPatroni a) {
-  GODWIT_CO_TRY(const PatroniCluster cluster, co_await fetch_cluster(session, a->choice));
+Task<int> run_drill(Session& session, const PatroniArguments& a) {
+  GODWIT_CO_TRY(const PatroniCluster cluster, co_await fetch_cluster(session, a.choice));
   const patroni::MemberApi api(session.client(), cluster.config.login);
-  GODWIT_CO_CHECK(co_await show_plan(session, api, cluster, ""));
-  if (!is_wanted(session, *a)) co_return kDone;
+  GODWIT_CO_CHECK(co_await print_plan(session, api, cluster, ""));
+  if (!is_confirmed(session, a)) co_return kDone;
   postgres::DrillOptions options;
-  GODWIT_CO_TRY(options.servers, superuser_logins(session, cluster.config, a->user));
+  GODWIT_CO_TRY(options.servers, superuser_logins(session, cluster.config, a.user));
   const auto work = [options] { return postgres::drill(options); };
   auto done = co_await run_blocking(session.world(), work);
-  if (!done && done.error().code() == Code::permission_denied && a->user.empty()) {
+  if (!done && done.error().code() == Code::permission_denied && a.user.empty()) {
     co_return fail(std::move(done).error().with_hint(
         "use sudo on a machine configured by godwit pg setup, or name a superuser with --user"));
   }
   GODWIT_CO_TRY(const postgres::DrillReport report, std::move(done));
-  print(session, wants_json(session) ? drill_json(report).dump() + "\n" : drill_view(report));
+  print_result(session, drill_json(report), drill_view(report));
   const patroni::Drill drill{.when = session.world().wall_now(),
                              .timeline = report.timeline,
                              .silence = report.silence,
                              .lost = report.lost};
   const nlohmann::json changes = patroni::with_drill(patroni::settings_of(cluster.state), drill);
-  auto kept = co_await api.configure(session.context(), cluster.state, changes);
-  if (!kept)
+  auto recorded = co_await api.configure(session.context(), cluster.state, changes);
+  if (!recorded)
     session.output().error(
-        std::move(kept).error().with_context("cannot record the drill for godwit pg doctor"));
+        std::move(recorded).error().with_context("cannot record the drill for godwit pg doctor"));
   co_return exit_code_of(report);
 }
 
-Task<int> set_pause(Session& session, SharedPatroni a, nlohmann::json value, const char* done) {
-  GODWIT_CO_TRY(const PatroniCluster cluster, co_await fetch_cluster(session, a->choice));
+Task<int> set_pause(Session& session, const PatroniArguments& a, nlohmann::json value,
+                    const char* done) {
+  GODWIT_CO_TRY(const PatroniCluster cluster, co_await fetch_cluster(session, a.choice));
   const patroni::MemberApi api(session.client(), cluster.config.login);
   const nlohmann::json changes{{"pause", std::move(value)}};
   GODWIT_CO_CHECK(co_await api.configure(session.context(), cluster.state, changes));
-  if (!wants_json(session)) print(session, done);
+  print_text(session, done);
   co_return kDone;
 }
 
-Task<int> run_pause(Session& session, SharedPatroni a) {
-  return set_pause(session, std::move(a), true,
+Task<int> run_pause(Session& session, const PatroniArguments& a) {
+  return set_pause(session, a, true,
                    "Patroni is paused: no automatic failover until godwit pg resume.\n");
 }
 
-Task<int> run_resume(Session& session, SharedPatroni a) {
-  return set_pause(session, std::move(a), nullptr, "Patroni manages the cluster again.\n");
+Task<int> run_resume(Session& session, const PatroniArguments& a) {
+  return set_pause(session, a, nullptr, "Patroni manages the cluster again.\n");
 }
 
-Task<int> run_history(Session& session, SharedPatroni a) {
-  GODWIT_CO_TRY(const PatroniCluster cluster, co_await fetch_cluster(session, a->choice));
+Task<int> run_history(Session& session, const PatroniArguments& a) {
+  GODWIT_CO_TRY(const PatroniCluster cluster, co_await fetch_cluster(session, a.choice));
   const std::vector<patroni::Drill> drills =
       patroni::drills_of(patroni::settings_of(cluster.state));
   const ServiceJson history = history_json(cluster.state, drills);
-  if (!wants_json(session)) print(session, history_view(history));
-  for (const ServiceJson& each : history) {
-    if (wants_json(session)) print(session, each.dump() + "\n");
-  }
+  print_list(session, history, history_view(history));
   co_return kDone;
 }
 
-CLI::App& add_command(CLI::App& pg, ChosenCommand& chosen, const SharedPatroni& a, const char* name,
-                      const char* help, Task<int> (*runner)(Session&, SharedPatroni)) {
-  CLI::App& command = *pg.add_subcommand(name, help);
+/// Adds a subcommand with the options that select a cluster.
+CLI::App& add_cluster_command(CLI::App& pg, ChosenCommand& chosen,
+                              const std::shared_ptr<PatroniArguments>& a, const char* name,
+                              const char* help,
+                              Task<int> (*runner)(Session&, const PatroniArguments&)) {
+  CLI::App& command = add_command(pg, chosen, a, name, help, runner);
   add_cluster_options(command, a->choice);
-  command.callback([&chosen, a, runner] {
-    chosen = [a, runner](Session& session) { return runner(session, a); };
-  });
   return command;
 }
 
-void add_consent(CLI::App& command, const SharedPatroni& a) {
-  command.add_flag("--yes", a->yes, "execute the plan (default: only print it)");
-  command.add_flag("-n,--dry-run", a->dry_run, "only print the plan, even with --yes");
+void add_consent(CLI::App& command, PatroniArguments& a) {
+  command.add_flag("--yes", a.yes, "execute the plan (default: only print it)");
+  command.add_flag("-n,--dry-run", a.dry_run, "only print the plan, even with --yes");
 }
 
-void add_drill(CLI::App& pg, ChosenCommand& chosen, const SharedPatroni& a) {
+void add_drill(CLI::App& pg, ChosenCommand& chosen, const std::shared_ptr<PatroniArguments>& a) {
   CLI::App& drill =
-      add_command(pg, chosen, a, "drill", "crash PostgreSQL on the leader and measure the failover",
-                  &run_drill);
+      add_cluster_command(pg, chosen, a, "drill",
+                          "crash PostgreSQL on the leader and measure the failover", &run_drill);
   drill.add_option("--user", a->user,
                    "superuser whose password libpq can find (default: the user created by "
                    "setup, otherwise the user in godwit.toml)");
-  add_consent(drill, a);
-  drill.footer(
-      "\nThis is a real crash: sessions on the leader end, and clients wait for the next "
-      "leader. The\ndrill writes to the table godwit_drill to measure the write outage and to "
-      "detect lost commits.\nPatroni restarts the crashed server as a standby. The drill is "
-      "refused if no standby can take\n"
-      "over. Run it monthly; godwit pg doctor reports when it is due.\n\n"
-      "Exit codes: 0 another server took over without loss, 1 commits were lost, 3 the "
-      "crashed\nserver recovered without a failover, 4 the drill failed or no server committed "
-      "in time.\n\nExamples:\n  godwit pg drill\n"
-      "  sudo godwit pg drill orders --yes\n"
-      "  PGPASSWORD=... godwit pg drill --etcd http://a:2379 --scope orders --user postgres "
-      "--yes");
+  add_consent(drill, *a);
+  drill.footer(R"(
+This is a real crash: sessions on the leader end, and clients wait for the next leader. The
+drill writes to the table godwit_drill to measure the write outage and to detect lost commits.
+Patroni restarts the crashed server as a standby. The drill is refused if no standby can take
+over. Run it monthly; godwit pg doctor reports when it is due.
+
+Exit codes: 0 another server took over without loss, 1 commits were lost, 3 the crashed
+server recovered without a failover, 4 the drill failed or no server committed in time.
+
+Examples:
+  godwit pg drill
+  sudo godwit pg drill orders --yes
+  PGPASSWORD=... godwit pg drill --etcd http://a:2379 --scope orders --user postgres --yes)");
 }
 
 }  // namespace
@@ -171,10 +165,10 @@ void add_drill(CLI::App& pg, ChosenCommand& chosen, const SharedPatroni& a) {
 void add_patroni_commands(CLI::App& pg, ChosenCommand& chosen) {
   const auto a = std::make_shared<PatroniArguments>();
   CLI::App& switchover =
-      add_command(pg, chosen, a, "switchover", "move leadership from a healthy leader to a standby",
-                  &run_switchover);
+      add_cluster_command(pg, chosen, a, "switchover",
+                          "move leadership from a healthy leader to a standby", &run_switchover);
   switchover.add_option("--to", a->to, "member to promote (default: chosen by Patroni)");
-  add_consent(switchover, a);
+  add_consent(switchover, *a);
   switchover.footer(
       "\nNo commits are lost. If every standby lags too far, the command fails and prints each "
       "lag.\n\nExamples:\n  godwit pg switchover\n"
@@ -182,14 +176,15 @@ void add_patroni_commands(CLI::App& pg, ChosenCommand& chosen) {
 
   add_drill(pg, chosen, a);
 
-  add_command(pg, chosen, a, "pause", "pause Patroni's cluster management, such as for an upgrade",
-              &run_pause)
+  add_cluster_command(pg, chosen, a, "pause",
+                      "pause Patroni's cluster management, such as for an upgrade", &run_pause)
       .footer(
           "\nWhile Patroni is paused, a failed leader is not replaced.\n\n"
           "Examples:\n  godwit pg pause orders");
-  add_command(pg, chosen, a, "resume", "resume Patroni's cluster management", &run_resume)
+  add_cluster_command(pg, chosen, a, "resume", "resume Patroni's cluster management", &run_resume)
       .footer("\nExamples:\n  godwit pg resume orders");
-  add_command(pg, chosen, a, "history", "list the leader changes and their causes", &run_history)
+  add_cluster_command(pg, chosen, a, "history", "list the leader changes and their causes",
+                      &run_history)
       .footer(
           "\nSECONDS is the time without commits, and is known only for drills.\n\n"
           "Examples:\n  godwit pg history\n"

@@ -1,5 +1,7 @@
 #include "cli/patroni_view.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "base/bytes.h"
@@ -14,15 +16,11 @@ namespace {
 using patroni::Candidate;
 
 /// The reason that PostgreSQL records for an ordinary promotion.
-constexpr const char* kOrdinary = "no recovery target specified";
+constexpr const char* kOrdinaryPromotion = "no recovery target specified";
 
 double seconds_of(Duration duration) {
   return std::chrono::duration<double>(std::chrono::round<std::chrono::milliseconds>(duration))
       .count();
-}
-
-std::string shown_seconds(const ServiceJson& seconds) {
-  return seconds.is_null() ? "-" : seconds.dump();
 }
 
 }  // namespace
@@ -47,8 +45,8 @@ std::string plan_view(const patroni::State& state, const std::vector<Candidate>&
                     each.obstacle.empty() ? "yes" : "no: " + each.obstacle});
   }
   const std::string loss = patroni::possible_loss(state);
-  return state.leader + " is the leader.\n" + table(rows) +
-         (loss.empty() ? "" : "A failover may lose " + loss + ".\n");
+  return fmt::format("{} is the leader.\n{}{}", state.leader, table(rows),
+                     loss.empty() ? "" : fmt::format("A failover may lose {}.\n", loss));
 }
 
 ServiceJson history_json(const patroni::State& state, const std::vector<patroni::Drill>& drills) {
@@ -59,7 +57,7 @@ ServiceJson history_json(const patroni::State& state, const std::vector<patroni:
     const bool is_drill = drill != drills.end();
     ServiceJson seconds;
     if (is_drill) seconds = seconds_of(drill->silence);
-    const std::string why = each.why == kOrdinary ? "promotion" : each.why;
+    const std::string why = each.why == kOrdinaryPromotion ? "promotion" : each.why;
     history.push_back({{"timeline", timeline},
                        {"time", each.when},
                        {"leader", each.leader},
@@ -73,7 +71,8 @@ std::string history_view(const ServiceJson& history) {
   std::vector<std::vector<std::string>> rows{{"TIMELINE", "SINCE", "LEADER", "WHY", "SECONDS"}};
   for (const ServiceJson& each : history) {
     rows.push_back({each["timeline"].dump(), text_of(each, "time").substr(0, 19),
-                    text_of(each, "leader"), text_of(each, "why"), shown_seconds(each["seconds"])});
+                    text_of(each, "leader"), text_of(each, "why"),
+                    each["seconds"].is_null() ? "-" : each["seconds"].dump()});
   }
   return table(rows);
 }
@@ -86,12 +85,12 @@ ServiceJson drill_json(const postgres::DrillReport& report) {
 
 std::string drill_view(const postgres::DrillReport& report) {
   const std::string silence = format_duration(report.silence);
-  return report.before + " was crashed. " +
-         (report.after == report.before
-              ? "It recovered after " + silence + " without a failover.\n"
-              : report.after + " accepted the next commit after " + silence + ".\n") +
-         std::to_string(report.lost) + " of " + std::to_string(report.commits) +
-         " acknowledged commits were lost.\n";
+  const std::string recovery =
+      report.after == report.before
+          ? fmt::format("It recovered after {} without a failover", silence)
+          : fmt::format("{} accepted the next commit after {}", report.after, silence);
+  return fmt::format("{} was crashed. {}.\n{} of {} acknowledged commits were lost.\n",
+                     report.before, recovery, report.lost, report.commits);
 }
 
 int exit_code_of(const postgres::DrillReport& report) {

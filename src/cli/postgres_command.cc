@@ -1,13 +1,13 @@
-#include <CLI/CLI.hpp>
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <memory>
 
 #include "base/duration.h"
+#include "cli/command.h"
 #include "cli/doctor_view.h"
 #include "cli/patroni_cluster.h"
-#include "cli/pg_commands.h"
 #include "cli/postgres_view.h"
-#include "cli/service_command.h"
 #include "patroni/doctor.h"
 #include "postgres/doctor.h"
 #include "postgres/setup.h"
@@ -23,7 +23,6 @@ struct PostgresArguments {
   postgres::NewReplica replica{.primary = "", .directory = "", .name = "standby_1"};
   bool no_start = false;
 };
-using SharedPostgres = std::shared_ptr<PostgresArguments>;
 using postgres::ClusterStatus;
 
 /// The servers to query, plus Patroni's state if the cluster is defined in godwit.toml.
@@ -34,118 +33,105 @@ struct FoundServers {
 };
 
 /// Resolves the SERVER arguments. Without any, libpq uses the environment (PGHOST and so on).
-Task<FoundServers> find_servers(Session& session, SharedPostgres a) {
-  FoundServers asked{.options = {.servers = a->servers}, .managed = {}};
-  if (a->servers.empty()) asked.options.servers.emplace_back();
-  if (a->servers.size() != 1) co_return asked;
-  const ClusterChoice choice{.name = a->servers.front()};
-  GODWIT_CO_TRY(const std::vector<patroni::ClusterConfig> known, known_clusters(session));
-  const auto meant = std::ranges::find(known, choice.name, &patroni::ClusterConfig::name);
-  if (meant == known.end()) co_return asked;
-  asked.options.servers = patroni::connection_strings(*meant);
+Task<FoundServers> find_servers(Session& session, const PostgresArguments& a) {
+  FoundServers found{.options = {.servers = a.servers}, .managed = {}};
+  if (a.servers.empty()) found.options.servers.emplace_back();
+  if (a.servers.size() != 1) co_return found;
+  const ClusterChoice choice{.name = a.servers.front()};
+  GODWIT_CO_TRY(const std::vector<patroni::ClusterConfig> clusters, known_clusters(session));
+  const auto configured = std::ranges::find(clusters, choice.name, &patroni::ClusterConfig::name);
+  if (configured == clusters.end()) co_return found;
+  found.options.servers = patroni::connection_strings(*configured);
   Result<PatroniCluster> managed = co_await fetch_cluster(session, choice);
   if (managed) {
-    asked.managed = *std::move(managed);
+    found.managed = *std::move(managed);
   } else {
     session.output().error(managed.error());  // the servers can still be queried
-    asked.has_etcd_failed = !meant->etcd.endpoints.empty();
+    found.has_etcd_failed = !configured->etcd.endpoints.empty();
   }
-  co_return asked;
+  co_return found;
 }
 
-Result<ClusterStatus> look(const postgres::ClusterOptions& options) {
-  GODWIT_TRY(const auto cluster, postgres::Cluster::open(options));
-  return cluster->health();
-}
-
-Task<ClusterStatus> ask(Session& session, postgres::ClusterOptions options) {
-  const auto work = [options] { return look(options); };
+/// Returns the servers' status. With --json, also prints the status.
+Task<ClusterStatus> fetch_status(Session& session, postgres::ClusterOptions options) {
+  const auto work = [options]() -> Result<ClusterStatus> {
+    GODWIT_TRY(const auto cluster, postgres::Cluster::open(options));
+    return cluster->health();
+  };
   GODWIT_CO_TRY(ClusterStatus status, co_await run_blocking(session.world(), work));
   if (wants_json(session)) print(session, postgres::to_json(status) + "\n");
   co_return status;
 }
 
-Task<int> show_status(Session& session, SharedPostgres a) {
-  GODWIT_CO_TRY(const FoundServers asked, co_await find_servers(session, a));
-  GODWIT_CO_TRY(const ClusterStatus status, co_await ask(session, asked.options));
-  if (!wants_json(session)) {
-    print(session, cluster_view(status));
-    const std::string loss =
-        asked.managed ? patroni::possible_loss(asked.managed->state) : std::string();
-    if (!loss.empty()) print(session, "A failover may lose " + loss + ".\n");
-  }
-  co_return asked.has_etcd_failed ? kDifferences : exit_code_of(status);
+Task<int> show_status(Session& session, const PostgresArguments& a) {
+  GODWIT_CO_TRY(const FoundServers found, co_await find_servers(session, a));
+  GODWIT_CO_TRY(const ClusterStatus status, co_await fetch_status(session, found.options));
+  print_text(session, cluster_view(status));
+  const std::string loss = found.managed ? patroni::possible_loss(found.managed->state) : "";
+  if (!loss.empty()) print_text(session, fmt::format("A failover may lose {}.\n", loss));
+  co_return found.has_etcd_failed ? kDifferences : exit_code_of(status);
 }
 
-Task<int> show_lag(Session& session, SharedPostgres a) {
-  GODWIT_CO_TRY(const FoundServers asked, co_await find_servers(session, a));
-  GODWIT_CO_TRY(const ClusterStatus status, co_await ask(session, asked.options));
-  if (!wants_json(session)) print(session, cluster_lag_view(status));
-  if (a->max_lag.empty()) co_return kDone;
-  GODWIT_CO_TRY(const Duration most, parse_duration(a->max_lag));
+Task<int> show_lag(Session& session, const PostgresArguments& a) {
+  GODWIT_CO_TRY(const FoundServers found, co_await find_servers(session, a));
+  GODWIT_CO_TRY(const ClusterStatus status, co_await fetch_status(session, found.options));
+  print_text(session, cluster_lag_view(status));
+  if (a.max_lag.empty()) co_return kDone;
+  GODWIT_CO_TRY(const Duration max_lag, parse_duration(a.max_lag));
   for (const postgres::ServerStatus& server : status.servers) {
     if (server.role == postgres::ServerRole::primary) continue;
-    if (!server.lag || *server.lag > most) co_return kDifferences;
+    if (!server.lag || *server.lag > max_lag) co_return kDifferences;
   }
   co_return kDone;
 }
 
-Task<int> examine(Session& session, SharedPostgres a) {
-  GODWIT_CO_TRY(const FoundServers asked, co_await find_servers(session, a));
-  const auto work = [options = asked.options] { return postgres::examine(options); };
+Task<int> examine(Session& session, const PostgresArguments& a) {
+  GODWIT_CO_TRY(const FoundServers found, co_await find_servers(session, a));
+  const auto work = [options = found.options] { return postgres::examine(options); };
   GODWIT_CO_TRY(std::vector<postgres::Finding> findings,
                 co_await run_blocking(session.world(), work));
-  if (asked.managed) {
-    std::ranges::move(patroni::judge(asked.managed->state, session.world().wall_now()),
+  if (found.managed) {
+    std::ranges::move(patroni::judge(found.managed->state, session.world().wall_now()),
                       std::back_inserter(findings));
   }
-  const ServiceJson answer = postgres::to_json(std::move(findings));
-  print(session, wants_json(session) ? answer.dump() + "\n" : doctor_view(answer));
-  co_return exit_code_of_doctor(answer);
+  const ServiceJson report = postgres::to_json(std::move(findings));
+  print_result(session, report, doctor_view(report));
+  co_return exit_code_of_doctor(report);
 }
 
-Task<int> print_settings(Session& session, SharedPostgres a) {
+Task<int> print_settings(Session& session, const PostgresArguments& a) {
   const auto wanted =
-      a->role == "primary" ? postgres::ServerRole::primary : postgres::ServerRole::standby;
-  print(session, postgres::settings_for(wanted, {.primary = a->primary, .name = a->replica.name}));
+      a.role == "primary" ? postgres::ServerRole::primary : postgres::ServerRole::standby;
+  print(session, postgres::settings_for(wanted, {.primary = a.primary, .name = a.replica.name}));
   co_return kDone;
 }
 
-Task<int> add_replica(Session& session, SharedPostgres a) {
-  postgres::NewReplica replica = a->replica;
+Task<int> add_replica(Session& session, const PostgresArguments& a) {
+  postgres::NewReplica replica = a.replica;
   replica.shows_progress = session.wants_progress();
-  replica.starts = !a->no_start;
+  replica.starts = !a.no_start;
   replica.search_path = session.world().environment("PATH").value_or("");
   const auto work = [replica] { return postgres::add_replica(replica); };
   GODWIT_CO_TRY(const std::vector<std::string> advice,
                 co_await run_blocking(session.world(), work));
-  session.output().line("'" + replica.name + "' " +
-                        (a->no_start ? "was copied to " : "is running as a standby in ") +
-                        replica.directory);
-  for (const std::string& each : advice) session.output().line(each);
+  session.output().line(fmt::format("'{}' {}{}", replica.name,
+                                    a.no_start ? "was copied to " : "is running as a standby in ",
+                                    replica.directory));
+  for (const std::string& step : advice) session.output().line(step);
   co_return kDone;
 }
 
-CLI::App& add_command(CLI::App& pg, ChosenCommand& chosen, const SharedPostgres& a,
-                      const char* name, const char* help,
-                      Task<int> (*runner)(Session&, SharedPostgres)) {
-  CLI::App& command = *pg.add_subcommand(name, help);
-  command.callback([&chosen, a, runner] {
-    chosen = [a, runner](Session& session) { return runner(session, a); };
-  });
-  return command;
-}
-
-void add_servers(CLI::App& command, const SharedPostgres& a) {
-  command.add_option("SERVER", a->servers,
+void add_servers(CLI::App& command, PostgresArguments& a) {
+  command.add_option("SERVER", a.servers,
                      "libpq connection strings or URLs, or the NAME of [postgres.NAME] in "
                      "godwit.toml (default: $PGHOST and related variables)");
 }
 
-void add_inspection_commands(CLI::App& pg, ChosenCommand& chosen, const SharedPostgres& a) {
+void add_inspection_commands(CLI::App& pg, ChosenCommand& chosen) {
+  const auto a = std::make_shared<PostgresArguments>();
   CLI::App& status = add_command(pg, chosen, a, "status",
                                  "print the role and health of each server", &show_status);
-  add_servers(status, a);
+  add_servers(status, *a);
   status.footer(
       "\nGiven only a primary, the command also lists the standbys connected to it.\n\n"
       "Exit codes: 0 healthy, 1 not healthy.\n\n"
@@ -154,23 +140,28 @@ void add_inspection_commands(CLI::App& pg, ChosenCommand& chosen, const SharedPo
 
   CLI::App& lag =
       add_command(pg, chosen, a, "lag", "print the replication lag of each standby", &show_lag);
-  add_servers(lag, a);
-  lag.add_option("--max-lag", a->max_lag, "exit with 1 if a standby's lag exceeds this duration");
+  add_servers(lag, *a);
+  lag.add_option("--max-lag", a->max_lag,
+                 "exit with 1 if a standby's lag is unknown or exceeds this duration");
   lag.footer(
       "\nExamples:\n  godwit pg lag \"host=a,b,c user=monitor\" --max-lag 10s || page-somebody");
 
   CLI::App& doctor = add_command(pg, chosen, a, "doctor",
                                  "check the servers' configuration for common problems", &examine);
-  add_servers(doctor, a);
-  doctor.footer(
-      "\nFor a cluster in godwit.toml, the command also checks Patroni's configuration and the "
-      "date of\nthe last failover drill.\n\n"
-      "Exit codes: 0 no findings or only advice, 1 a problem, 3 a warning.\n\n"
-      "Examples:\n  godwit pg doctor orders\n"
-      "  godwit pg doctor postgres://a,b,c/orders --json");
+  add_servers(doctor, *a);
+  doctor.footer(R"(
+For a cluster in godwit.toml, the command also checks Patroni's configuration and the date of
+the last failover drill.
+
+Exit codes: 0 no findings or only advice, 1 a problem, 3 a warning.
+
+Examples:
+  godwit pg doctor orders
+  godwit pg doctor postgres://a,b,c/orders --json)");
 }
 
-void add_replicas(CLI::App& pg, ChosenCommand& chosen, const SharedPostgres& a) {
+void add_replica_commands(CLI::App& pg, ChosenCommand& chosen) {
+  const auto a = std::make_shared<PostgresArguments>();
   postgres::NewReplica& replica = a->replica;
   const char* const name = "name of the standby and of its replication slot";
   CLI::App& config = add_command(pg, chosen, a, "config",
@@ -179,7 +170,7 @@ void add_replicas(CLI::App& pg, ChosenCommand& chosen, const SharedPostgres& a) 
       ->required()
       ->check(CLI::IsMember({"primary", "standby"}));
   config.add_option("--name", replica.name, name)->capture_default_str();
-  config.add_option("--primary", a->primary, "the primary's host");
+  config.add_option("--primary", a->primary, "for a standby: host name of its primary");
   config.footer("\nExamples:\n  godwit pg config standby --primary a --name b");
 
   CLI::App& add = add_command(pg, chosen, a, "add-replica",
@@ -200,7 +191,6 @@ void add_replicas(CLI::App& pg, ChosenCommand& chosen, const SharedPostgres& a) 
 }  // namespace
 
 void add_postgres_command(CLI::App& app, ChosenCommand& chosen) {
-  const auto a = std::make_shared<PostgresArguments>();
   CLI::App& pg = *app.add_subcommand("pg", "monitor and manage PostgreSQL servers");
   pg.require_subcommand(1);
   pg.footer(
@@ -208,8 +198,8 @@ void add_postgres_command(CLI::App& app, ChosenCommand& chosen) {
       "any\ncluster manager. The other commands are for clusters managed by Patroni.\n\n"
       "Examples:\n  godwit pg status postgres://a,b,c/orders\n"
       "  godwit pg drill --help");
-  add_inspection_commands(pg, chosen, a);
-  add_replicas(pg, chosen, a);
+  add_inspection_commands(pg, chosen);
+  add_replica_commands(pg, chosen);
   add_setup_command(pg, chosen);
   add_patroni_commands(pg, chosen);
 }

@@ -1,5 +1,7 @@
 #include "cli/postgres_view.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <vector>
 
@@ -27,7 +29,7 @@ std::string missing_of(const ServerStatus& server) {
 
 std::string cluster_view(const postgres::ClusterStatus& status) {
   std::string text;
-  for (const std::string& alarm : status.alarms) text += "ALARM  " + alarm + "\n";
+  for (const std::string& alarm : status.alarms) text += fmt::format("ALARM  {}\n", alarm);
   std::vector<std::vector<std::string>> rows{
       {"SERVER", "ROLE", "HEALTH", "LAG", "MISSING", "TIMELINE", "WHY"}};
   for (const ServerStatus& server : status.servers) {
@@ -53,9 +55,9 @@ std::string cluster_lag_view(const postgres::ClusterStatus& status) {
 }
 
 int exit_code_of(const postgres::ClusterStatus& status) {
-  const bool is_well = std::ranges::all_of(
+  const bool is_healthy = std::ranges::all_of(
       status.servers, [](const ServerStatus& server) { return server.health == Health::healthy; });
-  return is_well && !status.primary.empty() ? kDone : kDifferences;
+  return is_healthy && !status.primary.empty() ? kDone : kDifferences;
 }
 
 }  // namespace godwit::cli

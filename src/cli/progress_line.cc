@@ -1,5 +1,7 @@
 #include "cli/progress_line.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 namespace godwit::cli {
@@ -10,12 +12,12 @@ using namespace std::chrono_literals;
 constexpr Duration kRedraw = 200ms;
 constexpr std::size_t kBarWidth = 20;
 
-std::string bar(double share) {
-  const auto full = static_cast<std::size_t>(std::clamp(share, 0.0, 1.0) * kBarWidth);
-  return "[" + std::string(full, '#') + std::string(kBarWidth - full, '.') + "] ";
-}
-
 }  // namespace
+
+std::string progress_bar(std::size_t percent) {
+  const std::size_t full = std::min<std::size_t>(percent, 100) * kBarWidth / 100;
+  return fmt::format("[{:.<{}}] ", std::string(full, '#'), kBarWidth);
+}
 
 std::string progress_text(const transfer::Progress& progress, Duration elapsed, std::size_t width) {
   const double seconds = std::max(std::chrono::duration<double>(elapsed).count(), 1e-3);
@@ -26,20 +28,19 @@ std::string progress_text(const transfer::Progress& progress, Duration elapsed, 
         progress.bytes_queued > 0
             ? static_cast<double>(progress.bytes) / static_cast<double>(progress.bytes_queued)
             : static_cast<double>(done) / static_cast<double>(progress.total);
-    text = bar(share);
+    text = progress_bar(static_cast<std::size_t>(std::clamp(share, 0.0, 1.0) * 100));
   }
-  text += std::to_string(done) + "/" + std::to_string(progress.total);
-  text += progress.listing_done ? " objects, " : "+ objects, ";
-  text += format_bytes(progress.bytes) + ", " +
-          format_bytes(static_cast<Bytes>(static_cast<double>(progress.bytes) / seconds)) + "/s, " +
-          std::to_string(static_cast<std::uint64_t>(static_cast<double>(done) / seconds)) +
-          " obj/s";
+  text +=
+      fmt::format("{}/{}{} objects, {}, {}/s, {} obj/s", done, progress.total,
+                  progress.listing_done ? "" : "+", format_bytes(progress.bytes),
+                  format_bytes(static_cast<Bytes>(static_cast<double>(progress.bytes) / seconds)),
+                  static_cast<std::uint64_t>(static_cast<double>(done) / seconds));
   if (progress.listing_done && progress.bytes > 0 && progress.bytes_queued > progress.bytes) {
     const double left = static_cast<double>(progress.bytes_queued - progress.bytes) * seconds /
                         static_cast<double>(progress.bytes);
     text += ", ETA " + format_duration(Duration(static_cast<Duration::rep>(left * 1e9)));
   }
-  if (progress.failed > 0) text += ", " + std::to_string(progress.failed) + " FAILED";
+  if (progress.failed > 0) text += fmt::format(", {} FAILED", progress.failed);
   return text.substr(0, width);
 }
 

@@ -30,6 +30,8 @@ class ProgressLine {
   TaskGroup redrawing_;
 };
 
+/// Formats a bar of 20 cells, followed by a space: "[#####...............] " for 25 percent.
+[[nodiscard]] std::string progress_bar(std::size_t percent);
 /// Formats the line, at most `width` characters wide. `elapsed` is the duration of the run so far.
 [[nodiscard]] std::string progress_text(const transfer::Progress& progress, Duration elapsed,
                                         std::size_t width);

@@ -1,3 +1,5 @@
+#include <fmt/format.h>
+
 #include <memory>
 #include <nlohmann/json.hpp>
 
@@ -29,7 +31,6 @@ struct PruneArguments {
   bool yes = false;
   bool dry_run = false;
 };
-using SharedPrune = std::shared_ptr<PruneArguments>;
 
 /// Returns a backup's creation time: the earlier of its godwit version and its original file mtime.
 /// The store's own timestamp is only the upload time, which may be years later.
@@ -47,7 +48,7 @@ class Backups {
   /// Lists the objects directly under the location, without recursing.
   [[nodiscard]] virtual Task<std::vector<ListEntry>> list() = 0;
   /// Returns the creation time of a listed backup.
-  [[nodiscard]] virtual Task<WallTime> look(const ListEntry& backup) = 0;
+  [[nodiscard]] virtual Task<WallTime> created_at(const ListEntry& backup) = 0;
   [[nodiscard]] virtual Task<void> remove(const std::string& key) = 0;
 };
 
@@ -67,7 +68,7 @@ class StoreBackups final : public Backups {
       std::ranges::move(page, std::back_inserter(all));
     }
   }
-  Task<WallTime> look(const ListEntry& backup) override {
+  Task<WallTime> created_at(const ListEntry& backup) override {
     GODWIT_CO_TRY(ObjectInfo info, co_await store_->head(session_.context(), backup.key));
     auto& user = info.metadata.user;
     co_return creation_time(user[kVersionMetadata], user[kModifiedMetadata])
@@ -98,9 +99,9 @@ class GroupBackups final : public Backups {
     std::vector<ListEntry> all;
     std::string last;
     for (bool more = true; more;) {
-      const ServiceCall call{.path = objects_ + "?prefix=" + encoded(prefix_) +
-                                     "&start_after=" + encoded(last)};
-      GODWIT_CO_TRY(const ServiceJson page, co_await client_.call(call));
+      const std::string path = fmt::format("{}?prefix={}&start_after={}", objects_,
+                                           url_encode(prefix_), url_encode(last));
+      GODWIT_CO_TRY(const ServiceJson page, co_await client_.get(path));
       for (const ServiceJson& object : page["objects"]) {
         last = object["key"].get<std::string>();
         const std::string name = last.substr(prefix_.size());
@@ -111,13 +112,13 @@ class GroupBackups final : public Backups {
     }
     co_return all;
   }
-  Task<WallTime> look(const ListEntry& backup) override {
+  Task<WallTime> created_at(const ListEntry& backup) override {
     GODWIT_CO_TRY(const http::Headers headers, co_await client_.head(path_of(backup.key)));
     const auto header = [&headers](const char* name) { return headers.find(name).value_or(""); };
     const auto time = creation_time(header("X-Godwit-Version"), header("X-Godwit-Meta-Mtime"));
     if (time) co_return *time;
     co_return fail(Code::corrupted,
-                   "the daemon returned no creation time for '" + backup.key + "'");
+                   fmt::format("the daemon returned no creation time for '{}'", backup.key));
   }
   Task<void> remove(const std::string& key) override {
     const ServiceCall call{.method = "DELETE", .path = path_of(key)};
@@ -127,10 +128,7 @@ class GroupBackups final : public Backups {
 
  private:
   [[nodiscard]] std::string path_of(const std::string& key) const {
-    return objects_ + "/" + http::uri_encode(prefix_ + key, http::Slash::keep);
-  }
-  static std::string encoded(const std::string& text) {
-    return http::uri_encode(text, http::Slash::encode);
+    return fmt::format("{}/{}", objects_, http::uri_encode(prefix_ + key, http::Slash::keep));
   }
 
   ServiceClient client_;
@@ -153,17 +151,17 @@ struct HeadQueue {
   Backups& backups;
   std::vector<ListEntry>& all;
   std::size_t next = 0;
-  Result<void> failed{};
+  Result<void> result{};
 };
 
-asio::awaitable<void> head_worker(HeadQueue& looks) {
-  while (looks.failed && looks.next < looks.all.size()) {
-    ListEntry& backup = looks.all[looks.next++];
-    const Result<WallTime> time = co_await looks.backups.look(backup);
+asio::awaitable<void> head_worker(HeadQueue& queue) {
+  while (queue.result && queue.next < queue.all.size()) {
+    ListEntry& backup = queue.all[queue.next++];
+    const Result<WallTime> time = co_await queue.backups.created_at(backup);
     if (time) {
       backup.modified = *time;
     } else {
-      looks.failed = std::unexpected(time.error());
+      queue.result = std::unexpected(time.error());
     }
   }
 }
@@ -173,12 +171,12 @@ Task<std::vector<ListEntry>> find(Session& session, Backups& backups,
                                   const transfer::Filter& filter) {
   GODWIT_CO_TRY(std::vector<ListEntry> all, co_await backups.list());
   std::erase_if(all, [&](const ListEntry& entry) { return !filter.takes_key(entry.key); });
-  HeadQueue looks{.backups = backups, .all = all};
+  HeadQueue queue{.backups = backups, .all = all};
   TaskGroup tasks(session.world().executor());
-  for (std::size_t i = 0; i < kConcurrentHeads; ++i) tasks.spawn(head_worker(looks));
+  for (std::size_t i = 0; i < kConcurrentHeads; ++i) tasks.spawn(head_worker(queue));
   co_await tasks.join();
   // Fail if any age is unknown, instead of risking the deletion of a recent backup.
-  if (!looks.failed) co_return std::unexpected(std::move(looks.failed).error());
+  if (!queue.result) co_return std::unexpected(std::move(queue.result).error());
   co_return all;
 }
 
@@ -188,8 +186,7 @@ Result<Retention> retention_of(const PruneArguments& a) {
     GODWIT_TRY(retention.within, parse_duration(a.within));
   }
   if (!retention.keeps_nothing()) return retention;
-  return fail(Error(Code::invalid_argument, "no retention rule specified")
-                  .with_hint("for example --keep-daily 7 --keep-monthly 12"));
+  return usage_error("no retention rule specified", "for example --keep-daily 7 --keep-monthly 12");
 }
 
 Result<transfer::Filter> filter_of(const PruneArguments& a) {
@@ -202,39 +199,39 @@ Result<transfer::Filter> filter_of(const PruneArguments& a) {
 }
 
 /// Prints the result for one backup. `verdict` is "keep", "would_delete" or "deleted".
-void print_verdict(Session& session, const Retained& one, const char* verdict) {
-  const ListEntry& backup = one.backup;
+void print_verdict(Session& session, const Retained& decision, const char* verdict) {
+  const ListEntry& backup = decision.backup;
   if (wants_json(session)) {
     const nlohmann::ordered_json json{{"key", backup.key},
                                       {"modified", format_time(backup.modified)},
                                       {"size", backup.size},
                                       {"verdict", verdict},
-                                      {"reasons", one.reasons}};
+                                      {"reasons", decision.reasons}};
     session.output().line(
         json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace));
     return;
   }
-  std::string why;
-  for (const std::string& reason : one.reasons) why += (why.empty() ? "  (" : ", ") + reason;
-  session.output().line(std::string(verdict) + "  " + format_time(backup.modified) + "  " +
-                        escape_key(backup.key) + why + (why.empty() ? "" : ")"));
+  const std::string reasons =
+      decision.reasons.empty() ? "" : fmt::format("  ({})", fmt::join(decision.reasons, ", "));
+  session.output().line(fmt::format("{}  {}  {}{}", verdict, format_time(backup.modified),
+                                    escape_key(backup.key), reasons));
 }
 
-Task<int> run_prune(Session& session, SharedPrune a) {
-  GODWIT_CO_TRY(const Retention retention, retention_of(*a));
-  GODWIT_CO_TRY(const transfer::Filter filter, filter_of(*a));
-  GODWIT_CO_CHECK(check_consent(a->yes, a->dry_run, "prune removes old backups in " + a->location));
-  GODWIT_CO_TRY(const std::unique_ptr<Backups> backups, co_await open(session, *a));
+Task<int> run_prune(Session& session, const PruneArguments& a) {
+  GODWIT_CO_TRY(const Retention retention, retention_of(a));
+  GODWIT_CO_TRY(const transfer::Filter filter, filter_of(a));
+  GODWIT_CO_CHECK(check_consent(a.yes, a.dry_run, "prune removes old backups in " + a.location));
+  GODWIT_CO_TRY(const std::unique_ptr<Backups> backups, co_await open(session, a));
   GODWIT_CO_TRY(std::vector<ListEntry> all, co_await find(session, *backups, filter));
   int exit_code = kDone;
-  for (const Retained& one : transfer::apply(retention, std::move(all))) {
-    if (!one.reasons.empty() || a->dry_run) {
-      print_verdict(session, one, one.reasons.empty() ? "would_delete" : "keep");
+  for (const Retained& decision : transfer::apply(retention, std::move(all))) {
+    if (!decision.reasons.empty() || a.dry_run) {
+      print_verdict(session, decision, decision.reasons.empty() ? "would_delete" : "keep");
       continue;
     }
-    const Result<void> removed = co_await backups->remove(one.backup.key);
+    const Result<void> removed = co_await backups->remove(decision.backup.key);
     if (removed) {
-      print_verdict(session, one, "deleted");
+      print_verdict(session, decision, "deleted");
     } else {
       session.output().error(removed.error());
       exit_code = kPartial;
@@ -243,20 +240,20 @@ Task<int> run_prune(Session& session, SharedPrune a) {
   co_return exit_code;
 }
 
-void add_rules(CLI::App& command, const SharedPrune& a) {
-  command.add_option("--keep-within", a->within,
-                     "keep all backups within this duration of the newest");
-  command.add_option("--keep-last", a->retention.last, "keep the newest N backups");
-  command.add_option("--keep-hourly", a->retention.hourly,
-                     "keep the newest backup of each of the last N hours");
-  command.add_option("--keep-daily", a->retention.daily,
-                     "keep the newest backup of each of the last N days");
-  command.add_option("--keep-weekly", a->retention.weekly,
-                     "keep the newest backup of each of the last N weeks");
-  command.add_option("--keep-monthly", a->retention.monthly,
-                     "keep the newest backup of each of the last N months");
-  command.add_option("--keep-yearly", a->retention.yearly,
-                     "keep the newest backup of each of the last N years");
+void add_rules(CLI::App& command, PruneArguments& a) {
+  command.add_option(
+      "--keep-within", a.within,
+      "keep all backups that are at most this much older than the newest, such as 7d");
+  command.add_option("--keep-last", a.retention.last, "keep the newest N backups");
+  const auto add_period = [&command](const char* option, auto& count, const char* periods) {
+    command.add_option(option, count,
+                       fmt::format("keep the newest backup of each of the last N {}", periods));
+  };
+  add_period("--keep-hourly", a.retention.hourly, "hours");
+  add_period("--keep-daily", a.retention.daily, "days");
+  add_period("--keep-weekly", a.retention.weekly, "weeks");
+  add_period("--keep-monthly", a.retention.monthly, "months");
+  add_period("--keep-yearly", a.retention.yearly, "years");
 }
 
 }  // namespace
@@ -269,23 +266,25 @@ void add_prune_command(CLI::App& app, ChosenCommand& chosen) {
       ->required();
   command.add_option("--group", a->service.group,
                      "treat LOCATION as a prefix in this group, and prune all its stores");
-  add_rules(command, a);
+  add_rules(command, *a);
   command.add_option("--include", a->include, "consider only keys that match this glob")
       ->expected(1);
   command.add_flag("-n,--dry-run", a->dry_run,
                    "print the decision for each backup without removing any");
   command.add_flag("--yes", a->yes, "confirm the removal");
-  command.footer(
-      "\nA backup is kept if any rule keeps it, and the newest backup is always kept. Periods "
-      "are in\nUTC. Periods without a backup do not count, so pruning stops when backups stop. "
-      "Subfolders of\nLOCATION are ignored. The age of a backup comes from its metadata "
-      "(rclone's mtime or godwit's\nversion), otherwise from the store's modification time. "
-      "For a bucket-to-bucket copy, that is\n"
-      "the time of the copy, so prune the original.\n\n"
-      "Exit codes: 3 if some backups could not be removed.\n\n"
-      "Examples:\n  godwit prune s3://b/db --keep-within 7d --keep-daily 30 --keep-monthly 12 "
-      "--dry-run\n  godwit prune s3://b/all --include 'orders-*' --keep-daily 30 --yes\n"
-      "  godwit prune db --group backups --keep-daily 7 --keep-yearly 10 --yes");
+  command.footer(R"(
+A backup is kept if any rule keeps it, and the newest backup is always kept. Periods are in
+UTC. Periods without a backup do not count, so pruning stops when backups stop. Subfolders of
+LOCATION are ignored. The age of a backup comes from its metadata (rclone's mtime or godwit's
+version), otherwise from the store's modification time. For a bucket-to-bucket copy, that is
+the time of the copy, so prune the original.
+
+Exit codes: 3 if some backups could not be removed.
+
+Examples:
+  godwit prune s3://b/db --keep-within 7d --keep-daily 30 --keep-monthly 12 --dry-run
+  godwit prune s3://b/all --include 'orders-*' --keep-daily 30 --yes
+  godwit prune db --group backups --keep-daily 7 --keep-yearly 10 --yes)");
 }
 
 }  // namespace godwit::cli

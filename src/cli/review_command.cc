@@ -1,10 +1,11 @@
+#include <fmt/format.h>
+
 #include <memory>
 
 #include "base/public_enums.h"
 #include "cli/json_fields.h"
 #include "cli/review_view.h"
 #include "cli/service_command.h"
-#include "http/url.h"
 
 namespace godwit::cli {
 namespace {
@@ -22,40 +23,35 @@ struct ReviewArguments {
   bool yes = false;
   bool dry_run = false;
 };
-using SharedReview = std::shared_ptr<ReviewArguments>;
 
 struct ReviewList {
   ServiceJson items = ServiceJson::array();  ///< each with an added `group` field
-  bool is_whole = true;                      ///< false if items are missing; an error was printed
+  bool is_complete = true;                   ///< false if items are missing; an error was printed
 };
 
 /// Appends one group's matching review items to `list`.
 Task<void> fetch_review(Session& session, ServiceClient& client, const ReviewArguments& a,
                         const std::string& group, ReviewList& list) {
-  const auto encoded = [](const std::string& text) {
-    return http::uri_encode(text, http::Slash::encode);
-  };
   const std::string path =
-      group_path(group, "/review?limit=" + format_count(kReviewPage) + "&kind=" + a.kind +
-                            "&store=" + encoded(a.store) + "&start_after=");
+      group_path(group, fmt::format("/review?limit={}&kind={}&store={}&start_after=", kReviewPage,
+                                    a.kind, url_encode(a.store)));
   for (std::string last;;) {
-    const ServiceCall call{.path = path + encoded(last)};
-    GODWIT_CO_TRY(const ServiceJson page, co_await client.call(call));
+    GODWIT_CO_TRY(const ServiceJson page, co_await client.get(path + url_encode(last)));
     const ServiceJson& items = list_of(page, "items");
     for (const ServiceJson& item : items) {
-      ServiceJson whole{{"group", group}};
-      whole.update(item);
-      list.items.push_back(std::move(whole));
+      ServiceJson with_group{{"group", group}};
+      with_group.update(item);
+      list.items.push_back(std::move(with_group));
     }
     if (items.size() == kReviewPage) {
       last = items.back().value("id", "");
       continue;
     }
     for (const ServiceJson& store : list_of(page, "skipped")) {
-      session.output().error(
-          Error(Code::unavailable, store.get<std::string>() + " of " + group +
-                                       " is unreachable, so its conflicts are not listed"));
-      list.is_whole = false;
+      session.output().error(Error(
+          Code::unavailable, fmt::format("{} of {} is unreachable, so its conflicts are not listed",
+                                         store.get<std::string>(), group)));
+      list.is_complete = false;
     }
     co_return Result<void>();
   }
@@ -76,14 +72,11 @@ Task<int> list_review(Session& session, ServiceClient& client, const ReviewArgum
     if (fetched) continue;
     if (names.size() == 1) co_return std::unexpected(fetched.error());
     session.output().error(fetched.error());
-    list.is_whole = false;
+    list.is_complete = false;
   }
-  if (wants_json(session)) {
-    for (const ServiceJson& item : list.items) print(session, item.dump() + "\n");
-  } else if (list.is_whole || !list.items.empty()) {
-    print(session, review_view(list.items));
-  }
-  if (!list.is_whole) co_return kPartial;
+  if (list.is_complete || !list.items.empty())
+    print_list(session, list.items, review_view(list.items));
+  if (!list.is_complete) co_return kPartial;
   co_return list.items.empty() ? kDone : kDifferences;
 }
 
@@ -109,19 +102,18 @@ Task<int> resolve_items(Session& session, ServiceClient& client, const ReviewArg
   ReviewList list;
   GODWIT_CO_CHECK(co_await fetch_review(session, client, a, group, list));
   GODWIT_CO_TRY(ServiceJson chosen, choose_items(list.items, action, a.names));
-  if (chosen.empty() && !wants_json(session))
-    print(session, "There is nothing to " + a.action + ".\n");
-  int exit_code = list.is_whole ? kDone : kPartial;
+  if (chosen.empty()) print_text(session, fmt::format("There is nothing to {}.\n", a.action));
+  int exit_code = list.is_complete ? kDone : kPartial;
   StatusLine line(session);
   for (std::size_t i = 0; i < chosen.size(); ++i) {
     ServiceJson& item = chosen[i];
-    line.draw(a.action + " " + format_count(i + 1) + " of " + format_count(chosen.size()));
+    line.draw(fmt::format("{} {} of {}", a.action, i + 1, chosen.size()));
     const auto verdict = co_await resolve_item(client, a, item);
     line.erase();
     if (verdict) {
       item["verdict"] = *verdict;
-      session.output().line(wants_json(session) ? item.dump()
-                                                : *verdict + "  " + text_of(item, "id"));
+      session.output().line(
+          wants_json(session) ? item.dump() : fmt::format("{}  {}", *verdict, text_of(item, "id")));
       continue;
     }
     if (verdict.error().code() == Code::cancelled) co_return std::unexpected(verdict.error());
@@ -134,23 +126,21 @@ Task<int> resolve_items(Session& session, ServiceClient& client, const ReviewArg
 Result<void> check_arguments(const ReviewArguments& a) {
   if (a.action == "list") {
     if (a.names.empty()) return {};
-    return fail(Error(Code::invalid_argument, "'list' does not accept a key")
-                    .with_hint("filter with --kind and --store"));
+    return usage_error("'list' does not accept a key", "filter with --kind and --store");
   }
   if (a.all == !a.names.empty()) {
-    return fail(
-        Error(Code::invalid_argument, "'" + a.action + "' needs either ids or keys, or --all")
-            .with_hint("godwit review lists the items"));
+    return usage_error(fmt::format("'{}' needs either ids or keys, or --all", a.action),
+                       "godwit review lists the items");
   }
   if (a.action != "drop") return {};
   return check_consent(a.yes, a.dry_run, "drop removes the selected items from all stores");
 }
 
-Task<int> run_review(Session& session, SharedReview a) {
-  GODWIT_CO_CHECK(check_arguments(*a));
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
-  if (a->action == "list") co_return co_await list_review(session, client, *a);
-  co_return co_await resolve_items(session, client, *a);
+Task<int> run_review(Session& session, const ReviewArguments& a) {
+  GODWIT_CO_CHECK(check_arguments(a));
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
+  if (a.action == "list") co_return co_await list_review(session, client, a);
+  co_return co_await resolve_items(session, client, a);
 }
 
 }  // namespace
@@ -162,7 +152,7 @@ void add_review_command(CLI::App& app, ChosenCommand& chosen) {
       &run_review);
   std::vector<std::string> actions = enum_names<ReviewAction>();
   actions.insert(actions.begin(), "list");
-  command.add_option("ACTION", a->action, "list, retry, restore, drop")
+  command.add_option("ACTION", a->action, "list (default), retry, restore or drop")
       ->check(CLI::IsMember(actions));
   command.add_option("ITEMS", a->names, "item IDs as printed by list, or keys");
   command.add_flag("--all", a->all, "instead of ITEMS: all items to which the action applies");

@@ -1,22 +1,25 @@
 #include "cli/review_view.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <map>
 #include <set>
 
 #include "base/bytes.h"
+#include "cli/exit_code.h"
 #include "cli/json_fields.h"
 
 namespace godwit::cli {
 namespace {
 
-bool is_of(const ServiceJson& item, ReviewKind kind) { return item["kind"] == to_string(kind); }
+bool has_kind(const ServiceJson& item, ReviewKind kind) { return item["kind"] == to_string(kind); }
 
-bool takes(const ServiceJson& item, ReviewAction action) {
-  return is_of(item, ReviewKind::dead_letter) == (action == ReviewAction::retry);
+bool supports(const ServiceJson& item, ReviewAction action) {
+  return has_kind(item, ReviewKind::dead_letter) == (action == ReviewAction::retry);
 }
 
-const char* choices_for(ReviewKind kind) {
+const char* actions_help(ReviewKind kind) {
   switch (kind) {
     case ReviewKind::conflict:
       return "conflict:     `review restore` makes this version current, `review drop` removes "
@@ -42,17 +45,15 @@ Result<void> check_choice(const ServiceJson& chosen, ReviewAction action) {
   std::map<std::string, std::string> losers;  // IDs of losing versions, by key
   for (const ServiceJson& item : chosen) {
     if (item["kind"] != chosen.front()["kind"]) {
-      return fail(
-          Error(Code::invalid_argument, "the selection contains both conflicts and removals")
-              .with_hint("add --kind conflict or --kind removal"));
+      return usage_error("the selection contains both conflicts and removals",
+                         "add --kind conflict or --kind removal");
     }
-    if (action != ReviewAction::restore || !is_of(item, ReviewKind::conflict)) continue;
+    if (action != ReviewAction::restore || !has_kind(item, ReviewKind::conflict)) continue;
     const auto [first, is_new] = losers.emplace(item.value("key", ""), item.value("id", ""));
     if (is_new) continue;
-    return fail(
-        Error(Code::invalid_argument, "several versions of '" + first->first + "' lost a conflict")
-            .with_hint("select a version by ID, such as " + first->second + " or " +
-                       item.value("id", "")));
+    return usage_error(fmt::format("several versions of '{}' lost a conflict", first->first),
+                       fmt::format("select a version by ID, such as {} or {}", first->second,
+                                   item.value("id", "")));
   }
   return {};
 }
@@ -71,8 +72,8 @@ std::string review_view(const ServiceJson& items) {
   std::string text = table(rows) + "\n";
   for (const ReviewKind kind :
        {ReviewKind::conflict, ReviewKind::dead_letter, ReviewKind::removal}) {
-    const auto is_such = [kind](const ServiceJson& item) { return is_of(item, kind); };
-    if (std::ranges::any_of(items, is_such)) text += choices_for(kind);
+    const auto matches = [kind](const ServiceJson& item) { return has_kind(item, kind); };
+    if (std::ranges::any_of(items, matches)) text += actions_help(kind);
   }
   return text;
 }
@@ -86,21 +87,20 @@ Result<ServiceJson> choose_items(const ServiceJson& items, ReviewAction action,
   for (const ServiceJson& item : items) {
     const std::string id = item.value("id", "");
     const std::string key = item.value("key", "");
-    if (wanted.contains(id) && !takes(item, action)) {
-      return fail(
-          Error(Code::invalid_argument, "'" + verb + "' does not apply to " + id)
-              .with_hint(action == ReviewAction::retry ? "use restore or drop" : "use retry"));
+    if (wanted.contains(id) && !supports(item, action)) {
+      return usage_error(fmt::format("'{}' does not apply to {}", verb, id),
+                         action == ReviewAction::retry ? "use restore or drop" : "use retry");
     }
     const bool is_named = names.empty() || wanted.contains(id) || wanted.contains(key);
-    if (!is_named || !takes(item, action)) continue;
+    if (!is_named || !supports(item, action)) continue;
     unmatched.erase(id);
     unmatched.erase(key);
     chosen.push_back(item);
   }
   if (!unmatched.empty()) {
-    return fail(
-        Error(Code::not_found, "there is nothing to " + verb + " at '" + *unmatched.begin() + "'")
-            .with_hint("godwit review lists the items"));
+    return fail(Error(Code::not_found,
+                      fmt::format("there is nothing to {} at '{}'", verb, *unmatched.begin()))
+                    .with_hint("godwit review lists the items"));
   }
   GODWIT_CHECK(check_choice(chosen, action));
   return chosen;
@@ -113,10 +113,8 @@ std::string versions_view(const ServiceJson& versions) {
                     text_of(version, "written"),
                     version.contains("replaced") ? text_of(version, "replaced") : "(current)"});
   }
-  const bool is_removed =
-      !versions.empty() && std::ranges::all_of(versions, [](const ServiceJson& each) {
-        return each.contains("replaced");
-      });
+  const auto is_replaced = [](const ServiceJson& version) { return version.contains("replaced"); };
+  const bool is_removed = !versions.empty() && std::ranges::all_of(versions, is_replaced);
   return table(rows) + (is_removed ? "The key was removed and has no current version.\n" : "");
 }
 
@@ -134,21 +132,22 @@ void RestoreCounts::add(const ServiceJson& step) {
 std::string step_view(const ServiceJson& step, const RestoreCounts& counts) {
   const std::string action = text_of(step, "action");
   const std::string key = "  " + text_of(step, "key");
-  if (step.contains("error")) return "FAILED to " + action + key + ": " + text_of(step, "error");
+  if (step.contains("error"))
+    return fmt::format("FAILED to {}{}: {}", action, key, text_of(step, "error"));
   std::string text = (counts.dry_run ? "would " + action : action + "d") + key;
   if (!step.contains("version")) return text;
   const ServiceJson& version = step["version"];
-  return text + "  (" + format_bytes(count_of(version, "size")) + ", written " +
-         text_of(version, "written") + ")";
+  return fmt::format("{}  ({}, written {})", text, format_bytes(count_of(version, "size")),
+                     text_of(version, "written"));
 }
 
 std::string restore_view(const RestoreCounts& counts) {
-  std::string text = (counts.dry_run ? "would restore " : "restored ") +
-                     counted(counts.restored, "object") + " (" + format_bytes(counts.bytes) + ")";
+  std::string text = fmt::format("{}{} ({})", counts.dry_run ? "would restore " : "restored ",
+                                 counted(counts.restored, "object"), format_bytes(counts.bytes));
   if (!counts.at.empty()) text += " as of " + counts.at;
   if (counts.removed > 0)
-    text += (counts.dry_run ? ", would remove " : ", removed ") + format_count(counts.removed);
-  if (counts.failed > 0) text += ", " + format_count(counts.failed) + " FAILED";
+    text += (counts.dry_run ? ", would remove " : ", removed ") + std::to_string(counts.removed);
+  if (counts.failed > 0) text += fmt::format(", {} FAILED", counts.failed);
   return text;
 }
 

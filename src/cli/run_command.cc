@@ -10,15 +10,17 @@ void add_run_command(CLI::App& app, RunRequest& request) {
   command.add_option("--set", request.settings,
                      "SECTION.KEY=VALUE for [node], [api] or [log]; overrides the file and the "
                      "environment; may be repeated");
-  command.footer(
-      "\nOn SIGTERM or SIGINT, the daemon stops when all targets have caught up or `drain` of "
-      "[node]\nhas elapsed. Remaining work resumes at the next start. SIGHUP reloads the "
-      "configuration.\n\nExit codes: 0 stopped, 2 invalid configuration, 4 could not start, 5 "
-      "another process or node\nholds the port, the data_dir or the group. Do not restart "
-      "automatically after 5: this daemon\n"
-      "would take over when the other restarts.\n\n"
-      "Examples:\n  godwit run -c /etc/godwit/godwit.toml\n"
-      "  godwit run --set api.listen=127.0.0.1:8080 --set log.level=debug");
+  command.footer(R"(
+On SIGTERM or SIGINT, the daemon stops when all targets have caught up or `drain` of [node]
+has elapsed. Remaining work resumes at the next start. SIGHUP reloads the configuration.
+
+Exit codes: 0 stopped, 2 invalid configuration, 4 could not start, 5 another process or node
+holds the port, the data_dir or the group. Do not restart automatically after 5: this daemon
+would take over when the other restarts.
+
+Examples:
+  godwit run -c /etc/godwit/godwit.toml
+  godwit run --set api.listen=127.0.0.1:8080 --set log.level=debug)");
   command.callback([&request] { request.chosen = true; });
 }
 

@@ -1,5 +1,7 @@
 #include "cli/service_client.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "http/calls.h"
@@ -12,8 +14,9 @@ namespace {
 constexpr Bytes kMaxResponseSize = 64 * kMiB;
 constexpr Bytes kMaxTokenSize = 64 * kKiB;
 
+/// Returns the enumerator up to `last` with this name, or `fallback`.
 template <class E>
-E named(const std::string& name, E last, E fallback) {
+E enum_from_name(const std::string& name, E last, E fallback) {
   for (int i = 0; i <= static_cast<int>(last); ++i) {
     if (to_string(static_cast<E>(i)) == name) return static_cast<E>(i);
   }
@@ -21,18 +24,18 @@ E named(const std::string& name, E last, E fallback) {
 }
 
 /// Converts an error response to an Error.
-Error error_of(unsigned status, const ServiceClient::Json& answer) {
-  if (!answer.is_object()) {
-    Error error(Code::corrupted, "HTTP " + std::to_string(status) + " without a godwit error body");
+Error error_of(unsigned status, const ServiceClient::Json& reply) {
+  if (!reply.is_object()) {
+    Error error(Code::corrupted, fmt::format("HTTP {} without a godwit error body", status));
     return std::move(error).with_hint("check that --api points to a godwit daemon");
   }
-  const auto text = [&answer](const char* name) { return answer.value(name, ""); };
-  Error error(named(text("code"), Code::internal, Code::internal), text("message"));
+  const auto text = [&reply](const char* name) { return reply.value(name, ""); };
+  Error error(enum_from_name(text("code"), Code::internal, Code::internal), text("message"));
   // Replace the API's hint about the Authorization header with one for CLI users.
   const bool no_token = status == 401;
   return std::move(error)
-      .with(answer.value("retry", false) ? Retry::later : Retry::never)
-      .with(named(text("outcome"), Outcome::unknown, Outcome::not_applied))
+      .with(reply.value("retry", false) ? Retry::later : Retry::never)
+      .with(enum_from_name(text("outcome"), Outcome::unknown, Outcome::not_applied))
       .with_hint(no_token ? "set GODWIT_TOKEN or use --token-file" : text("hint"))
       .at({.region = text("region"),
            .store = text("store"),
@@ -49,8 +52,12 @@ Result<std::string> find_token(World& world, const std::string& file) {
 
 }  // namespace
 
+std::string url_encode(const std::string& text) {
+  return http::uri_encode(text, http::Slash::encode);
+}
+
 std::string group_path(const std::string& group, const std::string& rest) {
-  return "/api/v1/groups/" + http::uri_encode(group, http::Slash::encode) + rest;
+  return fmt::format("/api/v1/groups/{}{}", url_encode(group), rest);
 }
 
 Result<ServiceClient> ServiceClient::make(Session& session, const ServiceOptions& options) {
@@ -60,11 +67,7 @@ Result<ServiceClient> ServiceClient::make(Session& session, const ServiceOptions
   if (api.empty()) api = session.config().api;
   GODWIT_TRY(client.url_, http::parse_url(api));
   if (client.url_.target == "/") client.url_.target.clear();
-  const std::string& file = options.token_file;
-  const bool absolute = file.empty() || file.starts_with('/');
-  GODWIT_TRY(client.token_,
-             find_token(session.world(),
-                        absolute ? file : session.streams().working_directory + "/" + file));
+  GODWIT_TRY(client.token_, find_token(session.world(), session.absolute(options.token_file)));
   return client;
 }
 
@@ -85,30 +88,26 @@ Task<http::Response> ServiceClient::send(const ServiceCall& call) {
   }
   if (!token_.empty()) request.headers.set("Authorization", "Bearer " + token_);
   Context context = session_->context();
-  if (patience_) context = context.with_timeout(*patience_);
+  if (timeout_) context = context.with_timeout(*timeout_);
   auto response = co_await session_->client().send(context, request);
-  if (response) co_return response;
-  if (response.error().code() == Code::unavailable) {
-    co_return fail(std::move(response).error().with_hint(
-        "check that `godwit run` is running, or use --api for another address"));
-  }
-  co_return response;
+  if (response || response.error().code() != Code::unavailable) co_return response;
+  co_return fail(std::move(response).error().with_hint(
+      "check that `godwit run` is running, or use --api for another address"));
 }
 
-/// Converts a status of 300 or above to an error.
-Task<http::Response> ServiceClient::ask(const ServiceCall& call) {
-  session_->output().refused_request.clear();
+Task<http::Response> ServiceClient::open_response(const ServiceCall& call) {
+  session_->output().failed_request_id.clear();
   GODWIT_CO_TRY(http::Response response, co_await send(call));
   if (response.status < 300) co_return response;
   GODWIT_CO_TRY(const std::string text, co_await read_all(*response.body, kMaxResponseSize));
-  const Json answer = Json::parse(text, nullptr, false);
-  if (!answer.is_object()) co_return fail(error_of(response.status, answer));
-  session_->output().refused_request = answer.value("request_id", "");
-  co_return fail(error_of(response.status, answer.value("error", Json())));
+  const Json reply = Json::parse(text, nullptr, false);
+  if (!reply.is_object()) co_return fail(error_of(response.status, reply));
+  session_->output().failed_request_id = reply.value("request_id", "");
+  co_return fail(error_of(response.status, reply.value("error", Json())));
 }
 
 Task<ServiceClient::Json> ServiceClient::call(const ServiceCall& call) {
-  GODWIT_CO_TRY(http::Response response, co_await ask(call));
+  GODWIT_CO_TRY(http::Response response, co_await open_response(call));
   GODWIT_CO_TRY(const std::string text, co_await read_all(*response.body, kMaxResponseSize));
   if (text.empty()) co_return Json();
   Json json = Json::parse(text, nullptr, false);
@@ -116,23 +115,24 @@ Task<ServiceClient::Json> ServiceClient::call(const ServiceCall& call) {
   co_return json;
 }
 
+Task<ServiceClient::Json> ServiceClient::get(std::string path) {
+  const ServiceCall request{.path = std::move(path)};
+  co_return co_await call(request);
+}
+
 Task<http::Headers> ServiceClient::head(const std::string& path) {
   const ServiceCall call{.method = "HEAD", .path = path};
   GODWIT_CO_TRY(http::Response response, co_await send(call));
   if (response.status < 300) co_return std::move(response.headers);
-  co_return fail(Code::unavailable, "HTTP " + std::to_string(response.status) + " for " + path);
+  co_return fail(Code::unavailable, fmt::format("HTTP {} for {}", response.status, path));
 }
 
 Task<ServiceClient::Json> ServiceClient::groups() {
-  if (group_.empty()) {
-    const ServiceCall all{.path = "/api/v1/groups"};
-    GODWIT_CO_TRY(Json answer, co_await call(all));
-    co_return std::move(answer["groups"]);
-  }
-  const ServiceCall one{.path = group_path(group_, "")};
-  GODWIT_CO_TRY(Json answer, co_await call(one));
+  const std::string path = group_.empty() ? "/api/v1/groups" : group_path(group_, "");
+  GODWIT_CO_TRY(Json reply, co_await get(path));
+  if (group_.empty()) co_return std::move(reply["groups"]);
   Json list = Json::array();
-  list.push_back(std::move(answer));
+  list.push_back(std::move(reply));
   co_return list;
 }
 
@@ -141,34 +141,32 @@ Task<std::string> ServiceClient::group() {
   GODWIT_CO_TRY(const Json all, co_await groups());
   if (all.size() == 1) co_return all[0]["name"].get<std::string>();
   if (all.empty()) {
-    co_return fail(Error(Code::invalid_argument, "this daemon has no replication group")
-                       .with_hint("for PostgreSQL: godwit pg status NAME, godwit pg history NAME"));
+    co_return usage_error("this daemon has no replication group",
+                          "for PostgreSQL: godwit pg status NAME, godwit pg history NAME");
   }
-  std::string names;
-  for (const Json& each : all) {
-    names += (names.empty() ? "" : ", ") + each["name"].get<std::string>();
-  }
-  co_return fail(Error(Code::invalid_argument, "specify one of these groups: " + names)
-                     .with_hint("--group NAME"));
+  std::vector<std::string> names;
+  for (const Json& status : all) names.push_back(status["name"].get<std::string>());
+  co_return usage_error(fmt::format("specify one of these groups: {}", fmt::join(names, ", ")),
+                        "--group NAME");
 }
 
-Task<void> ServiceClient::follow(Followed followed,
-                                 const std::function<bool(const std::string&)>& take) {
-  std::string only = followed == Followed::no_writes ? "?writes=false" : "?writes=true";
-  if (!group_.empty()) only += "&group=" + http::uri_encode(group_, http::Slash::encode);
-  const ServiceCall events{.path = "/api/v1/events" + only};
-  GODWIT_CO_TRY(http::Response response, co_await ask(events));
+Task<void> ServiceClient::follow(EventFilter filter,
+                                 const std::function<bool(const std::string&)>& on_event) {
+  std::string query = filter == EventFilter::no_writes ? "?writes=false" : "?writes=true";
+  if (!group_.empty()) query += "&group=" + url_encode(group_);
+  const ServiceCall events{.path = "/api/v1/events" + query};
+  GODWIT_CO_TRY(http::Response response, co_await open_response(events));
   std::string lines;
   std::string piece(16 * kKiB, '\0');
   for (;;) {
-    const MutableByteSpan room = std::as_writable_bytes(std::span(piece));
-    GODWIT_CO_TRY(const std::size_t count, co_await response.body->read(room));
+    const MutableByteSpan buffer = std::as_writable_bytes(std::span(piece));
+    GODWIT_CO_TRY(const std::size_t count, co_await response.body->read(buffer));
     if (count == 0) co_return fail(Code::unavailable, "the daemon has stopped");
     lines.append(piece, 0, count);
     for (std::size_t end = lines.find('\n'); end != std::string::npos; end = lines.find('\n')) {
       const std::string line = lines.substr(0, end);
       lines.erase(0, end + 1);
-      if (line.starts_with("data: ") && !take(line.substr(6))) co_return Result<void>();
+      if (line.starts_with("data: ") && !on_event(line.substr(6))) co_return Result<void>();
     }
   }
 }

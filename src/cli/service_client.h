@@ -16,7 +16,8 @@ struct ServiceOptions {
   std::string group;       ///< empty: the daemon's only group
 };
 
-enum class Followed : std::uint8_t {
+/// Selects the events that `ServiceClient::follow` streams.
+enum class EventFilter : std::uint8_t {
   all,
   no_writes  ///< omits the per-write `write_replicated` events
 };
@@ -41,21 +42,23 @@ class ServiceClient {
   [[nodiscard]] static Result<ServiceClient> make(Session& session, const ServiceOptions& options);
 
   /// Sets a timeout for each subsequent call. By default only the command's timeout applies.
-  void set_patience(Duration patience) { patience_ = patience; }
+  void set_timeout(Duration timeout) { timeout_ = timeout; }
 
   /// Makes a call and returns the JSON response, or null if the body is empty.
   [[nodiscard]] Task<Json> call(const ServiceCall& call);
+  /// Like `call`, for a GET request.
+  [[nodiscard]] Task<Json> get(std::string path);
   /// Makes a call and returns the response while its body is still streaming.
-  [[nodiscard]] Task<http::Response> ask(const ServiceCall& call);
+  [[nodiscard]] Task<http::Response> open_response(const ServiceCall& call);
   /// Sends a HEAD request and returns the response headers.
   [[nodiscard]] Task<http::Headers> head(const std::string& path);
   /// Returns the status of the selected group, or of all groups if none is selected.
   [[nodiscard]] Task<Json> groups();
   /// Returns the name of the selected group, or of the daemon's only group.
   [[nodiscard]] Task<std::string> group();
-  /// Streams events to `take` until it returns false. Fails with unavailable if the daemon stops.
-  [[nodiscard]] Task<void> follow(Followed followed,
-                                  const std::function<bool(const std::string&)>& take);
+  /// Streams events to `on_event` until it returns false. Errors: unavailable if the daemon stops.
+  [[nodiscard]] Task<void> follow(EventFilter filter,
+                                  const std::function<bool(const std::string&)>& on_event);
 
  private:
   ServiceClient(Session& session, std::string group)
@@ -66,9 +69,11 @@ class ServiceClient {
   std::string group_;
   std::string token_;
   http::Url url_;
-  std::optional<Duration> patience_;
+  std::optional<Duration> timeout_;
 };
 
+/// Percent-encodes a path segment or a query value.
+[[nodiscard]] std::string url_encode(const std::string& text);
 /// Returns a group's API path with `rest` appended: "/api/v1/groups/NAME/review".
 [[nodiscard]] std::string group_path(const std::string& group, const std::string& rest);
 

@@ -1,30 +1,14 @@
 #pragma once
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <memory>
 #include <string>
 
-#include "cli/app.h"
+#include "cli/command.h"
 #include "cli/service_client.h"
-#include "http/url.h"
 
 // Helpers for the commands that call the daemon.
 namespace godwit::cli {
-
-inline void print(Session& session, const std::string& text) {
-  session.streams().out << text;
-  session.streams().out.flush();
-}
-
-[[nodiscard]] inline bool wants_json(Session& session) {
-  return session.output().format() == Format::json;
-}
-
-/// Returns the API path of a group's store.
-[[nodiscard]] inline std::string target_path(const std::string& group, const std::string& target) {
-  return group_path(group, "/targets/" + http::uri_encode(target, http::Slash::encode));
-}
 
 /// A progress line on the terminal, erased on destruction.
 class StatusLine {
@@ -50,19 +34,17 @@ class StatusLine {
   bool draws_;
 };
 
-/// Adds a subcommand that runs `runner`. `A` must have a member `ServiceOptions service`.
+/// Like `add_command`, but adds the options that locate the daemon. `A` must have a member
+/// `ServiceOptions service`.
 template <class A>
 CLI::App& add_service_command(CLI::App& app, ChosenCommand& chosen, const std::shared_ptr<A>& a,
                               const char* name, const char* help,
-                              Task<int> (*runner)(Session&, std::shared_ptr<A>)) {
-  CLI::App& command = *app.add_subcommand(name, help);
+                              Task<int> (*runner)(Session&, const A&)) {
+  CLI::App& command = add_command(app, chosen, a, name, help, runner);
   command.add_option("--api", a->service.api,
                      "URL of the daemon (default: $GODWIT_API, otherwise `listen` in godwit.toml)");
   command.add_option("--token-file", a->service.token_file,
                      "file that contains the API token (default: use $GODWIT_TOKEN)");
-  command.callback([&chosen, a, runner] {
-    chosen = [a, runner](Session& session) { return runner(session, a); };
-  });
   return command;
 }
 

@@ -1,3 +1,5 @@
+#include <fmt/format.h>
+
 #include "base/duration.h"
 #include "cli/json_fields.h"
 #include "cli/service_command.h"
@@ -16,8 +18,8 @@ struct ServiceArguments {
   ServiceOptions service;
   std::string action = "list";
   std::string target;
-  std::string most;
-  std::string patience;
+  std::string max_lag;
+  std::string timeout;
   std::string region;
   std::optional<std::uint32_t> priority;
   bool is_read_replica = false;
@@ -30,124 +32,107 @@ struct ServiceArguments {
   bool resume = false;
   bool history = false;
 };
-using SharedService = std::shared_ptr<ServiceArguments>;
 
-/// Prints each element as one line of JSON.
-void print_lines(Session& session, const ServiceJson& list) {
-  for (const ServiceJson& each : list) print(session, each.dump() + "\n");
+/// Like `print_list`, but colours the text on a terminal.
+void print_status(Session& session, const ServiceJson& groups, const std::string& text) {
+  const bool use_colors =
+      session.streams().out_is_terminal && !session.world().environment("NO_COLOR");
+  print_list(session, groups, use_colors ? colored(text) : text);
 }
 
-bool shows_colors(Session& session) {
-  return session.streams().out_is_terminal && !session.world().environment("NO_COLOR");
-}
-
-void show(Session& session, const ServiceJson& groups, const std::string& text) {
-  if (wants_json(session)) {
-    print_lines(session, groups);
-  } else {
-    print(session, shows_colors(session) ? colored(text) : text);
-  }
-}
-
-/// Returns the group `only`, or if that is empty, all groups followed by all PostgreSQL clusters.
-Task<ServiceJson> ask_all(ServiceClient& client, const std::string& only) {
+/// Returns the status of `only_group`, or if that is empty, of all groups and PostgreSQL clusters.
+Task<ServiceJson> fetch_status(ServiceClient& client, const std::string& only_group) {
   GODWIT_CO_TRY(ServiceJson all, co_await client.groups());
-  if (!only.empty()) co_return all;
-  const ServiceCall call{.path = "/api/v1/postgres"};
-  GODWIT_CO_TRY(const ServiceJson answer, co_await client.call(call));
-  for (const ServiceJson& cluster : answer["clusters"]) all.push_back(cluster);
+  if (!only_group.empty()) co_return all;
+  GODWIT_CO_TRY(const ServiceJson response, co_await client.get("/api/v1/postgres"));
+  for (const ServiceJson& cluster : response["clusters"]) all.push_back(cluster);
   co_return all;
 }
 
 /// Redraws the status until Ctrl-C. After the first response, an unreachable daemon is not fatal:
 /// the error is displayed with the last known status.
-Task<int> watch_status(Session& session, ServiceClient client, std::string only) {
-  client.set_patience(kRequestTimeout);
+Task<int> watch_status(Session& session, ServiceClient client, std::string only_group) {
+  client.set_timeout(kRequestTimeout);
   ServiceJson groups;
-  std::optional<WallTime> silent_since;
+  std::optional<WallTime> unreachable_since;
   for (;;) {
-    auto answer = co_await ask_all(client, only);
-    const bool ends = !answer && (groups.is_null() || answer.error().code() == Code::cancelled);
-    if (ends) co_return std::unexpected(std::move(answer).error());
+    auto response = co_await fetch_status(client, only_group);
+    const bool ends = !response && (groups.is_null() || response.error().code() == Code::cancelled);
+    if (ends) co_return std::unexpected(std::move(response).error());
     if (session.streams().terminal_width > 0) print(session, "\x1b[H\x1b[2J");
-    if (answer) {
-      silent_since.reset();
-      groups = *std::move(answer);
-      show(session, groups, status_view(groups).text);
+    if (response) {
+      unreachable_since.reset();
+      groups = *std::move(response);
+      print_status(session, groups, status_view(groups).text);
     } else {
-      if (!silent_since) silent_since = session.world().wall_now();
-      const std::string error = answer.error().to_string();
-      const ServiceJson line{{{"no_answer_since", format_time(*silent_since)}, {"error", error}}};
-      show(session, line, unreachable_view(groups, *silent_since, error));
+      if (!unreachable_since) unreachable_since = session.world().wall_now();
+      const std::string error = response.error().to_string();
+      const ServiceJson line{
+          {{"no_answer_since", format_time(*unreachable_since)}, {"error", error}}};
+      print_status(session, line, unreachable_view(groups, *unreachable_since, error));
     }
-    GODWIT_CO_CHECK(co_await session.context().sleep(silent_since ? kRetry : kRedraw));
+    GODWIT_CO_CHECK(co_await session.context().sleep(unreachable_since ? kRetry : kRedraw));
   }
 }
 
-Task<int> run_status(Session& session, SharedService a) {
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
-  if (a->watch) co_return co_await watch_status(session, std::move(client), a->service.group);
-  GODWIT_CO_TRY(const ServiceJson groups, co_await ask_all(client, a->service.group));
+Task<int> run_status(Session& session, const ServiceArguments& a) {
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
+  if (a.watch) co_return co_await watch_status(session, std::move(client), a.service.group);
+  GODWIT_CO_TRY(const ServiceJson groups, co_await fetch_status(client, a.service.group));
   const StatusView view = status_view(groups);
-  show(session, groups, view.text);
+  print_status(session, groups, view.text);
   co_return view.attention.empty() ? kDone : kDifferences;
 }
 
-Task<int> run_lag(Session& session, SharedService a) {
-  Duration most = Duration::max();
-  if (!a->most.empty()) {
-    GODWIT_CO_TRY(most, parse_duration(a->most));
+Task<int> run_lag(Session& session, const ServiceArguments& a) {
+  std::optional<Duration> max_lag;
+  if (!a.max_lag.empty()) {
+    GODWIT_CO_TRY(max_lag, parse_duration(a.max_lag));
   }
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
   GODWIT_CO_TRY(const ServiceJson groups, co_await client.groups());
-  show(session, groups, lag_view(groups));
-  const std::chrono::duration<double, std::milli> longest(longest_lag_ms(groups));
-  co_return longest > most ? kDifferences : kDone;
+  print_status(session, groups, lag_view(groups));
+  co_return !max_lag || is_lag_within(groups, *max_lag) ? kDone : kDifferences;
 }
 
-Task<int> run_queue(Session& session, SharedService a) {
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
+Task<int> run_queue(Session& session, const ServiceArguments& a) {
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
   GODWIT_CO_TRY(const ServiceJson groups, co_await client.groups());
-  show(session, groups, queue_view(groups));
+  print_status(session, groups, queue_view(groups));
   co_return kDone;
 }
 
 /// Adds a target, which must be a store in the daemon's config.
-Task<int> add_target(Session& session, SharedService a) {
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
-  GODWIT_CO_TRY(const std::string group, co_await client.group());
+Task<int> add_target(Session& session, ServiceClient& client, const std::string& group,
+                     const ServiceArguments& a) {
   ServiceCall call{.method = "POST", .path = group_path(group, "/targets")};
-  call.body["store"] = a->target;
-  if (!a->region.empty()) call.body["region"] = a->region;
-  if (a->priority) call.body["priority"] = *a->priority;
-  if (a->is_read_replica) call.body["is_read_replica"] = true;
+  call.body["store"] = a.target;
+  if (!a.region.empty()) call.body["region"] = a.region;
+  if (a.priority) call.body["priority"] = *a.priority;
+  if (a.is_read_replica) call.body["is_read_replica"] = true;
   GODWIT_CO_TRY(const ServiceJson done, co_await client.call(call));
-  print(session, (wants_json(session) ? done.dump() : done.value("note", "")) + "\n");
+  print_result(session, done, done.value("note", "") + "\n");
   co_return kDone;
 }
 
-Result<void> need_target(const ServiceArguments& a) {
-  if (!a.target.empty()) return {};
-  return fail(Error(Code::invalid_argument, "'" + a.action + "' needs a target")
-                  .with_hint("godwit status lists the targets"));
-}
-
-Task<int> run_targets(Session& session, SharedService a) {
-  if (a->action == "list") co_return co_await run_status(session, a);
-  GODWIT_CO_CHECK(need_target(*a));
-  if (a->action == "add") co_return co_await add_target(session, a);
-  if (a->action == "remove" && !a->yes) {
-    co_return fail(
-        Error(Code::invalid_argument, "removing " + a->target + " discards its queued writes")
-            .with_hint("add --yes to confirm"));
+Task<int> run_targets(Session& session, const ServiceArguments& a) {
+  if (a.action == "list") co_return co_await run_status(session, a);
+  if (a.target.empty()) {
+    co_return usage_error(fmt::format("'{}' needs a target", a.action),
+                          "godwit status lists the targets");
   }
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
+  if (a.action == "remove" && !a.yes) {
+    co_return usage_error(fmt::format("removing {} discards its queued writes", a.target),
+                          "add --yes to confirm");
+  }
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
   GODWIT_CO_TRY(const std::string group, co_await client.group());
-  ServiceCall call{.method = "POST", .path = target_path(group, a->target)};
-  if (a->action == "remove") {
+  if (a.action == "add") co_return co_await add_target(session, client, group, a);
+  ServiceCall call{.method = "POST", .path = group_path(group, "/targets/" + url_encode(a.target))};
+  if (a.action == "remove") {
     call.method = "DELETE";
   } else {
-    call.path += "/" + a->action;
+    call.path += "/" + a.action;
   }
   GODWIT_CO_CHECK(co_await client.call(call));
   co_return kDone;
@@ -160,105 +145,89 @@ void print_event(Session& session, const std::string& data) {
 }
 
 /// Reports that the daemon is unreachable and waits until it responds again.
-Task<void> wait_for_daemon(Session& session, ServiceClient client, std::string why) {
+Task<void> wait_for_daemon(Session& session, ServiceClient client, std::string cause) {
   const std::string since = format_time(session.world().wall_now());
-  const ServiceJson line{{"no_answer_since", since}, {"error", why}};
-  print(session,
-        (wants_json(session) ? line.dump() : "NO ANSWER  since " + since + ": " + why) + "\n");
-  client.set_patience(kRequestTimeout);
-  for (bool answers = false; !answers;) {
+  const ServiceJson line{{"no_answer_since", since}, {"error", cause}};
+  print_result(session, line, fmt::format("NO ANSWER  since {}: {}\n", since, cause));
+  client.set_timeout(kRequestTimeout);
+  for (;;) {
     GODWIT_CO_CHECK(co_await session.context().sleep(kRetry));
-    const auto answer = co_await client.groups();
-    answers = answer.has_value();
+    const auto groups = co_await client.groups();
+    if (groups) break;
   }
-  if (!wants_json(session)) print(session, "The daemon is reachable again.\n");
+  print_text(session, "The daemon is reachable again.\n");
   co_return Result<void>();
 }
 
 /// Prints events until Ctrl-C or until stdout closes. Reconnects if the daemon goes away.
-Task<int> follow_events(Session& session, ServiceClient client, Followed followed) {
-  const std::function<bool(const std::string&)> take = [&session](const std::string& data) {
+Task<int> follow_events(Session& session, ServiceClient client, EventFilter filter) {
+  const std::function<bool(const std::string&)> on_event = [&session](const std::string& data) {
     print_event(session, data);
     return session.streams().out.good();
   };
   GODWIT_CO_CHECK(co_await client.groups());
   for (;;) {
-    const auto ended = co_await client.follow(followed, take);
+    const auto ended = co_await client.follow(filter, on_event);
     if (ended) co_return kDone;
     if (ended.error().code() == Code::cancelled) co_return std::unexpected(ended.error());
     GODWIT_CO_CHECK(co_await wait_for_daemon(session, client, ended.error().to_string()));
   }
 }
 
-Task<int> run_events(Session& session, SharedService a) {
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
-  if (a->follow) {
-    const Followed followed = a->no_writes ? Followed::no_writes : Followed::all;
-    co_return co_await follow_events(session, std::move(client), followed);
+Task<int> run_events(Session& session, const ServiceArguments& a) {
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
+  if (a.follow) {
+    const EventFilter filter = a.no_writes ? EventFilter::no_writes : EventFilter::all;
+    co_return co_await follow_events(session, std::move(client), filter);
   }
   GODWIT_CO_TRY(const std::string group, co_await client.group());
-  const ServiceCall call{.path =
-                             group_path(group, a->no_writes ? "/events?writes=false" : "/events")};
-  GODWIT_CO_TRY(const ServiceJson found, co_await client.call(call));
+  const std::string path = group_path(group, a.no_writes ? "/events?writes=false" : "/events");
+  GODWIT_CO_TRY(const ServiceJson found, co_await client.get(path));
   for (const ServiceJson& event : found["events"]) print_event(session, event.dump());
   co_return kDone;
 }
 
 /// Prints the recorded changes of primary and failed failovers.
 Task<int> print_moves(Session& session, ServiceClient& client, const std::string& group) {
-  const ServiceCall call{.path = group_path(group, "/events?writes=false")};
-  GODWIT_CO_TRY(const ServiceJson found, co_await client.call(call));
+  const std::string path = group_path(group, "/events?writes=false");
+  GODWIT_CO_TRY(const ServiceJson found, co_await client.get(path));
   for (const ServiceJson& event : list_of(found, "events")) {
     if (is_move(event)) print_event(session, event.dump());
   }
   co_return kDone;
 }
 
+/// Pauses or resumes automatic failover. `verb` is "pause" or "resume".
 Task<int> set_failover(Session& session, ServiceClient& client, const std::string& group,
                        const std::string& verb) {
   const ServiceCall call{.method = "POST", .path = group_path(group, "/failover/" + verb)};
   GODWIT_CO_CHECK(co_await client.call(call));
   print(session, verb == "pause"
                      ? "Automatic failover is paused until --resume, even if the primary fails.\n"
-                     : "Automatic failover is resumed, if the configuration "
-                       "enables it.\n");
+                     : "Automatic failover is resumed, if the configuration enables it.\n");
   co_return kDone;
 }
 
 /// Runs a failover, switchover or failback: always a dry run first, then the real move with --yes.
-Task<int> run_move(Session& session, SharedService a) {
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
+Task<int> run_move(Session& session, const ServiceArguments& a) {
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
   GODWIT_CO_TRY(const std::string group, co_await client.group());
-  if (a->history) co_return co_await print_moves(session, client, group);
-  if (a->pause) co_return co_await set_failover(session, client, group, "pause");
-  if (a->resume) co_return co_await set_failover(session, client, group, "resume");
-  ServiceCall call{.method = "POST", .path = group_path(group, "/" + a->action)};
-  call.body["dry_run"] = true;
-  if (!a->target.empty()) call.body["to"] = a->target;
-  if (!a->patience.empty()) call.body["patience"] = a->patience;
-  const ServiceCall look{.path = group_path(group, "")};
-  GODWIT_CO_TRY(const ServiceJson before, co_await client.call(look));
-  const bool wanted = a->yes && !a->dry_run;
+  if (a.history) co_return co_await print_moves(session, client, group);
+  if (a.pause) co_return co_await set_failover(session, client, group, "pause");
+  if (a.resume) co_return co_await set_failover(session, client, group, "resume");
+  ServiceCall call{.method = "POST", .path = group_path(group, "/" + a.action)};
+  if (!a.target.empty()) call.body["to"] = a.target;
+  if (!a.timeout.empty()) call.body["patience"] = a.timeout;
+  GODWIT_CO_TRY(const ServiceJson before, co_await client.get(group_path(group, "")));
+  const bool is_confirmed = a.yes && !a.dry_run;
   for (const bool dry : {true, false}) {
     call.body["dry_run"] = dry;
     GODWIT_CO_TRY(const ServiceJson report, co_await client.call(call));
-    print(session, wants_json(session) ? report.dump() + "\n" : move_view(report, before));
-    if (!wanted) break;
+    print_result(session, report, move_view(report, before));
+    if (!is_confirmed) break;
   }
-  if (!wanted)
-    print(session, wants_json(session) ? "" : "Nothing has changed; add --yes to proceed.\n");
+  if (!is_confirmed) print_text(session, "Nothing has changed; add --yes to proceed.\n");
   co_return kDone;
-}
-
-void add_group_option(CLI::App& command, const SharedService& a, const char* help) {
-  command.add_option("--group", a->service.group, help);
-}
-
-void add_action(CLI::App& command, const SharedService& a,
-                const std::vector<std::string>& actions) {
-  std::string help;
-  for (const std::string& action : actions) help += (help.empty() ? "" : ", ") + action;
-  command.add_option("ACTION", a->action, help)->check(CLI::IsMember(actions));
 }
 
 void add_views(CLI::App& app, ChosenCommand& chosen) {
@@ -279,7 +248,7 @@ void add_views(CLI::App& app, ChosenCommand& chosen) {
   CLI::App& lag = add_service_command(app, chosen, a, "lag",
                                       "print the replication lag of each target", &run_lag);
   lag.add_option("GROUP", a->service.group, "group name (default: all groups)");
-  lag.add_option("--max", a->most,
+  lag.add_option("--max", a->max_lag,
                  "exit with 1 if a target's lag exceeds this duration, such as 5m");
   lag.footer("\nExamples:\n  godwit lag\n  godwit lag --max 5m backups || page-somebody");
 
@@ -292,8 +261,8 @@ void add_views(CLI::App& app, ChosenCommand& chosen) {
   a = std::make_shared<ServiceArguments>();
   CLI::App& events =
       add_service_command(app, chosen, a, "events", "print the events of a group", &run_events);
-  add_group_option(events, a,
-                   "group name (default: all groups with --follow, otherwise the only group)");
+  events.add_option("--group", a->service.group,
+                    "group name (default: all groups with --follow, otherwise the only group)");
   events.add_flag("-f,--follow", a->follow,
                   "stream new events until Ctrl-C, reconnecting if necessary");
   events.add_flag("--no-writes", a->no_writes,
@@ -305,10 +274,11 @@ void add_targets(CLI::App& app, ChosenCommand& chosen) {
   auto a = std::make_shared<ServiceArguments>();
   CLI::App& targets = add_service_command(
       app, chosen, a, "targets", "list, pause, resume, add or remove targets", &run_targets);
-  add_action(targets, a, {"list", "pause", "resume", "add", "remove"});
+  targets.add_option("ACTION", a->action, "list (default), pause, resume, add or remove")
+      ->check(CLI::IsMember({"list", "pause", "resume", "add", "remove"}));
   targets.add_option("TARGET", a->target,
                      "target name; with add: a store in the daemon's configuration");
-  add_group_option(targets, a, "group name (default: the only group)");
+  targets.add_option("--group", a->service.group, "group name (default: the only group)");
   targets.add_option("--region", a->region,
                      "with add: region of the target (default: as configured)");
   targets.add_option("--priority", a->priority,
@@ -325,17 +295,14 @@ void add_targets(CLI::App& app, ChosenCommand& chosen) {
 }
 
 void add_moves(CLI::App& app, ChosenCommand& chosen) {
-  struct Move {
-    const char* name;
-    const char* help;
-  };
-  for (const Move& move : {Move{"failover", "promote a target while the primary is unreachable"},
-                           Move{"switchover", "promote a target after it has caught up"},
-                           Move{"failback", "switch back to the configured primary"}}) {
+  const std::pair<std::string, const char*> moves[] = {
+      {"failover", "promote a target while the primary is unreachable"},
+      {"switchover", "promote a target after it has caught up"},
+      {"failback", "switch back to the configured primary"}};
+  for (const auto& [name, help] : moves) {
     const auto a = std::make_shared<ServiceArguments>();
-    a->action = move.name;
-    CLI::App& command = add_service_command(app, chosen, a, move.name, move.help, &run_move);
-    const std::string name = move.name;
+    a->action = name;
+    CLI::App& command = add_service_command(app, chosen, a, name.c_str(), help, &run_move);
     if (name != "failback") {
       command.add_option("TARGET", a->target, "target to promote (default: the best candidate)");
     }
@@ -349,13 +316,15 @@ void add_moves(CLI::App& app, ChosenCommand& chosen) {
       pause->excludes(resume)->excludes(history);
       resume->excludes(history);
     }
-    add_group_option(command, a, "group name (default: the only group)");
-    command.add_option("--patience", a->patience,
+    command.add_option("--group", a->service.group, "group name (default: the only group)");
+    command.add_option("--patience", a->timeout,
                        "maximum time to wait for the new primary, such as 30s");
     command.add_flag("--yes", a->yes, "execute the plan (default: only print it)");
     command.add_flag("-n,--dry-run", a->dry_run, "only print the plan, even with --yes");
-    command.footer("\nThe plan is always printed first, even with --yes.\n\nExamples:\n  godwit " +
-                   name + "\n  godwit " + name + " --group backups --yes");
+    command.footer(
+        fmt::format("\nThe plan is always printed first, even with --yes.\n\n"
+                    "Examples:\n  godwit {0}\n  godwit {0} --group backups --yes",
+                    name));
   }
 }
 

@@ -1,9 +1,10 @@
 #include "cli/service_view.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <ranges>
 
-#include "base/duration.h"
 #include "cli/json_fields.h"
 #include "cli/output.h"
 
@@ -19,8 +20,8 @@ const ServiceJson& targets_of(const ServiceJson& group) { return list_of(group, 
 void add_attention(const ServiceJson& group, StatusView& view) {
   for (const ServiceJson& each : list_of(group, "attention")) {
     const std::string target = text_of(each, "target");
-    std::string line = text_of(group, "name") + ": " + target + (target.empty() ? "" : " ");
-    line += text_of(each, "message");
+    std::string line = fmt::format("{}: {}{}", text_of(group, "name"),
+                                   target.empty() ? "" : target + " ", text_of(each, "message"));
     const std::string todo = text_of(each, "todo");
     if (!todo.empty()) line += "\n           do: " + todo;
     view.attention.push_back(std::move(line));
@@ -31,35 +32,35 @@ void add_attention(const ServiceJson& group, StatusView& view) {
 std::string quorums_of(const ServiceJson& group) {
   const std::uint64_t write = count_of(group, "write_quorum");
   const std::uint64_t read = count_of(group, "read_quorum");
-  std::string text = "any of " + counted(targets_of(group).size(), "store") + " accepts writes";
-  if (write > 1) text += "; " + format_count(write) + " must acknowledge a write";
-  if (read > 1) text += "; " + format_count(read) + " must respond to a read";
+  std::string text =
+      fmt::format("any of {} accepts writes", counted(targets_of(group).size(), "store"));
+  if (write > 1) text += fmt::format("; {} must acknowledge a write", write);
+  if (read > 1) text += fmt::format("; {} must respond to a read", read);
   return text;
 }
 
-/// Returns "unknown" if the field is null, otherwise `text`.
-std::string unless_unknown(const ServiceJson& target, const char* name, std::string text) {
-  const auto found = target.find(name);
-  return found != target.end() && found->is_null() ? "unknown" : std::move(text);
+/// Returns true if the field is null, which is how the daemon reports an unknown value.
+bool is_unknown(const ServiceJson& target, const char* name) {
+  return target.contains(name) && target[name].is_null();
 }
 
 std::string lag_of(const ServiceJson& target) {
-  return unless_unknown(target, "lag_ms", duration_of(target, "lag_ms"));
+  return is_unknown(target, "lag_ms") ? "unknown" : duration_of(target, "lag_ms");
 }
 
 std::string tasks_of(const ServiceJson& target) {
-  return unless_unknown(target, "tasks", format_count(count_of(target, "tasks")));
+  return is_unknown(target, "tasks") ? "unknown" : count_text(target, "tasks");
 }
 
 /// Describes the last failover and how to fail back. Returns "" if there has been no failover.
 std::string failover_text(const ServiceJson& group) {
   const std::string when = text_of(group, "last_failover");
   if (when.empty()) return "";
-  const std::string home = text_of(group, "configured_primary");
+  const std::string configured = text_of(group, "configured_primary");
   std::string text = "  last failover: " + when;
-  if (home != text_of(group, "primary")) {
-    text += "; `godwit failback --group " + text_of(group, "name") +
-            "` moves the primary back to " + home;
+  if (configured != text_of(group, "primary")) {
+    text += fmt::format("; `godwit failback --group {}` moves the primary back to {}",
+                        text_of(group, "name"), configured);
   }
   return text + "\n";
 }
@@ -68,21 +69,22 @@ std::string group_text(const ServiceJson& group) {
   const std::string name = text_of(group, "name");
   if (!group.value("open", true)) return name + ": not open\n";
   const std::string topology = text_of(group, "topology");
-  const bool all_write = topology == "multi_primary" || topology == "leaderless";
-  std::string text = name + ": primary " + text_of(group, "primary") + " (" +
-                     text_of(group, "primary_health") + "), epoch " +
-                     format_count(count_of(group, "epoch")) + "\n";
-  if (all_write) text = name + ": " + quorums_of(group) + "\n";
+  const bool has_no_primary = topology == "multi_primary" || topology == "leaderless";
+  std::string text = fmt::format("{}: primary {} ({}), epoch {}\n", name, text_of(group, "primary"),
+                                 text_of(group, "primary_health"), count_of(group, "epoch"));
+  if (has_no_primary) text = fmt::format("{}: {}\n", name, quorums_of(group));
   text += failover_text(group);
   if (const auto in_doubt = count_of(group, "in_doubt"); in_doubt > 0) {
-    text += "  " + format_count(in_doubt) + " in-doubt writes are being resolved\n";
+    text += fmt::format("  {} in-doubt writes are being resolved\n", in_doubt);
   }
   if (const auto written = count_of(group, "being_written"); written > 0) {
-    text += "  external tools are writing " + counted(written, "object") +
-            "; each is imported when it stops changing\n";
+    text +=
+        fmt::format("  external tools are writing {}; each is imported when it stops changing\n",
+                    counted(written, "object"));
   }
-  std::vector<std::vector<std::string>> rows = {{all_write ? "STORE" : "TARGET", "REGION", "HEALTH",
-                                                 "STATE", "LAG", "QUEUE", "LAST COMPARED", ""}};
+  std::vector<std::vector<std::string>> rows = {{has_no_primary ? "STORE" : "TARGET", "REGION",
+                                                 "HEALTH", "STATE", "LAG", "QUEUE", "LAST COMPARED",
+                                                 ""}};
   for (const ServiceJson& target : targets_of(group)) {
     rows.push_back({text_of(target, "name"), text_of(target, "region"), text_of(target, "health"),
                     text_of(target, "state"), lag_of(target), tasks_of(target),
@@ -92,7 +94,7 @@ std::string group_text(const ServiceJson& group) {
   const auto was_compared = [](const ServiceJson& each) {
     return each.contains("last_comparison");
   };
-  if (all_write && std::ranges::none_of(targets_of(group), was_compared)) {
+  if (has_no_primary && std::ranges::none_of(targets_of(group), was_compared)) {
     constexpr std::ptrdiff_t kCompared = 6;
     for (auto& row : rows) row.erase(row.begin() + kCompared);
   }
@@ -102,8 +104,8 @@ std::string group_text(const ServiceJson& group) {
 /// Formats a PostgreSQL cluster.
 std::string cluster_text(const ServiceJson& cluster) {
   const std::string leader = text_of(cluster, "leader");
-  std::string text = text_of(cluster, "name") + ": PostgreSQL, " +
-                     (leader.empty() ? "no leader" : "leader " + leader) + "\n";
+  std::string text = fmt::format("{}: PostgreSQL, {}\n", text_of(cluster, "name"),
+                                 leader.empty() ? "no leader" : "leader " + leader);
   std::vector<std::vector<std::string>> rows = {{"SERVER", "ROLE", "HEALTH", "LAG"}};
   for (const ServiceJson& server : list_of(cluster, "servers")) {
     const bool is_primary = text_of(server, "role") == "primary";
@@ -123,29 +125,15 @@ std::string groups_text(const ServiceJson& groups) {
   return text;
 }
 
-/// Builds a table with one row per target of each group.
-template <class Cells>
-std::string rows_of_targets(const ServiceJson& groups, std::vector<std::string> head, Cells cells) {
-  std::vector<std::vector<std::string>> rows = {std::move(head)};
-  for (const ServiceJson& group : groups) {
-    for (const ServiceJson& target : targets_of(group)) {
-      std::vector<std::string> row = {text_of(group, "name"), text_of(target, "name")};
-      for (std::string& cell : cells(target)) row.push_back(std::move(cell));
-      rows.push_back(std::move(row));
-    }
-  }
-  return table(rows);
-}
-
 /// Describes how many keys the new primary is missing, and how many of them other stores have.
-std::string missing_keys_text(const ServiceJson& report, bool dry) {
+std::string missing_keys_text(const ServiceJson& report) {
+  const bool dry = report.value("dry_run", true);
   const std::uint64_t lacking = count_of(report, "lacking");
   const std::string to = "  " + text_of(report, "to");
   if (lacking == 0) return to + " has every write made through godwit.\n";
-  return to + (dry ? " is missing " : " was missing ") + counted(lacking, "key") + "; " +
-         format_count(count_of(report, "backfilled")) +
-         (dry ? " of them can be copied from other stores.\n"
-              : " of them were copied from other stores.\n");
+  return fmt::format("{} {} missing {}; {} of them {} copied from other stores.\n", to,
+                     dry ? "is" : "was", counted(lacking, "key"), count_of(report, "backfilled"),
+                     dry ? "can be" : "were");
 }
 
 /// Counts the differences in a target's last comparison, which the change feed will not repair.
@@ -163,17 +151,17 @@ std::string risk_of(const ServiceJson& report, const ServiceJson& group) {
   const std::string to = text_of(report, "to");
   std::string text;
   if (const std::uint64_t differ = differing_at(group, to); differ > 0) {
-    text = "  At risk: " + counted(differ, "object") + " that differed at " + to +
-           " when it was last compared.\n";
+    text = fmt::format("  At risk: {} that differed at {} when it was last compared.\n",
+                       counted(differ, "object"), to);
   }
   if (at_risk.empty()) return text.empty() ? "  At risk: nothing.\n" : text;
-  text += "  At risk: " + counted(at_risk.size(), "write") + ".\n";
+  text += fmt::format("  At risk: {}.\n", counted(at_risk.size(), "write"));
   for (std::size_t i = 0; i < std::min(at_risk.size(), kMaxListedWrites); ++i) {
-    text += "    " + text_of(at_risk[i], "key") + "  " + text_of(at_risk[i], "version") + "\n";
+    text += fmt::format("    {}  {}\n", text_of(at_risk[i], "key"), text_of(at_risk[i], "version"));
   }
   if (at_risk.size() <= kMaxListedWrites) return text;
-  return text + "    and " + format_count(at_risk.size() - kMaxListedWrites) +
-         " more (--json lists all)\n";
+  return text +
+         fmt::format("    and {} more (--json lists all)\n", at_risk.size() - kMaxListedWrites);
 }
 
 }  // namespace
@@ -188,7 +176,7 @@ std::string table(const std::vector<std::vector<std::string>>& rows) {
   for (const auto& row : rows) {
     std::string line = " ";
     for (std::size_t i = 0; i < row.size(); ++i) {
-      line += " " + row[i] + std::string(widths[i] - row[i].size() + 1, ' ');
+      line.append(" " + row[i]).append(widths[i] - row[i].size() + 1, ' ');
     }
     text += line.substr(0, line.find_last_not_of(' ') + 1) + "\n";
   }
@@ -198,64 +186,64 @@ std::string table(const std::vector<std::vector<std::string>>& rows) {
 StatusView status_view(const ServiceJson& groups) {
   StatusView view;
   for (const ServiceJson& group : groups) add_attention(group, view);
-  for (const std::string& each : view.attention) view.text += "ATTENTION  " + each + "\n";
+  for (const std::string& each : view.attention) view.text += fmt::format("ATTENTION  {}\n", each);
   if (view.attention.empty()) view.text = "All is well.\n";
   view.text += groups_text(groups);
   return view;
 }
 
 std::string unreachable_view(const ServiceJson& groups, WallTime since, const std::string& error) {
-  return "NO ANSWER  since " + format_time(since) + ": " + error +
-         "\n           The last known status follows.\n" + groups_text(groups);
+  return fmt::format("NO ANSWER  since {}: {}\n           The last known status follows.\n{}",
+                     format_time(since), error, groups_text(groups));
 }
 
 std::string colored(std::string_view status) {
   std::string text;
   for (const auto each : std::views::split(status, '\n')) {
     const std::string_view line(each.begin(), each.end());
-    std::string_view color;
-    if (line.starts_with("ATTENTION") || line.starts_with("NO ANSWER") ||
-        line.contains("unhealthy"))
-      color = "\x1b[1;31m";
+    const bool is_bad = line.starts_with("ATTENTION") || line.starts_with("NO ANSWER") ||
+                        line.contains("unhealthy");
+    std::string_view color = is_bad ? "\x1b[1;31m" : "";
     if (line.starts_with("All is well")) color = "\x1b[32m";
-    text += color;
-    text += line;
-    if (!color.empty()) text += "\x1b[0m";
-    text += '\n';
+    text += fmt::format("{}{}{}\n", color, line, color.empty() ? "" : "\x1b[0m");
   }
   text.pop_back();  // the loop added one newline too many
   return text;
 }
 
 std::string lag_view(const ServiceJson& groups) {
-  return rows_of_targets(groups, {"GROUP", "TARGET", "LAG", "QUEUE"},
-                         [](const ServiceJson& target) {
-                           return std::vector<std::string>{lag_of(target), tasks_of(target)};
-                         });
+  std::vector<std::vector<std::string>> rows = {{"GROUP", "TARGET", "LAG", "QUEUE"}};
+  for (const ServiceJson& group : groups) {
+    for (const ServiceJson& target : targets_of(group)) {
+      rows.push_back(
+          {text_of(group, "name"), text_of(target, "name"), lag_of(target), tasks_of(target)});
+    }
+  }
+  return table(rows);
 }
 
 std::string queue_view(const ServiceJson& groups) {
-  return rows_of_targets(
-      groups,
-      {"GROUP", "TARGET", "TASKS", "ACTIVE", "WORKERS", "IN DOUBT", "DEAD LETTERS", "DELIVERED"},
-      [](const ServiceJson& target) {
-        return std::vector<std::string>{tasks_of(target),
-                                        format_count(count_of(target, "active")),
-                                        format_count(count_of(target, "workers")),
-                                        format_count(count_of(target, "in_doubt")),
-                                        format_count(count_of(target, "dead_letters")),
-                                        format_count(count_of(target, "replicated"))};
-      });
-}
-
-double longest_lag_ms(const ServiceJson& groups) {
-  double longest = 0;
+  std::vector<std::vector<std::string>> rows = {
+      {"GROUP", "TARGET", "TASKS", "ACTIVE", "WORKERS", "IN DOUBT", "DEAD LETTERS", "DELIVERED"}};
   for (const ServiceJson& group : groups) {
     for (const ServiceJson& target : targets_of(group)) {
-      longest = std::max(longest, number_of(target, "lag_ms"));
+      rows.push_back({text_of(group, "name"), text_of(target, "name"), tasks_of(target)});
+      for (const char* name : {"active", "workers", "in_doubt", "dead_letters", "replicated"}) {
+        rows.back().push_back(count_text(target, name));
+      }
     }
   }
-  return longest;
+  return table(rows);
+}
+
+bool is_lag_within(const ServiceJson& groups, Duration limit) {
+  for (const ServiceJson& group : groups) {
+    for (const ServiceJson& target : targets_of(group)) {
+      const std::chrono::duration<double, std::milli> lag(number_of(target, "lag_ms"));
+      if (lag > limit) return false;
+    }
+  }
+  return true;
 }
 
 std::string move_view(const ServiceJson& report, const ServiceJson& group) {
@@ -263,19 +251,23 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
   const bool failover = text_of(report, "kind") == "failover";
   const std::string from = text_of(report, "from");
   const std::string to = text_of(report, "to");
-  std::string text =
-      text_of(report, "kind") + ": " + from + " -> " + to + (dry ? " (plan)\n" : " done\n");
+  std::string text = fmt::format("{}: {} -> {}{}", text_of(report, "kind"), from, to,
+                                 dry ? " (plan)\n" : " done\n");
   if (dry && failover && text_of(group, "primary_health") == "healthy") {
-    text += "  " + from +
-            " is reachable. A switchover loses nothing; a failover does not wait for writes in "
-            "flight.\n";
+    text += fmt::format(
+        "  {} is reachable. A switchover loses nothing; a failover does not wait for writes in "
+        "flight.\n",
+        from);
   }
   if (failover && !report.value("exact", true) && list_of(report, "at_risk").empty()) {
-    return text + "  NOT EXACT: this node cannot determine which writes only " + from +
-           " has. They are at risk until it returns.\n"
-           "  Writes acknowledged as semi_sync or sync are also on a target.\n";
+    return text +
+           fmt::format(
+               "  NOT EXACT: this node cannot determine which writes only {} has. They are at risk "
+               "until it returns.\n"
+               "  Writes acknowledged as semi_sync or sync are also on a target.\n",
+               from);
   }
-  text += missing_keys_text(report, dry) + risk_of(report, group);
+  text += missing_keys_text(report) + risk_of(report, group);
   if (!report.value("exact", true)) {
     text += failover
                 ? "  NOT EXACT: other targets may have some of these writes; there was no time "
@@ -284,8 +276,9 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
   }
   if (!dry) return text;
   return text + (failover ? "  Writes wait until the failover completes.\n"
-                          : "  The move waits until " + to +
-                                " has caught up; writes pause for the final changes.\n");
+                          : fmt::format("  The move waits until {} has caught up; writes pause for "
+                                        "the final changes.\n",
+                                        to));
 }
 
 bool is_move(const ServiceJson& event) {

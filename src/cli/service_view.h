@@ -29,8 +29,8 @@ struct StatusView {
 [[nodiscard]] std::string colored(std::string_view status);
 [[nodiscard]] std::string lag_view(const ServiceJson& groups);
 [[nodiscard]] std::string queue_view(const ServiceJson& groups);
-/// Returns the highest lag of any target in milliseconds. Unknown lag counts as 0.
-[[nodiscard]] double longest_lag_ms(const ServiceJson& groups);
+/// Returns true if the lag of every target is at most `limit`. Unknown lag counts as 0.
+[[nodiscard]] bool is_lag_within(const ServiceJson& groups, Duration limit);
 
 /// Formats the plan or result of a change of primary. `group` is the status before the change.
 [[nodiscard]] std::string move_view(const ServiceJson& report, const ServiceJson& group);

@@ -1,5 +1,7 @@
 #include "cli/session.h"
 
+#include <fmt/format.h>
+
 #include <cstdlib>
 #include <utility>
 
@@ -12,22 +14,21 @@ namespace godwit::cli {
 
 namespace {
 
-/// Cron jobs and containers often have no writable home directory.
+/// Creates `directory` and returns true if it is writable. Cron jobs and containers often have no
+/// writable home directory.
 bool may_write_in(Disk& disk, const std::string& directory) {
   if (!disk.make_directory(directory, Access::owner_only)) return false;
   const auto file = disk.open_unnamed(directory);
   return file || file.error().code() != Code::permission_denied;
 }
 
-}  // namespace
-
-int exit_code_of(const Error& error) {
-  switch (error.code()) {
-    case Code::invalid_argument: return kUsage;
-    case Code::cancelled: return kInterrupted;
-    default: return kFatal;
-  }
+/// Maps an error that ended a command to an exit code.
+int exit_code_of_error(const Error& error) {
+  if (error.code() == Code::invalid_argument) return kUsage;
+  return error.code() == Code::cancelled ? kInterrupted : kFatal;
 }
+
+}  // namespace
 
 Session::Session(const GlobalOptions& options, const Streams& streams)
     : options_(options),
@@ -73,19 +74,18 @@ asio::awaitable<void> Session::run_command(const Command& command, int& exit_cod
     exit_code = *ended;
   } else {
     output_.error(ended.error());
-    exit_code = exit_code_of(ended.error());
+    exit_code = exit_code_of_error(ended.error());
   }
   (void)co_await client_->close();
 }
 
-Result<Location> Session::locate(const std::string& text, LocationKind names) {
-  if (config_.remotes.contains(text) &&
-      !world_.disk().stat(streams_.working_directory + "/" + text)) {
-    return fail(Error(Code::invalid_argument, "no such file or directory: '" + text + "'")
-                    .with_hint("write '" + text + ":' for the remote, or './" + text +
-                               "' for a new directory"));
+Result<Location> Session::locate(const std::string& text, LocationKind kind) {
+  if (config_.remotes.contains(text) && !world_.disk().stat(absolute(text))) {
+    return usage_error(
+        fmt::format("no such file or directory: '{}'", text),
+        fmt::format("write '{0}:' for the remote, or './{0}' for a new directory", text));
   }
-  return parse_location(text, names, config_, streams_.working_directory);
+  return parse_location(text, kind, config_, streams_.working_directory);
 }
 
 Result<Location> Session::locate_destination(const std::string& text, const std::string& name) {
@@ -96,6 +96,11 @@ Result<Location> Session::locate_destination(const std::string& text, const std:
     if (there && there->type == FileType::directory) return directory;
   }
   return parse_destination(text, name, config_, streams_.working_directory);
+}
+
+std::string Session::absolute(const std::string& path) const {
+  if (path.empty() || path.starts_with('/')) return path;
+  return fmt::format("{}/{}", streams_.working_directory, path);
 }
 
 Result<std::unique_ptr<Store>> Session::open(StoreSpec spec, Role role) {
@@ -139,8 +144,7 @@ bool Session::wants_progress() const {
 
 Result<void> check_consent(bool yes, bool dry_run, std::string what) {
   if (yes || dry_run) return {};
-  return fail(Error(Code::invalid_argument, std::move(what))
-                  .with_hint("preview with --dry-run, then confirm with --yes"));
+  return usage_error(std::move(what), "preview with --dry-run, then confirm with --yes");
 }
 
 }  // namespace godwit::cli

@@ -54,12 +54,15 @@ class Session {
 
   /// Like `parse_location`, but rejects a remote's name without its ':', unless a file or directory
   /// has that name.
-  [[nodiscard]] Result<Location> locate(const std::string& text, LocationKind names);
+  [[nodiscard]] Result<Location> locate(const std::string& text, LocationKind kind);
   /// Like `parse_destination`, but appends `name` to an existing directory, as `cp` does.
   [[nodiscard]] Result<Location> locate_destination(const std::string& text,
                                                     const std::string& name);
+  /// Resolves a relative path against the working directory. An empty path stays empty.
+  [[nodiscard]] std::string absolute(const std::string& path) const;
   /// Opens a store. A source directory must exist; a target directory need not.
   [[nodiscard]] Result<std::unique_ptr<Store>> open(StoreSpec spec, Role role);
+  /// Opens the location `text` as a store of all keys below that location.
   [[nodiscard]] Result<std::unique_ptr<Store>> open_tree(const std::string& text, Role role);
 
   [[nodiscard]] const Context& context() const { return *context_; }
@@ -93,9 +96,6 @@ class Session {
   std::optional<Context> context_;
   int interrupts_ = 0;
 };
-
-/// Maps an error that ended a command to an exit code.
-[[nodiscard]] int exit_code_of(const Error& error);
 
 /// Guards a permanent deletion: fails with invalid_argument and the message `what` unless the user
 /// passed --yes or --dry-run.

@@ -1,16 +1,16 @@
+#include <fmt/format.h>
 #include <netdb.h>
 #include <pwd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <memory>
 
+#include "base/text.h"
+#include "cli/command.h"
 #include "cli/doctor_view.h"
 #include "cli/patroni_cluster.h"
-#include "cli/pg_commands.h"
-#include "cli/service_command.h"
 #include "patroni/doctor.h"
 #include "patroni/setup.h"
 #include "postgres/doctor.h"
@@ -34,7 +34,6 @@ struct SetupArguments {
   bool write = false;
   bool check = false;
 };
-using SharedSetup = std::shared_ptr<SetupArguments>;
 
 /// Returns the newest installed PostgreSQL version, defaulting to Debian 12's.
 std::string installed_postgres(Disk& disk) {
@@ -57,7 +56,7 @@ unsigned installed_patroni(Disk& disk) {
 }
 
 /// Returns true if `address` belongs to this machine, tested by binding to it.
-bool is_own(const std::string& address) {
+bool is_local_address(const std::string& address) {
   const addrinfo hints{.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_DGRAM};
   addrinfo* found = nullptr;
   if (::getaddrinfo(address.c_str(), nullptr, &hints, &found) != 0) return false;
@@ -69,41 +68,38 @@ bool is_own(const std::string& address) {
 }
 
 /// Loads the shared passwords. The first machine generates them; the rest need a copy of its file.
-Result<Passwords> take_passwords(World& world, const Plan& plan, std::size_t machine) {
+Result<Passwords> load_passwords(World& world, const Plan& plan, std::size_t machine) {
   const std::string path = patroni::passwords_path(plan.scope);
   GODWIT_TRY(const auto text, read_secret_if_there(world.disk(), path, kMaxFileSize));
   if (text) {
-    auto known = patroni::parse_passwords(*text);
-    if (!known) return fail(std::move(known).error().with_context(path));
-    return known;
+    auto parsed = patroni::parse_passwords(*text);
+    if (!parsed) return fail(std::move(parsed).error().with_context(path));
+    return parsed;
   }
   if (machine > 0) {
     return fail(Error(Code::precondition_failed, path + " does not exist on this machine")
-                    .with_hint("run this on " + plan.machines.front() +
-                               " first, and copy that file from there: all machines share the "
-                               "passwords"));
+                    .with_hint(fmt::format("run this on {} first, and copy that file from there: "
+                                           "all machines share the passwords",
+                                           plan.machines.front())));
   }
-  Passwords made = patroni::make_passwords(world);
+  Passwords generated = patroni::make_passwords(world);
   GODWIT_CHECK(world.disk().make_directory("/etc/godwit", Access::shared));
-  GODWIT_CHECK(
-      replace_file(world.disk(), path, as_bytes(patroni::password_file(made)), Access::owner_only));
-  return made;
+  GODWIT_CHECK(replace_file(world.disk(), path, as_bytes(patroni::password_file(generated)),
+                            Access::owner_only));
+  return generated;
 }
 
 /// Returns true if `text` has more than comments. The packages' default files have only comments.
 bool has_settings(const std::string& text) {
-  std::istringstream lines(text);
-  for (std::string line; std::getline(lines, line);) {
-    const std::size_t first = line.find_first_not_of(" \t");
-    if (first != std::string::npos && line[first] != '#') return true;
-  }
-  return false;
+  return std::ranges::any_of(split(text, '\n'), [](std::string_view line) {
+    return !trim(line).empty() && !trim(line).starts_with('#');
+  });
 }
 
 /// Fails if writing would overwrite existing settings, or if the `postgres` user is missing.
 Result<void> check_file(Disk& disk, const SetupFile& file) {
-  GODWIT_TRY(const auto there, read_file_if_there(disk, file.path, kMaxFileSize));
-  if (there && *there != file.text && has_settings(*there)) {
+  GODWIT_TRY(const auto existing, read_file_if_there(disk, file.path, kMaxFileSize));
+  if (existing && *existing != file.text && has_settings(*existing)) {
     return fail(
         Error(Code::precondition_failed, file.path + " already exists with different settings")
             .with_hint("nothing was written; review the file and move it elsewhere"));
@@ -129,11 +125,11 @@ Result<void> write_file(Disk& disk, const SetupFile& file) {
 /// Adds the cluster's section to godwit.toml, unless it is already there.
 Result<void> write_section(Disk& disk, const Plan& plan, std::size_t machine) {
   const std::string section = patroni::config_section(plan, machine);
-  GODWIT_TRY(const auto there, read_file_if_there(disk, kConfigFile, kMaxFileSize));
-  if (!there) return write_file(disk, {.path = kConfigFile, .owner = "", .text = section});
-  if (there->contains("[postgres." + plan.scope + "]")) return {};
+  GODWIT_TRY(const auto existing, read_file_if_there(disk, kConfigFile, kMaxFileSize));
+  if (!existing) return write_file(disk, {.path = kConfigFile, .owner = "", .text = section});
+  if (existing->contains(fmt::format("[postgres.{}]", plan.scope))) return {};
   GODWIT_TRY(const auto file, disk.open(kConfigFile, OpenMode::write_existing));
-  GODWIT_CHECK(file->write_at(there->size(), as_bytes("\n" + section)));
+  GODWIT_CHECK(file->write_at(existing->size(), as_bytes("\n" + section)));
   return file->sync();
 }
 
@@ -142,25 +138,25 @@ std::string next_steps(const Plan& plan, std::size_t machine) {
       "Start the services:\n  sudo systemctl enable etcd patroni\n"
       "  sudo systemctl restart --no-block etcd patroni\n";
   if (machine == 0) {
-    text += "Copy " + patroni::passwords_path(plan.scope) +
-            " to the other machines (readable only by root), and run the same command there.\n";
+    text += fmt::format(
+        "Copy {} to the other machines (readable only by root), and run the same command there.\n",
+        patroni::passwords_path(plan.scope));
   }
-  return text +
-         "When all machines are running:\n"
-         "  sudo systemctl enable --now godwit\n"
-         "  godwit pg doctor " +
-         plan.scope + "\n";
+  return text + fmt::format(
+                    "When all machines are running:\n  sudo systemctl enable --now godwit\n"
+                    "  godwit pg doctor {}\n",
+                    plan.scope);
 }
 
-Result<void> write_all(Session& session, const Plan& plan) {
-  const auto own = std::ranges::find_if(plan.machines, is_own);
-  if (own == plan.machines.end()) {
-    return fail(Error(Code::invalid_argument, "this machine has none of these addresses")
-                    .with_hint("run this command on each machine of the cluster"));
+Result<void> write_files(Session& session, const Plan& plan) {
+  const auto local = std::ranges::find_if(plan.machines, is_local_address);
+  if (local == plan.machines.end()) {
+    return usage_error("this machine has none of these addresses",
+                       "run this command on each machine of the cluster");
   }
-  const auto machine = static_cast<std::size_t>(own - plan.machines.begin());
+  const auto machine = static_cast<std::size_t>(local - plan.machines.begin());
   Disk& disk = session.world().disk();
-  GODWIT_TRY(const Passwords passwords, take_passwords(session.world(), plan, machine));
+  GODWIT_TRY(const Passwords passwords, load_passwords(session.world(), plan, machine));
   const std::vector<SetupFile> files = patroni::files_of(plan, machine, passwords);
   for (const SetupFile& file : files) GODWIT_CHECK(check_file(disk, file));
   for (const SetupFile& file : files) {
@@ -169,34 +165,30 @@ Result<void> write_all(Session& session, const Plan& plan) {
   }
   GODWIT_CHECK(write_section(disk, plan, machine));
   session.output().line(std::string("wrote ") + kConfigFile);
-  print(session, wants_json(session) ? "" : "\n" + next_steps(plan, machine));
+  print_text(session, "\n" + next_steps(plan, machine));
   return {};
 }
 
 /// Prints the files for this machine (or the first one), with placeholders instead of passwords.
-void show_all(Session& session, const Plan& plan) {
-  const auto own = std::ranges::find_if(plan.machines, is_own);
+void print_files(Session& session, const Plan& plan) {
+  const auto local = std::ranges::find_if(plan.machines, is_local_address);
   const auto machine =
-      own == plan.machines.end() ? 0 : static_cast<std::size_t>(own - plan.machines.begin());
-  Passwords hidden;
+      local == plan.machines.end() ? 0 : static_cast<std::size_t>(local - plan.machines.begin());
+  Passwords placeholders;
   for (const char* const role : {patroni::kSuperuser, patroni::kReplicator, patroni::kMonitor}) {
-    hidden[role] = std::string("PASSWORD-OF-") + role;
+    placeholders[role] = std::string("PASSWORD-OF-") + role;
   }
-  std::vector<SetupFile> files = patroni::files_of(plan, machine, hidden);
+  std::vector<SetupFile> files = patroni::files_of(plan, machine, placeholders);
   files.push_back(
       {.path = kConfigFile, .owner = "", .text = patroni::config_section(plan, machine)});
   for (const SetupFile& file : files) {
-    if (wants_json(session)) {
-      const ServiceJson json{{"path", file.path}, {"owner", file.owner}, {"text", file.text}};
-      print(session, json.dump() + "\n");
-    } else {
-      print(session, "--- " + file.path + "\n" + file.text + "\n");
-    }
+    print_result(session, {{"path", file.path}, {"owner", file.owner}, {"text", file.text}},
+                 fmt::format("--- {}\n{}\n", file.path, file.text));
   }
-  if (wants_json(session)) return;
-  print(session, "These are the files of " + plan.machines[machine] +
-                     ". Nothing was written; on each machine:\n  " + kInstall +
-                     "\n  sudo godwit pg setup ... --write\n");
+  print_text(session,
+             fmt::format("These are the files of {}. Nothing was written; on each machine:\n  {}\n"
+                         "  sudo godwit pg setup ... --write\n",
+                         plan.machines[machine], kInstall));
 }
 
 /// Compares an existing cluster with the recommended settings.
@@ -206,23 +198,23 @@ Task<int> check_cluster(Session& session, Plan plan) {
     choice.etcd.push_back(patroni::etcd_url(machine));
   }
   GODWIT_CO_TRY(const PatroniCluster cluster, co_await fetch_cluster(session, choice));
-  const ServiceJson answer =
+  const ServiceJson report =
       postgres::to_json(patroni::judge(cluster.state, session.world().wall_now()));
-  print(session, wants_json(session) ? answer.dump() + "\n" : doctor_view(answer));
-  co_return exit_code_of_doctor(answer);
+  print_result(session, report, doctor_view(report));
+  co_return exit_code_of_doctor(report);
 }
 
-Task<int> run_setup(Session& session, SharedSetup a) {
-  Plan plan = a->plan;
+Task<int> run_setup(Session& session, const SetupArguments& a) {
+  Plan plan = a.plan;
   Disk& disk = session.world().disk();
   if (plan.postgres.empty()) plan.postgres = installed_postgres(disk);
   if (plan.patroni == 0) plan.patroni = installed_patroni(disk);
   GODWIT_CO_CHECK(patroni::check(plan));
-  if (a->check) co_return co_await check_cluster(session, plan);
-  if (a->write) {
-    GODWIT_CO_CHECK(write_all(session, plan));
+  if (a.check) co_return co_await check_cluster(session, plan);
+  if (a.write) {
+    GODWIT_CO_CHECK(write_files(session, plan));
   } else {
-    show_all(session, plan);
+    print_files(session, plan);
   }
   co_return kDone;
 }
@@ -232,13 +224,15 @@ Task<int> run_setup(Session& session, SharedSetup a) {
 void add_setup_command(CLI::App& pg, ChosenCommand& chosen) {
   const auto a = std::make_shared<SetupArguments>();
   CLI::App& command =
-      *pg.add_subcommand("setup", "set up a cluster with automatic failover on empty machines");
+      add_command(pg, chosen, a, "setup",
+                  "set up a cluster with automatic failover on empty machines", run_setup);
   command
       .add_option("ADDRESS", a->plan.machines,
                   "addresses of the 3 or 5 machines, in the same order on every machine; each "
                   "runs etcd, Patroni and PostgreSQL")
       ->required();
-  command.add_option("--scope", a->plan.scope, "the cluster's name")->capture_default_str();
+  command.add_option("--scope", a->plan.scope, "name of the cluster (Patroni's scope)")
+      ->capture_default_str();
   command.add_flag("--write", a->write, "write this machine's files (default: only print them)");
   command.add_flag("--check", a->check,
                    "report how an existing cluster differs from this setup, and why it matters");
@@ -247,16 +241,16 @@ void add_setup_command(CLI::App& pg, ChosenCommand& chosen) {
   command.add_option("--patroni", a->plan.patroni,
                      "Patroni version; 4 and later use quorum commit (default: the installed "
                      "version)");
-  command.footer(
-      "\nUses the Debian packages etcd-server, patroni and postgresql. Existing settings are "
-      "never\noverwritten. Passwords are generated on the first machine and never printed; "
-      "copy them to the\nother machines. etcd and Patroni trust any client that reaches ports "
-      "2379, 2380 and 8008, so\nrestrict these ports to the cluster's machines.\n\n"
-      "Examples:\n  godwit pg setup 10.0.0.1 10.0.0.2 10.0.0.3\n"
-      "  sudo godwit pg setup 10.0.0.1 10.0.0.2 10.0.0.3 --scope orders --write\n"
-      "  godwit pg setup 10.0.0.1 10.0.0.2 10.0.0.3 --scope orders --check");
-  command.callback(
-      [&chosen, a] { chosen = [a](Session& session) { return run_setup(session, a); }; });
+  command.footer(R"(
+Uses the Debian packages etcd-server, patroni and postgresql. Existing settings are never
+overwritten. Passwords are generated on the first machine and never printed; copy them to the
+other machines. etcd and Patroni trust any client that reaches ports 2379, 2380 and 8008, so
+restrict these ports to the cluster's machines.
+
+Examples:
+  godwit pg setup 10.0.0.1 10.0.0.2 10.0.0.3
+  sudo godwit pg setup 10.0.0.1 10.0.0.2 10.0.0.3 --scope orders --write
+  godwit pg setup 10.0.0.1 10.0.0.2 10.0.0.3 --scope orders --check)");
 }
 
 }  // namespace godwit::cli

@@ -1,11 +1,11 @@
 #include "cli/standard_streams.h"
 
 #include <fcntl.h>
+#include <fmt/format.h>
 #include <poll.h>
 #include <unistd.h>
 
 #include <cerrno>
-#include <string>
 #include <system_error>
 
 namespace godwit::cli {
@@ -78,7 +78,7 @@ Result<void> check_stream(const std::ios& stream, std::string_view name) {
   const int number = own != nullptr ? own->error() : stream.bad() ? EIO : 0;
   if (number == 0 || number == EPIPE) return {};
   return fail(Error(number == ENOSPC ? Code::no_space : Code::unavailable,
-                    std::string(name) + ": " + std::generic_category().message(number))
+                    fmt::format("{}: {}", name, std::generic_category().message(number)))
                   .with(Retry::never));
 }
 

@@ -1,7 +1,8 @@
-#include <CLI/CLI.hpp>
+#include <fmt/format.h>
+
 #include <memory>
 
-#include "cli/app.h"
+#include "cli/command.h"
 #include "cli/progress_line.h"
 #include "transfer/content_type.h"
 #include "transfer/copy.h"
@@ -33,44 +34,44 @@ struct SyncArguments {
   bool dry_run = false;
 };
 
-using SharedSync = std::shared_ptr<SyncArguments>;
-
-void add_pair(CLI::App& command, const SharedSync& a) {
-  command.add_option("SOURCE", a->source, "location to read from")->required();
-  command.add_option("TARGET", a->target, "location to write to or compare with")->required();
+void add_pair(CLI::App& command, SyncArguments& a) {
+  command.add_option("SOURCE", a.source, "location to read from")->required();
+  command.add_option("TARGET", a.target, "location to write to or compare with")->required();
 }
 
-void add_transfer_options(CLI::App& command, const SharedSync& a) {
-  command.add_option("--transfers", a->transfers,
+void add_transfer_options(CLI::App& command, SyncArguments& a) {
+  command.add_option("--transfers", a.transfers,
                      "number of concurrent transfers (default: adaptive)");
-  command.add_option("--listers", a->listers, "number of key ranges listed concurrently")
+  command.add_option("--listers", a.listers, "number of key ranges listed concurrently")
       ->check(CLI::Range(1, 64))
       ->capture_default_str();
-  command.add_option("--bandwidth", a->bandwidth,
-                     "bytes per second, such as '10MiB', or a UTC schedule: '08:00,1MiB "
-                     "19:00,off'");
+  command.add_option("--bandwidth", a.bandwidth,
+                     "maximum bytes per second, such as '10MiB', or a schedule of limits in UTC: "
+                     "'08:00,1MiB 19:00,off'");
   command
-      .add_option("--order", a->order,
-                  "transfer order within 10,000 objects: listed, smallest, largest, oldest or "
-                  "newest")
+      .add_option("--order", a.order,
+                  "which of the next 10,000 queued objects to copy first: listed (in listing "
+                  "order), smallest, largest, oldest or newest")
       ->check(CLI::IsMember({"listed", "smallest", "largest", "oldest", "newest"}))
       ->capture_default_str();
-  command.add_option("--part-size", a->part_size,
-                     "part size, unless the source's layout is preserved (default: 16MiB)");
-  command.add_option("--multipart-threshold", a->multipart_threshold,
-                     "minimum size for a resumable multipart upload (default: 64MiB)");
+  command.add_option("--part-size", a.part_size,
+                     "size of each part of a multipart upload (default: 16MiB); an object that was "
+                     "uploaded to the source in parts keeps its part size where possible");
   command.add_option(
-      "--state-dir", a->state_directory,
+      "--multipart-threshold", a.multipart_threshold,
+      "upload larger objects in parts, so that an interrupted copy can resume (default: 64MiB)");
+  command.add_option(
+      "--state-dir", a.state_directory,
       "directory for checkpoints and locks (default: ~/.local/state/godwit, if writable)");
 }
 
-void add_filters(CLI::App& command, const SharedSync& a) {
-  const auto rule = [&command, a](const char* name, FilterAction action, const char* help) {
+void add_filters(CLI::App& command, SyncArguments& a) {
+  const auto rule = [&command, &a](const char* name, FilterAction action, const char* help) {
     command
         .add_option_function<std::vector<std::string>>(
             name,
-            [a, action](const std::vector<std::string>& patterns) {
-              for (const std::string& pattern : patterns) a->rules.emplace_back(action, pattern);
+            [&a, action](const std::vector<std::string>& patterns) {
+              for (const std::string& pattern : patterns) a.rules.emplace_back(action, pattern);
             },
             help)
         ->trigger_on_parse()
@@ -80,34 +81,35 @@ void add_filters(CLI::App& command, const SharedSync& a) {
   rule("--include", FilterAction::include,
        "include keys that match this glob; the first matching rule applies");
   rule("--exclude", FilterAction::exclude, "exclude keys that match this glob");
-  command.add_option("--filter-from", a->filter_from,
+  command.add_option("--filter-from", a.filter_from,
                      "file of '+ GLOB' and '- GLOB' rules, applied after the command-line rules");
-  command.add_option("--min-size", a->min_size, "skip objects smaller than this size");
-  command.add_option("--max-size", a->max_size, "skip objects larger than this size");
-  command.add_option("--min-age", a->min_age, "skip objects newer than this age, such as 10m");
-  command.add_option("--max-age", a->max_age, "skip objects older than this age");
+  command.add_option("--min-size", a.min_size, "skip objects smaller than this size");
+  command.add_option("--max-size", a.max_size, "skip objects larger than this size");
+  command.add_option("--min-age", a.min_age, "skip objects newer than this age, such as 10m");
+  command.add_option("--max-age", a.max_age, "skip objects older than this age");
 }
 
-void add_compare(CLI::App& command, const SharedSync& a) {
+void add_compare(CLI::App& command, SyncArguments& a) {
   command
-      .add_option("--compare", a->compare,
-                  "comparison method: auto (ETags, otherwise time), size, time, checksum")
+      .add_option("--compare", a.compare,
+                  "how to detect a changed object: auto (by ETag if the ETags are comparable, "
+                  "otherwise by time), size, time or checksum")
       ->check(CLI::IsMember({"auto", "size", "time", "checksum"}))
       ->capture_default_str();
-  command.add_flag_callback("--size-only", [a] { a->compare = "size"; }, "same as --compare size");
+  command.add_flag_callback("--size-only", [&a] { a.compare = "size"; }, "same as --compare size");
   command.add_flag_callback(
-      "--checksum", [a] { a->compare = "checksum"; }, "same as --compare checksum");
+      "--checksum", [&a] { a.compare = "checksum"; }, "same as --compare checksum");
 }
 
-void add_deletion(CLI::App& command, const SharedSync& a) {
-  command.add_flag("--delete", a->remove_extra,
+void add_deletion(CLI::App& command, SyncArguments& a) {
+  command.add_flag("--delete", a.remove_extra,
                    "after copying, delete objects that only the target has");
-  command.add_option("--max-delete", a->max_delete,
+  command.add_option("--max-delete", a.max_delete,
                      "delete nothing if more objects than this would be deleted");
 }
 
-void add_dry_run(CLI::App& command, const SharedSync& a) {
-  command.add_flag("-n,--dry-run", a->dry_run, "print the actions without executing them");
+void add_dry_run(CLI::App& command, SyncArguments& a) {
+  command.add_flag("-n,--dry-run", a.dry_run, "print the actions without executing them");
 }
 
 template <class T>
@@ -117,12 +119,6 @@ Result<void> parse_into(const std::string& text, const char* option, std::option
   Result<T> value = parse(text);
   if (!value) return fail(std::move(value).error().with_context(option));
   into = *value;
-  return {};
-}
-
-Result<void> add_rule(Filter& filter, FilterAction action, const std::string& pattern) {
-  GODWIT_TRY(Glob glob, Glob::parse(pattern));
-  filter.rules.push_back({action, std::move(glob)});
   return {};
 }
 
@@ -137,7 +133,10 @@ Result<void> read_rules(World& world, const std::string& path, Filter& filter) {
 
 Result<Filter> parse_filter(Session& session, const SyncArguments& a) {
   Filter filter;
-  for (const auto& [action, pattern] : a.rules) GODWIT_CHECK(add_rule(filter, action, pattern));
+  for (const auto& [action, pattern] : a.rules) {
+    GODWIT_TRY(Glob glob, Glob::parse(pattern));
+    filter.rules.push_back({action, std::move(glob)});
+  }
   GODWIT_CHECK(read_rules(session.world(), a.filter_from, filter));
   GODWIT_CHECK(parse_into(a.min_size, "--min-size", filter.min_size, &parse_bytes));
   GODWIT_CHECK(parse_into(a.max_size, "--max-size", filter.max_size, &parse_bytes));
@@ -167,11 +166,8 @@ Result<TransferOptions> parse_transfer(Session& session, const SyncArguments& a)
                                                {"oldest", Order::oldest_first},
                                                {"newest", Order::newest_first}};
   options.order = orders.at(a.order);
-  options.state_directory =
-      a.state_directory.empty() ? session.default_state_directory() : a.state_directory;
-  if (!options.state_directory.empty() && !options.state_directory.starts_with('/')) {
-    options.state_directory = session.streams().working_directory + "/" + options.state_directory;
-  }
+  options.state_directory = a.state_directory.empty() ? session.default_state_directory()
+                                                      : session.absolute(a.state_directory);
   return options;
 }
 
@@ -217,18 +213,6 @@ Task<T> with_progress(Session& session, Task<T> task) {
   co_return result;
 }
 
-struct OpenPair {
-  std::unique_ptr<Store> source;
-  std::unique_ptr<Store> target;
-};
-
-Result<OpenPair> open_pair(Session& session, const SyncArguments& a) {
-  OpenPair pair;
-  GODWIT_TRY(pair.source, session.open_tree(a.source, Role::source));
-  GODWIT_TRY(pair.target, session.open_tree(a.target, Role::target));
-  return pair;
-}
-
 int exit_code_of_sync(const SyncSummary& summary) {
   if (summary.interrupted) return kInterrupted;
   // Nothing was listed, so the store is unreachable or does not exist.
@@ -262,17 +246,18 @@ Task<std::optional<FoundObject>> find_object(Session& session, const std::string
   co_return found;
 }
 
-Task<int> run_sync(Session& session, SharedSync a) {
-  GODWIT_CO_TRY(const OpenPair pair, open_pair(session, *a));
-  GODWIT_CO_TRY(const SyncOptions options, parse_sync(session, *a));
+Task<int> run_sync(Session& session, const SyncArguments& a) {
+  GODWIT_CO_TRY(const auto source, session.open_tree(a.source, Role::source));
+  GODWIT_CO_TRY(const auto target, session.open_tree(a.target, Role::target));
+  GODWIT_CO_TRY(const SyncOptions options, parse_sync(session, a));
   Task<SyncSummary> task =
-      transfer::sync(session.context(), *pair.source, *pair.target, options, session.output());
+      transfer::sync(session.context(), *source, *target, options, session.output());
   GODWIT_CO_TRY(const SyncSummary summary, co_await with_progress(session, std::move(task)));
   if (summary.progress.total == 0) {
-    const auto object = co_await find_object(session, a->source);
+    const auto object = co_await find_object(session, a.source);
     if (object && *object) {
-      co_return fail(Error(Code::invalid_argument, "'" + a->source + "' is an object, not a folder")
-                         .with_hint("use godwit copy for a single object"));
+      co_return usage_error(fmt::format("'{}' is an object, not a folder", a.source),
+                            "use godwit copy for a single object");
     }
   }
   session.output().summary(summary, session.traffic(), options.run);
@@ -281,8 +266,7 @@ Task<int> run_sync(Session& session, SharedSync a) {
 
 Task<SyncSummary> copy_object(Session& session, const SyncArguments& a, const FoundObject& from) {
   const std::string& key = from.info.key;
-  const std::string name = key.substr(key.find_last_of('/') + 1);
-  GODWIT_CO_TRY(const Location to, session.locate_destination(a.target, name));
+  GODWIT_CO_TRY(const Location to, session.locate_destination(a.target, base_name(key)));
   GODWIT_CO_TRY(const std::unique_ptr<Store> target, session.open(to.spec, Role::target));
   GODWIT_CO_TRY(const TransferOptions options, parse_transfer(session, a));
   const MonoTime start = session.world().mono_now();
@@ -316,37 +300,39 @@ Task<void> check_tree(Session& session, const std::string& text) {
   const std::unique_ptr<Listing> listing = store->list(one);
   GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(session.context()));
   if (!page.empty()) co_return Result<void>();
-  co_return fail(Error(Code::not_found, "'" + text + "': no such object or folder")
+  co_return fail(Error(Code::not_found, fmt::format("'{}': no such object or folder", text))
                      .with_hint("`godwit ls` lists the existing keys"));
 }
 
 /// Copies one object or a tree. Never deletes.
-Task<int> run_copy(Session& session, SharedSync a) {
-  GODWIT_CO_TRY(const std::optional<FoundObject> object, co_await find_object(session, a->source));
+Task<int> run_copy(Session& session, const SyncArguments& a) {
+  GODWIT_CO_TRY(const std::optional<FoundObject> object, co_await find_object(session, a.source));
   if (!object) {
-    GODWIT_CO_CHECK(co_await check_tree(session, a->source));
+    GODWIT_CO_CHECK(co_await check_tree(session, a.source));
     co_return co_await run_sync(session, a);
   }
-  GODWIT_CO_TRY(const SyncSummary summary, co_await copy_object(session, *a, *object));
-  session.output().summary(summary, session.traffic(), a->dry_run ? Run::dry : Run::real);
+  GODWIT_CO_TRY(const SyncSummary summary, co_await copy_object(session, a, *object));
+  session.output().summary(summary, session.traffic(), a.dry_run ? Run::dry : Run::real);
   co_return kDone;
 }
 
-Task<int> run_verify(Session& session, SharedSync a) {
-  GODWIT_CO_TRY(const OpenPair pair, open_pair(session, *a));
-  GODWIT_CO_TRY(const RepairOptions options, parse_repair(session, *a));
-  Task<VerifySummary> task = transfer::verify(session.context(), *pair.source, *pair.target,
-                                              options.verify, session.output());
+Task<int> run_verify(Session& session, const SyncArguments& a) {
+  GODWIT_CO_TRY(const auto source, session.open_tree(a.source, Role::source));
+  GODWIT_CO_TRY(const auto target, session.open_tree(a.target, Role::target));
+  GODWIT_CO_TRY(const RepairOptions options, parse_repair(session, a));
+  Task<VerifySummary> task =
+      transfer::verify(session.context(), *source, *target, options.verify, session.output());
   GODWIT_CO_TRY(const VerifySummary found, co_await with_progress(session, std::move(task)));
   session.output().summary(found, session.traffic());
   co_return exit_code_of_verify(found);
 }
 
-Task<int> run_repair(Session& session, SharedSync a) {
-  GODWIT_CO_TRY(const OpenPair pair, open_pair(session, *a));
-  GODWIT_CO_TRY(const RepairOptions options, parse_repair(session, *a));
+Task<int> run_repair(Session& session, const SyncArguments& a) {
+  GODWIT_CO_TRY(const auto source, session.open_tree(a.source, Role::source));
+  GODWIT_CO_TRY(const auto target, session.open_tree(a.target, Role::target));
+  GODWIT_CO_TRY(const RepairOptions options, parse_repair(session, a));
   Task<RepairSummary> task =
-      transfer::repair(session.context(), *pair.source, *pair.target, options, session.output());
+      transfer::repair(session.context(), *source, *target, options, session.output());
   GODWIT_CO_TRY(const RepairSummary summary, co_await with_progress(session, std::move(task)));
   session.output().summary(summary, session.traffic(), options.run);
   if (summary.found.interrupted) co_return kInterrupted;
@@ -356,93 +342,85 @@ Task<int> run_repair(Session& session, SharedSync a) {
   co_return summary.found.unproven > 0 ? kUnproven : kDone;
 }
 
-Task<int> run_gc(Session& session, SharedSync a) {
-  GODWIT_CO_TRY(const Location location, session.locate(a->source, LocationKind::tree));
+Task<int> run_gc(Session& session, const SyncArguments& a) {
+  GODWIT_CO_TRY(const Location location, session.locate(a.source, LocationKind::tree));
   GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open(location.spec, Role::source));
-  GODWIT_CO_TRY(const Duration age, parse_duration(a->older_than));
-  const Run run = a->dry_run ? Run::dry : Run::real;
-  const std::string prefix;
+  GODWIT_CO_TRY(const Duration age, parse_duration(a.older_than));
+  const Run run = a.dry_run ? Run::dry : Run::real;
+  const std::string prefix;  // the store is already opened at the location's prefix
   GODWIT_CO_TRY(const GcSummary summary,
                 co_await gc(session.context(), *store, prefix, age, run, session.output()));
   session.output().summary(summary, run);
   co_return summary.failed > 0 ? kPartial : kDone;
 }
 
-using SyncRunner = Task<int> (*)(Session&, SharedSync);
-
-void choose(CLI::App& command, ChosenCommand& chosen, const SharedSync& a, SyncRunner runner) {
-  command.callback([&chosen, a, runner] {
-    chosen = [a, runner](Session& session) { return runner(session, a); };
-  });
-}
-
 void add_sync(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<SyncArguments>();
-  CLI::App& command =
-      *app.add_subcommand("sync", "copy new and changed objects from source to target");
+  CLI::App& command = add_command(app, chosen, a, "sync",
+                                  "copy new and changed objects from source to target", run_sync);
   command.footer(
       "\nExamples:\n  godwit sync s3://a /backup/a\n"
       "  godwit sync --delete --max-delete 100 -n /srv/data s3://b/data\n"
       "  godwit sync --exclude '*.tmp' --bandwidth '08:00,5MiB 19:00,off' a: b:");
-  add_pair(command, a);
-  add_compare(command, a);
-  add_filters(command, a);
-  add_deletion(command, a);
+  add_pair(command, *a);
+  add_compare(command, *a);
+  add_filters(command, *a);
+  add_deletion(command, *a);
   command.add_flag("--allow-empty-source", a->allow_empty_source,
                    "with --delete: allow an empty source to empty the target");
-  add_transfer_options(command, a);
-  add_dry_run(command, a);
-  choose(command, chosen, a, run_sync);
+  add_transfer_options(command, *a);
+  add_dry_run(command, *a);
 }
 
 void add_copy(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<SyncArguments>();
-  CLI::App& command = *app.add_subcommand("copy", "copy an object or a folder, without deleting");
+  CLI::App& command =
+      add_command(app, chosen, a, "copy", "copy an object or a folder, without deleting", run_copy);
   command.footer(
       "\nIf TARGET is an existing directory or ends in '/', the object keeps its name.\n\n"
       "Examples:\n  godwit copy s3://a/x.iso s3://b/x.iso\n"
       "  godwit copy s3://a/x.iso /srv/images\n"
       "  godwit copy /etc s3://b/etc");
-  add_pair(command, a);
-  add_compare(command, a);
-  add_filters(command, a);
-  add_transfer_options(command, a);
-  add_dry_run(command, a);
-  choose(command, chosen, a, run_copy);
+  add_pair(command, *a);
+  add_compare(command, *a);
+  add_filters(command, *a);
+  add_transfer_options(command, *a);
+  add_dry_run(command, *a);
 }
 
 void add_verify(CLI::App& app, ChosenCommand& chosen, const char* name, const char* help,
-                SyncRunner runner) {
+                Task<int> (*runner)(Session&, const SyncArguments&)) {
   const auto a = std::make_shared<SyncArguments>();
-  CLI::App& command = *app.add_subcommand(name, help);
-  command.footer(std::string("\nExamples:\n  godwit ") + name + " s3://a s3://b\n  godwit " + name +
-                 " --level content /srv/data s3://b/data");
-  add_pair(command, a);
+  CLI::App& command = add_command(app, chosen, a, name, help, runner);
+  command.footer(fmt::format(
+      "\nExamples:\n  godwit {0} s3://a s3://b\n  godwit {0} --level content /srv/data s3://b/data",
+      name));
+  add_pair(command, *a);
   command
       .add_option("--level", a->level,
-                  "listing (compare listings), checksum (also metadata), content (every byte)")
+                  "what to compare: listing (only the stores' listings), checksum (also each "
+                  "object's checksum and metadata) or content (every byte)")
       ->check(CLI::IsMember({"listing", "checksum", "content"}))
       ->capture_default_str();
-  add_filters(command, a);
-  add_transfer_options(command, a);
+  add_filters(command, *a);
+  add_transfer_options(command, *a);
   if (runner == run_repair) {
-    add_deletion(command, a);
-    add_dry_run(command, a);
+    add_deletion(command, *a);
+    add_dry_run(command, *a);
   }
-  choose(command, chosen, a, runner);
 }
 
 void add_gc(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<SyncArguments>();
-  CLI::App& command = *app.add_subcommand("gc", "abort unfinished multipart uploads");
+  CLI::App& command =
+      add_command(app, chosen, a, "gc", "abort unfinished multipart uploads", run_gc);
   command.footer(
       "\nExamples:\n  godwit gc --older-than 7d -n s3://b\n"
-      "  godwit gc sgp1:      the store of that name in the config file");
+      "  godwit gc sgp1:    # the store of that name in the config file");
   command.add_option("STORE", a->source, "store to clean up")->required();
-  command.add_option("--older-than", a->older_than, "only uploads older than this age")
+  command.add_option("--older-than", a->older_than, "abort only uploads older than this age")
       ->capture_default_str();
-  add_dry_run(command, a);
-  choose(command, chosen, a, run_gc);
+  add_dry_run(command, *a);
 }
 
 }  // namespace

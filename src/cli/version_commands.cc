@@ -1,10 +1,11 @@
+#include <fmt/format.h>
+
 #include <memory>
 #include <optional>
 
 #include "cli/json_fields.h"
 #include "cli/review_view.h"
 #include "cli/service_command.h"
-#include "http/url.h"
 
 namespace godwit::cli {
 namespace {
@@ -22,7 +23,6 @@ struct VersionArguments {
   bool yes = false;
   bool dry_run = false;
 };
-using SharedVersions = std::shared_ptr<VersionArguments>;
 
 struct GroupKey {
   std::string group;
@@ -45,58 +45,49 @@ Task<GroupKey> split_group(ServiceClient& client, const std::string& text) {
   co_return found;
 }
 
-Task<int> run_versions(Session& session, SharedVersions a) {
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
-  GODWIT_CO_TRY(const GroupKey named, co_await split_group(client, a->key));
-  const ServiceCall call{
-      .path = group_path(named.group,
-                         "/versions?key=" + http::uri_encode(named.key, http::Slash::encode))};
-  GODWIT_CO_TRY(const ServiceJson found, co_await client.call(call));
+Task<int> run_versions(Session& session, const VersionArguments& a) {
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
+  GODWIT_CO_TRY(const GroupKey named, co_await split_group(client, a.key));
+  const std::string path = group_path(named.group, "/versions?key=" + url_encode(named.key));
+  GODWIT_CO_TRY(const ServiceJson found, co_await client.get(path));
   const ServiceJson& versions = list_of(found, "versions");
   if (versions.empty()) {
     const char* const of_folder = "versions are listed per key; specify a key in the folder";
     session.output().error(
-        Error(Code::not_found, named.group + " has no version of '" + named.key + "'")
+        Error(Code::not_found, fmt::format("{} has no version of '{}'", named.group, named.key))
             .with_hint(named.key.ends_with('/') ? of_folder : ""));
     co_return kDifferences;
   }
-  if (wants_json(session)) {
-    for (const ServiceJson& version : versions) print(session, version.dump() + "\n");
-  } else {
-    print(session, versions_view(versions));
-  }
+  print_list(session, versions, versions_view(versions));
   co_return kDone;
 }
 
 Result<void> check_restore(const VersionArguments& a) {
-  const auto refuse = [](const char* why, const char* hint) {
-    return fail(Error(Code::invalid_argument, why).with_hint(hint));
-  };
   if (a.key.empty() != a.prefix.has_value()) {
-    return refuse("specify either a key or --prefix", "godwit restore --help");
+    return usage_error("specify either a key or --prefix", "godwit restore --help");
   }
   // An empty prefix usually comes from an unset shell variable.
   if (a.prefix == "")
-    return refuse("the prefix is empty", "to restore a whole group, use --prefix GROUP:");
+    return usage_error("the prefix is empty", "to restore a whole group, use --prefix GROUP:");
   if (a.prefix && (a.at.empty() || !a.version.empty())) {
-    return refuse("--prefix needs --at and does not accept --version",
-                  "--at 2h, or --at 2026-11-21T05:30:00Z");
+    return usage_error("--prefix needs --at and does not accept --version",
+                       "--at 2h, or --at 2026-11-21T05:30:00Z");
   }
   if (a.at.empty() == a.version.empty()) {
-    return refuse("specify either --at TIME or --version ID",
-                  "godwit versions KEY lists times and IDs");
+    return usage_error("specify either --at TIME or --version ID",
+                       "godwit versions KEY lists times and IDs");
   }
   return {};
 }
 
-ServiceJson restore_order(const VersionArguments& a, const std::string& key) {
-  ServiceJson order{{a.prefix ? "prefix" : "key", key},
-                    {"remove_newer", a.remove_newer},
-                    {"dry_run", a.dry_run || (a.prefix && !a.yes)},
-                    {"limit", kStepsPerRequest}};
-  if (!a.at.empty()) order["at"] = a.at;
-  if (!a.version.empty()) order["version"] = a.version;
-  return order;
+ServiceJson restore_request(const VersionArguments& a, const std::string& key) {
+  ServiceJson request{{a.prefix ? "prefix" : "key", key},
+                      {"remove_newer", a.remove_newer},
+                      {"dry_run", a.dry_run || (a.prefix && !a.yes)},
+                      {"limit", kStepsPerRequest}};
+  if (!a.at.empty()) request["at"] = a.at;
+  if (!a.version.empty()) request["version"] = a.version;
+  return request;
 }
 
 void print_step(Session& session, const ServiceJson& step, const RestoreCounts& counts) {
@@ -142,34 +133,36 @@ void print_summary(Session& session, const RestoreCounts& counts) {
   }
 }
 
-Task<int> run_restore(Session& session, SharedVersions a) {
-  GODWIT_CO_CHECK(check_restore(*a));
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
-  const std::string text = a->prefix.value_or(a->key);
+Task<int> run_restore(Session& session, const VersionArguments& a) {
+  GODWIT_CO_CHECK(check_restore(a));
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
+  const std::string text = a.prefix.value_or(a.key);
   GODWIT_CO_TRY(const GroupKey named, co_await split_group(client, text));
   const ServiceCall call{.method = "POST",
                          .path = group_path(named.group, "/restore"),
-                         .body = restore_order(*a, named.key)};
+                         .body = restore_request(a, named.key)};
   RestoreCounts counts{.dry_run = call.body.value("dry_run", true)};
   const Result<void> ended = co_await restore_all(session, client, call, counts);
   const bool has_steps = counts.restored + counts.removed + counts.failed > 0;
-  if (!ended && a->key.ends_with('/') && ended.error().to_string().contains(named.key)) {
+  if (!ended && a.key.ends_with('/') && ended.error().to_string().contains(named.key)) {
     co_return fail(Error(ended.error()).with_hint("use --prefix to restore a folder"));
   }
   if (!ended && !has_steps) co_return std::unexpected(ended.error());
   print_summary(session, counts);
   if (!ended) {
     session.output().error(
-        Error(ended.error()).with_hint("repeat the command with --at " + counts.at + " to resume"));
+        Error(ended.error())
+            .with_hint(fmt::format("repeat the command with --at {} to resume", counts.at)));
     co_return ended.error().code() == Code::cancelled ? kInterrupted : kPartial;
   }
-  if (counts.dry_run && has_steps && !wants_json(session)) {
-    print(session,
-          a->dry_run ? "Nothing was restored.\n" : "Nothing was restored; add --yes to proceed.\n");
+  if (counts.dry_run && has_steps) {
+    print_text(session, a.dry_run ? "Nothing was restored.\n"
+                                  : "Nothing was restored; add --yes to proceed.\n");
   }
-  if (!has_steps && a->prefix && !wants_json(session)) {
-    print(session, "No key under '" + named.key + "' has changed since that time. " +
-                       "If you expected changes, check the prefix and the time.\n");
+  if (!has_steps && a.prefix) {
+    print_text(session, fmt::format("No key under '{}' has changed since that time. If you "
+                                    "expected changes, check the prefix and the time.\n",
+                                    named.key));
   }
   co_return counts.failed > 0 ? kPartial : kDone;
 }
@@ -179,7 +172,7 @@ void add_restore(CLI::App& app, ChosenCommand& chosen) {
   CLI::App& command =
       add_service_command(app, chosen, a, "restore",
                           "restore an earlier version of a key or of a whole prefix", &run_restore);
-  command.add_option("KEY", a->key, "[GROUP:]KEY");
+  command.add_option("KEY", a->key, "key to restore, as [GROUP:]KEY");
   command.add_option("--prefix", a->prefix,
                      "instead of KEY: restore all keys that start with [GROUP:]PREFIX");
   command.add_option("--at", a->at,
@@ -210,7 +203,7 @@ void add_version_commands(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<VersionArguments>();
   CLI::App& command = add_service_command(
       app, chosen, a, "versions", "list the current and older versions of a key", &run_versions);
-  command.add_option("KEY", a->key, "[GROUP:]KEY")->required();
+  command.add_option("KEY", a->key, "key whose versions to list, as [GROUP:]KEY")->required();
   command.add_option("--group", a->service.group, "group name (default: the only group)");
   command.footer(R"(
 Versions are listed newest first. Older versions are kept for the group's `keep_versions` period;

@@ -1,0 +1,51 @@
+#pragma once
+
+#include <CLI/CLI.hpp>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <string>
+
+#include "cli/app.h"
+
+// Helpers for defining a subcommand and printing its result.
+namespace godwit::cli {
+
+/// Adds a subcommand to `parent`. If the user selects the subcommand, `chosen` is set to call
+/// `runner` with the parsed `arguments`, which the subcommand keeps alive.
+template <class Arguments>
+CLI::App& add_command(CLI::App& parent, ChosenCommand& chosen,
+                      const std::shared_ptr<Arguments>& arguments, const char* name,
+                      const char* help, Task<int> (*runner)(Session&, const Arguments&)) {
+  return *parent.add_subcommand(name, help)->callback([&chosen, arguments, runner] {
+    chosen = [arguments, runner](Session& session) { return runner(session, *arguments); };
+  });
+}
+
+[[nodiscard]] inline bool wants_json(Session& session) {
+  return session.output().format() == Format::json;
+}
+
+/// Writes `text` to standard output and flushes.
+inline void print(Session& session, const std::string& text) {
+  session.streams().out << text << std::flush;
+}
+
+/// Like `print`, but prints nothing with --json.
+inline void print_text(Session& session, const std::string& text) {
+  if (!wants_json(session)) print(session, text);
+}
+
+/// Prints `text`, or with --json, `json` on one line.
+inline void print_result(Session& session, const nlohmann::ordered_json& json,
+                         const std::string& text) {
+  print(session, wants_json(session) ? json.dump() + "\n" : text);
+}
+
+/// Prints `text`, or with --json, one line per element of `list`.
+inline void print_list(Session& session, const nlohmann::ordered_json& list,
+                       const std::string& text) {
+  if (!wants_json(session)) return print(session, text);
+  for (const auto& element : list) print(session, element.dump() + "\n");
+}
+
+}  // namespace godwit::cli
