@@ -238,9 +238,10 @@ std::string queue_view(const ServiceJson& groups) {
 
 bool is_lag_within(const ServiceJson& groups, Duration limit) {
   for (const ServiceJson& group : groups) {
+    if (!group.value("open", true)) return false;
     for (const ServiceJson& target : targets_of(group)) {
       const std::chrono::duration<double, std::milli> lag(number_of(target, "lag_ms"));
-      if (lag > limit) return false;
+      if (is_unknown(target, "lag_ms") || lag > limit) return false;
     }
   }
   return true;

@@ -29,7 +29,8 @@ struct StatusView {
 [[nodiscard]] std::string colored(std::string_view status);
 [[nodiscard]] std::string lag_view(const ServiceJson& groups);
 [[nodiscard]] std::string queue_view(const ServiceJson& groups);
-/// Returns true if the lag of every target is at most `limit`. Unknown lag counts as 0.
+/// Returns true if the lag of every target is known and at most `limit`. The lag of a group that
+/// is not open is unknown.
 [[nodiscard]] bool is_lag_within(const ServiceJson& groups, Duration limit);
 
 /// Formats the plan or result of a change of primary. `group` is the status before the change.

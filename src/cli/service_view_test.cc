@@ -115,6 +115,15 @@ TEST(StatusView, lists_problems_and_remedies_first) {
   EXPECT_FALSE(is_lag_within(groups, 722s));
 }
 
+TEST(LagLimit, unknown_lag_is_not_within_any_limit) {
+  ServiceJson groups = group({target("lon1"), target("nyc3")});
+  EXPECT_TRUE(is_lag_within(groups, 0s));
+  groups[0]["targets"][1]["lag_ms"] = nullptr;
+  EXPECT_FALSE(is_lag_within(groups, 1h));
+  const ServiceJson closed = {{"name", "backups"}, {"open", false}};
+  EXPECT_FALSE(is_lag_within(ServiceJson::array({closed}), 1h));
+}
+
 TEST(QueueView, counts_dead_letters) {
   ServiceJson behind = target("nyc3");
   behind["dead_letters"] = 5;
