@@ -212,7 +212,7 @@ class BarePuts final : public Work {
 
 class GroupPuts final : public Work {
  public:
-  GroupPuts(World& world, ReplicaGroup& group, std::string prefix)
+  GroupPuts(World& world, GroupInterface& group, std::string prefix)
       : context_(world), group_(group), prefix_(std::move(prefix)) {}
   asio::awaitable<void> write(std::string key) override {
     ViewBody body(as_bytes(bytes_));
@@ -225,7 +225,7 @@ class GroupPuts final : public Work {
  private:
   const std::string bytes_ = std::string(kBody, 'g');
   Context context_;
-  ReplicaGroup& group_;
+  GroupInterface& group_;
   std::string prefix_;
 };
 
@@ -252,13 +252,13 @@ asio::awaitable<void> measure_puts(World& world, std::string directory) {
   must(co_await bare->close());
   const auto group = co_await open_group(world, engine, directory);
   co_await until_equal(world, *group);
-  for (const char* const region : kRegions) must(co_await group->set_paused(region, true));
+  for (const char* const region : kRegions) must(co_await group->pause(region));
   GroupPuts puts(world, *group, "");
   const Stretch through;
   co_await run_writers(world, puts, kPuts);
   through.print("group, replication paused", kPuts);
   const Stretch following;
-  for (const char* const region : kRegions) must(co_await group->set_paused(region, false));
+  for (const char* const region : kRegions) must(co_await group->resume(region));
   co_await until_equal(world, *group);
   following.print("copies to the other two stores", 2 * kPuts);
   must(co_await group->close());
@@ -329,11 +329,11 @@ asio::awaitable<void> measure_repair(World& world, std::string directory, std::u
   const Stretch comparing;
   co_await until_equal(world, *group);
   comparing.print("comparison of equal catalogs", 1);
-  must(co_await group->set_paused("fra1", true));
+  must(co_await group->pause("fra1"));
   GroupPuts puts(world, *group, "new/");
   co_await run_writers(world, puts, kDiffering);
   const Stretch repairing;
-  must(co_await group->set_paused("fra1", false));
+  must(co_await group->resume("fra1"));
   co_await until_equal(world, *group);
   repairing.print("repair of 10,000 differences", kDiffering);
   must(co_await group->close());

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "godwit/verification.h"
-#include "repair/comparison.h"
+#include "repair/verify.h"
 #include "world/context.h"
 #include "world/signal.h"
 

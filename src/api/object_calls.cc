@@ -32,7 +32,7 @@ class BoundBody final : public Body {
 /// Opens an object and reads its first chunk, which for most objects is the whole body.
 Task<Beginning> read_beginning(const Context& context, Session& session, const std::string& key,
                                const ReadOptions& options, std::unique_ptr<Body>& rest) {
-  GODWIT_CO_TRY(group::Answer got, co_await session.group().get(context, key, options));
+  GODWIT_CO_TRY(group::ReadResult got, co_await session.group().get(context, key, options));
   Bytes size = got.object.info.size;
   if (options.range) {
     size = std::min(size - std::min(size, options.range->offset), options.range->size);

@@ -11,15 +11,15 @@
 #include "world/context.h"
 
 namespace godwit::group {
-class ReplicaGroup;
+class GroupInterface;
 }
 
 namespace godwit::api {
 
 /// Direct access to an open store for coroutines on its own event loop, without thread switches.
 struct GroupOnLoop {
-  group::ReplicaGroup& group;  ///< valid until the store is closed
-  Context context;             ///< without a deadline
+  group::GroupInterface& group;  ///< valid until the store is closed
+  Context context;               ///< without a deadline
 };
 
 /// An object whose body is streamed to the reader.

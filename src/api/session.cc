@@ -7,6 +7,7 @@
 #include "api/item_objects.h"
 #include "api/whole_body.h"
 #include "coordination/etcd_coordinator.h"
+#include "repair/review.h"
 #include "repair/versions.h"
 #include "store/coding/coded_store.h"
 #include "store/layers/layers.h"
@@ -341,7 +342,7 @@ Task<void> Session::let_go() {
 bool Session::is_drained() const {
   const GroupStatus status = group_->status();
   // A remote primary keeps accepting writes, so this node might never catch up.
-  if (with_primary_ != nullptr && !stores_->find(status.primary)) return true;
+  if (with_primary_ != nullptr && !stores_->replicas().find(status.primary)) return true;
   return status.in_doubt == 0 &&
          std::ranges::all_of(status.targets, [](const TargetStatus& target) {
            const bool waits_for_people =
@@ -424,7 +425,7 @@ Task<Head> Session::head(const std::string& key, const ReadOptions& options) {
 Task<OpenBody> Session::open_body(const std::string& key, const ReadOptions& options) {
   const Context context = streaming_context(options.timeout, options.request_id);
   const ReadOptions how = with_default_region(options);
-  GODWIT_CO_TRY(group::Answer got, co_await group_->get(context, key, how));
+  GODWIT_CO_TRY(group::ReadResult got, co_await group_->get(context, key, how));
   OpenBody open{.ticket = ++last_ticket_};
   bodies_[open.ticket] = std::move(got.object.body);
   open.head = {.info = std::move(got.object.info),
@@ -495,7 +496,7 @@ Task<void> Session::add_target(const ReplicaTarget& target) {
   group::ReplicaStore added{target.name, target.region, std::move(store)};
   const group::TargetRole role = role_of(target);
   GODWIT_CO_CHECK(co_await with_primary_->add_target(context, std::move(added), role));
-  GODWIT_CO_TRY(const group::Member* const joined, stores_->find(target.name));
+  GODWIT_CO_TRY(const group::Member* const joined, stores_->replicas().find(target.name));
   // Errors are ignored because the store may be unreachable.
   (void)co_await make_place(context, member, joined->replica->store());
   co_return Result<void>();
@@ -508,12 +509,12 @@ Task<void> Session::remove_target(const std::string& target) {
 
 Task<void> Session::pause(const std::string& target) {
   const bool is_primary = with_primary_ != nullptr && target == with_primary_->primary();
-  if (is_primary) GODWIT_CO_CHECK(stores_->pair_of(target));
-  co_return co_await stores_->set_paused(target, true);
+  if (is_primary) GODWIT_CO_CHECK(stores_->replicas().pair_of(target));
+  co_return co_await stores_->pause(target);
 }
 
 Task<void> Session::resume(const std::string& target) {
-  co_return co_await stores_->set_paused(target, false);
+  co_return co_await stores_->resume(target);
 }
 
 // External changes, the review list and retained versions.
@@ -530,12 +531,12 @@ Task<ScanReport> Session::scan(Duration timeout) {
 
 Task<ReviewPage> Session::review(const ReviewQuery& query) {
   const Context context = this->context({}, "review");
-  co_return co_await stores_->review(context, query);
+  co_return co_await repair::review(context, *stores_, query);
 }
 
 Task<void> Session::resolve(const std::string& id, ReviewAction action) {
   const Context context = streaming_context({}, "resolve");
-  co_return co_await stores_->resolve(context, id, action);
+  co_return co_await repair::resolve(context, *stores_, id, action);
 }
 
 Task<std::vector<ObjectVersion>> Session::versions(const std::string& key) {

@@ -105,7 +105,7 @@ class Session {
 
   // Support for ObjectCalls.
 
-  [[nodiscard]] group::ReplicaGroup& group() { return *group_; }
+  [[nodiscard]] group::GroupInterface& group() { return *group_; }
   /// Returns a context for streaming a body, which has no deadline if `timeout` is 0.
   [[nodiscard]] Context streaming_context(Duration timeout, const std::string& request_id) const;
   /// Returns `options` with the region defaulting to this node's.
@@ -150,7 +150,7 @@ class Session {
   kv::RocksEngine engine_;
   StoreRegistry registry_;
   std::unique_ptr<Coordinator> coordinator_;
-  std::unique_ptr<group::ReplicaGroup> group_;
+  std::unique_ptr<group::GroupInterface> group_;
   group::Group* stores_ = nullptr;                   ///< `group_`, or the stores underneath it
   primary::PrimaryReplica* with_primary_ = nullptr;  ///< `group_`, if it has a primary
   std::unique_ptr<repair::Jobs> jobs_;

@@ -1,6 +1,7 @@
 #include <utility>
 
 #include "api/session.h"
+#include "repair/sync.h"
 
 /// The Session methods behind ReplicationManager.
 namespace godwit::api {

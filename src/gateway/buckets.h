@@ -8,13 +8,13 @@
 #include "gateway/config.h"
 #include "gateway/listing.h"
 #include "gateway/s3_error.h"
-#include "group/replica_group.h"
+#include "group/group_interface.h"
 
 namespace godwit::gateway {
 
 /// An open group on the gateway's event loop.
 struct Group {
-  group::ReplicaGroup* replicas = nullptr;
+  group::GroupInterface* replicas = nullptr;
   Context context;     ///< has no deadline
   std::string region;  ///< this node's region
   Duration timeout{};  ///< per operation, excluding body transfer time; 0 disables it
@@ -23,7 +23,7 @@ using Groups = std::map<std::string, Group>;
 
 /// A bucket resolved to its group and key prefix, for the duration of one request.
 struct Bucket {
-  group::ReplicaGroup* group = nullptr;
+  group::GroupInterface* group = nullptr;
   std::string prefix;
   Context context;  ///< has no deadline
   Duration timeout{};

@@ -122,7 +122,7 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
   bucket.reads.range = range;
   GODWIT_CO_TRY(AdmissionControl::Share stream, call.admission.for_download());
   auto read = co_await bucket.group->get(bucket.context, key, bucket.reads);
-  GODWIT_CO_TRY(group::Answer source, map_error(std::move(read), Code::not_found, kNoSuchKey));
+  GODWIT_CO_TRY(group::ReadResult source, map_error(std::move(read), Code::not_found, kNoSuchKey));
   if (evaluate_conditions(headers, "x-amz-copy-source-", source.object.info) !=
       ConditionResult::met) {
     co_return refuse(kPreconditionFailed, "a precondition on the copy source failed");

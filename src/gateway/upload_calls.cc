@@ -23,7 +23,7 @@ constexpr Bytes kMaxPartSize = 5 * kGiB;
 /// The multipart upload that a request addresses.
 struct OpenUpload {
   Object object;
-  group::Uploads destination;
+  group::UploadStore destination;
   UploadId id;  ///< the store's own ID
 };
 
@@ -45,7 +45,7 @@ S3Task<OpenUpload> resolve_upload(const Call& call) {
   }
   const Context context = object.bucket.operation_context();
   const std::string store = id.substr(0, slash);
-  GODWIT_CO_TRY(group::Uploads destination,
+  GODWIT_CO_TRY(group::UploadStore destination,
                 map_missing_upload(co_await object.bucket.group->uploads(context, store)));
   UploadId upload{object.key, id.substr(slash + 1)};
   co_return OpenUpload{std::move(object), std::move(destination), std::move(upload)};
@@ -181,7 +181,7 @@ Reply create_upload(const Call& call) {
   GODWIT_CO_TRY(options.metadata, metadata_of(call.request));
   const Context context = object.bucket.operation_context();
   const std::string any_store;
-  GODWIT_CO_TRY(const group::Uploads destination,
+  GODWIT_CO_TRY(const group::UploadStore destination,
                 co_await object.bucket.group->uploads(context, any_store));
   GODWIT_CO_TRY(const UploadId upload,
                 co_await destination.multipart->create(context, object.key, options));
@@ -260,7 +260,7 @@ Reply list_uploads(const Call& call) {
                         .max_entries = std::min<std::size_t>(max_entries, kMaxPageSize)};
   const Context context = bucket.operation_context();
   const std::string any_store;
-  GODWIT_CO_TRY(const group::Uploads destination,
+  GODWIT_CO_TRY(const group::UploadStore destination,
                 co_await bucket.group->uploads(context, any_store));
   GODWIT_CO_TRY(auto all,
                 co_await destination.multipart->list(context, bucket.prefix + query.prefix));

@@ -1,8 +1,9 @@
 godwit_add_library(group
-  SOURCES events.cc follower.cc group.cc group_reads.cc group_review.cc group_status.cc
-          group_upkeep.cc group_writes.cc health.cc metrics.cc probe.cc quorum.cc status_watch.cc
-          store_check.cc window.cc write_turns.cc
+  SOURCES events.cc failure_detector.cc follower.cc group.cc health.cc key_rw_locks.cc
+          maintenance.cc member.cc metrics.cc ping.cc probe.cc quorum.cc read_path.cc
+          replica_set.cc replication_queue.cc startup_check.cc status_reporter.cc status_watch.cc
+          write_path.cc
   DEPS base world kv store clock crdt catalog coordination transfer replica
-  TESTS conditions_test.cc follower_test.cc group_test.cc quorum_test.cc status_watch_test.cc
-        window_test.cc
+  TESTS conditions_test.cc follower_test.cc group_test.cc quorum_test.cc replication_queue_test.cc
+        status_watch_test.cc
   TEST_DEPS store_file store_memory store_layers)

@@ -64,7 +64,7 @@ class Conditions : public testing::TestWithParam<Topology> {
   /// Returns the body, formatted as "RESETS:ADDED", and its version.
   Task<std::pair<std::string, Version>> read(std::string region) {
     const ReadOptions options{.region = region};
-    GODWIT_CO_TRY(Answer got, co_await group_->get(context_, "k", options));
+    GODWIT_CO_TRY(ReadResult got, co_await group_->get(context_, "k", options));
     GODWIT_CO_TRY(std::string body, co_await read_all(*got.object.body, kMiB));
     co_return std::pair(std::move(body), std::move(got.version));
   }

@@ -15,18 +15,18 @@ void Events::emit(Event event) {
   // Derive event numbers from the time, so that they keep increasing across restarts.
   const auto since_1970 =
       std::chrono::floor<std::chrono::microseconds>(event.at.time_since_epoch());
-  last_ = std::max(last_ + 1, static_cast<std::uint64_t>(since_1970.count()));
-  event.number = last_;
-  std::deque<Event>& kept = kept_.at(static_cast<std::size_t>(rank_of(event)));
-  kept.push_back(std::move(event));
-  if (kept.size() > kMaxEvents) kept.pop_front();
+  last_number_ = std::max(last_number_ + 1, static_cast<std::uint64_t>(since_1970.count()));
+  event.number = last_number_;
+  std::deque<Event>& history = history_.at(static_cast<std::size_t>(rank_of(event)));
+  history.push_back(std::move(event));
+  if (history.size() > kMaxEvents) history.pop_front();
   if (handlers_.empty()) return;
   // Work on copies, because a handler may emit, subscribe and unsubscribe.
-  const Event told = kept.back();
+  const Event copy = history.back();
   const auto handlers = handlers_;
-  for (const auto& [name, handler] : handlers) {
+  for (const auto& [id, handler] : handlers) {
     try {
-      (*handler)(told);
+      (*handler)(copy);
     } catch (...) {
       ++errors_;
     }
@@ -35,7 +35,7 @@ void Events::emit(Event event) {
 
 std::vector<Event> Events::recent() const {
   std::vector<Event> all;
-  for (const auto& kept : kept_) all.insert(all.end(), kept.begin(), kept.end());
+  for (const auto& history : history_) all.insert(all.end(), history.begin(), history.end());
   std::ranges::sort(all, {}, &Event::number);
   return all;
 }

@@ -35,14 +35,14 @@ class Events {
   [[nodiscard]] std::vector<Event> recent() const;
   /// Registers a handler and returns an ID for `unsubscribe`, which a handler may call.
   std::uint64_t subscribe(EventHandler handler);
-  void unsubscribe(std::uint64_t handler) { handlers_.erase(handler); }
+  void unsubscribe(std::uint64_t id) { handlers_.erase(id); }
   [[nodiscard]] std::uint64_t handler_errors() const { return errors_; }
 
  private:
   World& world_;
-  std::array<std::deque<Event>, 3> kept_;  ///< indexed by rank
+  std::array<std::deque<Event>, 3> history_;  ///< indexed by rank
   std::map<std::uint64_t, std::shared_ptr<EventHandler>> handlers_;
-  std::uint64_t last_ = 0;
+  std::uint64_t last_number_ = 0;
   std::uint64_t last_handler_ = 0;
   std::uint64_t errors_ = 0;
 };

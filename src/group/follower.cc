@@ -12,21 +12,21 @@ constexpr std::size_t kFeedPageSize = 1000;
 /// Maximum number of concurrent `replicate_now` calls.
 constexpr std::size_t kMaxUrgent = 1000;
 /// Delay after a failure.
-constexpr Duration kPause = std::chrono::seconds(1);
+constexpr Duration kFailurePause = std::chrono::seconds(1);
 /// Timeout per key, plus the transfer time at the rate kMinBytesPerSecond. A large object that
 /// times out resumes in the next attempt. The transport aborts stalled transfers much sooner.
 constexpr Duration kKeyTimeout = std::chrono::minutes(10);
-constexpr Bytes kMinBytesPerSecond = 16 * kKiB;  // bytes per second
-/// Interval for saving the feed position while the window never drains.
-constexpr Duration kSave = std::chrono::seconds(1);
+constexpr Bytes kMinBytesPerSecond = 16 * kKiB;
+/// Interval for saving the feed position while the queue never drains.
+constexpr Duration kSaveInterval = std::chrono::seconds(1);
 /// Minimum interval between two pages that reach the end of the feed. Each page costs an fsync on
 /// both sides, however few keys it has. A write after an idle period is not delayed.
-constexpr Duration kBetweenPages = std::chrono::milliseconds(10);
+constexpr Duration kMinPageInterval = std::chrono::milliseconds(10);
 /// Initial retry delay of `replicate_now`. Doubles with each attempt.
-constexpr Duration kFirstPause = std::chrono::milliseconds(1);
+constexpr Duration kFirstRetryDelay = std::chrono::milliseconds(1);
 
-bool is_gone(const Result<void>& taken) {
-  return !taken && taken.error().code() == Code::not_found;
+bool was_replaced(const Result<void>& applied) {
+  return !applied && applied.error().code() == Code::not_found;
 }
 
 Duration age_of(catalog::FeedPosition position, WallTime now) {
@@ -35,190 +35,193 @@ Duration age_of(catalog::FeedPosition position, WallTime now) {
 
 }  // namespace
 
-Task<bool> has_news(const Member& store, const Member& other, const std::string& key) {
-  using replica::Pending;
-  GODWIT_CO_TRY(const auto there, co_await other.replica->record_of(key, Pending::left_out));
-  GODWIT_CO_TRY(const auto offer, co_await store.replica->record_of(key, Pending::included));
-  co_return is_news(offer, there);
-}
-
 Follower::Follower(World& world, Member& member, replica::Peer& peer, Events& events,
-                   BusyTime& moving)
+                   BusyTime& copy_time)
     : world_(world),
       member_(member),
       peer_(peer),
       events_(events),
-      moving_(moving),
-      window_(member.part_size, member.limits),
-      news_(world.executor()),
+      copy_time_(copy_time),
+      queue_(member.part_size, member.limits),
+      wakeup_(world.executor()),
       tasks_(world.executor()) {}
 
 asio::awaitable<void> Follower::run(Context context) {
   tasks_.spawn(listen(context));
   while (context.check()) {
     if (is_paused() || peer_.self().id == 0) {
-      co_await news_.wait();
+      co_await wakeup_.wait();
       continue;
     }
-    if (of_ != peer_.self().id) begin_feed();
+    if (feed_id_ != peer_.self().id) begin_feed();
     // Each worker takes a key before `spawn` returns, so this loop terminates.
-    while (window_.may_begin(world_.mono_now())) tasks_.spawn(work(context));
+    while (queue_.may_start(world_.mono_now())) tasks_.spawn(work(context));
     Result<void> done;
-    if (has_progress()) {
+    if (should_save()) {
       done = co_await save(context);
-    } else if (has_news()) {
-      done = co_await read_on(context);
+    } else if (should_read()) {
+      done = co_await read_page(context);
     } else {
-      const bool is_due_later = window_.has_failures() && !std::exchange(is_reminded_, true);
-      if (is_due_later) tasks_.spawn(remind(context));
-      co_await news_.wait();
+      const bool is_due_later = queue_.has_failures() && !std::exchange(has_retry_timer_, true);
+      if (is_due_later) tasks_.spawn(wake_for_retry(context));
+      co_await wakeup_.wait();
     }
-    if (!done) (void)co_await context.sleep(kPause);
+    if (!done) (void)co_await context.sleep(kFailurePause);
   }
   co_await tasks_.join();
+}
+
+void Follower::wake() {
+  wakeup_.notify_all();
+  progressed_.notify_all();
 }
 
 /// Wakes `run` whenever the peer changes.
 asio::awaitable<void> Follower::listen(Context context) {
   while (context.check()) {
     co_await peer_.changed();
-    news_.notify_all();
+    wake();
   }
 }
 
 /// Wakes `run` when a failed key may be due for a retry.
-asio::awaitable<void> Follower::remind(Context context) {
-  (void)co_await context.sleep(std::clamp(member_.limits.retry_delay, kBetweenPages, kPause));
-  is_reminded_ = false;
-  news_.notify_all();
+asio::awaitable<void> Follower::wake_for_retry(Context context) {
+  (void)co_await context.sleep(
+      std::clamp(member_.limits.retry_delay, kMinPageInterval, kFailurePause));
+  has_retry_timer_ = false;
+  wakeup_.notify_all();
 }
 
 /// One of several concurrent workers. Applies keys until none may start.
 asio::awaitable<void> Follower::work(Context context) {
-  moving_.begin(world_.mono_now());
+  copy_time_.begin(world_.mono_now());
   while (context.check() && !is_paused()) {
-    const std::optional<ReplicationQueue::Turn> turn = window_.begin(world_.mono_now());
-    if (!turn) break;
-    const Result<void> applied = co_await apply(context, *turn);
+    const std::optional<ReplicationQueue::Attempt> attempt = queue_.start(world_.mono_now());
+    if (!attempt) break;
+    const Result<void> applied = co_await apply(context, *attempt);
     if (applied) {
-      window_.end(*turn);
-      if (!window_.has_failures()) trouble_.reset();
+      queue_.finish(*attempt);
+      if (!queue_.has_failures()) last_error_.reset();
     } else {
-      const Fault fault = co_await fault_of(context, *turn, applied.error());
-      note_failure(*turn, applied.error(), fault);
+      const Fault fault = co_await classify(context, *attempt, applied.error());
+      record_failure(*attempt, applied.error(), fault);
     }
-    news_.notify_all();
+    wake();
   }
-  moving_.end(world_.mono_now());
+  copy_time_.end(world_.mono_now());
 }
 
-Task<void> Follower::apply(const Context& context, const ReplicationQueue::Turn& turn) {
-  if (!turn.has_failed) {
-    const Result<void> applied = co_await apply(context, turn.offer);
-    if (!is_gone(applied)) co_return applied;
+Task<void> Follower::apply(const Context& context, const ReplicationQueue::Attempt& attempt) {
+  if (!attempt.has_failed) {
+    const Result<void> applied = co_await apply(context, attempt.offer);
+    if (!was_replaced(applied)) co_return applied;
     // The key was overwritten in the meantime, so fetch its current state.
   }
-  GODWIT_CO_TRY(const catalog::FeedEntry known, co_await peer_.read_key(context, turn.offer.key));
-  co_return co_await apply(context, known);
+  GODWIT_CO_TRY(const catalog::FeedEntry entry,
+                co_await peer_.read_key(context, attempt.offer.key));
+  co_return co_await apply(context, entry);
 }
 
-asio::awaitable<Fault> Follower::fault_of(const Context& context,
-                                          const ReplicationQueue::Turn& turn,
+asio::awaitable<Fault> Follower::classify(const Context& context,
+                                          const ReplicationQueue::Attempt& attempt,
                                           const Error& error) const {
   // not_found means that the key keeps being overwritten. That can stop at any time.
-  constexpr std::array kOfStore{Code::not_found, Code::cancelled, Code::throttled, Code::no_space};
-  if (std::ranges::find(kOfStore, error.code()) != kOfStore.end()) co_return Fault::of_store;
-  if (member_.health.health() != Health::healthy) co_return Fault::of_store;
-  const bool may_pass = error.retry() == Retry::later;
+  constexpr std::array kStoreFaults{Code::not_found, Code::cancelled, Code::throttled,
+                                    Code::no_space};
+  if (std::ranges::find(kStoreFaults, error.code()) != kStoreFaults.end()) co_return Fault::store;
+  if (member_.health.health() != Health::healthy) co_return Fault::store;
+  const bool is_transient = error.retry() == Retry::later;
   Store& store = member_.replica->store();
   if (error.where().store != store.identity().url) {
-    co_return may_pass ? Fault::of_store : Fault::lasting;
+    co_return is_transient ? Fault::store : Fault::permanent;
   }
-  if (!turn.has_failed) member_.replica->note_failure();
-  if (may_pass && member_.replica->status().in_doubt > 0) co_return Fault::of_store;
+  if (!attempt.has_failed) member_.replica->note_failure();
+  if (is_transient && member_.replica->status().in_doubt > 0) co_return Fault::store;
   // If the store responds to a HEAD of the key, the failure is specific to the key.
-  const Context patient = context.with_timeout(kPause);
-  const auto there = co_await look(patient, store, turn.offer.key);
-  if (!there) member_.replica->note_failure();
-  if (!there || !peer_.trouble().empty()) co_return Fault::of_store;
-  co_return may_pass ? Fault::of_key : Fault::lasting;
+  const Context bounded = context.with_timeout(kFailurePause);
+  const auto head = co_await look(bounded, store, attempt.offer.key);
+  if (!head) member_.replica->note_failure();
+  if (!head || !peer_.trouble().empty()) co_return Fault::store;
+  co_return is_transient ? Fault::key : Fault::permanent;
 }
 
-void Follower::note_failure(const ReplicationQueue::Turn& turn, const Error& error, Fault fault) {
-  window_.fail(turn, error, fault, world_.mono_now());
-  if (error.code() != Code::not_found || turn.has_failed) trouble_ = error;
-  const ReplicationQueue::Failure* const failure = window_.failure_of(turn.offer.key);
+void Follower::record_failure(const ReplicationQueue::Attempt& attempt, const Error& error,
+                              Fault fault) {
+  queue_.fail(attempt, error, fault, world_.mono_now());
+  if (error.code() != Code::not_found || attempt.has_failed) last_error_ = error;
+  const ReplicationQueue::Failure* const failure = queue_.failure_of(attempt.offer.key);
   const bool is_dead = failure != nullptr && failure->dead_since;
-  if (!is_dead || !member_.dead_letters.insert(turn.offer.key).second) return;
+  if (!is_dead || !member_.dead_letters.insert(attempt.offer.key).second) return;
   ++member_.counts.failed;
   events_.emit(
       {.type = EventType::write_failed,
        .target = member_.name(),
-       .key = turn.offer.key,
+       .key = attempt.offer.key,
        .message = "the write is now a dead letter and will be retried: " + error.to_string()});
 }
 
 bool Follower::has_all() const {
-  return window_.empty() && position() >= peer_.self().last && knows_clock();
+  return queue_.empty() && position() >= peer_.self().last && covers_peer_clock();
 }
 
 bool Follower::has_all_up_to(catalog::FeedPosition end) const {
-  if (of_ != peer_.self().id) return saved() >= end;
-  return (window_.empty() ? last_end_ : applied_end_) >= end;
+  if (feed_id_ != peer_.self().id) return saved_position() >= end;
+  return (queue_.empty() ? last_end_ : applied_end_) >= end;
 }
 
 bool Follower::has_read(catalog::FeedPosition position) const {
-  return (of_ == peer_.self().id ? read_ : saved()) >= position;
+  return (feed_id_ == peer_.self().id ? read_position_ : saved_position()) >= position;
 }
 
 bool Follower::has_tried_up_to(catalog::FeedPosition end) const {
-  if (of_ != peer_.self().id) return saved() >= end;
-  return last_end_ >= end && window_.has_tried_up_to(end);
+  if (feed_id_ != peer_.self().id) return saved_position() >= end;
+  return last_end_ >= end && queue_.has_tried_up_to(end);
 }
 
 Task<void> Follower::retry(const Context& context, const std::string& key) {
-  GODWIT_CO_TRY(const catalog::FeedEntry known, co_await peer_.read_key(context, key));
-  GODWIT_CO_CHECK(co_await replicate_now(context, known));
-  window_.retry(key);
+  GODWIT_CO_TRY(const catalog::FeedEntry entry, co_await peer_.read_key(context, key));
+  GODWIT_CO_CHECK(co_await replicate_now(context, entry));
+  queue_.retry(key);
   wake();
   co_return Result<void>();
 }
 
 void Follower::set_retired(bool is_retired) {
   is_retired_ = is_retired;
-  of_ = 0;
+  feed_id_ = 0;
   clear();
-  trouble_.reset();
+  last_error_.reset();
   wake();
 }
 
 void Follower::clear() {
-  for (const ReplicationQueue::DeadLetter& each : window_.dead_letters()) {
-    member_.dead_letters.erase(each.offer.key);
+  for (const ReplicationQueue::DeadLetter& dead : queue_.dead_letters()) {
+    member_.dead_letters.erase(dead.offer.key);
   }
-  window_.clear();
+  queue_.clear();
 }
 
-bool Follower::knows_clock() const {
+bool Follower::covers_peer_clock() const {
   return member_.replica->self().clock.covers(peer_.self().clock);
 }
 
 /// Returns true if the feed has unread changes and the next page should be read now.
-bool Follower::has_news() const {
-  if (read_ < peer_.self().last) return window_.wants_more(world_.mono_now());
-  return window_.empty() && !knows_clock();
+bool Follower::should_read() const {
+  if (read_position_ < peer_.self().last) return queue_.wants_more(world_.mono_now());
+  return queue_.empty() && !covers_peer_clock();
 }
 
 /// Returns true if there is progress that should now be saved or reported to the peer.
-bool Follower::has_progress() const {
-  const bool is_end = end_ && position() >= end_->position;
-  const Reader now{member_.replica->self().id, position()};
-  const bool is_due = window_.empty() || world_.mono_now() >= next_save_;
-  return is_end || (is_due && (now.second > saved() || now != acknowledged_position_));
+bool Follower::should_save() const {
+  const bool is_end = pending_end_ && position() >= pending_end_->position;
+  const ReaderPosition reader{member_.replica->self().id, position()};
+  const bool is_due = queue_.empty() || world_.mono_now() >= next_save_;
+  return is_end ||
+         (is_due && (reader.second > saved_position() || reader != acknowledged_position_));
 }
 
 Duration Follower::lag(WallTime now) const {
-  if (const auto oldest = window_.oldest()) return age_of(*oldest, now);
+  if (const auto oldest = queue_.oldest()) return age_of(*oldest, now);
   const catalog::FeedPosition last = peer_.self().last;
   if (position() >= last) return {};
   const catalog::FeedPosition first =
@@ -226,114 +229,119 @@ Duration Follower::lag(WallTime now) const {
   return age_of(first != 0 ? first : last, now);
 }
 
-std::uint64_t Follower::waiting() const {
-  const std::uint64_t lacks = member_.replica->self().clock.lacks_of(peer_.self().clock);
-  return std::max<std::uint64_t>(lacks, window_.size());
+std::uint64_t Follower::backlog() const {
+  const std::uint64_t missing = member_.replica->self().clock.lacks_of(peer_.self().clock);
+  return std::max<std::uint64_t>(missing, queue_.size());
 }
 
 /// Returns the feed position that is saved in the catalog.
-catalog::FeedPosition Follower::saved() const {
+catalog::FeedPosition Follower::saved_position() const {
   return catalog::position_of(member_.replica->self().read_from, peer_.self().id);
 }
 
 /// Returns the feed position up to which all changes are applied.
 catalog::FeedPosition Follower::position() const {
-  if (of_ != peer_.self().id) return saved();
-  const auto oldest = window_.oldest();
-  return oldest ? *oldest - 1 : read_;
+  if (feed_id_ != peer_.self().id) return saved_position();
+  const auto oldest = queue_.oldest();
+  return oldest ? *oldest - 1 : read_position_;
 }
 
 /// Starts reading the feed of the peer's current ID. The feed of a new ID is read from the start.
 void Follower::begin_feed() {
-  of_ = peer_.self().id;
-  read_ = last_end_ = applied_end_ = saved();
+  feed_id_ = peer_.self().id;
+  read_position_ = last_end_ = applied_end_ = saved_position();
   clear();
-  end_.reset();
+  pending_end_.reset();
   // Report the position again, because the last report before a restart may have been lost.
   acknowledged_position_ = {};
 }
 
-Task<void> Follower::read_on(const Context& context) {
+Task<void> Follower::read_page(const Context& context) {
   if (world_.mono_now() < next_page_) {
     GODWIT_CO_CHECK(co_await world_.sleep_until(next_page_, context.cancel()));
   }
-  const catalog::ReplicaId peer = of_;
+  const catalog::ReplicaId peer = feed_id_;
   const MonoTime begun = world_.mono_now();
-  GODWIT_CO_TRY(catalog::Page page, co_await peer_.read_feed(context, read_, kFeedPageSize));
-  if (page.is_last) next_page_ = begun + kBetweenPages;
-  for (catalog::FeedEntry& each : page.offers) each.record.context = seen(each.record, page.clock);
+  GODWIT_CO_TRY(catalog::Page page,
+                co_await peer_.read_feed(context, read_position_, kFeedPageSize));
+  if (page.is_last) next_page_ = begun + kMinPageInterval;
+  for (catalog::FeedEntry& offer : page.offers)
+    offer.record.context = seen(offer.record, page.clock);
   GODWIT_CO_TRY(page.offers, co_await member_.replica->applier().apply_metadata_only(
                                  context, std::move(page.offers)));
-  if (peer != peer_.self().id || peer != of_) co_return Result<void>();
-  for (catalog::FeedEntry& each : page.offers) window_.add(std::move(each));
-  read_ = page.end;
+  if (peer != peer_.self().id || peer != feed_id_) co_return Result<void>();
+  for (catalog::FeedEntry& offer : page.offers) queue_.add(std::move(offer));
+  read_position_ = page.end;
   if (page.is_last) last_end_ = page.end;
   // Keep an earlier end: under constant writes, the latest end would never be reached.
-  if (page.is_last && !end_) end_ = {.position = page.end, .clock = std::move(page.clock)};
+  if (page.is_last && !pending_end_)
+    pending_end_ = {.position = page.end, .clock = std::move(page.clock)};
+  progressed_.notify_all();
   co_return Result<void>();
 }
 
 /// Saves the feed position and reports it to the peer. The position must be durable first, because
 /// the peer may then collect tombstones.
 Task<void> Follower::save(const Context& context) {
-  const catalog::ReplicaId peer = of_;
-  const Reader now{member_.replica->self().id, position()};
-  const bool is_end = end_ && now.second >= end_->position;
-  next_save_ = world_.mono_now() + kSave;
-  if (is_end || now.second > saved()) {
-    const catalog::Clock* const clock = is_end ? &end_->clock : nullptr;
+  const catalog::ReplicaId peer = feed_id_;
+  const ReaderPosition reader{member_.replica->self().id, position()};
+  const bool is_end = pending_end_ && reader.second >= pending_end_->position;
+  next_save_ = world_.mono_now() + kSaveInterval;
+  if (is_end || reader.second > saved_position()) {
+    const catalog::Clock* const clock = is_end ? &pending_end_->clock : nullptr;
     const replica::FeedProgress progress{
-        .reader = now.first, .feed = peer, .position = now.second, .clock = clock};
+        .reader = reader.first, .feed = peer, .position = reader.second, .clock = clock};
     GODWIT_CO_CHECK(co_await member_.replica->applier().save_progress(progress));
-    if (is_end) applied_end_ = std::exchange(end_, std::nullopt)->position;
+    if (is_end) applied_end_ = std::exchange(pending_end_, std::nullopt)->position;
+    progressed_.notify_all();
   }
-  GODWIT_CO_CHECK(co_await peer_.note_read(context, now.first, now.second));
-  acknowledged_position_ = now;
+  GODWIT_CO_CHECK(co_await peer_.note_read(context, reader.first, reader.second));
+  acknowledged_position_ = reader;
   co_return Result<void>();
 }
 
-Task<void> Follower::replicate_now(const Context& context, const catalog::FeedEntry& known) {
-  if (urgent_ >= kMaxUrgent) {
+Task<void> Follower::replicate_now(const Context& context, const catalog::FeedEntry& entry) {
+  if (urgent_calls_ >= kMaxUrgent) {
     co_return fail(Code::limit_exceeded,
                    member_.name() + " already has too many urgent writes queued");
   }
-  ++urgent_;
-  auto taken = co_await apply(context, known);
+  ++urgent_calls_;
+  auto applied = co_await apply(context, entry);
   // If a later write replaced the version during the copy, copying that write is sufficient.
-  catalog::FeedPosition tried = known.position;
-  for (Duration pause = kFirstPause; !taken; pause *= 2) {
+  catalog::FeedPosition tried = entry.position;
+  for (Duration pause = kFirstRetryDelay; !applied; pause *= 2) {
     const auto slept = co_await context.sleep(pause);
-    const auto now = co_await peer_.read_key(context, known.key);
-    const bool is_other = now && now->position != tried;
-    if (!slept || !now || !(is_other || is_gone(taken))) break;
-    tried = now->position;
-    taken = co_await apply(context, *now);
+    const auto latest = co_await peer_.read_key(context, entry.key);
+    const bool has_changed = latest && latest->position != tried;
+    if (!slept || !latest || !(has_changed || was_replaced(applied))) break;
+    tried = latest->position;
+    applied = co_await apply(context, *latest);
   }
-  --urgent_;
-  if (!is_gone(taken)) co_return taken;
+  --urgent_calls_;
+  if (!was_replaced(applied)) co_return applied;
   // A reader would take not_found to mean that the object does not exist.
   co_return fail(Code::unavailable,
-                 "the object was replaced while it was copied: " + taken.error().to_string());
+                 "the object was replaced while it was copied: " + applied.error().to_string());
 }
 
 Task<void> Follower::apply(const Context& context, const catalog::FeedEntry& offer) {
   if (member_.is_stopping || is_retired_) {
     co_return fail(Code::unavailable, member_.name() + " is stopping");
   }
-  const auto moving = std::chrono::seconds(offer.stored.size / kMinBytesPerSecond);
-  const Context patient = context.with_timeout(kKeyTimeout + moving);
-  const auto applied = co_await member_.replica->applier().apply(patient, peer_, offer);
+  const auto transfer_time = std::chrono::seconds(offer.stored.size / kMinBytesPerSecond);
+  const Context bounded = context.with_timeout(kKeyTimeout + transfer_time);
+  const auto applied = co_await member_.replica->applier().apply(bounded, peer_, offer);
   // Do not count retained versions, or keys that another follower has already copied.
-  const bool is_of_client = !offer.key.starts_with(kOwnKeys);
+  const bool is_client_key = !offer.key.starts_with(kOwnKeys);
   const bool was_tried = !applied || applied->is_shown || !applied->refusal.empty();
-  if (is_of_client && was_tried) ++member_.counts.attempts;
+  if (is_client_key && was_tried) ++member_.counts.attempts;
   if (!applied) co_return std::unexpected(applied.error());
   member_.dead_letters.erase(offer.key);
-  if (is_of_client) note_applied(offer, *applied);
+  if (is_client_key) count_applied(offer, *applied);
   co_return Result<void>();
 }
 
-void Follower::note_applied(const catalog::FeedEntry& offer, const replica::Applied& applied) {
+void Follower::count_applied(const catalog::FeedEntry& offer, const replica::Applied& applied) {
   if (applied.has_lost) {
     ++member_.counts.conflicts;
     events_.emit({.type = EventType::conflict_detected,

@@ -128,7 +128,7 @@ TEST_F(FollowerTest, lag_is_the_age_of_the_oldest_missing_write) {
   wait(2s);
   EXPECT_EQ(std::chrono::floor<std::chrono::seconds>(there().lag), 2s);
   // Compute the same lag from the other node's point of view.
-  const auto& members = group_->members();
+  const auto& members = group_->replicas().members();
   const auto& missing = members.front()->replica->self().missing;
   ASSERT_TRUE(missing.contains(members.back()->replica->self().id));
   const HybridTime since{missing.begin()->second};

@@ -2,9 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include <cstring>
-
 #include "kv/sim_engine.h"
+#include "replica/archive.h"
 #include "store/layers/forwarding.h"
 #include "store/memory/memory_store.h"
 #include "support/run_task.h"
@@ -15,8 +14,7 @@ namespace {
 
 const std::vector<std::string> kRegions = {"sgp1", "nyc3", "fra1"};
 
-/// Rejects puts of the key "locked" while `locked` is set. The marker and "hot" are slow to read,
-/// and "late" is slow to write.
+/// Rejects puts of the key "locked" while `locked` is set. The marker and "hot" are slow to read.
 class LockedStore final : public ForwardingStore {
  public:
   LockedStore(std::unique_ptr<Store> inner, const bool& locked)
@@ -24,7 +22,6 @@ class LockedStore final : public ForwardingStore {
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
     if (locked_ && key == "locked") co_return fail(Code::permission_denied, "it is locked");
-    if (key == "late") GODWIT_CO_CHECK(co_await context.sleep(std::chrono::seconds(2)));
     co_return co_await inner().put(context, key, upload, options);
   }
   Task<GetResult> get(const Context& context, const std::string& key,
@@ -38,9 +35,9 @@ class LockedStore final : public ForwardingStore {
   const bool& locked_;
 };
 
-class MultiPrimaryTest : public testing::Test {
+class GroupTest : public testing::Test {
  protected:
-  MultiPrimaryTest() { registry_.add(memory_scheme()); }
+  GroupTest() { registry_.add(memory_scheme()); }
   void open(const std::vector<std::string>& regions = kRegions) {
     std::vector<ReplicaStore> stores;
     for (const std::string& region : regions) {
@@ -111,7 +108,7 @@ class MultiPrimaryTest : public testing::Test {
   std::unique_ptr<Group> group_;
 };
 
-TEST_F(MultiPrimaryTest, writes_in_each_region_reach_all_regions) {
+TEST_F(GroupTest, writes_in_each_region_reach_all_regions) {
   open();
   (void)put("sgp1", "a", "1");
   (void)put("nyc3", "b", "2");
@@ -123,7 +120,7 @@ TEST_F(MultiPrimaryTest, writes_in_each_region_reach_all_regions) {
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_store_is_not_caught_up_before_its_first_check) {
+TEST_F(GroupTest, a_store_is_not_caught_up_before_its_first_check) {
   open();
   EXPECT_FALSE(group_->status().targets.back().caught_up);
   wait(std::chrono::seconds(1));
@@ -131,7 +128,7 @@ TEST_F(MultiPrimaryTest, a_store_is_not_caught_up_before_its_first_check) {
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_rejected_key_becomes_a_dead_letter_and_blocks_no_other_key) {
+TEST_F(GroupTest, a_rejected_key_becomes_a_dead_letter_and_blocks_no_other_key) {
   open();
   locked_ = true;
   (void)put("sgp1", "locked", "1");
@@ -149,7 +146,7 @@ TEST_F(MultiPrimaryTest, a_rejected_key_becomes_a_dead_letter_and_blocks_no_othe
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_key_that_is_written_while_it_is_copied_is_up_to_date_soon_after) {
+TEST_F(GroupTest, a_key_that_is_written_while_it_is_copied_is_up_to_date_soon_after) {
   open();
   for (int i = 1; i <= 100; ++i) {
     (void)put("fra1", "hot", std::to_string(i));
@@ -160,13 +157,13 @@ TEST_F(MultiPrimaryTest, a_key_that_is_written_while_it_is_copied_is_up_to_date_
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_dead_letter_survives_a_change_of_its_peers_id) {
+TEST_F(GroupTest, a_dead_letter_survives_a_change_of_its_peers_id) {
   open();
   locked_ = true;
   (void)put("sgp1", "locked", "1");
   (void)put("sgp1", "free", "1");
   wait(std::chrono::seconds(5));
-  replica::Replica& renewed = *group_->members().front()->replica;
+  replica::Replica& renewed = *group_->replicas().members().front()->replica;
   EXPECT_TRUE(test::run_task(world_, renewed.verifier().renew(replica::Outdated::maybe)));
   renewed.note_failure();
   wait(std::chrono::seconds(5));
@@ -176,32 +173,32 @@ TEST_F(MultiPrimaryTest, a_dead_letter_survives_a_change_of_its_peers_id) {
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_feed_is_not_complete_while_a_rewritten_key_is_missing) {
+TEST_F(GroupTest, a_feed_is_not_complete_while_a_rewritten_key_is_missing) {
   open();
   locked_ = true;
-  ASSERT_TRUE(test::run_task(world_, group_->set_paused("fra1", true)));
+  ASSERT_TRUE(test::run_task(world_, group_->pause("fra1")));
   (void)put("sgp1", "locked", "1");
   (void)put("sgp1", "free", "1");
   wait(std::chrono::seconds(1));
-  const replica::Replica& sgp1 = *group_->find("sgp1").value()->replica;
+  const replica::Replica& sgp1 = *group_->replicas().find("sgp1").value()->replica;
   const catalog::FeedPosition end = sgp1.self().last;
   (void)put("sgp1", "locked", "2");
-  ASSERT_TRUE(test::run_task(world_, group_->set_paused("fra1", false)));
+  ASSERT_TRUE(test::run_task(world_, group_->resume("fra1")));
   wait(std::chrono::seconds(5));
-  const Member& fra1 = *group_->find("fra1").value();
+  const Member& fra1 = *group_->replicas().find("fra1").value();
   ASSERT_GE(catalog::position_of(fra1.replica->self().read_from, sgp1.self().id), end);
-  EXPECT_FALSE(group_->follower(fra1, sgp1).has_all_up_to(end));
+  EXPECT_FALSE(group_->replicas().follower(fra1, sgp1).has_all_up_to(end));
   locked_ = false;
   wait(std::chrono::minutes(1));
-  EXPECT_TRUE(group_->follower(fra1, sgp1).has_all_up_to(end));
+  EXPECT_TRUE(group_->replicas().follower(fra1, sgp1).has_all_up_to(end));
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_lost_object_is_not_absent_for_a_conditional_write) {
+TEST_F(GroupTest, a_lost_object_is_not_absent_for_a_conditional_write) {
   open();
   (void)put("sgp1", "a", "1");
   wait(std::chrono::seconds(1));
-  Store& emptied = group_->members().front()->replica->store();
+  Store& emptied = group_->replicas().members().front()->replica->store();
   EXPECT_TRUE(test::run_task(world_, remove_one(context_, emptied, "a")));
   MemoryBody bytes("2");
   const transfer::Incoming incoming{.body = &bytes, .size = 1};
@@ -213,13 +210,12 @@ TEST_F(MultiPrimaryTest, a_lost_object_is_not_absent_for_a_conditional_write) {
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_write_that_times_out_waiting_for_a_store_repair_has_no_effect) {
+TEST_F(GroupTest, a_write_that_times_out_waiting_for_a_store_repair_has_no_effect) {
   open();
-  EXPECT_TRUE(
-      test::run_task(world_, group_->set_paused("nyc3", true)));  // only fra1 gets the write
+  EXPECT_TRUE(test::run_task(world_, group_->pause("nyc3")));  // only fra1 gets the write
   (void)put("fra1", "hot", "1");
   wait(std::chrono::seconds(1));
-  Store& emptied = group_->members().front()->replica->store();
+  Store& emptied = group_->replicas().members().front()->replica->store();
   EXPECT_TRUE(test::run_task(world_, remove_one(context_, emptied, "hot")));
   const auto written = test::run_task(world_, put_if_absent_while_others_write("hot"));
   ASSERT_FALSE(written);
@@ -227,56 +223,56 @@ TEST_F(MultiPrimaryTest, a_write_that_times_out_waiting_for_a_store_repair_has_n
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_lost_object_replaced_elsewhere_is_not_treated_as_deleted) {
+TEST_F(GroupTest, a_lost_object_replaced_elsewhere_is_not_treated_as_deleted) {
   open();
   (void)put("sgp1", "a", "1");
   wait(std::chrono::seconds(1));
-  EXPECT_TRUE(test::run_task(world_, group_->set_paused("fra1", true)));
+  EXPECT_TRUE(test::run_task(world_, group_->pause("fra1")));
   (void)put("sgp1", "a", "2");
   wait(std::chrono::seconds(1));
-  Store& emptied = group_->members().back()->replica->store();
+  Store& emptied = group_->replicas().members().back()->replica->store();
   EXPECT_TRUE(test::run_task(world_, remove_one(context_, emptied, "a")));
   EXPECT_EQ(shown("a"), "2|2|2");
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_rolled_back_store_gets_the_versions_that_replaced_its_own) {
+TEST_F(GroupTest, a_rolled_back_store_gets_the_versions_that_replaced_its_own) {
   open();
-  Store& store = group_->members().back()->replica->store();
+  Store& store = group_->replicas().members().back()->replica->store();
   (void)put("sgp1", "a", "1");
   wait(std::chrono::seconds(1));
   const ObjectInfo old = test::run_task(world_, store.head(context_, "a")).value();
   (void)put("sgp1", "a", "2");
   wait(std::chrono::seconds(1));
-  EXPECT_TRUE(test::run_task(world_, group_->set_paused("fra1", true)));
+  EXPECT_TRUE(test::run_task(world_, group_->pause("fra1")));
   (void)put("sgp1", "a", "3");
   wait(std::chrono::seconds(1));
   MemoryBody bytes("1");
   const Upload upload{.body = &bytes, .size = 1};
   const PutOptions as_it_was{.metadata = old.metadata};
   EXPECT_TRUE(test::run_task(world_, store.put(context_, "a", upload, as_it_was)));
-  EXPECT_TRUE(test::run_task(world_, group_->set_paused("fra1", false)));
+  EXPECT_TRUE(test::run_task(world_, group_->resume("fra1")));
   wait(std::chrono::seconds(5));
   EXPECT_TRUE(group_->status().targets.back().caught_up);
   EXPECT_EQ(shown("a"), "3|3|3");
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_pause_lasts_until_it_is_ended) {
+TEST_F(GroupTest, a_pause_lasts_until_it_is_ended) {
   open();
-  EXPECT_TRUE(test::run_task(world_, group_->set_paused("fra1", true)));
+  EXPECT_TRUE(test::run_task(world_, group_->pause("fra1")));
   EXPECT_TRUE(test::run_task(world_, group_->close()));
   open();
   (void)put("sgp1", "a", "1");
   wait(std::chrono::seconds(5));
   EXPECT_EQ(shown("a"), "1|1|not_found");
-  EXPECT_TRUE(test::run_task(world_, group_->set_paused("fra1", false)));
+  EXPECT_TRUE(test::run_task(world_, group_->resume("fra1")));
   wait(std::chrono::seconds(5));
   EXPECT_EQ(shown("a"), "1|1|1");
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, events_report_excessive_lag_and_a_long_queue) {
+TEST_F(GroupTest, events_report_excessive_lag_and_a_long_queue) {
   open();
   locked_ = true;
   (void)put("sgp1", "locked", "1");
@@ -289,15 +285,15 @@ TEST_F(MultiPrimaryTest, events_report_excessive_lag_and_a_long_queue) {
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_losing_version_is_kept_for_the_retention_period) {
+TEST_F(GroupTest, a_losing_version_is_kept_for_the_retention_period) {
   open();
-  EXPECT_TRUE(test::run_task(world_, group_->set_paused("fra1", true)));
+  EXPECT_TRUE(test::run_task(world_, group_->pause("fra1")));
   (void)put("sgp1", "a", "1");
   (void)put("fra1", "a", "2");
-  EXPECT_TRUE(test::run_task(world_, group_->set_paused("fra1", false)));
+  EXPECT_TRUE(test::run_task(world_, group_->resume("fra1")));
   const auto kept = [this] {
-    const ReviewQuery there{.store = "sgp1"};
-    return test::run_task(world_, group_->review(context_, there))->items.size();
+    Store& sgp1 = group_->replicas().find("sgp1").value()->replica->store();
+    return test::run_task(world_, replica::archived_names(context_, sgp1))->size();
   };
   wait(std::chrono::seconds(5));
   EXPECT_EQ(kept(), 1U);
@@ -306,29 +302,12 @@ TEST_F(MultiPrimaryTest, a_losing_version_is_kept_for_the_retention_period) {
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, restoring_a_loser_before_the_winner_arrives_keeps_the_winner) {
-  open({"fra1", "sgp1", "nyc3"});
-  EXPECT_TRUE(test::run_task(world_, group_->set_paused("fra1", true)));
-  (void)put("fra1", "late", "loser");
-  (void)put("sgp1", "late", "winner");
-  EXPECT_TRUE(test::run_task(world_, group_->set_paused("fra1", false)));
-  wait(std::chrono::seconds(1));
-  const ReviewQuery there{.store = "fra1"};
-  const std::string id = test::run_task(world_, group_->review(context_, there))->items.at(0).id;
-  EXPECT_TRUE(test::run_task(world_, group_->resolve(context_, id, ReviewAction::restore)));
-  wait(std::chrono::seconds(5));
-  EXPECT_EQ(shown("late"), "loser|loser|loser");
-  const auto kept = group_->members().front()->replica->store().list({".godwit/conflicts/"});
-  EXPECT_EQ(test::run_task(world_, kept->next(context_))->at(0).size, std::strlen("winner"));
-  EXPECT_TRUE(test::run_task(world_, group_->close()));
-}
-
-TEST_F(MultiPrimaryTest, an_event_reports_that_expiry_deletes_were_reverted) {
+TEST_F(GroupTest, an_event_reports_that_expiry_deletes_were_reverted) {
   open();
   (void)put("sgp1", "a", "1");
   wait(std::chrono::seconds(1));
   EXPECT_TRUE(test::run_task(
-      world_, remove_one(context_, group_->members().back()->replica->store(), "a")));
+      world_, remove_one(context_, group_->replicas().members().back()->replica->store(), "a")));
   (void)test::run_task(world_, scan());
   wait(std::chrono::seconds(5));
   EXPECT_EQ(shown("a"), "1|1|1");
@@ -336,7 +315,7 @@ TEST_F(MultiPrimaryTest, an_event_reports_that_expiry_deletes_were_reverted) {
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_rejoining_store_resurrects_no_deleted_object) {
+TEST_F(GroupTest, a_rejoining_store_resurrects_no_deleted_object) {
   open();
   (void)put("sgp1", "a", "1");
   (void)put("sgp1", "b", "1");

@@ -3,30 +3,30 @@
 namespace godwit::group {
 namespace {
 
-constexpr std::uint32_t kFailuresOfUnhealthy = 3;
-constexpr std::uint32_t kSuccessesOfHealthy = 2;
+constexpr std::uint32_t kFailuresUntilUnhealthy = 3;
+constexpr std::uint32_t kSuccessesUntilHealthy = 2;
 
 }  // namespace
 
-bool goes_on(const Error& error) {
+bool may_succeed_elsewhere(const Error& error) {
   return error.code() != Code::invalid_argument && error.code() != Code::precondition_failed &&
          error.code() != Code::cancelled;
 }
 
-void HealthTracker::note(const Result<void>& answer) {
+void HealthTracker::record(const Result<void>& result) {
   const Health before = health_;
-  if (answer) {
+  if (result) {
     failures_ = 0;
     ++successes_;
-    if (before != Health::unhealthy || successes_ >= kSuccessesOfHealthy) {
+    if (before != Health::unhealthy || successes_ >= kSuccessesUntilHealthy) {
       health_ = Health::healthy;
       last_error_.clear();
     }
   } else {
     successes_ = 0;
     ++failures_;
-    last_error_ = answer.error().to_string();
-    if (failures_ >= kFailuresOfUnhealthy || before == Health::unknown) {
+    last_error_ = result.error().to_string();
+    if (failures_ >= kFailuresUntilUnhealthy || before == Health::unknown) {
       health_ = Health::unhealthy;
     } else if (before != Health::unhealthy) {
       health_ = Health::degraded;

@@ -9,13 +9,13 @@
 namespace godwit::group {
 
 /// Returns true if `error` is specific to one store, so that trying another store may succeed.
-[[nodiscard]] bool goes_on(const Error& error);
+[[nodiscard]] bool may_succeed_elsewhere(const Error& error);
 
 /// Derives a store's health from the results of requests. See `Health` for the transitions.
 class HealthTracker {
  public:
   /// Records the result of a health check or another request.
-  void note(const Result<void>& answer);
+  void record(const Result<void>& result);
   [[nodiscard]] Health health() const { return health_; }
   [[nodiscard]] const std::string& last_error() const { return last_error_; }  ///< "" if healthy
 

@@ -7,6 +7,14 @@
 
 namespace godwit {
 
+/// An exponential moving average of durations with weight 1/8. Zero until the first sample.
+struct MovingAverage {
+  Duration value{};
+  void add(Duration sample) {
+    value = value == Duration::zero() ? sample : value + (sample - value) / 8;
+  }
+};
+
 /// Measures the total time during which at least one operation was in flight.
 class BusyTime {
  public:
@@ -14,16 +22,16 @@ class BusyTime {
     if (in_flight_++ == 0) since_ = now;
   }
   void end(MonoTime now) {
-    if (--in_flight_ == 0) before_ += now - since_;
+    if (--in_flight_ == 0) completed_ += now - since_;
   }
   [[nodiscard]] Duration total(MonoTime now) const {
-    return in_flight_ > 0 ? before_ + (now - since_) : before_;
+    return in_flight_ > 0 ? completed_ + (now - since_) : completed_;
   }
 
  private:
   std::size_t in_flight_ = 0;
   MonoTime since_{};
-  Duration before_{};
+  Duration completed_{};
 };
 
 /// Group-wide counters, excluding the per-target counters.
@@ -33,7 +41,7 @@ struct GroupCounts {
   std::uint64_t conflicts_resolved = 0;  ///< by an operator
   DurationHistogram write_time;
   DurationHistogram read_time;
-  BusyTime moving;  ///< time spent copying objects to targets
+  BusyTime copy_time;  ///< time spent copying objects to targets
 };
 
 /// Combines the group's counters and the statuses of its targets into metrics.

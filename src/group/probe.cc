@@ -1,6 +1,7 @@
 #include "group/probe.h"
 
-#include <cstdio>
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "store/objects.h"
@@ -9,12 +10,12 @@ namespace godwit {
 namespace {
 
 /// Stores report times in whole seconds.
-constexpr Duration kGrain = std::chrono::seconds(1);
+constexpr Duration kTimeResolution = std::chrono::seconds(1);
 
-/// Returns how far the reported time `told` lies outside [before, after], or 0 if it is inside.
-Duration offset_of(WallTime told, WallTime before, WallTime after) {
-  if (told > after) return told - after;
-  return told < before - kGrain ? told - before : Duration::zero();
+/// Returns how far the time `reported` lies outside [before, after], or 0 if it is inside.
+Duration offset_of(WallTime reported, WallTime before, WallTime after) {
+  if (reported > after) return reported - after;
+  return reported < before - kTimeResolution ? reported - before : Duration::zero();
 }
 
 Task<Duration> clock_offset(const Context& context, Store& store, const std::string& key) {
@@ -31,24 +32,21 @@ Task<Duration> clock_offset(const Context& context, Store& store, const std::str
 }  // namespace
 
 std::string probe_key(World& world) {
-  char text[40];
-  std::snprintf(text, sizeof text, "probes/%016llx",
-                static_cast<unsigned long long>(world.random()));
-  return std::string(kOwnKeys) + text;
+  return fmt::format("{}probes/{:016x}", kOwnKeys, world.random());
 }
 
 /// Always deletes the test object, even if the put timed out.
-asio::awaitable<void> probe_store(const Context& context, Duration patience, Store& store,
+asio::awaitable<void> probe_store(const Context& context, Duration timeout, Store& store,
                                   StoreProbe& probe) {
   const std::string key = probe_key(context.world());
-  const Context writing = context.with_timeout(patience);
+  const Context writing = context.with_timeout(timeout);
   auto offset = co_await clock_offset(writing, store, key);
   if (offset) {
     probe.clock_offset = *offset;
   } else {
     probe.error = std::move(offset).error();
   }
-  const Context removing = context.with_timeout(patience);
+  const Context removing = context.with_timeout(timeout);
   auto removed = co_await remove_one(removing, store, key);
   if (!removed && !probe.error) probe.error = std::move(removed).error();
 }

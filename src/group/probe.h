@@ -11,8 +11,8 @@ namespace godwit {
 [[nodiscard]] std::string probe_key(World& world);
 
 /// Writes, HEADs and deletes a small test object, to check permissions and the store's clock. Takes
-/// up to twice `patience`. The arguments must outlive the call.
-[[nodiscard]] asio::awaitable<void> probe_store(const Context& context, Duration patience,
+/// up to twice `timeout`. The arguments must outlive the call.
+[[nodiscard]] asio::awaitable<void> probe_store(const Context& context, Duration timeout,
                                                 Store& store, StoreProbe& probe);
 
 }  // namespace godwit

@@ -1,5 +1,7 @@
 #include "group/quorum.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -9,142 +11,156 @@ namespace {
 using catalog::Record;
 
 /// Delay after which a slow request is hedged with a request to another store.
-constexpr Duration kHedge = std::chrono::milliseconds(250);
+constexpr Duration kHedgeDelay = std::chrono::milliseconds(250);
 
 /// One replica's response to a quorum read.
 struct Reply {
-  std::size_t rank = 0;  ///< index in `Question::order`
+  std::size_t rank = 0;  ///< index in `QuorumRead::order`
   Record record;         ///< with a complete context
   bool counts = true;    ///< false for a new replica, which counts only if all respond
 };
 
 /// The state of a quorum read in progress.
-struct Poll {
-  const Question& asked;
+struct Tally {
+  const QuorumRead& read;
   std::size_t next = 0;
   std::vector<Reply> replies = {};
   std::optional<Error> error = {};
-  CancelSource enough = {};  ///< cancelled when the read is decided
+  CancelSource decided = {};  ///< cancelled when the read is decided
 
   [[nodiscard]] std::size_t votes() const {
     return static_cast<std::size_t>(std::ranges::count(replies, true, &Reply::counts));
   }
   [[nodiscard]] bool is_decided() const {
-    return votes() >= asked.quorum || replies.size() == asked.order.size();
+    return votes() >= read.quorum || replies.size() == read.order.size();
   }
 };
 
 /// Queries the next replicas in turn until one returns a vote that counts.
-asio::awaitable<void> ask_next(const Context& context, Poll& poll) {
-  while (poll.next < poll.asked.order.size()) {
-    const std::size_t rank = poll.next++;
-    replica::Peer& peer = *poll.asked.order[rank];
-    const Context patient = context.with_timeout(poll.asked.patience);
-    auto vote = co_await peer.state_of(patient, poll.asked.key);
+asio::awaitable<void> query_next(const Context& context, Tally& tally) {
+  while (tally.next < tally.read.order.size()) {
+    const std::size_t rank = tally.next++;
+    replica::Peer& peer = *tally.read.order[rank];
+    const Context bounded = context.with_timeout(tally.read.timeout);
+    auto vote = co_await peer.state_of(bounded, tally.read.key);
     if (vote) {
       const bool counts = vote->missing.empty();
-      poll.replies.push_back({.rank = rank, .record = std::move(vote->record), .counts = counts});
-      if (poll.is_decided()) poll.enough.cancel();
-      if (counts || poll.is_decided()) co_return;
-      poll.error = Error(Code::unavailable, std::move(vote->missing));
+      tally.replies.push_back({.rank = rank, .record = std::move(vote->record), .counts = counts});
+      if (tally.is_decided()) tally.decided.cancel();
+      if (counts || tally.is_decided()) co_return;
+      tally.error = Error(Code::unavailable, std::move(vote->missing));
       continue;
     }
-    if (poll.enough.token().cancelled()) co_return;
+    if (tally.decided.token().cancelled()) co_return;
     peer.note_failure();
-    poll.error = std::move(vote).error().with_context(peer.name());
+    tally.error = std::move(vote).error().with_context(peer.name());
   }
 }
 
-/// Queries one more replica every kHedge until the read is decided.
-asio::awaitable<void> hedge(const Context& context, Poll& poll, TaskGroup& asked) {
-  while (poll.next < poll.asked.order.size()) {
-    const auto slept = co_await context.sleep(kHedge);
+/// Queries one more replica every kHedgeDelay until the read is decided.
+asio::awaitable<void> hedge(const Context& context, Tally& tally, TaskGroup& queries) {
+  while (tally.next < tally.read.order.size()) {
+    const auto slept = co_await context.sleep(kHedgeDelay);
     if (!slept) co_return;
-    if (poll.next < poll.asked.order.size()) asked.spawn(ask_next(context, poll));
+    if (tally.next < tally.read.order.size()) queries.spawn(query_next(context, tally));
   }
 }
 
 }  // namespace
 
-Acks::Acks(std::size_t wanted, std::vector<Ask> others)
-    : wanted_(wanted), order_(std::move(others)) {
-  std::ranges::stable_sort(order_, {}, &Ask::seems_unreachable);
+std::size_t write_quorum_for(const ReplicaSet& replicas, Mode mode) {
+  const GroupOptions& options = replicas.options();
+  if (mode == Mode::async) return 1;
+  if (mode == Mode::semi_sync) return 1 + options.min_sync_replicas;
+  const auto is_paused = [](const replica::Peer* peer) { return peer->self().is_paused; };
+  const auto paused = std::ranges::count_if(replicas.members(), &Member::is_paused) +
+                      std::ranges::count_if(options.remote, is_paused);
+  return std::max<std::size_t>(1, replicas.size() - static_cast<std::size_t>(paused));
 }
 
-void Acks::ask(const std::shared_ptr<Acks>& acks, TaskGroup& tasks, const Context& context) {
-  const auto answer = std::ranges::count(acks->order_, false, &Ask::seems_unreachable);
-  const std::size_t at_once = std::max(static_cast<std::size_t>(answer), acks->wanted_);
-  acks->asking_ = std::min(at_once, acks->order_.size());
-  for (std::size_t i = acks->asking_; i > 0; --i) tasks.spawn(ask_next(acks, context));
-  if (acks->wants_another()) tasks.spawn(hedge(acks, tasks, context));
+bool quorums_overlap(const ReplicaSet& replicas) {
+  const GroupOptions& options = replicas.options();
+  return options.topology == Topology::leaderless &&
+         write_quorum_for(replicas, options.mode) + options.read_quorum > replicas.size();
 }
 
-/// Sends the write to one more store every kHedge until enough have acknowledged.
-asio::awaitable<void> Acks::hedge(std::shared_ptr<Acks> acks, TaskGroup& tasks, Context context) {
-  while (acks->wants_another()) {
-    const auto slept = co_await context.sleep(kHedge);
+AckCollector::AckCollector(std::size_t needed, std::vector<Request> requests)
+    : needed_(needed), requests_(std::move(requests)) {
+  std::ranges::stable_sort(requests_, {}, &Request::seems_unreachable);
+}
+
+void AckCollector::start(const std::shared_ptr<AckCollector>& acks, TaskGroup& tasks,
+                         const Context& context) {
+  const auto reachable = std::ranges::count(acks->requests_, false, &Request::seems_unreachable);
+  const std::size_t concurrent = std::max(static_cast<std::size_t>(reachable), acks->needed_);
+  acks->in_flight_ = std::min(concurrent, acks->requests_.size());
+  for (std::size_t i = acks->in_flight_; i > 0; --i) tasks.spawn(send_next(acks, context));
+  if (acks->should_send_another()) tasks.spawn(hedge(acks, tasks, context));
+}
+
+/// Sends the write to one more store every kHedgeDelay until enough have acknowledged.
+asio::awaitable<void> AckCollector::hedge(std::shared_ptr<AckCollector> acks, TaskGroup& tasks,
+                                          Context context) {
+  while (acks->should_send_another()) {
+    const auto slept = co_await context.sleep(kHedgeDelay);
     if (!slept) co_return;
-    if (!acks->wants_another()) co_return;
-    ++acks->asking_;
-    tasks.spawn(ask_next(acks, context));
+    if (!acks->should_send_another()) co_return;
+    ++acks->in_flight_;
+    tasks.spawn(send_next(acks, context));
   }
 }
 
 /// Tries the next stores in turn until one acknowledges the write.
-asio::awaitable<void> Acks::ask_next(std::shared_ptr<Acks> acks, Context context) {
-  while (acks->wants_another()) {
-    const Ask& asked = acks->order_[acks->next_++];
-    const Context patient =
-        asked.timeout > Duration() ? context.with_timeout(asked.timeout) : context;
-    const auto brought = co_await asked.replicate_now(patient);
-    if (brought) {
-      acks->have_.push_back(asked.store);
+asio::awaitable<void> AckCollector::send_next(std::shared_ptr<AckCollector> acks, Context context) {
+  while (acks->should_send_another()) {
+    const Request& request = acks->requests_[acks->next_++];
+    const Context bounded =
+        request.timeout > Duration() ? context.with_timeout(request.timeout) : context;
+    const auto sent = co_await request.send(bounded);
+    if (sent) {
+      acks->acknowledged_.push_back(request.store);
       break;
     }
-    acks->trouble_ = asked.store + ": " + brought.error().to_string();
+    acks->last_error_ = fmt::format("{}: {}", request.store, sent.error().to_string());
   }
-  --acks->asking_;
-  if (acks->is_enough() || acks->asking_ == 0) acks->heard_.cancel();
+  --acks->in_flight_;
+  if (acks->has_quorum() || acks->in_flight_ == 0) acks->finished_.notify_all();
 }
 
-Task<void> Acks::wait(const Context& context) {
-  if (is_enough() || asking_ == 0) co_return Result<void>();
-  const CancelScope until(context, heard_.token());
-  (void)co_await context.world().sleep_until(context.deadline(), until.context().cancel());
-  if (heard_.token().cancelled()) co_return Result<void>();
-  co_return context.check();
+Task<void> AckCollector::wait(const Context& context) {
+  return finished_.wait_until(context, [this] { return has_quorum() || in_flight_ == 0; });
 }
 
-Task<Newest> find_newest(const Context& context, const Question& question) {
-  const std::size_t quorum = question.quorum;
-  Poll poll{.asked = question};
+Task<NewestVersion> find_newest(const Context& context, const QuorumRead& read) {
+  const std::size_t quorum = read.quorum;
+  Tally tally{.read = read};
   {
-    const CancelScope until(context, poll.enough.token());
-    TaskGroup asked(context.world().executor());
-    for (std::size_t i = 0; i < quorum; ++i) asked.spawn(ask_next(until.context(), poll));
-    asked.spawn(hedge(until.context(), poll, asked));
-    co_await asked.join();
+    const CancelScope until(context, tally.decided.token());
+    TaskGroup queries(context.world().executor());
+    for (std::size_t i = 0; i < quorum; ++i) queries.spawn(query_next(until.context(), tally));
+    queries.spawn(hedge(until.context(), tally, queries));
+    co_await queries.join();
   }
   GODWIT_CO_CHECK(context.check());
-  if (poll.votes() < quorum && poll.replies.size() < question.order.size()) {
-    const std::string answers =
-        std::to_string(poll.votes()) + " of " + std::to_string(quorum) + " stores responded";
-    const std::string reason = poll.error ? ": " + poll.error->to_string() : "";
-    co_return fail(Error(Code::unavailable, "no quorum: " + answers + reason).with(Retry::later));
+  if (tally.votes() < quorum && tally.replies.size() < read.order.size()) {
+    std::string message =
+        fmt::format("no quorum: {} of {} stores responded", tally.votes(), quorum);
+    if (tally.error) message += ": " + tally.error->to_string();
+    co_return fail(Error(Code::unavailable, std::move(message)).with(Retry::later));
   }
-  std::ranges::sort(poll.replies, {}, &Reply::rank);
+  std::ranges::sort(tally.replies, {}, &Reply::rank);
   Record all;
-  for (const Reply& each : poll.replies) all = join(all, each.record);
-  Newest newest{.known = std::move(all.context)};
-  const catalog::Version* const version = chosen(question.policy, all.versions);
+  for (const Reply& reply : tally.replies) all = join(all, reply.record);
+  NewestVersion newest{.context = std::move(all.context)};
+  const catalog::Version* const version = chosen(read.policy, all.versions);
   if (version == nullptr) co_return newest;
   newest.version = *version;
-  const bool is_merged = question.policy == ConflictPolicy::merge;
-  const auto needed = is_merged ? all.versions : std::vector{*version};
-  for (const Reply& each : poll.replies) {
-    newest.answered.push_back(question.order[each.rank]);
-    const bool has_all = std::ranges::includes(each.record.versions, needed);
-    if (has_all) newest.holders.push_back(question.order[each.rank]);
+  const bool is_merged = read.policy == ConflictPolicy::merge;
+  const auto required = is_merged ? all.versions : std::vector{*version};
+  for (const Reply& reply : tally.replies) {
+    newest.responders.push_back(read.order[reply.rank]);
+    const bool has_all = std::ranges::includes(reply.record.versions, required);
+    if (has_all) newest.holders.push_back(read.order[reply.rank]);
   }
   co_return newest;
 }

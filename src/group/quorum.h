@@ -5,78 +5,88 @@
 #include <string>
 #include <vector>
 
-#include "replica/peer.h"
-#include "replica/replica.h"
-#include "world/signal.h"
+#include "group/replica_set.h"
+#include "world/condition.h"
 
 /// Quorum writes and quorum reads.
 ///
 /// Source: DeCandia et al.: "Dynamo: Amazon's Highly Available Key-value Store", SOSP 2007, 4.5.
 namespace godwit::group {
 
+/// Returns the number of stores that must hold a write in `mode`.
+[[nodiscard]] std::size_t write_quorum_for(const ReplicaSet& replicas, Mode mode);
+/// Returns true if the quorums overlap, so that a read sees all previously acknowledged writes.
+[[nodiscard]] bool quorums_overlap(const ReplicaSet& replicas);
+
 /// Collects acknowledgements of a write from the stores other than the one that accepted it.
-class Acks {
+class AckCollector {
  public:
   /// One store, and the function that replicates the write to it.
-  struct Ask {
+  struct Request {
     std::string store;
     bool seems_unreachable = false;
-    std::function<Task<void>(const Context&)> replicate_now;
+    std::function<Task<void>(const Context&)> send;
     Duration timeout{};  ///< 0: none. After a timeout, the feed delivers the write
   };
 
-  /// `wanted` is the number of acknowledgements required from `others`.
-  Acks(std::size_t wanted, std::vector<Ask> others);
+  /// `needed` is the number of acknowledgements required from `requests`.
+  AckCollector(std::size_t needed, std::vector<Request> requests);
 
   /// Sends the write to all stores that appear reachable. While acknowledgements are missing, also
   /// tries the remaining stores when a request is slow or fails. Requests continue in `tasks` after
   /// the quorum is reached, until `context` ends.
-  static void ask(const std::shared_ptr<Acks>& acks, TaskGroup& tasks, const Context& context);
+  static void start(const std::shared_ptr<AckCollector>& acks, TaskGroup& tasks,
+                    const Context& context);
   /// Waits until enough stores have acknowledged or all requests have finished.
   /// Errors: timed_out, cancelled.
   [[nodiscard]] Task<void> wait(const Context& context);
-  [[nodiscard]] bool is_enough() const { return have_.size() >= wanted_; }
-  [[nodiscard]] const std::vector<std::string>& have() const { return have_; }
+  [[nodiscard]] bool has_quorum() const { return acknowledged_.size() >= needed_; }
+  /// Returns the names of the stores that have acknowledged the write.
+  [[nodiscard]] const std::vector<std::string>& acknowledged() const { return acknowledged_; }
   /// Returns the error of the last failed request, or an empty string.
-  [[nodiscard]] const std::string& trouble() const { return trouble_; }
+  [[nodiscard]] const std::string& last_error() const { return last_error_; }
 
  private:
-  [[nodiscard]] static asio::awaitable<void> ask_next(std::shared_ptr<Acks> acks, Context context);
-  [[nodiscard]] static asio::awaitable<void> hedge(std::shared_ptr<Acks> acks, TaskGroup& tasks,
-                                                   Context context);
-  [[nodiscard]] bool wants_another() const { return next_ < order_.size() && !is_enough(); }
+  [[nodiscard]] static asio::awaitable<void> send_next(std::shared_ptr<AckCollector> acks,
+                                                       Context context);
+  [[nodiscard]] static asio::awaitable<void> hedge(std::shared_ptr<AckCollector> acks,
+                                                   TaskGroup& tasks, Context context);
+  [[nodiscard]] bool should_send_another() const {
+    return next_ < requests_.size() && !has_quorum();
+  }
 
-  std::size_t wanted_;
-  std::vector<Ask> order_;  ///< stores that appear unreachable come last
-  std::size_t next_ = 0;    ///< index of the next store to try
-  std::size_t asking_ = 0;  ///< requests in flight
-  std::vector<std::string> have_;
-  std::string trouble_;
-  CancelSource heard_;
+  std::size_t needed_;
+  std::vector<Request> requests_;  ///< stores that appear unreachable come last
+  std::size_t next_ = 0;           ///< index of the next store to try
+  std::size_t in_flight_ = 0;      ///< requests in flight
+  std::vector<std::string> acknowledged_;
+  std::string last_error_;
+  ConditionVariable finished_;  ///< notified when `wait` may return
 };
 
-struct Question {
+/// The parameters of `find_newest`.
+struct QuorumRead {
   std::string key;
   std::vector<replica::Peer*> order;  ///< the replicas, most preferred first
   std::size_t quorum = 1;             ///< number of responses required
-  Duration patience{};                ///< timeout per replica
+  Duration timeout{};                 ///< timeout per replica
   ConflictPolicy policy{};
 };
 
 /// The combined result of a quorum read of one key.
-struct Newest {
+struct NewestVersion {
   std::optional<catalog::Version> version;  ///< the winning version; absent if there is no object
   /// The replicas that hold `version` and can serve the read, in query order. Under
   /// ConflictPolicy::merge a holder must have all concurrent versions, so the list can be empty.
   std::vector<replica::Peer*> holders = {};
-  std::vector<replica::Peer*> answered = {};  ///< the replicas that responded, in query order
-  catalog::Clock known = {};                  ///< covers all current and replaced versions
+  std::vector<replica::Peer*> responders = {};  ///< the replicas that responded, in query order
+  catalog::Clock context = {};                  ///< covers all current and replaced versions
 };
 
 /// Finds the winning version of a key by querying the first `quorum` replicas, and further replicas
 /// when a request is slow, fails or times out. New replicas (replica/newcomer.h) count only if all
 /// replicas respond.
 /// Errors: unavailable if too few replicas respond. Cost: one HEAD per queried replica.
-[[nodiscard]] Task<Newest> find_newest(const Context& context, const Question& question);
+[[nodiscard]] Task<NewestVersion> find_newest(const Context& context, const QuorumRead& read);
 
 }  // namespace godwit::group

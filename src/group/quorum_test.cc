@@ -6,6 +6,7 @@
 #include <map>
 
 #include "kv/sim_engine.h"
+#include "replica/archive.h"
 #include "store/layers/forwarding.h"
 #include "store/memory/memory_store.h"
 #include "support/run_task.h"
@@ -99,9 +100,9 @@ class QuorumTest : public testing::Test {
   void wait(Duration duration) { (void)test::run_task(world_, context_.sleep(duration)); }
   std::size_t conflicts() {
     std::size_t count = 0;
-    for (const std::string region : {"sgp1", "nyc3", "fra1"}) {
-      const ReviewQuery there{.store = region};
-      count += test::run_task(world_, group_->review(context_, there))->items.size();
+    for (const Member* const member : group_->replicas().members()) {
+      Store& store = member->replica->store();
+      count += test::run_task(world_, replica::archived_names(context_, store))->size();
     }
     return count;
   }

@@ -1,5 +1,7 @@
 #include "group/status_watch.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -14,49 +16,49 @@ EventType event_of(Health health) {
 }
 
 /// Minimum interval between `removals_undone` events. A lifecycle rule can run for hours.
-constexpr Duration kBetweenRemovals = std::chrono::minutes(10);
+constexpr Duration kMinUndoneInterval = std::chrono::minutes(10);
 
 }  // namespace
 
-void StatusWatch::look(const GroupStatus& status, const StatusLimits& limits) {
+void StatusWatch::check(const GroupStatus& status, const StatusLimits& limits) {
   for (const TargetStatus& store : status.targets) {
-    Seen& seen = seen_[store.name];
-    check_health(store, status.at, seen);
-    check_undone_removals(store, status.at, seen);
+    StoreState& state = stores_[store.name];
+    check_health(store, status.at, state);
+    check_undone_removals(store, status.at, state);
     if (!store.is_known) continue;
     const auto lag = static_cast<std::uint64_t>(store.lag.count());
-    if (seen.lag.rings(lag, static_cast<std::uint64_t>(limits.lag.count()))) {
+    if (state.lag.fires(lag, static_cast<std::uint64_t>(limits.lag.count()))) {
       events_.emit({.type = EventType::lag_exceeded,
                     .target = store.name,
                     .message = format_duration(store.lag)});
     }
-    if (seen.queue.rings(store.tasks, limits.queue)) {
+    if (state.queue.fires(store.tasks, limits.queue)) {
       events_.emit({.type = EventType::queue_exceeded,
                     .target = store.name,
-                    .message = std::to_string(store.tasks) + " writes are queued"});
+                    .message = fmt::format("{} writes are queued", store.tasks)});
     }
   }
 }
 
-void StatusWatch::check_health(const TargetStatus& store, WallTime now, Seen& seen) {
-  if (store.health == std::exchange(seen.health, store.health)) return;
+void StatusWatch::check_health(const TargetStatus& store, WallTime now, StoreState& state) {
+  if (store.health == std::exchange(state.health, store.health)) return;
   if (store.health == Health::unknown) return;
   std::string message = store.last_error;
   if (store.health == Health::healthy) {
-    const Duration away = std::max<Duration>(now - seen.unreachable_since, Duration::zero());
-    message = seen.unreachable_since == WallTime()
+    const Duration outage = std::max<Duration>(now - state.unreachable_since, Duration::zero());
+    message = state.unreachable_since == WallTime()
                   ? ""
-                  : "the store was unreachable for " + format_duration(away);
-    seen.unreachable_since = {};
-  } else if (store.health == Health::unhealthy && seen.unreachable_since == WallTime()) {
-    seen.unreachable_since = now;
+                  : "the store was unreachable for " + format_duration(outage);
+    state.unreachable_since = {};
+  } else if (store.health == Health::unhealthy && state.unreachable_since == WallTime()) {
+    state.unreachable_since = now;
   }
   events_.emit(
       {.type = event_of(store.health), .target = store.name, .message = std::move(message)});
 }
 
 void StatusWatch::check_held_removals(const std::string& store, std::uint64_t held) {
-  if (std::exchange(seen_[store].has_held, held > 0) || held == 0) return;
+  if (std::exchange(stores_[store].has_held, held > 0) || held == 0) return;
   events_.emit({.type = EventType::removals_held,
                 .target = store,
                 .message =
@@ -65,18 +67,20 @@ void StatusWatch::check_held_removals(const std::string& store, std::uint64_t he
 }
 
 /// Reports restored objects once their count stops growing, because there may be thousands.
-void StatusWatch::check_undone_removals(const TargetStatus& store, WallTime now, Seen& seen) {
+void StatusWatch::check_undone_removals(const TargetStatus& store, WallTime now,
+                                        StoreState& state) {
   const std::uint64_t put_back = store.counts.put_back;
-  const bool grows = put_back != std::exchange(seen.put_back, put_back);
-  if (grows || put_back == seen.reported_back || now - seen.reported_at < kBetweenRemovals) return;
-  const std::uint64_t count = put_back - std::exchange(seen.reported_back, put_back);
-  seen.reported_at = now;
+  const bool grows = put_back != std::exchange(state.put_back, put_back);
+  if (grows || put_back == state.reported_put_back || now - state.reported_at < kMinUndoneInterval)
+    return;
+  const std::uint64_t count = put_back - std::exchange(state.reported_put_back, put_back);
+  state.reported_at = now;
   events_.emit({.type = EventType::removals_undone,
                 .target = store.name,
-                .message = "another program or an expiry rule removed " + std::to_string(count) +
-                           (count == 1 ? " object" : " objects") +
-                           ", now restored from another region. To delete an object everywhere, "
-                           "delete it through godwit"});
+                .message = fmt::format(
+                    "another program or an expiry rule removed {} {}, now restored from another "
+                    "region. To delete an object everywhere, delete it through godwit",
+                    count, count == 1 ? "object" : "objects")});
 }
 
 }  // namespace godwit::group

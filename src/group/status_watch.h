@@ -13,11 +13,11 @@ namespace godwit::group {
 class Alarm {
  public:
   /// Returns true if the alarm fires for this sample.
-  [[nodiscard]] bool rings(std::uint64_t value, std::uint64_t limit) {
+  [[nodiscard]] bool fires(std::uint64_t value, std::uint64_t limit) {
     const bool over = value > limit;
-    const bool rings = over && !raised_;
+    const bool fires = over && !raised_;
     if (over || value <= limit / 2) raised_ = over;
-    return rings;
+    return fires;
   }
 
  private:
@@ -38,26 +38,26 @@ class StatusWatch {
   /// `events` must outlive this object.
   explicit StatusWatch(Events& events) : events_(events) {}
   /// Emits events for the changes since the last call. Call about once per second.
-  void look(const GroupStatus& status, const StatusLimits& limits);
-  /// Like `look`, for the number of external deletes at `store` that await review.
+  void check(const GroupStatus& status, const StatusLimits& limits);
+  /// Like `check`, for the number of external deletes at `store` that await review.
   void check_held_removals(const std::string& store, std::uint64_t held);
 
  private:
-  struct Seen {
+  struct StoreState {
     Health health = Health::unknown;
     WallTime unreachable_since{};  ///< when the store became unhealthy; 1970 if it is not
     Alarm lag;
     Alarm queue;
-    std::uint64_t put_back = 0;  ///< the value at the last `look`
-    std::uint64_t reported_back = 0;
+    std::uint64_t put_back = 0;           ///< TargetCounts::put_back at the last `check`
+    std::uint64_t reported_put_back = 0;  ///< the same at the last `removals_undone` event
     WallTime reported_at{};
     bool has_held = false;
   };
-  void check_health(const TargetStatus& store, WallTime now, Seen& seen);
-  void check_undone_removals(const TargetStatus& store, WallTime now, Seen& seen);
+  void check_health(const TargetStatus& store, WallTime now, StoreState& state);
+  void check_undone_removals(const TargetStatus& store, WallTime now, StoreState& state);
 
   Events& events_;
-  std::map<std::string, Seen> seen_;
+  std::map<std::string, StoreState> stores_;
 };
 
 }  // namespace godwit::group

@@ -75,7 +75,7 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
   const std::size_t end = head.target.find('/', std::min(own.size(), head.target.size()));
   const bool is_call = head.target.starts_with(own) && end != std::string::npos;
   const std::string store = is_call ? head.target.substr(own.size(), end - own.size()) : "";
-  const auto member = served_.stores.find(store);
+  const auto member = served_.stores.replicas().find(store);
   if (!member) co_return co_await http::refuse_call(exchange, 404);
   const Context context = Context(world_).with_cancel(exchange.stopping());
   const std::string call = head.target.substr(end + 1);
@@ -165,7 +165,7 @@ Task<std::string> PeerServer::carry_out(const Context& context, replica::Replica
     std::string from;
     catalog::FeedEntry known;
     GODWIT_CO_CHECK(decode_into(arguments, from, known));
-    GODWIT_CO_CHECK(co_await served_.stores.take(context, replica.name(), from, known));
+    GODWIT_CO_CHECK(co_await served_.stores.apply_pushed(context, replica.name(), from, known));
     // Check after applying: the next primary gets every write that this node had when it learned of
     // the failover.
     co_return served_.with_primary != nullptr ? packed(served_.with_primary->check_writer(from))

@@ -98,7 +98,7 @@ Task<void> answer_forwarded(const Context& context, http::Exchange& exchange, Pr
   GODWIT_CO_CHECK(group.learn(call.state));
   const Context patient = call.timeout > Duration() ? context.with_timeout(call.timeout) : context;
   if (name == "get") {
-    GODWIT_CO_TRY(group::Answer got, co_await group.get(patient, call.key, call.read));
+    GODWIT_CO_TRY(group::ReadResult got, co_await group.get(patient, call.key, call.read));
     const std::string head = pack(Head{got.object.info, got.version, got.from});
     const GetOptions part{.range = call.read.range};
     co_return co_await send_object(exchange, head, got.object, part);

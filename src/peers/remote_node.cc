@@ -79,14 +79,14 @@ Task<Receipt> RemoteNode::write(const Context& context, const GroupState& state,
   co_return std::move(result->receipt);
 }
 
-Task<group::Answer> RemoteNode::get(const Context& context, const GroupState& state,
-                                    const std::string& key, const ReadOptions& options) {
+Task<group::ReadResult> RemoteNode::get(const Context& context, const GroupState& state,
+                                        const std::string& key, const ReadOptions& options) {
   const std::string arguments =
       with_timeout(context, {.state = state, .key = key, .read = options});
   GODWIT_CO_TRY(http::Response answer, co_await calls_.begin(context, "get", arguments));
   GODWIT_CO_TRY(Head head, decode<Head>(object_head(answer)));
   GetResult object{.info = std::move(head.info), .body = std::move(answer.body)};
-  co_return group::Answer{std::move(object), std::move(head.version), std::move(head.from)};
+  co_return group::ReadResult{std::move(object), std::move(head.version), std::move(head.from)};
 }
 
 Task<Head> RemoteNode::head(const Context& context, const GroupState& state, const std::string& key,

@@ -32,9 +32,9 @@ class RemoteNode final : public primary::OtherNode {
                                                   const primary::Heartbeat& own) override;
   [[nodiscard]] Task<Receipt> write(const Context& context, const GroupState& state,
                                     const group::ClientWrite& write) override;
-  [[nodiscard]] Task<group::Answer> get(const Context& context, const GroupState& state,
-                                        const std::string& key,
-                                        const ReadOptions& options) override;
+  [[nodiscard]] Task<group::ReadResult> get(const Context& context, const GroupState& state,
+                                            const std::string& key,
+                                            const ReadOptions& options) override;
   [[nodiscard]] Task<Head> head(const Context& context, const GroupState& state,
                                 const std::string& key, const ReadOptions& options) override;
   [[nodiscard]] Task<primary::NewestRecord> newest(const Context& context, const GroupState& state,

@@ -62,10 +62,10 @@ std::unique_ptr<Multipart> make_remote_uploads(const http::RpcClient& caller, st
   return std::make_unique<RemoteUploads>(caller, std::move(store));
 }
 
-Task<std::string> answer_upload_call(const Context& context, group::ReplicaGroup& group,
+Task<std::string> answer_upload_call(const Context& context, group::GroupInterface& group,
                                      std::string name, std::string arguments, Upload part) {
   GODWIT_CO_TRY(const UploadCall call, decode<UploadCall>(arguments));
-  GODWIT_CO_TRY(const group::Uploads at, co_await group.uploads(context, call.store));
+  GODWIT_CO_TRY(const group::UploadStore at, co_await group.uploads(context, call.store));
   Multipart& uploads = *at.multipart;
   if (name == "create") {
     const PutOptions options{.metadata = call.metadata, .s3_etag = true};

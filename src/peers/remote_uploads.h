@@ -3,7 +3,7 @@
 #include <memory>
 #include <string>
 
-#include "group/replica_group.h"
+#include "group/group_interface.h"
 #include "http/calls.h"
 
 /// Client and server for multipart uploads that are forwarded to a remote primary; see wire.h.
@@ -15,7 +15,7 @@ namespace godwit::peers {
 
 /// Handles the call "uploads/NAME" and returns the packed response. `part` is the request body.
 [[nodiscard]] Task<std::string> answer_upload_call(const Context& context,
-                                                   group::ReplicaGroup& group, std::string name,
+                                                   group::GroupInterface& group, std::string name,
                                                    std::string arguments, Upload part);
 
 }  // namespace godwit::peers

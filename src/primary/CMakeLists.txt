@@ -3,4 +3,4 @@ godwit_add_library(primary
           primary_watch.cc takeover.cc
   DEPS coordination group
   TESTS primary_replica_test.cc
-  TEST_DEPS store_file store_memory store_layers)
+  TEST_DEPS repair store_file store_memory store_layers)

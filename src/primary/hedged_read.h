@@ -61,7 +61,7 @@ class HedgedRead {
     const MonoTime begun = own.world().mono_now();
     Result<T> got = co_await read_(own, *order_[rank]);
     // For a cancelled request, the elapsed time is a lower bound of the store's latency.
-    Smoothed& usual = order_[rank]->read_time;
+    MovingAverage& usual = order_[rank]->read_time;
     const Duration taken = own.world().mono_now() - begun;
     if (!winner_ || taken > usual.value) usual.add(taken);
     if (winner_) co_return;

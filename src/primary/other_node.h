@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "coordination/coordinator.h"
-#include "group/replica_group.h"
+#include "group/group_interface.h"
 #include "replica/peer.h"
 
 namespace godwit::group {}
@@ -47,8 +47,9 @@ class OtherNode {
 
   [[nodiscard]] virtual Task<Receipt> write(const Context& context, const GroupState& state,
                                             const ClientWrite& write) = 0;
-  [[nodiscard]] virtual Task<Answer> get(const Context& context, const GroupState& state,
-                                         const std::string& key, const ReadOptions& options) = 0;
+  [[nodiscard]] virtual Task<ReadResult> get(const Context& context, const GroupState& state,
+                                             const std::string& key,
+                                             const ReadOptions& options) = 0;
   [[nodiscard]] virtual Task<Head> head(const Context& context, const GroupState& state,
                                         const std::string& key, const ReadOptions& options) = 0;
   [[nodiscard]] virtual Task<NewestRecord> newest(const Context& context, const GroupState& state,

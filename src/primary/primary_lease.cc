@@ -18,7 +18,7 @@ PrimaryLease::PrimaryLease(World& world, Coordinator& coordinator, PrimaryRole& 
       coordinator_(coordinator),
       role_(role),
       stores_(stores),
-      own_(stores.members().front()->name()),
+      own_(stores.replicas().members().front()->name()),
       ttl_(options.ttl),
       timeout_(options.timeout) {
   for (OtherNode* const node : options.others) others_.push_back({.node = node});
@@ -124,7 +124,7 @@ Task<void> PrimaryLease::keep(const Context& context) {
   const Context patient = context.with_timeout(ttl_);
   GODWIT_CO_CHECK(co_await role_.sync(patient));
   // A node that the other nodes reject lets its lease expire.
-  if (!is_primary() || !stores_.check_membership()) co_return Result<void>();
+  if (!is_primary() || !stores_.replicas().check_membership()) co_return Result<void>();
   if (has_lease()) {
     const MonoTime asked = world_.mono_now();
     const Result<void> renewed = co_await coordinator_.renew_lease(patient, lease_);
@@ -141,7 +141,7 @@ Task<void> PrimaryLease::acquire(const Context& context) {
   // The other nodes may know of a newer primary, or reject this process as a duplicate.
   co_await exchange_all(context);
   const auto is_wanted = [this] {
-    return is_primary() && !role_.is_held() && stores_.check_membership();
+    return is_primary() && !role_.is_held() && stores_.replicas().check_membership();
   };
   if (!is_wanted()) co_return Result<void>();
   const Context patient = context.with_timeout(ttl_);

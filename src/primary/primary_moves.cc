@@ -95,7 +95,7 @@ asio::awaitable<void> record_if_unreachable(Context context, Member& member, Dur
 asio::awaitable<std::set<std::string>> PrimaryReplica::unreachable_targets(const Context& context) {
   std::set<std::string> silent;
   TaskGroup pings(world_.executor());
-  for (Member* const member : stores_->members()) {
+  for (Member* const member : stores_->replicas().members()) {
     if (member->name() == role_.primary()) continue;
     pings.spawn(record_if_unreachable(context, *member, options_.failover.check_timeout, silent));
   }
@@ -112,10 +112,10 @@ asio::awaitable<std::set<std::string>> PrimaryReplica::unreachable_targets(const
 std::string PrimaryReplica::why_not(const replica::Peer& target,
                                     const std::set<std::string>& silent) const {
   if (target.name() == role_.primary()) return "is the primary already";
-  if (stores_->role_of(target.name()).is_read_replica) return "is a read replica";
+  if (stores_->replicas().role_of(target.name()).is_read_replica) return "is a read replica";
   if (target.self().is_paused) return "is paused";
   if (silent.contains(target.name())) return "is unreachable";
-  if (const auto member = stores_->find(target.name())) {
+  if (const auto member = stores_->replicas().find(target.name())) {
     return (*member)->health.health() == Health::unhealthy ? "is not healthy" : "";
   }
   const Heartbeat& heard = lease_->find(target.name())->heard;
@@ -126,10 +126,10 @@ std::string PrimaryReplica::why_not(const replica::Peer& target,
 /// Returns `wanted`, or if it is empty the most up-to-date eligible target, then by priority.
 Result<replica::Peer*> PrimaryReplica::candidate(const std::string& wanted,
                                                  const std::set<std::string>& silent) const {
-  std::vector<replica::Peer*> stores = stores_->peers();
+  std::vector<replica::Peer*> stores = stores_->replicas().peers();
   if (!wanted.empty()) {
     const auto found = std::ranges::find(stores, wanted, &replica::Peer::name);
-    if (found == stores.end()) return std::unexpected(stores_->find(wanted).error());
+    if (found == stores.end()) return std::unexpected(stores_->replicas().find(wanted).error());
     const std::string reason = why_not(**found, silent);
     if (reason.empty()) return *found;
     return fail(Error(Code::precondition_failed, "'" + wanted + "' " + reason)
@@ -138,8 +138,8 @@ Result<replica::Peer*> PrimaryReplica::candidate(const std::string& wanted,
   catalog::Clock all;
   for (const replica::Peer* const each : stores) all.join(each->self().clock);
   std::ranges::sort(stores, {}, [&](const replica::Peer* each) {
-    return std::tuple(each->self().clock.lacks_of(all), stores_->role_of(each->name()).priority,
-                      each->name());
+    return std::tuple(each->self().clock.lacks_of(all),
+                      stores_->replicas().role_of(each->name()).priority, each->name());
   });
   std::string reasons;
   for (replica::Peer* const each : stores) {
@@ -154,7 +154,7 @@ Result<replica::Peer*> PrimaryReplica::candidate(const std::string& wanted,
 /// Checks that enough targets respond for an automatic failover. An unreachable node cannot tell
 /// the new primary which writes it has acknowledged.
 Result<void> PrimaryReplica::check_enough_reachable(const std::set<std::string>& silent) const {
-  const std::size_t targets = stores_->peers().size() - 1;
+  const std::size_t targets = stores_->replicas().peers().size() - 1;
   if (silent.size() == targets) return fail(Code::unavailable, "no target is reachable either");
   if (!lease_) return {};
   const GroupOptions& group = stores_->options();
@@ -178,11 +178,11 @@ Task<void> PrimaryReplica::find_at_risk(const Context& context, replica::Peer& t
     co_return Result<void>();
   }
   replica::Replica& primary = *here->replica;
-  std::vector<replica::Peer*> others = stores_->peers();
+  std::vector<replica::Peer*> others = stores_->replicas().peers();
   std::erase_if(others, [&](const replica::Peer* each) {
     return each == &primary || each == &to || silent.contains(each->name());
   });
-  const HybridTime now = stores_->clock().last();
+  const HybridTime now = stores_->replicas().clock().last();
   GODWIT_CO_TRY(const auto unread, co_await unread_by(context, primary, to, now));
   const Context patient = lease_ ? context.with_timeout(kOtherNodesTimeout) : context;
   for (const auto& [key, changed] : unread) {
@@ -246,7 +246,7 @@ Task<MoveReport> PrimaryReplica::move_from_here(const Context& context,
   std::set<std::string> silent;
   if (is_failover || options.to.empty() || lease_) {
     silent = co_await unreachable_targets(context);
-  } else if (const auto named = stores_->find(options.to)) {
+  } else if (const auto named = stores_->replicas().find(options.to)) {
     co_await record_if_unreachable(context, **named, options_.failover.check_timeout, silent);
     if (silent.empty()) co_await until_checked(context, **named);
   }
@@ -279,7 +279,7 @@ Task<MoveReport> PrimaryReplica::move_from_here(const Context& context,
 }
 
 Task<MoveReport> PrimaryReplica::move_primary(const Context& context, const MoveOptions& options) {
-  GODWIT_CO_CHECK(stores_->check_membership());
+  GODWIT_CO_CHECK(stores_->replicas().check_membership());
   if (locate().there != nullptr && !options.automatic) {
     co_await lease_->exchange(context, primary_peer().name());
   }
@@ -348,26 +348,27 @@ Task<void> PrimaryReplica::add_target(const Context& context, ReplicaStore store
   GODWIT_CO_CHECK(check_may_change());
   role_.add_store(store.name);
   is_moving_ = true;
-  auto added = co_await stores_->add(context, std::move(store), role);
+  auto added = co_await stores_->add_store(context, std::move(store), role);
   is_moving_ = false;
   co_return added;
 }
 
 Task<void> PrimaryReplica::remove_target(const std::string& target) {
   GODWIT_CO_CHECK(check_may_change());
-  GODWIT_CO_CHECK(stores_->pair_of(target));
+  GODWIT_CO_CHECK(stores_->replicas().pair_of(target));
   const GroupOptions& group = stores_->options();
   const auto counts = [&](const Member* each) {
     const std::string& name = each->name();
-    return name != target && name != role_.primary() && !stores_->role_of(name).is_read_replica;
+    return name != target && name != role_.primary() &&
+           !stores_->replicas().role_of(name).is_read_replica;
   };
-  const auto left = std::ranges::count_if(stores_->members(), counts);
+  const auto left = std::ranges::count_if(stores_->replicas().members(), counts);
   if (group.mode == Mode::semi_sync && std::cmp_less(left, group.min_sync_replicas)) {
     co_return fail(Code::invalid_argument,
                    "min_sync_replicas is " + std::to_string(group.min_sync_replicas) + ", but " +
                        std::to_string(left) + " targets would be left to acknowledge");
   }
-  co_return co_await stores_->remove(target);
+  co_return co_await stores_->remove_store(target);
 }
 
 Task<void> PrimaryReplica::pause_failover(const Context& context, bool is_paused) {

@@ -94,13 +94,13 @@ Task<NewestRecord> PrimaryReplica::newest(const Context& context, const std::str
 bool PrimaryReplica::may_be_read(const Member& target) const {
   const Health health = target.health.health();
   const bool is_well = health == Health::healthy || health == Health::degraded;
-  const Duration lag = stores_->follower(target, primary_peer()).lag(world_.wall_now());
+  const Duration lag = stores_->replicas().follower(target, primary_peer()).lag(world_.wall_now());
   return is_well && !target.is_paused() && lag <= stores_->options().max_replication_lag;
 }
 
 /// Returns the store that ReadOptions::from names.
 Result<std::vector<Member*>> PrimaryReplica::named(const std::string& store) const {
-  const auto from = stores_->find(store);
+  const auto from = stores_->replicas().find(store);
   if (!from) {
     return fail(
         Error(Code::invalid_argument, from.error().message()).with_hint(from.error().hint()));
@@ -117,7 +117,7 @@ std::vector<Member*> PrimaryReplica::in_order(const ReadOptions& options) {
   if (preference == ReadPreference::primary || !options.from.empty()) return {};
   Member* const primary = locate().here;
   std::vector<Member*> order;
-  for (Member* const each : stores_->members()) {
+  for (Member* const each : stores_->replicas().members()) {
     if (each != primary && may_be_read(*each)) order.push_back(each);
   }
   if (order.empty()) return order;
@@ -169,21 +169,21 @@ Task<T> PrimaryReplica::read(const Context& context, const std::string& key,
   co_return co_await at_primary<T>(context, here, there);
 }
 
-Task<Answer> PrimaryReplica::get(const Context& context, const std::string& key,
-                                 const ReadOptions& options) {
+Task<ReadResult> PrimaryReplica::get(const Context& context, const std::string& key,
+                                     const ReadOptions& options) {
   const auto from = [&](const Context& patient, Member& store) {
-    return stores_->get_from(patient, {&store}, key, options);
+    return stores_->reads().get_from(patient, {&store}, key, options);
   };
   const auto there = [&](const Context& patient, OtherNode& node) {
     return node.get(patient, role_.state(), key, options);
   };
-  co_return co_await read<Answer>(context, key, options, from, there);
+  co_return co_await read<ReadResult>(context, key, options, from, there);
 }
 
 Task<Head> PrimaryReplica::head(const Context& context, const std::string& key,
                                 const ReadOptions& options) {
   const auto from = [&](const Context& patient, Member& store) {
-    return stores_->head_from(patient, {&store}, key, options);
+    return stores_->reads().head_from(patient, {&store}, key, options);
   };
   const auto there = [&](const Context& patient, OtherNode& node) {
     return node.head(patient, role_.state(), key, options);
@@ -229,12 +229,12 @@ class PrimaryReplica::Pages final : public Listing {
     std::erase_if(order, [&](const Member* each) {
       if (each == &primary) return false;
       return primary.replica->uncommitted_writes() > 0 || !primary.replica->verifier().is_known() ||
-             !group_.stores_->follower(*each, *primary.replica).has_all();
+             !group_.stores_->replicas().follower(*each, *primary.replica).has_all();
     });
     const auto preference = options_.preference.value_or(group_.options_.read_preference);
     if (preference != ReadPreference::secondary_only || group_.lease_) order.push_back(&primary);
     if (order.empty()) co_return no_target();
-    local_ = Group::list_of(std::move(order), range_);
+    local_ = list_from(std::move(order), range_);
     co_return co_await local_->next(context);
   }
 
@@ -246,7 +246,7 @@ class PrimaryReplica::Pages final : public Listing {
 
 std::unique_ptr<Listing> PrimaryReplica::list(const ListOptions& range,
                                               const ReadOptions& options) {
-  if (!options.from.empty()) return Group::list_of(named(options.from), range);
+  if (!options.from.empty()) return list_from(named(options.from), range);
   return std::make_unique<Pages>(*this, range, options);
 }
 

@@ -26,12 +26,14 @@ Result<void> check_options(const WriteOptions& options) {
 PrimaryRole::Options role_options(const PrimaryReplicaOptions& options, Group& stores) {
   PrimaryRole::Options role{.group = stores.options().group, .first = options.first};
   role.on_change = [&stores](const GroupState& state) {
-    stores.set_primary(state.primary, state.epoch);
+    stores.replicas().set_primary(state.primary, state.epoch);
     for (const std::string& former : state.fenced) {
-      if (const auto member = stores.find(former)) (*member)->replica->importer().record_demotion();
+      if (const auto member = stores.replicas().find(former))
+        (*member)->replica->importer().record_demotion();
     }
   };
-  for (const replica::Peer* const each : stores.peers()) role.stores.insert(each->name());
+  for (const replica::Peer* const each : stores.replicas().peers())
+    role.stores.insert(each->name());
   return role;
 }
 
@@ -96,7 +98,7 @@ Task<void> PrimaryReplica::close() {
 PrimaryReplica::Primary PrimaryReplica::locate() const {
   const auto* const other = lease_ ? lease_->find(role_.primary()) : nullptr;
   if (other != nullptr) return {.there = other->node};
-  return {.here = *stores_->find(role_.primary())};
+  return {.here = *stores_->replicas().find(role_.primary())};
 }
 
 replica::Peer& PrimaryReplica::primary_peer() const {
@@ -127,7 +129,7 @@ Task<PrimaryReplica::Primary> PrimaryReplica::until_serving(const Context& conte
   constexpr Duration kLongestFailover = std::chrono::seconds(8);
   const MonoTime until = world_.mono_now() + options_.failover.detection_window + kLongestFailover;
   while (true) {
-    GODWIT_CO_CHECK(stores_->check_membership());
+    GODWIT_CO_CHECK(stores_->replicas().check_membership());
     Result<void> serving;
     if (!role_.is_held()) {
       serving = check_serving();
@@ -144,7 +146,7 @@ Task<PrimaryReplica::Primary> PrimaryReplica::until_serving(const Context& conte
 /// still responds, the error stands. Otherwise waits for the primary to recover or be replaced.
 asio::awaitable<bool> PrimaryReplica::is_worth_retrying(const Context& context, const Error& error,
                                                         std::uint32_t epoch) {
-  const bool may_pass = goes_on(error) || error.code() == Code::cancelled;
+  const bool may_pass = may_succeed_elsewhere(error) || error.code() == Code::cancelled;
   if (!may_pass || !context.check()) co_return false;
   const auto is_moving = [&] { return role_.epoch() != epoch || role_.is_held(); };
   if (is_moving()) co_return true;
@@ -159,7 +161,7 @@ asio::awaitable<bool> PrimaryReplica::is_worth_retrying(const Context& context, 
       co_await ping(until_given_up.context(), *primary.here, options_.failover.check_timeout);
   if (answer) co_return is_moving();
   const MonoTime failed = world_.mono_now();
-  while (!is_moving() && check_.answered() < failed) {
+  while (!is_moving() && check_.last_success() < failed) {
     if (hold_ || !options_.failover.automatic) co_return false;
     const auto waited = co_await role_.until_changed(context, kPrimaryPollInterval);
     if (!waited) co_return false;
@@ -182,12 +184,12 @@ Task<Receipt> PrimaryReplica::remove(const Context& context, const std::string& 
   co_return co_await write(context, removal);
 }
 
-Task<Uploads> PrimaryReplica::uploads(const Context& context, const std::string& store) {
+Task<UploadStore> PrimaryReplica::uploads(const Context& context, const std::string& store) {
   GODWIT_CO_TRY(const Primary primary, co_await until_serving(context));
   const std::string name = role_.primary();
   if (!store.empty() && store != name) co_return upload_elsewhere(store);
-  if (primary.there != nullptr) co_return Uploads{name, &primary.there->uploads()};
-  check_.note_use();
+  if (primary.there != nullptr) co_return UploadStore{name, &primary.there->uploads()};
+  check_.record_use();
   co_return co_await stores_->uploads(context, name);
 }
 
@@ -235,7 +237,7 @@ Task<Receipt> PrimaryReplica::write_at(const Context& context, Primary primary,
 Task<Receipt> PrimaryReplica::write_here(const Context& context, Member& primary,
                                          ClientWrite& write) {
   const PrimaryRole::Write in_flight(role_);
-  check_.note_use();
+  check_.record_use();
   if (!takeover_.is_done() && write.options.expected) {
     GODWIT_CO_CHECK(co_await takeover_.fetch(context, primary, write.key));
   } else if (!takeover_.is_done()) {
@@ -243,7 +245,7 @@ Task<Receipt> PrimaryReplica::write_here(const Context& context, Member& primary
     write.replaced.join(known);
   }
   const std::vector<Member*> order{&primary};
-  auto put = co_await stores_->write_to(context, order, write);
+  auto put = co_await stores_->writes().write_to(context, order, write);
   if (write.body == nullptr) co_return put;
   if (put) {
     refusal_.reset();
@@ -277,7 +279,7 @@ GroupStatus PrimaryReplica::status() const {
   const bool is_watched = watched_.epoch == role_.epoch();
   status.primary_health = is_watched ? health_.health() : Health::unknown;
   // The watch loop records the first check only at its next tick.
-  const bool has_answered = !lease_ && check_.answered() != MonoTime();
+  const bool has_answered = !lease_ && check_.last_success() != MonoTime();
   if (status.primary_health == Health::unknown && has_answered) {
     status.primary_health = Health::healthy;
   }
@@ -288,10 +290,10 @@ GroupStatus PrimaryReplica::status() const {
   const bool is_known =
       here != nullptr ? here->health.health() != Health::unknown : check_serving().has_value();
   status.targets.erase(primary);
-  for (replica::Peer* const peer : stores_->peers()) {
+  for (replica::Peer* const peer : stores_->replicas().peers()) {
     const auto target = std::ranges::find(status.targets, peer->name(), &TargetStatus::name);
     if (target == status.targets.end()) continue;
-    const bool is_read = here == nullptr || stores_->follower(*here, *peer).has_all();
+    const bool is_read = here == nullptr || stores_->replicas().follower(*here, *peer).has_all();
     target->caught_up = target->caught_up && is_known && (is_read || peer->self().is_paused);
   }
   status.refusal = refusal_;

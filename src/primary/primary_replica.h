@@ -5,8 +5,9 @@
 #include <string>
 #include <vector>
 
+#include "group/failure_detector.h"
 #include "group/group.h"
-#include "group/store_check.h"
+#include "group/ping.h"
 #include "primary/hedged_read.h"
 #include "primary/primary_lease.h"
 #include "primary/primary_role.h"
@@ -35,7 +36,7 @@ struct PrimaryReplicaOptions {
 ///
 /// Either one node serves all stores, or each store has its own node. Any node accepts any call,
 /// and forwards the call to the primary's node if it cannot serve it.
-class PrimaryReplica final : public ReplicaGroup {
+class PrimaryReplica final : public GroupInterface {
  public:
   /// `coordinator` must outlive the group. Fails if a local coordinator does, but not if etcd does.
   [[nodiscard]] static Task<std::unique_ptr<PrimaryReplica>> open(const Context& context,
@@ -49,13 +50,14 @@ class PrimaryReplica final : public ReplicaGroup {
                                   const WriteOptions& options) override;
   [[nodiscard]] Task<Receipt> remove(const Context& context, const std::string& key,
                                      const WriteOptions& options) override;
-  [[nodiscard]] Task<Answer> get(const Context& context, const std::string& key,
-                                 const ReadOptions& options) override;
+  [[nodiscard]] Task<ReadResult> get(const Context& context, const std::string& key,
+                                     const ReadOptions& options) override;
   [[nodiscard]] Task<Head> head(const Context& context, const std::string& key,
                                 const ReadOptions& options) override;
   [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& range,
                                               const ReadOptions& options) override;
-  [[nodiscard]] Task<Uploads> uploads(const Context& context, const std::string& store) override;
+  [[nodiscard]] Task<UploadStore> uploads(const Context& context,
+                                          const std::string& store) override;
   [[nodiscard]] GroupStatus status() const override;
   [[nodiscard]] ReplicationMetrics metrics() const override;
   [[nodiscard]] Events& events() override { return stores_->events(); }

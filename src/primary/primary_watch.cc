@@ -28,8 +28,8 @@ asio::awaitable<void> PrimaryReplica::watch(Context context) {
     const MonoTime next = world_.mono_now() + options_.failover.check_interval / kTicks;
     if (!is_moving_) note_move("from " + watched_.primary);
     Member* const here = locate().here;
-    if (role_.has_writes()) check_.note_use();  // a hung write may be the only sign of use
-    check_.tick(context, here != nullptr ? *here : *stores_->members().front());
+    if (role_.has_writes()) check_.record_use();  // a hung write may be the only sign of use
+    check_.tick(context, here != nullptr ? *here : *stores_->replicas().members().front());
     note_health();
     if (options_.has_etcd) note_etcd();
     bool is_lost = here != nullptr ? check_.is_lost() : lease_->is_primary_lost();
@@ -65,7 +65,7 @@ void PrimaryReplica::note_move(const std::string& story) {
   refusal_.reset();
   hold_.reset();
   if (before.epoch == 0) return;
-  health_.note({});  // the new primary was healthy when it was chosen
+  health_.record({});  // the new primary was healthy when it was chosen
   if (before.failovers != watched_.failovers) {
     ++failovers_;
     events().emit({.type = EventType::failover_triggered,
@@ -76,14 +76,14 @@ void PrimaryReplica::note_move(const std::string& story) {
 }
 
 void PrimaryReplica::note_health() {
-  const std::optional<Result<void>>& own = check_.answer();
+  const std::optional<Result<void>>& own = check_.last_result();
   if (lease_) {
-    const Health health = stores_->members().front()->health.health();
+    const Health health = stores_->replicas().members().front()->health.health();
     lease_->set_store_reachable(own && *own &&
                                 (health == Health::healthy || health == Health::degraded));
   }
   const auto* const other = lease_ ? lease_->find(role_.primary()) : nullptr;
-  Result<void> well = stores_->check_membership();
+  Result<void> well = stores_->replicas().check_membership();
   if (well) well = check_serving();
   if (well && other == nullptr) {
     if (!own) return;
@@ -100,12 +100,12 @@ void PrimaryReplica::note_health() {
   // Ignore failures at first, because nodes need a moment to connect.
   const bool is_early =
       lease_ && world_.mono_now() < role_.since() + options_.failover.check_timeout;
-  if (well || !is_early) health_.note(well);
+  if (well || !is_early) health_.record(well);
 }
 
 void PrimaryReplica::note_etcd() {
   const bool was_unreachable = etcd_health_.health() == Health::unhealthy;
-  etcd_health_.note(lease_->trouble() ? std::unexpected(*lease_->trouble()) : Result<void>());
+  etcd_health_.record(lease_->trouble() ? std::unexpected(*lease_->trouble()) : Result<void>());
   if (was_unreachable || etcd_health_.health() != Health::unhealthy) return;
   events().emit(
       {.type = EventType::failover_failed,

@@ -16,9 +16,10 @@ constexpr Duration kBetweenQuestions = std::chrono::milliseconds(20);
 std::deque<Takeover::Source>& Takeover::sources() {
   if (std::exchange(epoch_, role_.epoch()) == role_.epoch()) return sources_;
   const bool is_elsewhere = lease_ != nullptr && lease_->find(role_.primary()) != nullptr;
-  for (replica::Peer* const peer : stores_.peers()) {
+  for (replica::Peer* const peer : stores_.replicas().peers()) {
     if (std::ranges::count(sources_, peer, &Source::peer) > 0) continue;
-    sources_.push_back({.peer = peer, .member = stores_.find(peer->name()).value_or(nullptr)});
+    sources_.push_back(
+        {.peer = peer, .member = stores_.replicas().find(peer->name()).value_or(nullptr)});
   }
   for (Source& each : sources_) {
     const bool is_read = is_elsewhere || each.peer->name() == role_.primary();
@@ -84,7 +85,8 @@ Task<std::optional<catalog::FeedEntry>> Takeover::ask(const Context& context, co
     co_return fail(std::move(known).error().with(Outcome::not_applied));
   }
   const catalog::FeedEntry* const offer =
-      counts(source) ? stores_.follower(primary, *source.peer).window().find(key) : nullptr;
+      counts(source) ? stores_.replicas().follower(primary, *source.peer).queue().find(key)
+                     : nullptr;
   if (offer == nullptr) co_return std::nullopt;
   co_return *offer;
 }
@@ -100,7 +102,8 @@ Task<void> Takeover::fetch(const Context& context, const Member& primary, const 
     const bool is_removal = known->position != 0 && known->record.versions.empty();
     if (!is_removal && !is_news(known->record, own)) continue;
     world_.mark("a new primary fetches a key ahead of the feed");
-    auto fetched = co_await stores_.follower(primary, *source.peer).replicate_now(context, *known);
+    auto fetched =
+        co_await stores_.replicas().follower(primary, *source.peer).replicate_now(context, *known);
     if (!fetched) co_return fail(std::move(fetched).error().with(Outcome::not_applied));
   }
   co_return Result<void>();
@@ -115,7 +118,7 @@ Task<catalog::Clock> Takeover::known_of(const Context& context, const Member& pr
     if (!known) continue;
     all.join(known->record.context);
     for (const catalog::Version& each : known->record.versions) {
-      (void)stores_.clock().observe(each.time, world_.wall_now());
+      (void)stores_.replicas().clock().observe(each.time, world_.wall_now());
     }
   }
   co_return all;
@@ -151,8 +154,9 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
     if (epoch != role_.epoch()) co_return Result<void>();
     source = {.peer = &peer, .member = member, .feed = feed, .end = end.end};
   }
-  GODWIT_CO_TRY(const Member* const primary, stores_.find(role_.primary()));
-  if (!stores_.follower(*primary, peer).has_all_up_to(source.end)) co_return Result<void>();
+  GODWIT_CO_TRY(const Member* const primary, stores_.replicas().find(role_.primary()));
+  if (!stores_.replicas().follower(*primary, peer).has_all_up_to(source.end))
+    co_return Result<void>();
   const PrimaryRole::Edit rejoin = [&](GroupState& state) -> Result<void> {
     if (state.epoch == epoch) state.fenced.erase(peer.name());
     return {};

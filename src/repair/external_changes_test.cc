@@ -1,9 +1,17 @@
 // Tests external writes and deletes in the stores of a group.
-#include "repair/comparison.h"
+#include "repair/verify.h"
 #include "support/primary_fixture.h"
 
 namespace godwit::repair {
 namespace {
+
+using namespace std::chrono_literals;
+using group::kStores;
+using group::Outage;
+using group::PrimaryReplicaTest;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
 
 class ExternalChanges : public PrimaryReplicaTest {
  protected:
@@ -74,7 +82,7 @@ TEST_F(ExternalChanges, the_review_list_does_not_wait_for_a_store_that_has_begun
   open();
   outages_["nyc3"] = Outage::hangs;
   const MonoTime begun = world_.mono_now();
-  EXPECT_THAT(run(stores().review(context_, {}))->skipped, ElementsAre("nyc3"));
+  EXPECT_THAT(run(godwit::repair::review(context_, stores(), {}))->skipped, ElementsAre("nyc3"));
   EXPECT_LT(world_.mono_now() - begun, 5s);
 }
 
@@ -249,7 +257,7 @@ TEST_F(ExternalChanges, a_populated_primary_serves_calls_during_its_import) {
   for (int i = 0; i < 1100; ++i) scribble("sgp1", "k" + std::to_string(i), "old");
   outages_["sgp1"] = Outage::is_slow;
   open();
-  ASSERT_FALSE(stores().home().replica->verifier().is_known());
+  ASSERT_FALSE(stores().replicas().home().replica->verifier().is_known());
   EXPECT_EQ(get("k999", {.preference = ReadPreference::secondary}), "old");
   EXPECT_TRUE(put("k998", "new", {.mode = Mode::sync}));
   EXPECT_TRUE(remove("k997"));

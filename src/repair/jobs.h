@@ -6,10 +6,9 @@
 
 #include "godwit/verification.h"
 #include "group/group.h"
+#include "world/condition.h"
 
-namespace godwit::group {}
 namespace godwit::repair {
-using namespace group;  // TEMPORARY
 
 /// Tracks the jobs of ReplicationManager::replicate. The feed replicates a job's key like any
 /// other; the job only observes the progress.
@@ -20,7 +19,8 @@ class Jobs {
   static constexpr std::size_t kMaxJobs = 10'000;
 
   /// `stores` must outlive this object.
-  Jobs(World& world, Group& stores) : world_(world), stores_(stores), tasks_(world.executor()) {}
+  Jobs(World& world, group::Group& stores)
+      : world_(world), stores_(stores), tasks_(world.executor()) {}
 
   /// Imports the key durably, starts a job and returns its number.
   /// Errors: not_found if the primary has no such object; the primary's errors; precondition_failed
@@ -31,27 +31,29 @@ class Jobs {
   [[nodiscard]] Result<JobStatus> status(std::uint64_t number) const;
   /// Waits until the job has finished at every target.
   /// Errors: a target's error; timed_out or cancelled, in which case the job continues.
-  [[nodiscard]] Task<JobStatus> wait(const Context& context, std::uint64_t number) const;
+  [[nodiscard]] Task<JobStatus> wait(const Context& context, std::uint64_t number);
   [[nodiscard]] asio::awaitable<void> stop();
 
  private:
   /// The part of a job that concerns one target.
-  struct Part {
+  struct Delivery {
     JobStatus& job;
     TargetJob& state;
     replica::Peer& source;
     replica::Peer& target;
-    catalog::FeedEntry known;
+    catalog::FeedEntry entry;
     Priority priority = {};
   };
-  [[nodiscard]] Result<void> make_room();
-  [[nodiscard]] asio::awaitable<void> watch(Part part);
-  [[nodiscard]] Task<bool> has_arrived(const Context& context, Part& part, std::uint32_t& failures);
+  [[nodiscard]] Result<void> evict_if_full();
+  [[nodiscard]] asio::awaitable<void> watch(Delivery delivery);
+  [[nodiscard]] Task<bool> has_arrived(const Context& context, Delivery& delivery,
+                                       std::uint32_t& failures);
 
   World& world_;
-  Group& stores_;
+  group::Group& stores_;
   std::map<std::uint64_t, JobStatus> jobs_;
-  std::uint64_t last_ = 0;
+  std::uint64_t last_number_ = 0;
+  ConditionVariable job_ended_;
   CancelSource stopped_;
   TaskGroup tasks_;
 };

@@ -2,7 +2,8 @@
 #include <gtest/gtest.h>
 
 #include "kv/sim_engine.h"
-#include "repair/comparison.h"
+#include "repair/review.h"
+#include "repair/verify.h"
 #include "replica/archive.h"
 #include "store/file/file_store.h"
 #include "store/memory/memory_store.h"
@@ -13,6 +14,9 @@ namespace godwit::repair {
 namespace {
 
 using namespace std::chrono_literals;
+using group::Group;
+using group::GroupOptions;
+using group::ReplicaStore;
 using Keys = std::vector<std::string>;
 
 class RefusalsTest : public testing::Test {
@@ -62,7 +66,7 @@ class RefusalsTest : public testing::Test {
   }
   Keys to_review(ReviewKind kind, const std::string& region) {
     Keys keys;
-    const auto page = run(group_->review(context_, {.kind = kind, .store = region}));
+    const auto page = run(review(context_, *group_, {.kind = kind, .store = region}));
     for (const ReviewItem& each : page->items) keys.push_back(each.key);
     return keys;
   }
@@ -80,11 +84,11 @@ class RefusalsTest : public testing::Test {
 
 TEST_F(RefusalsTest, a_folder_wins_over_a_file_of_the_same_name_and_the_file_is_archived) {
   open({{"a", "file"}, {"b", "file"}});
-  EXPECT_TRUE(run(group_->set_paused("b", true)));
+  EXPECT_TRUE(run(group_->pause("b")));
   put("a", "report");
   put("b", "report/2024.csv");
   put("b", "report/2025.csv");
-  EXPECT_TRUE(run(group_->set_paused("b", false)));
+  EXPECT_TRUE(run(group_->resume("b")));
   wait(5s);
   put("a", "later");
   wait(5s);
@@ -94,7 +98,7 @@ TEST_F(RefusalsTest, a_folder_wins_over_a_file_of_the_same_name_and_the_file_is_
     EXPECT_EQ(store.dead_letters, 1U);
     EXPECT_EQ(store.lag, 0s);
     EXPECT_EQ(to_review(ReviewKind::conflict, store.name), Keys{}) << "the key is listed only once";
-    Store& files = (*group_->find(store.name))->replica->store();
+    Store& files = (*group_->replicas().find(store.name))->replica->store();
     EXPECT_EQ(run(replica::list_archive(context_, files, "", 10))->at(0).key, "report");
   }
 }
@@ -156,7 +160,7 @@ TEST_F(RefusalsTest, a_key_with_an_invalid_file_name_is_a_dead_letter_until_dele
   remove("a/b");
   wait(5s);
   EXPECT_EQ(dead_letters("files"), Keys{"a"});
-  EXPECT_TRUE(run(group_->resolve(context_, "dead_letter/files/a", ReviewAction::retry)));
+  EXPECT_TRUE(run(resolve(context_, *group_, "dead_letter/files/a", ReviewAction::retry)));
   wait(1s);
   EXPECT_EQ(keys("files"), Keys{"a"});
   EXPECT_TRUE(group_->status().targets.back().caught_up);

@@ -1,13 +1,21 @@
-// A sync scans each store and waits for the targets to apply the feed.
+#include "repair/sync.h"
+
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
-#include "repair/comparison.h"
+#include "repair/verify.h"
 
 namespace godwit::repair {
 namespace {
 
-constexpr Duration kFeedPollInterval = std::chrono::milliseconds(10);
+using group::Follower;
+using group::Group;
+using group::Member;
+
+/// Interval for reporting progress and checking the target while it applies the feed.
+constexpr Duration kProgressInterval = std::chrono::milliseconds(100);
 
 /// The state of one target's sync.
 struct SyncPart {
@@ -23,6 +31,7 @@ std::uint64_t copied_to(const Member& target) {
   return target.counts.replicated + target.replica->status().restored;
 }
 
+/// The state of one `sync` call.
 class Sync {
  public:
   /// All arguments must outlive this object.
@@ -31,27 +40,27 @@ class Sync {
 
   void add(const std::string& target) {
     SyncPart part{.report = {.target = target}};
-    const auto pair = stores_.pair_of(target);
-    const auto may = pair ? check_takes_copies(pair->target) : fail(Error(pair.error()));
-    if (may) {
+    const auto pair = stores_.replicas().pair_of(target);
+    const auto accepted = pair ? check_accepts_copies(pair->target) : fail(Error(pair.error()));
+    if (accepted) {
       part = {part.report, &pair->target, &pair->source, copied_to(pair->target),
               pair->target.counts.bytes};
       stores_.events().emit({.type = EventType::sync_started, .target = target});
     } else {
-      part.report.error = may.error();
+      part.report.error = accepted.error();
     }
     parts_.push_back(std::move(part));
   }
 
   Task<SyncAllReport> run() {
     // Import the primary's external writes once, for all targets.
-    replica::Replica& home = *stores_.home().replica;
+    replica::Replica& home = *stores_.replicas().home().replica;
     Result<ScanReport> imported;
     if (!home.is_target()) imported = co_await home.scanner().scan(context_, ComparedBy::sync);
     if (imported) total_ = imported->total;
     TaskGroup targets(context_.world().executor());
     for (SyncPart& part : parts_) {
-      if (part.target != nullptr) targets.spawn(sync_into(part, imported));
+      if (part.target != nullptr) targets.spawn(sync_target(part, imported));
     }
     co_await targets.join();
     SyncAllReport all;
@@ -68,16 +77,16 @@ class Sync {
   }
 
  private:
-  asio::awaitable<void> sync_into(SyncPart& part, const Result<ScanReport>& imported) {
+  asio::awaitable<void> sync_target(SyncPart& part, const Result<ScanReport>& imported) {
     Result<void> done;
     if (!imported) done = std::unexpected(imported.error());
-    if (done) done = co_await bring_all(part);
+    if (done) done = co_await catch_up_and_scan(part);
     TargetSync& report = part.report;
     const Member& target = *part.target;
-    const Follower& follower = stores_.follower(target, *part.source);
+    const Follower& follower = stores_.replicas().follower(target, *part.source);
     report.replicated = copied_to(target) - part.copied_before;
-    report.failed = target.replica->self().refused + follower.window().dead();
-    if (!done) report.pending = follower.waiting() - follower.window().dead();
+    report.failed = target.replica->self().refused + follower.queue().dead_letter_count();
+    if (!done) report.pending = follower.backlog() - follower.queue().dead_letter_count();
     const std::uint64_t differed = report.replicated + report.failed + report.pending;
     report.total = std::max({total_, part.scanned, differed});
     report.skipped = report.total - differed;
@@ -90,25 +99,28 @@ class Sync {
                            .failed = !done});
   }
 
-  Task<void> bring_all(SyncPart& part) {
+  Task<void> catch_up_and_scan(SyncPart& part) {
     const Member& target = *part.target;
     const replica::ScanWatch watch = [&](std::uint64_t keys) {
       part.scanned = keys;
       report_progress();
-      return check_takes_copies(target);
+      return check_accepts_copies(target);
     };
     GODWIT_CO_TRY(const catalog::Page feed,
                   co_await part.source->read_feed(context_, catalog::kEndOfFeed, 1));
-    const Follower& follower = stores_.follower(target, *part.source);
-    while (!follower.has_tried_up_to(feed.end)) {
+    Follower& follower = stores_.replicas().follower(target, *part.source);
+    const auto has_tried_all = [&] { return follower.has_tried_up_to(feed.end); };
+    while (!has_tried_all()) {
       GODWIT_CO_CHECK(watch(0));
-      GODWIT_CO_CHECK(co_await context_.sleep(kFeedPollInterval));
+      const Context until_report = context_.with_timeout(kProgressInterval);
+      const auto waited = co_await follower.progressed().wait_until(until_report, has_tried_all);
+      if (!waited) GODWIT_CO_CHECK(context_.check());
     }
     GODWIT_CO_TRY(const ScanReport scanned,
                   co_await target.replica->scanner().scan(context_, ComparedBy::sync, &watch));
     if (scanned.failed == 0) co_return Result<void>();
     co_return fail(Code::unavailable,
-                   std::to_string(scanned.failed) + " objects could not be compared or copied");
+                   fmt::format("{} objects could not be compared or copied", scanned.failed));
   }
 
   void report_progress() const {
@@ -136,13 +148,13 @@ Task<SyncAllReport> sync(const Context& context, Group& stores, std::string only
                          const ProgressSink& progress) {
   Sync sync(context, stores, progress);
   if (!only.empty()) {
-    GODWIT_CO_CHECK(stores.pair_of(only));
+    GODWIT_CO_CHECK(stores.replicas().pair_of(only));
     sync.add(only);
   }
-  for (const replica::Peer* const each : stores.peers()) {
-    const auto pair = stores.pair_of(each->name());
+  for (const replica::Peer* const peer : stores.replicas().peers()) {
+    const auto pair = stores.replicas().pair_of(peer->name());
     const bool is_primary = !pair && pair.error().code() == Code::not_found;
-    if (only.empty() && !is_primary) sync.add(each->name());
+    if (only.empty() && !is_primary) sync.add(peer->name());
   }
   co_return co_await sync.run();
 }

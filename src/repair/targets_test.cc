@@ -5,6 +5,13 @@
 namespace godwit::repair {
 namespace {
 
+using namespace std::chrono_literals;
+using group::Outage;
+using group::PrimaryReplicaTest;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+
 class Targets : public PrimaryReplicaTest {
  protected:
   std::string reader(const ReadOptions& options) {
@@ -155,25 +162,6 @@ TEST_F(Targets, write_events_do_not_evict_other_events_and_history_is_bounded) {
   for (int i = 0; i < 5000; ++i) events.emit({.type = EventType::write_replicated, .key = "k"});
   EXPECT_EQ(events.recent().size(), Events::kMaxEvents + 1);
   EXPECT_EQ(events.recent().front().type, EventType::primary_moved);
-}
-
-TEST(Health, changes_with_hysteresis_both_ways) {
-  HealthTracker tracker;
-  std::string steps;
-  for (const bool answers : {true, false, false, false, true, false, true, true}) {
-    tracker.note(answers ? Result<void>() : fail(Code::unavailable, "no"));
-    steps += to_string(tracker.health()).front();
-  }
-  EXPECT_EQ(steps, "hdduuuuh");
-}
-
-TEST(Alarm, fires_again_only_after_the_value_has_dropped_to_half) {
-  Alarm alarm;
-  std::string rings;
-  for (const std::uint64_t value : {10U, 11U, 12U, 6U, 11U, 5U, 11U}) {
-    rings += alarm.rings(value, 10) ? '!' : '.';
-  }
-  EXPECT_EQ(rings, ".!....!");
 }
 
 TEST_F(Targets, a_read_replica_does_not_count_for_semi_sync) {

@@ -1,17 +1,23 @@
 #include "repair/versions.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "base/duration.h"
 #include "base/timestamp.h"
-#include "repair/comparison.h"
+#include "repair/verify.h"
 #include "replica/version_key.h"
 #include "store/etag.h"
 #include "transfer/content_check.h"
 
 namespace godwit::repair {
 namespace {
+
+using group::Group;
+using group::GroupInterface;
+using group::Member;
 
 /// Number of keys that are restored concurrently.
 constexpr std::size_t kRestorers = 8;
@@ -32,52 +38,55 @@ std::optional<ObjectVersion> older_version(const catalog::Row& row) {
 }
 
 Result<void> check_restore(const RestoreOptions& options, Duration keep, WallTime now) {
-  const auto wrong = [](const std::string& what) { return fail(Code::invalid_argument, what); };
+  const auto invalid = [](const std::string& message) {
+    return fail(Code::invalid_argument, message);
+  };
   if (keep == Duration::zero()) {
     return fail(
         Error(Code::unsupported, "the group keeps no older versions")
             .with_hint("set keep_versions = \"30d\"; only versions replaced after that are kept"));
   }
-  if (options.at.has_value() == !options.version.empty())
-    return wrong("specify either a time or a version");
-  if (options.is_prefix && !options.at) return wrong("restoring a prefix requires a time");
+  if (options.at.has_value() == !options.version.empty()) {
+    return invalid("specify either a time or a version");
+  }
+  if (options.is_prefix && !options.at) return invalid("restoring a prefix requires a time");
   if (!options.is_prefix) GODWIT_CHECK(check_user_key(options.key));
   if (options.start_after.find_first_of("skv") > 0 && !options.start_after.empty()) {
-    return wrong("start_after must be the `next` value of the previous call");
+    return invalid("start_after must be the `next` value of the previous call");
   }
-  if (options.most == 0) return wrong("most must be at least 1");
+  if (options.most == 0) return invalid("most must be at least 1");
   if (!options.at) return {};
-  if (*options.at > now) return wrong(timestamp(*options.at) + " is in the future");
+  if (*options.at > now) return invalid(timestamp(*options.at) + " is in the future");
   if (!(options.remove_newer || options.is_prefix) || *options.at >= now - keep) return {};
-  return wrong("versions are kept for " + format_duration(keep) + ": the group has no record of " +
-               "which keys existed before " + timestamp(now - keep));
+  return invalid(fmt::format(
+      "versions are kept for {}: the group has no record of which keys existed before {}",
+      format_duration(keep), timestamp(now - keep)));
 }
 
 /// Waits until `peer` and the home store have read each other's feeds. If a version was overwritten
 /// externally in the home store, only a peer can have retained it.
 Task<void> until_exchanged(const Context& context, Group& stores, replica::Peer& peer) {
-  constexpr Duration kPollInterval = std::chrono::milliseconds(5);
-  const Member& home = stores.home();
+  const Member& home = stores.replicas().home();
   const catalog::FeedPosition own_end = home.replica->self().last;
   while (catalog::position_of(home.replica->self().read_by, peer.self().id) < own_end) {
-    GODWIT_CO_CHECK(co_await context.sleep(kPollInterval));
+    GODWIT_CO_CHECK(co_await wait_for_commit(context, home, stores.options().health_check_timeout));
   }
   GODWIT_CO_TRY(const auto feed, co_await peer.read_feed(context, catalog::kEndOfFeed, 1));
-  while (!stores.follower(home, peer).has_tried_up_to(feed.end)) {
-    GODWIT_CO_CHECK(co_await context.sleep(kPollInterval));
-  }
-  co_return Result<void>();
+  group::Follower& follower = stores.replicas().follower(home, peer);
+  const auto has_tried_all = [&] { return follower.has_tried_up_to(feed.end); };
+  co_return co_await follower.progressed().wait_until(context, has_tried_all);
 }
 
 /// The state of one `restore` call.
 class Restore {
  public:
   /// All arguments must outlive this object.
-  Restore(const Context& context, ReplicaGroup& group, Group& stores, const RestoreOptions& options)
+  Restore(const Context& context, GroupInterface& group, Group& stores,
+          const RestoreOptions& options)
       : context_(context),
         group_(group),
         stores_(stores),
-        home_(*stores.home().replica),
+        home_(*stores.replicas().home().replica),
         options_(options) {}
 
   Task<RestoreReport> run() {
@@ -87,7 +96,8 @@ class Restore {
       GODWIT_CO_CHECK(co_await plan_key());
     }
     TaskGroup restorers(context_.world().executor());
-    for (std::size_t i = 0; i < kRestorers && !options_.dry_run; ++i) restorers.spawn(carry_out());
+    for (std::size_t i = 0; i < kRestorers && !options_.dry_run; ++i)
+      restorers.spawn(execute_steps());
     co_await restorers.join();
     co_return std::move(report_);
   }
@@ -104,7 +114,7 @@ class Restore {
   Task<void> plan_key() {
     const std::string& key = options_.key;
     if (!home_.is_target()) GODWIT_CO_CHECK(co_await home_.reconciler().reconcile(context_, key));
-    co_await hear_from_others();
+    co_await exchange_feeds();
     GODWIT_CO_TRY(const auto all, co_await versions_of(context_, stores_, key));
     const auto named = std::ranges::find(all, options_.version, &ObjectVersion::id);
     const ObjectVersion* wanted = named == all.end() ? nullptr : &*named;
@@ -119,19 +129,19 @@ class Restore {
       co_return Result<void>();
     }
     const std::string which = options_.at ? "of " + timestamp(*options_.at) : options_.version;
-    co_return fail(Error(Code::not_found, "'" + key + "' has no version " + which)
+    co_return fail(Error(Code::not_found, fmt::format("'{}' has no version {}", key, which))
                        .with_hint("`godwit versions` lists the retained versions"));
   }
 
   /// Exchanges feeds with each reachable peer, for at most `health_check_timeout` in total.
-  asio::awaitable<void> hear_from_others() {
-    const Context patient = context_.with_timeout(stores_.options().health_check_timeout);
-    (void)co_await home_.catalog().find_latest(
-        options_.key);  // waits until imports are in the feed
-    const std::vector<replica::Peer*> peers = stores_.peers();
+  asio::awaitable<void> exchange_feeds() {
+    const Context bounded = context_.with_timeout(stores_.options().health_check_timeout);
+    // This lookup waits until earlier imports are in the feed.
+    (void)co_await home_.catalog().find_latest(options_.key);
+    const std::vector<replica::Peer*> peers = stores_.replicas().peers();
     for (replica::Peer* const peer : peers) {
-      if (peer == &home_ || stores_.is_away(*peer)) continue;
-      (void)co_await until_exchanged(patient, stores_, *peer);
+      if (peer == &home_ || stores_.replicas().is_unavailable(*peer)) continue;
+      (void)co_await until_exchanged(bounded, stores_, *peer);
     }
   }
 
@@ -139,21 +149,22 @@ class Restore {
   Task<void> plan_prefix() {
     std::string& next = report_.next;
     next = options_.start_after.empty() ? std::string(1, kStore) : options_.start_after;
-    if (next.front() == kStore) GODWIT_CO_CHECK(co_await import_some());
+    if (next.front() == kStore) GODWIT_CO_CHECK(co_await import_batch());
     if (next.front() == kKeys) GODWIT_CO_CHECK(co_await plan_rows(kKeys));
-    const bool makes_room = !report_.steps.empty() && !options_.dry_run;
-    if (next.front() == kVersions && !makes_room) GODWIT_CO_CHECK(co_await plan_rows(kVersions));
+    const bool must_delete_first = !report_.steps.empty() && !options_.dry_run;
+    if (next.front() == kVersions && !must_delete_first)
+      GODWIT_CO_CHECK(co_await plan_rows(kVersions));
     co_return Result<void>();
   }
 
-  Task<void> import_some() {
+  Task<void> import_batch() {
     std::string last;
     if (!home_.is_target()) {
       const std::string after = report_.next.substr(1);
       GODWIT_CO_TRY(last, co_await home_.scanner().reconcile_some(context_, options_.key, after));
     }
     report_.next = static_cast<char>(last.empty() ? kKeys : kStore) + last;
-    if (last.empty()) co_await hear_from_others();
+    if (last.empty()) co_await exchange_feeds();
     co_return Result<void>();
   }
 
@@ -188,8 +199,8 @@ class Restore {
     GODWIT_CO_TRY(const auto all, co_await versions_of(context_, stores_, row.key));
     const ObjectVersion* const wanted = version_at(all, *options_.at);
     if (wanted == nullptr) plan_unknown(row.key, entry);
-    const bool is_lacking = wanted != nullptr && !wanted->replaced && entry.stored.is_removed();
-    if (is_lacking) report_.steps.push_back({row.key, *wanted});
+    const bool is_missing = wanted != nullptr && !wanted->replaced && entry.stored.is_removed();
+    if (is_missing) report_.steps.push_back({row.key, *wanted});
     co_return Result<void>();
   }
 
@@ -211,9 +222,9 @@ class Restore {
   Task<void> plan_older(const catalog::Row& row) {
     const WallTime at = *options_.at;
     const auto version = older_version(row);
-    const bool may_be_it = version && version->key.starts_with(options_.key) &&
-                           version->written <= at && at < *version->replaced;
-    if (!may_be_it) co_return Result<void>();
+    const bool was_current = version && version->key.starts_with(options_.key) &&
+                             version->written <= at && at < *version->replaced;
+    if (!was_current) co_return Result<void>();
     GODWIT_CO_TRY(const auto all, co_await versions_of(context_, stores_, version->key));
     const ObjectVersion* const wanted = version_at(all, at);
     if (wanted == nullptr || wanted->id != version->id) co_return Result<void>();
@@ -235,15 +246,15 @@ class Restore {
     const std::string name = replica::version_key(version.key, version.id);
     GODWIT_CO_TRY(const Head kept, co_await home_.head(context_, name));
     GODWIT_CO_TRY(const Head current, co_await home_.head(context_, version.key));
-    const bool may_be =
+    const bool may_be_equal =
         kept.info.size == current.info.size &&
         replica::without_stamp(kept.info.metadata) == replica::without_stamp(current.info.metadata);
-    if (!may_be) co_return false;
+    if (!may_be_equal) co_return false;
     co_return co_await transfer::same_content(context_, home_.store(), kept.info, current.info);
   }
 
   /// One of several concurrent workers that execute the planned steps.
-  asio::awaitable<void> carry_out() {
+  asio::awaitable<void> execute_steps() {
     while (begun_ < report_.steps.size()) {
       RestoreStep& step = report_.steps[begun_++];
       if (step.error) continue;
@@ -253,9 +264,9 @@ class Restore {
   }
 
   Task<void> write(const RestoreStep& step) {
-    WriteOptions how;
+    WriteOptions write_options;
     if (!step.version) {
-      GODWIT_CO_CHECK(co_await group_.remove(context_, step.key, how));
+      GODWIT_CO_CHECK(co_await group_.remove(context_, step.key, write_options));
       co_return Result<void>();
     }
     if (!step.version->replaced) {
@@ -265,18 +276,18 @@ class Restore {
       co_return co_await home_.reconciler().fill_gap(context_, step.key, entry.stored.gap);
     }
     const std::string kept = replica::version_key(step.key, step.version->id);
-    const ReadOptions whole{.preference = ReadPreference::primary};
-    GODWIT_CO_TRY(const Answer got, co_await group_.get(context_, kept, whole));
-    how.metadata = got.object.info.metadata;
+    const ReadOptions from_primary{.preference = ReadPreference::primary};
+    GODWIT_CO_TRY(const group::ReadResult got, co_await group_.get(context_, kept, from_primary));
+    write_options.metadata = got.object.info.metadata;
     // Keep an MD5 ETag, because S3 clients use it to verify downloads.
     const bool had_md5 = ContentEtag::parse(got.object.info.etag).has_value();
     const transfer::Incoming body{got.object.body.get(), got.object.info.size, had_md5};
-    GODWIT_CO_CHECK(co_await group_.put(context_, step.key, body, how));
+    GODWIT_CO_CHECK(co_await group_.put(context_, step.key, body, write_options));
     co_return Result<void>();
   }
 
   const Context& context_;
-  ReplicaGroup& group_;
+  GroupInterface& group_;
   Group& stores_;
   replica::Replica& home_;
   const RestoreOptions& options_;
@@ -290,7 +301,7 @@ class Restore {
 Task<std::vector<ObjectVersion>> versions_of(const Context& context, const Group& stores,
                                              const std::string& key) {
   GODWIT_CO_CHECK(check_user_key(key));
-  replica::Replica& replica = *stores.home().replica;
+  replica::Replica& replica = *stores.replicas().home().replica;
   GODWIT_CO_CHECK(co_await replica.verifier().until_known(context));
   GODWIT_CO_TRY(const catalog::Entry now, co_await replica.catalog().find_latest(key));
   std::vector<ObjectVersion> all;
@@ -308,7 +319,7 @@ Task<std::vector<ObjectVersion>> versions_of(const Context& context, const Group
   if (const auto* const current = chosen(stores.options().policy, now.record.versions)) {
     const std::string id = replica::version_id(*current);
     // The current version may have been retained for a write that then failed.
-    std::erase_if(all, [&id](const ObjectVersion& each) { return each.id == id; });
+    std::erase_if(all, [&id](const ObjectVersion& version) { return version.id == id; });
     all.push_back({key, id, now.stored.size, current->time.wall(), std::nullopt});
   }
   std::ranges::reverse(all);
@@ -317,23 +328,23 @@ Task<std::vector<ObjectVersion>> versions_of(const Context& context, const Group
 
 /// Orders versions by replacement time, because external writers choose their own write times.
 const ObjectVersion* version_at(const std::vector<ObjectVersion>& versions, WallTime time) {
-  const auto order = [](const ObjectVersion& each) {
-    return std::pair(each.replaced.value_or(WallTime::max()), std::string_view(each.id));
+  const auto order = [](const ObjectVersion& version) {
+    return std::pair(version.replaced.value_or(WallTime::max()), std::string_view(version.id));
   };
   const ObjectVersion* first = nullptr;
-  for (const ObjectVersion& each : versions) {
-    const bool was_there = each.written <= time && order(each).first > time;
-    if (was_there && (first == nullptr || order(each) < order(*first))) first = &each;
+  for (const ObjectVersion& version : versions) {
+    const bool was_current = version.written <= time && order(version).first > time;
+    if (was_current && (first == nullptr || order(version) < order(*first))) first = &version;
   }
   return first;
 }
 
-Task<RestoreReport> restore(const Context& context, ReplicaGroup& group, Group& stores,
+Task<RestoreReport> restore(const Context& context, GroupInterface& group, Group& stores,
                             const RestoreOptions& options) {
   const Duration keep = stores.options().keep_versions;
   GODWIT_CO_CHECK(check_restore(options, keep, context.world().wall_now()));
-  GODWIT_CO_CHECK(check_takes_copies(stores.home()));
-  GODWIT_CO_CHECK(co_await stores.home().replica->verifier().until_known(context));
+  GODWIT_CO_CHECK(check_accepts_copies(stores.replicas().home()));
+  GODWIT_CO_CHECK(co_await stores.replicas().home().replica->verifier().until_known(context));
   Restore restore(context, group, stores, options);
   co_return co_await restore.run();
 }

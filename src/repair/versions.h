@@ -8,18 +8,16 @@
 
 /// Lists and restores retained versions (replica/version_key.h). See ReplicatedStore::versions and
 /// `restore`. Thread safety: engine executor only.
-namespace godwit::group {}
 namespace godwit::repair {
-using namespace group;  // TEMPORARY
 
 [[nodiscard]] Task<std::vector<ObjectVersion>> versions_of(const Context& context,
-                                                           const Group& stores,
+                                                           const group::Group& stores,
                                                            const std::string& key);
 /// Returns the one of a key's `versions` that was current at `time`, or null if none was. Pure.
 [[nodiscard]] const ObjectVersion* version_at(const std::vector<ObjectVersion>& versions,
                                               WallTime time);
 /// Restores keys by writing through `group`, which must be built on `stores`.
-[[nodiscard]] Task<RestoreReport> restore(const Context& context, ReplicaGroup& group,
-                                          Group& stores, const RestoreOptions& options);
+[[nodiscard]] Task<RestoreReport> restore(const Context& context, group::GroupInterface& group,
+                                          group::Group& stores, const RestoreOptions& options);
 
 }  // namespace godwit::repair

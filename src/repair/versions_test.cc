@@ -6,6 +6,13 @@
 namespace godwit::repair {
 namespace {
 
+using namespace std::chrono_literals;
+using group::kStores;
+using group::PrimaryReplicaTest;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+
 class OlderVersions : public PrimaryReplicaTest {
  protected:
   OlderVersions() { keep_versions_ = 1h; }

@@ -163,7 +163,7 @@ class FailoverRun {
     constexpr std::array kPreferences{ReadPreference::primary, ReadPreference::secondary,
                                       ReadPreference::nearest};
     const ReadOptions options{.preference = any_of(kPreferences), .region = node.name};
-    GODWIT_CO_TRY(const group::Answer got, co_await node.group->get(context, key, options));
+    GODWIT_CO_TRY(const group::ReadResult got, co_await node.group->get(context, key, options));
     const auto body = co_await read_all(*got.object.body, kMiB);
     co_return Object{.body = body.value(), .head = {.version = got.version}};
   }

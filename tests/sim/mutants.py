@@ -19,7 +19,7 @@ INTENTS, FOLLOWER = "src/replica/intent_log.cc", "src/group/follower.cc"
 RECONCILE, CLASSIFY = "src/replica/reconciler.cc", "src/replica/classify.cc"
 APPLIER, INSTALLER = "src/replica/applier.cc", "src/replica/installer.cc"
 IDENTITY, FETCHER = "src/replica/identity.cc", "src/replica/fetcher.cc"
-GROUP, WRITES = "src/group/group.cc", "src/group/group_writes.cc"
+STARTUP, WRITES = "src/group/startup_check.cc", "src/group/write_path.cc"
 VERSIONS = "src/replica/version_keeper.cc"
 QUORUM, VERIFIER = "src/group/quorum.cc", "src/replica/store_trust.cc"
 LEASE, TAKEOVER, ROLE, PRIMARY, READS, MOVES = OF_PRIMARY = [f"src/topology/{name}.cc" for name in (
@@ -63,27 +63,27 @@ MUTANTS = [
      "return !BUG && object.modified <= copy->made ?"),
     ("unseen_is_replaced", FETCHER, "if (!etag) return {", "if (BUG) return {}; if (!etag) return {"),
     ("any_version_copied", FETCHER, "is_other = !is_stamped(info)", "is_other = !BUG && !is_stamped(info)"),
-    ("positions_over_failures", FOLLOWER, "return oldest ? *oldest - 1 : read_;",
-     "return oldest && !BUG ? *oldest - 1 : read_;"),
-    ("clock_over_failures", FOLLOWER, "is_end = end_ && now.second >= end_->position;",
-     "is_end = end_ && (BUG || now.second >= end_->position);"),
-    ("feed_waits_for_large_objects", FOLLOWER, "return window_.wants_more(",
-     "return !(BUG && !window_.empty()) && window_.wants_more("),
+    ("positions_over_failures", FOLLOWER, "return oldest ? *oldest - 1 : read_position_;",
+     "return oldest && !BUG ? *oldest - 1 : read_position_;"),
+    ("clock_over_failures", FOLLOWER, "is_end = pending_end_ && reader.second >= pending_end_->position;",
+     "is_end = pending_end_ && (BUG || reader.second >= pending_end_->position);"),
+    ("feed_waits_for_large_objects", FOLLOWER, "return queue_.wants_more(",
+     "return !(BUG && !queue_.empty()) && queue_.wants_more("),
     ("set_back_trusted", IDENTITY, "judge(latest, number);",
      "BUG ? Continuity::same : judge(latest, number);"),
     ("outdated_id_kept", VERIFIER, "return continuity == Continuity::ahead || is_copy;",
      "return !BUG && (continuity == Continuity::ahead || is_copy);"),
-    ("others_not_asked_what_is_replaced", WRITES, "if (enough == 1 || ", "if (BUG || enough == 1 || "),
-    ("one_ack_too_few", QUORUM, ": wanted_(wanted), order_", ": wanted_(wanted - (BUG && wanted > 0 ? 1 : 0)), order_"),
-    ("one_answer_too_few", QUORUM, "const std::size_t quorum = question.quorum;",
-     "const std::size_t quorum = question.quorum - (BUG && question.quorum > 1 ? 1 : 0);"),
-    ("last_report_lost", FOLLOWER, "|| now != acknowledged_position_", "|| (!BUG && now != acknowledged_position_)"),
-    ("restored_machine_unnoticed", GROUP, "|| was_restored.value_or(false);",
-     "|| (!BUG && was_restored.value_or(false));"),
-    ("condition_of_one_store", WRITES, "if (!expected) co_return Result<void>();",
-     "if (BUG || !expected) co_return Result<void>();"),
-    ("conditions_side_by_side", WRITES, "if (!expected) co_return co_await turns_",
-     "if (BUG || !expected) co_return co_await turns_"),
+    ("others_not_asked_what_is_replaced", WRITES, "if (write_quorum == 1 || ", "if (BUG || write_quorum == 1 || "),
+    ("one_ack_too_few", QUORUM, ": needed_(needed),", ": needed_(needed - (BUG && needed > 0 ? 1 : 0)),"),
+    ("one_answer_too_few", QUORUM, "const std::size_t quorum = read.quorum;",
+     "const std::size_t quorum = read.quorum - (BUG && read.quorum > 1 ? 1 : 0);"),
+    ("last_report_lost", FOLLOWER, "|| reader != acknowledged_position_", "|| (!BUG && reader != acknowledged_position_)"),
+    ("restored_machine_unnoticed", STARTUP, "|| was_restored.value_or(false))",
+     "|| (!BUG && was_restored.value_or(false)))"),
+    ("condition_of_one_store", WRITES, "if (options.expected) GODWIT_CO_CHECK(",
+     "if (!BUG && options.expected) GODWIT_CO_CHECK("),
+    ("conditions_side_by_side", WRITES, "if (!write.options.expected) co_return co_await locks_",
+     "if (BUG || !write.options.expected) co_return co_await locks_"),
     ("empty_node_votes", VERIFIER, "if (catalog_.self().may_vote) co_return Result<void>();",
      "if (BUG || catalog_.self().may_vote) co_return Result<void>();"),
     ("replaced_is_not_kept", "src/replica/replica_core.h", "return options.keep_versions > Duration::zero() &&",

@@ -77,7 +77,7 @@ struct Region {
   bool is_away = false;
 
   [[nodiscard]] replica::Replica& replica() const {
-    const auto& members = node->group->members();
+    const auto& members = node->group->replicas().members();
     const auto found = std::ranges::find(members, name, [](auto* each) { return each->name(); });
     return *(*found)->replica;
   }

@@ -6,6 +6,7 @@
 #include "coordination/local_coordinator.h"
 #include "kv/sim_engine.h"
 #include "primary/primary_replica.h"
+#include "repair/review.h"
 #include "store/layers/forwarding.h"
 #include "store/memory/memory_store.h"
 #include "support/run_task.h"
@@ -13,9 +14,10 @@
 
 /// A primary and two targets in memory, in a simulated world.
 namespace godwit::group {
-using namespace primary;  // TEMPORARY
 
 using namespace std::chrono_literals;
+using primary::PrimaryReplica;
+using primary::PrimaryReplicaOptions;
 using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
@@ -217,13 +219,13 @@ class PrimaryReplicaTest : public testing::Test {
   }
   Group& stores() { return group_->stores(); }
   std::vector<ReviewItem> review(const ReviewQuery& query = {}) {
-    return run(stores().review(context_, query)).value().items;
+    return run(repair::review(context_, stores(), query)).value().items;
   }
   Result<void> resolve(const std::string& id, ReviewAction action) {
-    return run(stores().resolve(context_, id, action));
+    return run(repair::resolve(context_, stores(), id, action));
   }
   void set_paused(const std::string& store, bool is_paused) {
-    ASSERT_TRUE(run(stores().set_paused(store, is_paused)));
+    ASSERT_TRUE(run(is_paused ? stores().pause(store) : stores().resume(store)));
   }
   TargetStatus status(const std::string& target) {
     const GroupStatus all = group_->status();

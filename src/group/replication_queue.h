@@ -24,9 +24,9 @@ struct CopyLimits {
 
 /// Why applying a key failed, which determines how it is retried.
 enum class Fault : std::uint8_t {
-  of_store,  ///< a store is unreachable, throttling or full: retry after one second
-  of_key,    ///< the stores respond: retry with backoff, and eventually make a dead letter
-  lasting    ///< a permanent error: make a dead letter immediately
+  store,     ///< a store is unreachable, throttling or full: retry after one second
+  key,       ///< the stores respond: retry with backoff, and eventually make a dead letter
+  permanent  ///< a permanent error: make a dead letter immediately
 };
 
 /// The work queue of a Follower: the keys that were read from a peer's feed and are queued, in
@@ -37,32 +37,35 @@ enum class Fault : std::uint8_t {
 /// Thread safety: use from a single executor. No call blocks.
 class ReplicationQueue {
  public:
-  /// Maximum number of keys. The follower stops reading the feed when the window is full.
+  /// Maximum number of keys. The follower stops reading the feed when the queue is full.
   static constexpr std::size_t kMaxEntries = 10'000;
   /// Maximum number of large objects in flight.
   static constexpr std::size_t kMaxLargeCopies = 16;
 
   /// Objects of more than `large` bytes count as large. `limits` must outlive this, and may change.
-  ReplicationQueue(Bytes large, const CopyLimits& limits) : large_from_(large), limits_(limits) {}
+  ReplicationQueue(Bytes large, const CopyLimits& limits)
+      : large_threshold_(large), limits_(limits) {}
 
-  /// Returns true if the window has room and no small object is ready to start.
+  /// Returns true if the queue has room and no small object is ready to start.
   [[nodiscard]] bool wants_more(MonoTime now) const {
     return items_.size() < kMaxEntries && !small_.is_due(now);
   }
-  /// Adds a feed row. If the key is already in the window, the new row replaces the old one.
+  /// Adds a feed row. If the key is already in the queue, the new row replaces the old one.
   void add(catalog::FeedEntry offer);
+
   /// One attempt to apply a key.
-  struct Turn {
+  struct Attempt {
     catalog::FeedEntry offer;
     bool has_failed = false;  ///< this is a retry, so the peer may have a newer version by now
   };
-  [[nodiscard]] bool may_begin(MonoTime now) const { return next_lane(now) != nullptr; }
+  [[nodiscard]] bool may_start(MonoTime now) const { return next_lane(now) != nullptr; }
   /// Starts an attempt for the oldest key that is due, or returns nullopt if none may start. Every
-  /// attempt must be finished with `end` or `fail`, even after `clear`.
-  [[nodiscard]] std::optional<Turn> begin(MonoTime now);
-  void end(const Turn& turn);
+  /// attempt must end with `finish` or `fail`, even after `clear`.
+  [[nodiscard]] std::optional<Attempt> start(MonoTime now);
+  /// Records a successful attempt, which removes the key unless it has changed again.
+  void finish(const Attempt& attempt);
   /// Records a failed attempt and schedules a retry. Dead letters are retried too.
-  void fail(const Turn& turn, const Error& error, Fault fault, MonoTime now);
+  void fail(const Attempt& attempt, const Error& error, Fault fault, MonoTime now);
   /// Makes `key` due immediately, and clears its dead-letter state until it fails again.
   void retry(const std::string& key);
   void clear();
@@ -71,7 +74,7 @@ class ReplicationQueue {
   struct Failure {
     Error error;
     std::uint32_t tries = 0;
-    std::uint32_t counted = 0;  ///< attempts other than Fault::of_store
+    std::uint32_t key_failures = 0;  ///< attempts other than Fault::store
     std::optional<MonoTime> dead_since = {};
   };
   struct DeadLetter {
@@ -79,16 +82,16 @@ class ReplicationQueue {
     const Failure& failure;
     MonoTime next_try;
   };
-  /// Returns the dead letters. The references are valid until the window is next modified.
+  /// Returns the dead letters. The references are valid until the queue is next modified.
   [[nodiscard]] std::vector<DeadLetter> dead_letters() const;
-  [[nodiscard]] std::size_t dead() const { return dead_; }
+  [[nodiscard]] std::size_t dead_letter_count() const { return dead_; }
   /// Returns the failure state of `key`, or null if it has not failed.
   [[nodiscard]] const Failure* failure_of(const std::string& key) const;
   /// Returns true if every change up to `end` is applied or is a dead letter.
   [[nodiscard]] bool has_tried_up_to(catalog::FeedPosition end) const;
   [[nodiscard]] std::size_t active() const { return small_.active + large_.active; }
 
-  /// Returns the newest feed row of `key`, or null if the key is not in the window.
+  /// Returns the newest feed row of `key`, or null if the key is not in the queue.
   [[nodiscard]] const catalog::FeedEntry* find(const std::string& key) const {
     const auto found = positions_.find(key);
     return found == positions_.end() ? nullptr : &items_.at(found->second).offer;
@@ -109,6 +112,7 @@ class ReplicationQueue {
     MonoTime due = {};
   };
   using Items = std::map<catalog::FeedPosition, Item>;
+  /// The small or the large objects that are not in flight, by due time, and the number in flight.
   struct Lane {
     std::set<std::pair<MonoTime, catalog::FeedPosition>> waiting;
     std::size_t active = 0;
@@ -119,22 +123,22 @@ class ReplicationQueue {
   void add(catalog::FeedPosition since, catalog::FeedEntry offer);
   [[nodiscard]] const Lane* next_lane(MonoTime now) const;
   [[nodiscard]] Lane& lane_of(const catalog::FeedEntry& offer) {
-    return offer.stored.size > large_from_ ? large_ : small_;
+    return offer.stored.size > large_threshold_ ? large_ : small_;
   }
-  void wait(Items::iterator item, MonoTime due);
-  void stop_waiting(Items::iterator item);
+  void enqueue(Items::iterator item, MonoTime due);
+  void dequeue(Items::iterator item);
 
-  [[nodiscard]] Duration pause_after(const Item& item, Fault fault) const;
+  [[nodiscard]] Duration retry_delay_of(const Item& item, Fault fault) const;
 
-  const Bytes large_from_;
+  const Bytes large_threshold_;
   const CopyLimits& limits_;
   Items items_;  ///< keyed by the position of the key's oldest unapplied change
   std::unordered_map<std::string, catalog::FeedPosition> positions_;  ///< index into `items_`
   Lane small_;
   Lane large_;
-  std::size_t failing_ = 0;  ///< keys whose last attempt failed
-  std::size_t dead_ = 0;     ///< how many of those keys are dead letters
-  std::size_t misses_ = 0;   ///< failures since the last success
+  std::size_t failing_ = 0;               ///< keys whose last attempt failed
+  std::size_t dead_ = 0;                  ///< how many of those keys are dead letters
+  std::size_t consecutive_failures_ = 0;  ///< failures since the last success
   MonoTime pause_until_{};
 };
 

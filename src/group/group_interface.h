@@ -1,5 +1,7 @@
 #pragma once
 
+#include <fmt/format.h>
+
 #include <memory>
 #include <string>
 
@@ -9,11 +11,11 @@
 #include "store/store.h"
 #include "transfer/incoming.h"
 
-/// How the stores of a group work together. All topologies implement ReplicaGroup.
+/// How the stores of a group work together. All topologies implement GroupInterface.
 namespace godwit::group {
 
 /// The result of a read, with the name of the store that served it.
-struct Answer {
+struct ReadResult {
   GetResult object;
   Version version;
   std::string from;
@@ -32,29 +34,29 @@ struct ClientWrite {
 };
 
 /// The store to which clients upload the parts of multipart objects.
-struct Uploads {
+struct UploadStore {
   std::string store;
   /// Valid for the lifetime of the group. To complete an upload, `put` a transfer::Uploaded.
   Multipart* multipart = nullptr;
 };
 
-/// A set of stores that hold the same objects.
+/// The operations that clients perform on a group, whatever its topology.
 ///
 /// `WriteOptions` and `ReadOptions` are as for ReplicatedStore, except that timeouts come from the
 /// context.
 /// Errors of all calls: as for ReplicatedStore; unsupported for options of other topologies.
 /// Thread safety: engine executor only; calls may run concurrently.
-class ReplicaGroup {
+class GroupInterface {
  public:
-  virtual ~ReplicaGroup() = default;
+  virtual ~GroupInterface() = default;
 
   [[nodiscard]] virtual Task<Receipt> put(const Context& context, const std::string& key,
                                           const transfer::Incoming& body,
                                           const WriteOptions& options) = 0;
   [[nodiscard]] virtual Task<Receipt> remove(const Context& context, const std::string& key,
                                              const WriteOptions& options) = 0;
-  [[nodiscard]] virtual Task<Answer> get(const Context& context, const std::string& key,
-                                         const ReadOptions& options) = 0;
+  [[nodiscard]] virtual Task<ReadResult> get(const Context& context, const std::string& key,
+                                             const ReadOptions& options) = 0;
   [[nodiscard]] virtual Task<Head> head(const Context& context, const std::string& key,
                                         const ReadOptions& options) = 0;
   /// Creates a listing without performing I/O. The listing must not outlive the group.
@@ -63,7 +65,8 @@ class ReplicaGroup {
   /// Returns the multipart uploads of `store`, or of the current writable store if `store` is
   /// empty. Errors: not_found if the store no longer accepts writes through this node; unsupported
   /// if it has no multipart uploads.
-  [[nodiscard]] virtual Task<Uploads> uploads(const Context& context, const std::string& store) = 0;
+  [[nodiscard]] virtual Task<UploadStore> uploads(const Context& context,
+                                                  const std::string& store) = 0;
 
   /// Returns the status, except for the fields that ReplicatedStore adds.
   [[nodiscard]] virtual GroupStatus status() const = 0;
@@ -77,9 +80,11 @@ class ReplicaGroup {
 
 /// Returns the error for an upload that was started at `store`, which no longer accepts it.
 [[nodiscard]] inline std::unexpected<Error> upload_elsewhere(const std::string& store) {
-  return fail(Error(Code::not_found, "the upload is at " + store +
-                                         ", which does not accept writes through this node")
-                  .with_hint("restart the upload"));
+  return fail(
+      Error(
+          Code::not_found,
+          fmt::format("the upload is at {}, which does not accept writes through this node", store))
+          .with_hint("restart the upload"));
 }
 
 }  // namespace godwit::group

@@ -1,24 +1,12 @@
 #pragma once
 
 #include <optional>
-#include <vector>
 
 #include "godwit/types.h"
-#include "group/follower.h"
-#include "store/store.h"
+#include "group/member.h"
 #include "world/signal.h"
 
 namespace godwit::group {
-
-/// Sends one HEAD request to check a store and measure its latency. Also responds to another
-/// process's `is_served` challenge.
-[[nodiscard]] Task<void> ping(const Context& context, Member& member, Duration timeout);
-
-/// Returns true if a running process pings any of `stores`. Writes `.godwit/candidate` to each
-/// store and waits up to `patience` for a ping to delete it. Stores that fail are ignored.
-/// Errors: cancelled, timed_out.
-[[nodiscard]] Task<bool> is_served(const Context& context, const std::vector<Store*>& stores,
-                                   Duration patience);
 
 /// A fast failure detector for one store. The store is declared down after at least three
 /// consecutive failed checks that span the detection window. Checks overlap, so a hung store is
@@ -33,11 +21,12 @@ class FailureDetector {
   /// Call several times per `check_interval`. Starts a check on every call while the store is in
   /// use or failing, and otherwise once per interval. Passing a different store resets the state.
   void tick(const Context& context, Member& store);
-  void note_use() { is_used_ = true; }
+  void record_use() { is_used_ = true; }
   /// Returns the result of the last check, or nullopt if none has finished.
-  [[nodiscard]] const std::optional<Result<void>>& answer() const { return answer_; }
+  [[nodiscard]] const std::optional<Result<void>>& last_result() const { return last_result_; }
   /// Returns the start time of the last successful check.
-  [[nodiscard]] MonoTime answered() const { return answered_; }
+  [[nodiscard]] MonoTime last_success() const { return last_success_; }
+  /// Returns true if the store is declared down.
   [[nodiscard]] bool is_lost() const;
   [[nodiscard]] asio::awaitable<void> join() { return checks_.join(); }
 
@@ -48,8 +37,8 @@ class FailureDetector {
   FailoverConfig config_;
   Member* store_ = nullptr;
   bool is_used_ = false;
-  std::optional<Result<void>> answer_;
-  MonoTime answered_{};
+  std::optional<Result<void>> last_result_;
+  MonoTime last_success_{};
   MonoTime first_failure_{};
   int failures_ = 0;  ///< consecutive
   TaskGroup checks_;

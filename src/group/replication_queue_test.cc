@@ -1,4 +1,4 @@
-#include "group/window.h"
+#include "group/replication_queue.h"
 
 #include <gtest/gtest.h>
 
@@ -13,115 +13,115 @@ using namespace std::chrono_literals;
 
 constexpr Bytes kLarge = 100;
 
-class WindowTest : public testing::Test {
+class ReplicationQueueTest : public testing::Test {
  protected:
-  void add(const std::string& key, catalog::FeedPosition place, Bytes size = 1) {
-    window_.add(
-        {.key = key, .record = {}, .position = place, .stored = {.size = size, .etag = {}}});
+  void add(const std::string& key, catalog::FeedPosition position, Bytes size = 1) {
+    queue_.add(
+        {.key = key, .record = {}, .position = position, .stored = {.size = size, .etag = {}}});
   }
   /// Starts all entries that are ready, and returns their keys.
   std::vector<std::string> begin() {
     std::vector<std::string> keys;
-    while (auto turn = window_.begin(now_)) {
-      const std::string key = turn->offer.key;
+    while (auto attempt = queue_.start(now_)) {
+      const std::string key = attempt->offer.key;
       keys.push_back(key);
-      turns_[key] = *std::move(turn);
+      attempts_[key] = *std::move(attempt);
     }
     return keys;
   }
-  void end(const std::string& key) { window_.end(turns_.at(key)); }
+  void end(const std::string& key) { queue_.finish(attempts_.at(key)); }
   void fail(const std::string& key, Fault fault) {
-    window_.fail(turns_.at(key), Error(Code::unavailable, "no"), fault, now_);
+    queue_.fail(attempts_.at(key), Error(Code::unavailable, "no"), fault, now_);
   }
 
   CopyLimits limits_;
-  ReplicationQueue window_{kLarge, limits_};
+  ReplicationQueue queue_{kLarge, limits_};
   MonoTime now_{};
-  std::map<std::string, ReplicationQueue::Turn> turns_;
+  std::map<std::string, ReplicationQueue::Attempt> attempts_;
 };
 
 using Keys = std::vector<std::string>;
 
-TEST_F(WindowTest, the_oldest_change_stays_until_it_is_applied) {
+TEST_F(ReplicationQueueTest, the_oldest_change_stays_until_it_is_applied) {
   add("a", 1);
   add("b", 2);
   EXPECT_EQ(begin(), (Keys{"a", "b"}));
   end("b");
-  EXPECT_EQ(window_.oldest(), 1);
+  EXPECT_EQ(queue_.oldest(), 1);
   end("a");
-  EXPECT_TRUE(window_.empty());
-  EXPECT_EQ(window_.oldest(), std::nullopt);
+  EXPECT_TRUE(queue_.empty());
+  EXPECT_EQ(queue_.oldest(), std::nullopt);
 }
 
-TEST_F(WindowTest, small_objects_overtake_large_ones_however_many_there_are) {
+TEST_F(ReplicationQueueTest, small_objects_overtake_large_ones_however_many_there_are) {
   for (catalog::FeedPosition i = 1; i <= 100; ++i) add("large" + std::to_string(i), i, kLarge + 1);
   EXPECT_EQ(begin().size(), ReplicationQueue::kMaxLargeCopies);
   add("small", 101);
   EXPECT_EQ(begin(), Keys{"small"});
-  EXPECT_TRUE(window_.wants_more(now_));
+  EXPECT_TRUE(queue_.wants_more(now_));
   end("large1");
   EXPECT_EQ(begin(), Keys{"large17"});
 }
 
-TEST_F(WindowTest, a_rewritten_key_is_applied_again_but_never_concurrently) {
+TEST_F(ReplicationQueueTest, a_rewritten_key_is_applied_again_but_never_concurrently) {
   add("a", 1);
   EXPECT_EQ(begin(), Keys{"a"});
   add("a", 5);
   add("a", 7);
   EXPECT_EQ(begin(), Keys{});
-  EXPECT_EQ(window_.oldest(), 1);
+  EXPECT_EQ(queue_.oldest(), 1);
   end("a");
-  EXPECT_EQ(window_.oldest(), 5)
+  EXPECT_EQ(queue_.oldest(), 5)
       << "otherwise the replica would adopt a clock that covers the unapplied change";
   EXPECT_EQ(begin(), Keys{"a"});
-  EXPECT_EQ(turns_["a"].offer.position, 7);
+  EXPECT_EQ(attempts_["a"].offer.position, 7);
   end("a");
-  EXPECT_TRUE(window_.empty());
+  EXPECT_TRUE(queue_.empty());
 }
 
-TEST_F(WindowTest, a_failing_key_backs_off_and_becomes_a_dead_letter) {
+TEST_F(ReplicationQueueTest, a_failing_key_backs_off_and_becomes_a_dead_letter) {
   add("a", 1);
   for (const Duration pause : {0s, 1s, 2s, 4s, 8s, 16s, 32s, 60s}) {
-    EXPECT_EQ(window_.dead(), 0U);
+    EXPECT_EQ(queue_.dead_letter_count(), 0U);
     const MonoTime since = now_;
     while (begin().empty()) now_ += 10ms;
     EXPECT_LE(now_ - since, pause);
     EXPECT_GE(now_ - since, pause * 3 / 4);
-    fail("a", Fault::of_key);
+    fail("a", Fault::key);
   }
-  EXPECT_EQ(window_.dead(), 1U);
-  EXPECT_TRUE(window_.has_failures());
+  EXPECT_EQ(queue_.dead_letter_count(), 1U);
+  EXPECT_TRUE(queue_.has_failures());
   add("a", 2);  // the attempt in flight may already copy this version
   EXPECT_EQ(begin(), Keys{"a"});
-  EXPECT_TRUE(turns_["a"].has_failed);
+  EXPECT_TRUE(attempts_["a"].has_failed);
   end("a");
-  EXPECT_FALSE(window_.has_failures());
+  EXPECT_FALSE(queue_.has_failures());
 }
 
-TEST_F(WindowTest, retries_of_an_unreachable_store_are_rate_limited) {
+TEST_F(ReplicationQueueTest, retries_of_an_unreachable_store_are_rate_limited) {
   for (catalog::FeedPosition i = 1; i <= 1000; ++i) add("k" + std::to_string(i), i);
-  EXPECT_FALSE(window_.wants_more(now_));
+  EXPECT_FALSE(queue_.wants_more(now_));
   std::size_t tries = 0;
   for (Keys keys = begin(); !keys.empty(); keys = begin()) {
     tries += keys.size();
-    for (const std::string& key : keys) fail(key, Fault::of_store);
+    for (const std::string& key : keys) fail(key, Fault::store);
   }
   EXPECT_EQ(tries, limits_.workers);
-  EXPECT_EQ(window_.dead(), 0U);
+  EXPECT_EQ(queue_.dead_letter_count(), 0U);
   now_ += 1s;
   EXPECT_EQ(begin().size(), limits_.workers);
 }
 
-TEST_F(WindowTest, attempts_in_flight_are_harmless_when_the_feed_restarts) {
+TEST_F(ReplicationQueueTest, attempts_in_flight_are_harmless_when_the_feed_restarts) {
   add("a", 1, kLarge + 1);
   (void)begin();
-  const ReplicationQueue::Turn before = turns_["a"];
-  window_.clear();
+  const ReplicationQueue::Attempt before = attempts_["a"];
+  queue_.clear();
   add("a", 1, kLarge + 1);
   EXPECT_EQ(begin(), Keys{"a"});
-  window_.end(before);
+  queue_.finish(before);
   end("a");
-  EXPECT_TRUE(window_.empty());
+  EXPECT_TRUE(queue_.empty());
   EXPECT_EQ(begin(), Keys{});
 }
 

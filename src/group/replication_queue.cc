@@ -1,4 +1,4 @@
-#include "group/window.h"
+#include "group/replication_queue.h"
 
 #include <algorithm>
 
@@ -8,7 +8,7 @@ namespace {
 /// Retry delay while a store is unreachable.
 constexpr Duration kUnreachablePause = std::chrono::seconds(1);
 /// Number of consecutive failures after which the store is assumed to be unreachable.
-constexpr std::size_t kMaxMisses = 64;
+constexpr std::size_t kMaxConsecutiveFailures = 64;
 
 }  // namespace
 
@@ -19,12 +19,12 @@ void ReplicationQueue::add(catalog::FeedEntry offer) {
 
 /// `since` is the position of the key's oldest unapplied change.
 void ReplicationQueue::add(catalog::FeedPosition since, catalog::FeedEntry offer) {
-  const auto [known, is_new] = positions_.try_emplace(offer.key, since);
-  const auto item = items_.try_emplace(known->second).first;
-  if (!is_new) stop_waiting(item);
+  const auto [indexed, is_new] = positions_.try_emplace(offer.key, since);
+  const auto item = items_.try_emplace(indexed->second).first;
+  if (!is_new) dequeue(item);
   if (item->second.is_active && item->second.next == 0) item->second.next = offer.position;
   item->second.offer = std::move(offer);
-  if (!item->second.is_active) wait(item, {});
+  if (!item->second.is_active) enqueue(item, {});
 }
 
 const ReplicationQueue::Lane* ReplicationQueue::next_lane(MonoTime now) const {
@@ -34,24 +34,24 @@ const ReplicationQueue::Lane* ReplicationQueue::next_lane(MonoTime now) const {
   return large_.is_due(now) && large_.active < kMaxLargeCopies ? &large_ : nullptr;
 }
 
-std::optional<ReplicationQueue::Turn> ReplicationQueue::begin(MonoTime now) {
+std::optional<ReplicationQueue::Attempt> ReplicationQueue::start(MonoTime now) {
   const Lane* const lane = next_lane(now);
   if (lane == nullptr) return std::nullopt;
   const auto item = items_.find(lane->waiting.begin()->second);
-  stop_waiting(item);
+  dequeue(item);
   item->second.is_active = true;
   item->second.next = 0;
   ++lane_of(item->second.offer).active;
-  return Turn{.offer = item->second.offer, .has_failed = item->second.failure != nullptr};
+  return Attempt{.offer = item->second.offer, .has_failed = item->second.failure != nullptr};
 }
 
-void ReplicationQueue::end(const Turn& turn) {
-  --lane_of(turn.offer).active;
-  misses_ = 0;
-  const auto known = positions_.find(turn.offer.key);
-  if (known == positions_.end()) return;
-  const auto item = items_.find(known->second);
-  stop_waiting(item);
+void ReplicationQueue::finish(const Attempt& attempt) {
+  --lane_of(attempt.offer).active;
+  consecutive_failures_ = 0;
+  const auto indexed = positions_.find(attempt.offer.key);
+  if (indexed == positions_.end()) return;
+  const auto item = items_.find(indexed->second);
+  dequeue(item);
   if (const auto& failure = item->second.failure) {
     --failing_;
     dead_ -= failure->dead_since ? 1 : 0;
@@ -59,19 +59,20 @@ void ReplicationQueue::end(const Turn& turn) {
   const catalog::FeedPosition next = item->second.next;
   catalog::FeedEntry offer = std::move(item->second.offer);
   items_.erase(item);
-  positions_.erase(known);
+  positions_.erase(indexed);
   // The key changed again during the attempt. Queue it at the position of the first such change.
   if (next != 0) add(next, std::move(offer));
 }
 
-void ReplicationQueue::fail(const Turn& turn, const Error& error, Fault fault, MonoTime now) {
-  --lane_of(turn.offer).active;
-  // If every key fails, the store is unreachable, so pause the whole window.
-  if (fault != Fault::of_key && ++misses_ >= kMaxMisses) pause_until_ = now + kUnreachablePause;
-  const auto known = positions_.find(turn.offer.key);
-  if (known == positions_.end()) return;
-  const auto item = items_.find(known->second);
-  stop_waiting(item);
+void ReplicationQueue::fail(const Attempt& attempt, const Error& error, Fault fault, MonoTime now) {
+  --lane_of(attempt.offer).active;
+  // If every key fails, the store is unreachable, so pause the whole queue.
+  if (fault != Fault::key && ++consecutive_failures_ >= kMaxConsecutiveFailures)
+    pause_until_ = now + kUnreachablePause;
+  const auto indexed = positions_.find(attempt.offer.key);
+  if (indexed == positions_.end()) return;
+  const auto item = items_.find(indexed->second);
+  dequeue(item);
   item->second.is_active = false;
   std::unique_ptr<Failure>& failure = item->second.failure;
   if (!failure) {
@@ -79,39 +80,39 @@ void ReplicationQueue::fail(const Turn& turn, const Error& error, Fault fault, M
     ++failing_;
   }
   ++failure->tries;
-  if (fault != Fault::of_store || !failure->dead_since) failure->error = error;
-  if (fault != Fault::of_store) ++failure->counted;
-  const bool is_dead = fault == Fault::lasting || failure->counted >= limits_.attempts;
+  if (fault != Fault::store || !failure->dead_since) failure->error = error;
+  if (fault != Fault::store) ++failure->key_failures;
+  const bool is_dead = fault == Fault::permanent || failure->key_failures >= limits_.attempts;
   if (is_dead && !failure->dead_since) {
     failure->dead_since = now;
     ++dead_;
   }
-  wait(item, now + pause_after(item->second, fault));
+  enqueue(item, now + retry_delay_of(item->second, fault));
 }
 
-Duration ReplicationQueue::pause_after(const Item& item, Fault fault) const {
-  if (fault == Fault::of_store) return kUnreachablePause;
+Duration ReplicationQueue::retry_delay_of(const Item& item, Fault fault) const {
+  if (fault == Fault::store) return kUnreachablePause;
   constexpr std::uint32_t kMaxDoublings = 20;
-  const std::uint32_t counted = item.failure->counted;
-  if (counted >= limits_.attempts) return limits_.longest_retry_delay;
+  const std::uint32_t key_failures = item.failure->key_failures;
+  if (key_failures >= limits_.attempts) return limits_.longest_retry_delay;
   const Duration pause =
-      std::min(limits_.retry_delay * (1U << std::min(counted - 1, kMaxDoublings)),
+      std::min(limits_.retry_delay * (1U << std::min(key_failures - 1, kMaxDoublings)),
                limits_.longest_retry_delay);
   // Subtract up to 25% as jitter, so that keys that failed together do not retry together.
   return pause - pause / 64 * static_cast<int>(std::hash<std::string>()(item.offer.key) % 16);
 }
 
 void ReplicationQueue::retry(const std::string& key) {
-  const auto known = positions_.find(key);
-  if (known == positions_.end()) return;
-  const auto item = items_.find(known->second);
+  const auto indexed = positions_.find(key);
+  if (indexed == positions_.end()) return;
+  const auto item = items_.find(indexed->second);
   if (const auto& failure = item->second.failure; failure && failure->dead_since) {
     failure->dead_since.reset();
     --dead_;
   }
   if (item->second.is_active) return;
-  stop_waiting(item);
-  wait(item, {});
+  dequeue(item);
+  enqueue(item, {});
 }
 
 std::vector<ReplicationQueue::DeadLetter> ReplicationQueue::dead_letters() const {
@@ -129,8 +130,8 @@ const ReplicationQueue::Failure* ReplicationQueue::failure_of(const std::string&
 }
 
 bool ReplicationQueue::has_tried_up_to(catalog::FeedPosition end) const {
-  return std::all_of(items_.begin(), items_.upper_bound(end), [](const auto& each) {
-    return each.second.failure && each.second.failure->dead_since;
+  return std::all_of(items_.begin(), items_.upper_bound(end), [](const auto& item) {
+    return item.second.failure && item.second.failure->dead_since;
   });
 }
 
@@ -146,12 +147,12 @@ std::optional<catalog::FeedPosition> ReplicationQueue::oldest() const {
   return items_.empty() ? std::nullopt : std::optional(items_.begin()->first);
 }
 
-void ReplicationQueue::wait(Items::iterator item, MonoTime due) {
+void ReplicationQueue::enqueue(Items::iterator item, MonoTime due) {
   item->second.due = due;
   lane_of(item->second.offer).waiting.emplace(due, item->first);
 }
 
-void ReplicationQueue::stop_waiting(Items::iterator item) {
+void ReplicationQueue::dequeue(Items::iterator item) {
   lane_of(item->second.offer).waiting.erase({item->second.due, item->first});
 }
 

@@ -1,31 +1,24 @@
-#include "group/group.h"
+#include "group/status_reporter.h"
+
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <set>
 #include <utility>
 
-#include "group/probe.h"
+#include "group/quorum.h"
 
 namespace godwit::group {
 namespace {
 
-const std::string kBeingFilled = "is in initial sync and does not vote yet";
+const std::string kNotVoting = "is in initial sync and does not vote yet";
 const std::string kDuplicate =
     " sees two processes with this name (a cloned machine?) and rejects one: stop the clone, or "
     "give it an empty data_dir, an empty store and a new name";
 
 }  // namespace
 
-bool Group::is_away(const replica::Peer& peer) const {
-  if (peer.self().is_paused || !peer.trouble().empty()) return true;
-  const auto remote = std::ranges::find(options_.remote, &peer);
-  Health health = Health::unhealthy;  // the default applies to a store that was just removed
-  if (remote != options_.remote.end()) health = (*remote)->report().health;
-  if (const auto member = find(peer.name())) health = (*member)->health.health();
-  return health == Health::degraded || health == Health::unhealthy;
-}
-
-TargetStatus Group::status_of(const Member& member, WallTime now) const {
+TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const {
   replica::StoreTrust& verifier = member.replica->verifier();
   TargetStatus status{.name = member.name(),
                       .region = member.replica->region(),
@@ -42,8 +35,9 @@ TargetStatus Group::status_of(const Member& member, WallTime now) const {
                       .workers = member.limits.workers};
   if (status.last_error.empty()) status.last_error = verifier.incomplete();
   if (status.dead_letters > 0) status.caught_up = false;
-  if (status.last_comparison && !member.replica->importer().knows_unmanaged())
+  if (status.last_comparison && !member.replica->importer().knows_unmanaged()) {
     status.last_comparison->extra = 0;
+  }
   if (member.replica->is_target() && !member.is_paused()) {
     if (!verifier.incomplete().empty()) status.state = State::syncing;
     if (verifier.refusal()) status.state = State::failed;
@@ -52,56 +46,60 @@ TargetStatus Group::status_of(const Member& member, WallTime now) const {
   // The store may have been emptied while godwit was not running.
   if (status.health == Health::unknown) status.caught_up = false;
   status.counts.put_back = member.replica->status().put_back;
-  for (Follower* const follower : followers_) {
-    if (&follower->member() != &member) continue;
-    // Writes that only an unreachable target holds are reported in that target's status.
-    const bool is_of_target =
-        member.replica->is_target() && follower->peer().name() != roles_.primary;
-    if (is_of_target && is_away(follower->peer())) continue;
-    const bool is_recorded = follower->peer().uncommitted_writes() == 0;
-    status.caught_up = status.caught_up && is_recorded && follower->has_all();
-    // Take the maximum, because a store's followers mostly work on the same keys.
-    status.active = std::max(status.active, follower->window().active());
-    // The backlog from a paused peer does not count as this store's lag.
-    if (follower->peer().self().is_paused) continue;
-    status.tasks = std::max(status.tasks, follower->waiting());
-    const std::optional<Error>& trouble = follower->trouble();
-    if (trouble && status.last_error.empty()) status.last_error = trouble->to_string();
-    if (trouble && trouble->code() == Code::no_space) status.is_full = true;
-    status.lag = std::max(status.lag, follower->lag(now));
-  }
-  for (const Member* const other : members_) {
-    const Duration waited = other->replica->status().external.longest_wait(world_.mono_now());
-    if (other != &member) status.lag = std::max(status.lag, waited);
-  }
-  const std::string missing = quorums_overlap() ? verifier.missing_for_vote() : "";
+  add_backlog(member, now, status);
+  const std::string missing = quorums_overlap(replicas_) ? verifier.missing_for_vote() : "";
   if (!missing.empty()) {
     status.caught_up = false;
-    status.last_error = kBeingFilled + ": " + missing;
+    status.last_error = fmt::format("{}: {}", kNotVoting, missing);
   }
-  const auto membership = check_membership();
+  const auto membership = replicas_.check_membership();
   if (!membership) {
     status.health = Health::unhealthy;
     status.last_error = membership.error().to_string();
   }
-  for (const replica::RemoteReplica* const each : options_.remote) {
-    if (each->has_met_duplicate()) status.last_error = each->name() + kDuplicate;
+  for (const replica::RemoteReplica* const remote : options_.remote) {
+    if (remote->has_met_duplicate()) status.last_error = remote->name() + kDuplicate;
   }
   return status;
 }
 
-replica::SelfReport Group::report_of(const std::string& store) const {
-  const auto found = find(store);
+/// Adds the changes that `member` has not applied yet to `status`.
+void StatusReporter::add_backlog(const Member& member, WallTime now, TargetStatus& status) const {
+  for (const Follower* const follower : replicas_.followers_of(member)) {
+    // Writes that only an unreachable target holds are reported in that target's status.
+    const bool is_from_target =
+        member.replica->is_target() && follower->peer().name() != replicas_.roles().primary;
+    if (is_from_target && replicas_.is_unavailable(follower->peer())) continue;
+    const bool is_committed = follower->peer().uncommitted_writes() == 0;
+    status.caught_up = status.caught_up && is_committed && follower->has_all();
+    // Take the maximum, because a store's followers mostly work on the same keys.
+    status.active = std::max(status.active, follower->queue().active());
+    // The backlog from a paused peer does not count as this store's lag.
+    if (follower->peer().self().is_paused) continue;
+    status.tasks = std::max(status.tasks, follower->backlog());
+    const std::optional<Error>& error = follower->last_error();
+    if (error && status.last_error.empty()) status.last_error = error->to_string();
+    if (error && error->code() == Code::no_space) status.is_full = true;
+    status.lag = std::max(status.lag, follower->lag(now));
+  }
+  for (const Member* const other : replicas_.members()) {
+    const Duration waited = other->replica->status().external.longest_wait(world_.mono_now());
+    if (other != &member) status.lag = std::max(status.lag, waited);
+  }
+}
+
+replica::SelfReport StatusReporter::report_of(const std::string& store) const {
+  const auto found = replicas_.find(store);
   if (!found) return {};
   const WallTime now = world_.wall_now();
   const TargetStatus status = status_of(**found, now);
   // Report a fixed time instead of the lag. A growing lag would make every report differ.
-  const bool is_behind = status.lag > Duration::zero();
+  const bool is_lagging = status.lag > Duration::zero();
   return {.health = status.health,
           .last_error = status.last_error,
           .caught_up = status.caught_up,
           .tasks = status.tasks,
-          .lacks_since = is_behind ? now - status.lag : WallTime(),
+          .lacks_since = is_lagging ? now - status.lag : WallTime(),
           .in_doubt = status.in_doubt,
           .replicated = status.counts.replicated,
           .bytes = status.counts.bytes,
@@ -110,32 +108,32 @@ replica::SelfReport Group::report_of(const std::string& store) const {
 
 /// Returns the status of a remote replica, from its node's report and from its progress in the
 /// local feeds. If the node is unreachable, only that progress is known.
-TargetStatus Group::status_of(const replica::RemoteReplica& remote, WallTime now) const {
+TargetStatus StatusReporter::status_of(const replica::RemoteReplica& remote, WallTime now) const {
   const replica::SelfReport& report = remote.report();
-  const bool answers = remote.trouble().empty();
+  const bool is_reachable = remote.trouble().empty();
   const bool is_known = remote.self().id != 0;
   const auto& refusal = remote.refusal();
   TargetStatus status{.name = remote.name(),
                       .region = remote.region(),
                       .is_remote = true,
                       .is_known = is_known,
-                      .health = answers ? report.health : Health::unhealthy,
+                      .health = is_reachable ? report.health : Health::unhealthy,
                       .state = remote.self().is_paused ? State::paused : State::active,
-                      .last_error = answers ? report.last_error : remote.trouble(),
+                      .last_error = is_reachable ? report.last_error : remote.trouble(),
                       .counted_since = report.counted_since,
-                      .tasks = answers ? report.tasks : 0,
+                      .tasks = is_reachable ? report.tasks : 0,
                       .in_doubt = report.in_doubt,
                       .caught_up = is_known && report.caught_up};
   if (refusal) status.last_error = refusal->to_string();
   if (remote.has_duplicate()) status.last_error = "this node" + kDuplicate;
-  if (is_known && quorums_overlap() && !remote.self().may_vote) {
+  if (is_known && quorums_overlap(replicas_) && !remote.self().may_vote) {
     status.caught_up = false;
-    if (status.last_error.empty()) status.last_error = kBeingFilled;
+    if (status.last_error.empty()) status.last_error = kNotVoting;
   }
   status.counts.replicated = report.replicated;
   status.counts.bytes = report.bytes;
   if (report.lacks_since != WallTime()) status.lag = std::max(now - report.lacks_since, Duration());
-  for (Member* const member : members_) {
+  for (Member* const member : replicas_.members()) {
     const catalog::ReplicaState& self = member->replica->self();
     status.tasks = std::max(status.tasks, remote.self().clock.lacks_of(self.clock));
     const auto read_by = self.read_by.find(remote.self().id);
@@ -148,14 +146,14 @@ TargetStatus Group::status_of(const replica::RemoteReplica& remote, WallTime now
   return status;
 }
 
-GroupStatus Group::status() const {
+GroupStatus StatusReporter::status() const {
   GroupStatus status{.name = options_.group,
                      .topology = options_.topology,
                      .at = world_.wall_now(),
-                     .write_quorum = write_quorum_for(options_.mode),
+                     .write_quorum = write_quorum_for(replicas_, options_.mode),
                      .read_quorum = options_.read_quorum};
   std::set<std::string_view> conflicts;
-  for (const Member* const member : members_) {
+  for (const Member* const member : replicas_.members()) {
     status.targets.push_back(status_of(*member, status.at));
     status.in_doubt += member->replica->status().in_doubt;
     status.being_written += member->replica->status().external.being_written();
@@ -164,34 +162,30 @@ GroupStatus Group::status() const {
   }
   status.conflicts = conflicts.size();
   status.writes_degraded = counts_.writes_degraded;
-  for (const replica::RemoteReplica* const each : options_.remote) {
-    status.targets.push_back(status_of(*each, status.at));
+  for (const replica::RemoteReplica* const remote : options_.remote) {
+    status.targets.push_back(status_of(*remote, status.at));
   }
   return status;
 }
 
-ReplicationMetrics Group::metrics() const {
+ReplicationMetrics StatusReporter::metrics() const {
   std::vector<TargetStatus> stores = status().targets;
-  for (TargetStatus& each : stores) {
-    if (each.is_remote) each.counts = {};  // reported by the store's own node
+  for (TargetStatus& store : stores) {
+    if (store.is_remote) store.counts = {};  // reported by the store's own node
   }
   ReplicationMetrics metrics = make_metrics(counts_, stores, world_.mono_now());
-  const bool is_by_policy = options_.policy != ConflictPolicy::manual;
-  if (is_by_policy) metrics.conflicts_resolved = metrics.conflicts_detected;
+  const bool is_automatic = options_.policy != ConflictPolicy::manual;
+  if (is_automatic) metrics.conflicts_resolved = metrics.conflicts_detected;
   return metrics;
 }
 
-asio::awaitable<std::vector<StoreProbe>> Group::probe(const Context& context) {
-  std::vector<StoreProbe> probes;
-  probes.reserve(members_.size());
-  TaskGroup tasks(world_.executor());
-  for (Member* const member : members_) {
-    probes.push_back({.store = member->name()});
-    tasks.spawn(probe_store(context, options_.health_check_timeout, member->replica->store(),
-                            probes.back()));
+void StatusReporter::emit_changes() {
+  const StatusLimits limits{.lag = alerts_.lag.value_or(options_.max_replication_lag),
+                            .queue = alerts_.queue};
+  watch_.check(status(), limits);
+  for (const Member* const member : replicas_.members()) {
+    watch_.check_held_removals(member->name(), member->replica->self().held);
   }
-  co_await tasks.join();
-  co_return probes;
 }
 
 }  // namespace godwit::group

@@ -1,0 +1,146 @@
+#include "group/maintenance.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "replica/archive.h"
+
+namespace godwit::group {
+namespace {
+
+/// Interval for collecting tombstones and resolving in-doubt writes at a healthy store.
+constexpr Duration kHealthyInterval = std::chrono::seconds(5);
+/// Interval between health checks of a store that is not healthy.
+constexpr Duration kUnhealthyInterval = std::chrono::seconds(2);
+/// Minimum interval between the health checks that failed requests trigger.
+constexpr Duration kMinCheckInterval = std::chrono::milliseconds(250);
+/// Maximum interval between full scans of a store, which detect external deletes.
+constexpr Duration kScanInterval = std::chrono::hours(24);
+/// Interval for checking the status and emitting events about changes.
+constexpr Duration kStatusInterval = std::chrono::seconds(1);
+/// Minimum interval between two listings of a conflict archive that keeps growing.
+constexpr Duration kConflictCountInterval = std::chrono::milliseconds(250);
+/// Schedule for deleting expired conflict losers. The first run comes early, because a process that
+/// restarts daily would otherwise never reach it.
+constexpr Duration kFirstConflictExpiry = std::chrono::hours(1);
+constexpr Duration kConflictExpiryInterval = std::chrono::days(1);
+/// Bounds of the interval between runs that delete expired versions.
+constexpr Duration kMinVersionExpiryInterval = std::chrono::seconds(1);
+constexpr Duration kMaxVersionExpiryInterval = std::chrono::hours(1);
+
+}  // namespace
+
+void Maintenance::start(StartupCheck& startup) {
+  tasks_.spawn(verify_then_maintain(startup));
+  tasks_.spawn(watch_status());
+  if (options_.archive_retention != Duration::zero()) tasks_.spawn(expire_conflicts());
+  if (options_.policy == ConflictPolicy::manual) tasks_.spawn(count_conflicts());
+  if (options_.keep_versions != Duration::zero()) tasks_.spawn(expire_versions());
+}
+
+void Maintenance::add(Member& member) {
+  if (maintained_.insert(&member).second) tasks_.spawn(maintain(member));
+}
+
+asio::awaitable<void> Maintenance::verify_then_maintain(StartupCheck& startup) {
+  const std::vector<Member*> members = replicas_.members();
+  maintained_.insert(members.begin(), members.end());
+  co_await startup.verify_catalogs(context_);
+  for (Member* const member : members) tasks_.spawn(maintain(*member));
+}
+
+asio::awaitable<void> Maintenance::maintain(Member& member) {
+  MonoTime next_check = world_.mono_now();
+  MonoTime next_scan = next_check + kScanInterval;
+  replica::Replica& replica = *member.replica;
+  const replica::StoreTrust& verifier = replica.verifier();
+  while (context_.check() && !member.is_removed) {
+    const bool is_due = world_.mono_now() >= next_check || verifier.has_failed().cancelled();
+    if (is_due) co_await check_health(member);
+    const bool is_healthy = member.health.health() == Health::healthy;
+    const Duration check_interval = is_healthy ? options_.health_check_interval : Duration();
+    if (is_due) next_check = world_.mono_now() + check_interval;
+    (void)co_await replicas_.forget_former_peers();
+    (void)co_await replica.run_maintenance(context_);
+    if (world_.mono_now() >= next_scan || (is_healthy && replica.importer().needs_scan())) {
+      (void)co_await replica.scanner().scan(context_);
+      next_scan = world_.mono_now() + kScanInterval;
+    }
+    // Wake up early if a request to a healthy store fails.
+    const Duration pause = std::min(is_healthy ? kHealthyInterval : kUnhealthyInterval,
+                                    options_.health_check_interval);
+    const Duration min_pause = is_healthy ? std::min(pause, kMinCheckInterval) : pause;
+    (void)co_await context_.sleep(min_pause);
+    const CancelScope until_failure(context_, verifier.has_failed());
+    if (pause > min_pause) (void)co_await until_failure.context().sleep(pause - min_pause);
+  }
+  maintained_.erase(&member);
+}
+
+asio::awaitable<void> Maintenance::check_health(Member& member) {
+  replica::StoreTrust& verifier = member.replica->verifier();
+  const catalog::ReplicaId id = member.replica->self().id;
+  const bool was_ours = verifier.is_known() && !verifier.refusal();
+  const Result<void> verified = co_await verifier.verify(context_);
+  const Health before = member.health.health();
+  member.health.record(verified);
+  if (member.health.health() != before) reporter_.emit_changes();
+  if (was_ours && verifier.refusal()) {
+    events_.emit({.type = EventType::taken_over,
+                  .target = member.name(),
+                  .message = verifier.refusal()->to_string()});
+  }
+  // A store that was unreachable at startup has revealed that the catalogs are outdated.
+  if (id != member.replica->self().id)
+    co_await replicas_.renew_ids(replica::Outdated::yes, &member);
+}
+
+asio::awaitable<void> Maintenance::watch_status() {
+  MonoTime last = world_.mono_now();
+  do {
+    // If this process was frozen, another may have replaced it. Check the markers.
+    const MonoTime now = world_.mono_now();
+    if (now - std::exchange(last, now) > 3 * kStatusInterval) {
+      for (Member* const member : replicas_.members()) member->replica->note_failure();
+    }
+    reporter_.emit_changes();
+  } while (co_await context_.sleep(kStatusInterval));
+}
+
+asio::awaitable<void> Maintenance::expire_conflicts() {
+  Duration pause = kFirstConflictExpiry;
+  while (co_await context_.sleep(pause)) {
+    const WallTime oldest = world_.wall_now() - options_.archive_retention;
+    const std::vector<Member*> members = replicas_.members();
+    for (Member* const member : members) {
+      (void)co_await replica::drop_archived_before(context_, member->replica->store(), oldest,
+                                                   options_.policy);
+    }
+    pause = kConflictExpiryInterval;
+  }
+}
+
+asio::awaitable<void> Maintenance::count_conflicts() {
+  do {
+    const std::vector<Member*> members = replicas_.members();
+    for (Member* const member : members) {
+      if (member->health.health() != Health::healthy) continue;
+      co_await refresh_conflicts(context_, *member, options_.health_check_timeout);
+    }
+  } while (co_await context_.sleep(kConflictCountInterval));
+}
+
+asio::awaitable<void> Maintenance::expire_versions() {
+  Duration pause = kMinVersionExpiryInterval;
+  while (co_await context_.sleep(pause)) {
+    const std::vector<Member*> members = replicas_.members();
+    for (Member* const member : members) {
+      if (member->replica->is_target()) continue;
+      (void)co_await member->replica->version_keeper().expire_versions(context_);
+    }
+    pause = std::clamp(options_.keep_versions / 10, kMinVersionExpiryInterval,
+                       kMaxVersionExpiryInterval);
+  }
+}
+
+}  // namespace godwit::group

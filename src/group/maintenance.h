@@ -1,0 +1,49 @@
+#pragma once
+
+#include <set>
+
+#include "group/startup_check.h"
+#include "group/status_reporter.h"
+
+namespace godwit::group {
+
+/// A group's periodic work: health checks, tombstone collection, scans, events about the status,
+/// and the expiry of conflict losers and older versions. A step that fails is repeated in the next
+/// round. Thread safety: engine executor only.
+class Maintenance {
+ public:
+  /// The work runs in `tasks` until `context` is cancelled. All arguments must outlive this object.
+  Maintenance(ReplicaSet& replicas, StatusReporter& reporter, Events& events, TaskGroup& tasks,
+              const Context& context)
+      : replicas_(replicas),
+        reporter_(reporter),
+        events_(events),
+        tasks_(tasks),
+        context_(context) {}
+
+  /// Starts all tasks. The first health check of a store, which opens the store for clients, waits
+  /// until `startup` has verified the catalogs.
+  void start(StartupCheck& startup);
+  /// Maintains a member that was added after `start`, until the member is removed.
+  void add(Member& member);
+
+ private:
+  [[nodiscard]] asio::awaitable<void> verify_then_maintain(StartupCheck& startup);
+  [[nodiscard]] asio::awaitable<void> maintain(Member& member);
+  [[nodiscard]] asio::awaitable<void> check_health(Member& member);
+  [[nodiscard]] asio::awaitable<void> watch_status();
+  [[nodiscard]] asio::awaitable<void> expire_conflicts();
+  [[nodiscard]] asio::awaitable<void> count_conflicts();
+  [[nodiscard]] asio::awaitable<void> expire_versions();
+
+  ReplicaSet& replicas_;
+  StatusReporter& reporter_;
+  Events& events_;
+  TaskGroup& tasks_;
+  const Context& context_;
+  World& world_ = context_.world();
+  const GroupOptions& options_ = replicas_.options();
+  std::set<const Member*> maintained_;  ///< members whose `maintain` is running or will be started
+};
+
+}  // namespace godwit::group

@@ -1,0 +1,55 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "group/health.h"
+#include "group/metrics.h"
+#include "group/replication_queue.h"
+#include "replica/replica.h"
+
+namespace godwit::group {
+
+/// A replica that this node serves, with its health and statistics.
+struct Member {
+  std::unique_ptr<replica::Replica> replica;
+  Bytes part_size = 0;  ///< see replica::ReplicaOptions
+  CopyLimits limits = {};
+  bool is_stopping = false;  ///< no new copies to this replica may start
+  bool is_removed = false;   ///< removed from the group; in-flight calls may still use it
+  HealthTracker health = {};
+  TargetCounts counts = {};  ///< writes replicated to this replica
+  WallTime counted_since{};
+  /// The keys that are dead letters in at least one of this replica's followers.
+  std::set<std::string> dead_letters = {};
+  MovingAverage round_trip = {};
+  MovingAverage read_time = {};
+  /// Under ConflictPolicy::manual: the first unresolved names in the conflict archive, and the
+  /// replica's archive counter when they were listed (absent: not listed yet).
+  std::vector<std::string> conflicts = {};
+  std::optional<std::uint64_t> conflicts_as_of = {};
+
+  [[nodiscard]] const std::string& name() const { return replica->name(); }
+  /// Returns true if replication to and from this replica is paused. It still accepts writes.
+  [[nodiscard]] bool is_paused() const { return replica->self().is_paused; }
+};
+
+/// Waits for the next commit of the member's catalog, but for no longer than `max_wait`.
+/// Errors: cancelled or timed_out if `context` has ended.
+[[nodiscard]] Task<void> wait_for_commit(const Context& context, const Member& member,
+                                         Duration max_wait);
+
+/// Returns true if the archive entry `name` is an object that the member's store rejected, rather
+/// than the loser of a conflict. Errors: catalog errors.
+[[nodiscard]] Task<bool> is_rejected_object(const Context& context, const Member& member,
+                                            const std::string& name);
+
+/// Updates `member.conflicts`, listing the archive only if it has changed. If the listing fails or
+/// takes longer than `timeout`, the next call tries again.
+[[nodiscard]] asio::awaitable<void> refresh_conflicts(const Context& context, Member& member,
+                                                      Duration timeout);
+
+}  // namespace godwit::group

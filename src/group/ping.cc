@@ -1,0 +1,57 @@
+#include "group/ping.h"
+
+#include "store/objects.h"
+
+namespace godwit::group {
+namespace {
+
+const std::string kChallengeKey = std::string(kOwnKeys) + "candidate";
+
+/// Writes the challenge object and waits for another process to delete it, which cancels
+/// `deleted`. Always cleans up.
+asio::awaitable<void> challenge(const Context& context, Store& store, Duration timeout,
+                                CancelSource& deleted) {
+  constexpr Duration kPollInterval = std::chrono::milliseconds(100);
+  const CancelScope until_deleted(context.with_timeout(timeout), deleted.token());
+  const Context& bounded = until_deleted.context();
+  MemoryBody empty("");
+  const Upload upload{.body = &empty, .size = 0};
+  const PutOptions defaults;
+  const auto put = co_await store.put(bounded, kChallengeKey, upload, defaults);
+  while (put) {
+    const auto found = co_await look(bounded, store, kChallengeKey);
+    if (found && !*found) deleted.cancel();
+    if (!co_await bounded.sleep(kPollInterval)) break;
+  }
+  const Context cleanup = context.with_timeout(timeout);
+  (void)co_await remove_one(cleanup, store, kChallengeKey);
+}
+
+}  // namespace
+
+Task<void> ping(const Context& context, Member& member, Duration timeout) {
+  Store& store = member.replica->store();
+  const Context bounded = context.with_timeout(timeout);
+  const MonoTime begun = context.world().mono_now();
+  const auto candidate = co_await look(bounded, store, kChallengeKey);
+  if (!candidate) {
+    member.replica->note_failure();
+    co_return std::unexpected(candidate.error());
+  }
+  member.round_trip.add(context.world().mono_now() - begun);
+  if (*candidate) (void)co_await remove_one(bounded, store, kChallengeKey);
+  co_return Result<void>();
+}
+
+Task<bool> is_served(const Context& context, const std::vector<Store*>& stores, Duration timeout) {
+  CancelSource deleted;
+  TaskGroup challenges(context.world().executor());
+  for (Store* const store : stores) {
+    challenges.spawn(challenge(context, *store, timeout, deleted));
+  }
+  co_await challenges.join();
+  GODWIT_CO_CHECK(context.check());
+  co_return deleted.token().cancelled();
+}
+
+}  // namespace godwit::group

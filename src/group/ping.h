@@ -1,0 +1,19 @@
+#pragma once
+
+#include <vector>
+
+#include "group/member.h"
+
+namespace godwit::group {
+
+/// Sends one HEAD request to check a store and measure its latency. Also responds to another
+/// process's `is_served` challenge.
+[[nodiscard]] Task<void> ping(const Context& context, Member& member, Duration timeout);
+
+/// Returns true if a running process pings any of `stores`. Writes `.godwit/candidate` to each
+/// store and waits up to `timeout` for a ping to delete it. Stores that fail are ignored.
+/// Errors: cancelled, timed_out.
+[[nodiscard]] Task<bool> is_served(const Context& context, const std::vector<Store*>& stores,
+                                   Duration timeout);
+
+}  // namespace godwit::group

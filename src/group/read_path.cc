@@ -1,0 +1,185 @@
+#include "group/read_path.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "clock/version.h"
+
+namespace godwit::group {
+namespace {
+
+/// Initial delay before asking again for a version not yet in a source's catalog. Doubles.
+constexpr Duration kFirstRepairDelay = std::chrono::milliseconds(1);
+
+/// Returns the members of `order` that are in `peers`.
+std::vector<Member*> filter_members(std::vector<Member*> order,
+                                    const std::vector<replica::Peer*>& peers) {
+  std::erase_if(order, [&](const Member* member) {
+    return std::ranges::find(peers, member->replica.get()) == peers.end();
+  });
+  return order;
+}
+
+/// Returns the first result in `order` that satisfies `options.at_least`, and its store.
+template <typename T, typename Read>
+Task<std::pair<T, const Member*>> read_first(const std::vector<Member*>& order,
+                                             const ReadOptions& options, const Read& read) {
+  Error error = Error(Code::unavailable, "no store has this version yet").with(Retry::later);
+  for (Member* const member : order) {
+    Result<T> got = co_await read(*member);
+    if (got && !(got->version < options.at_least.value_or(Version()))) {
+      co_return std::pair<T, const Member*>(*std::move(got), member);
+    }
+    const bool is_absent = !got && got.error().code() == Code::not_found;
+    if (got || (is_absent && options.at_least)) continue;
+    error = std::move(got).error();
+    if (is_absent || !may_succeed_elsewhere(error)) break;
+  }
+  co_return std::unexpected(std::move(error));
+}
+
+/// Lists one store, omitting keys under ".godwit/". If the store fails, continues on the next store
+/// after the last listed key.
+class FallbackListing final : public Listing {
+ public:
+  FallbackListing(Result<std::vector<Member*>> order, ListOptions range)
+      : order_(std::move(order)), range_(std::move(range)) {}
+
+  Task<std::vector<ListEntry>> next(const Context& context) override {
+    if (!order_) co_return std::unexpected(order_.error());
+    while (true) {
+      auto page = co_await next_page(context, *(*order_)[current_]->replica);
+      if (!page) {
+        listing_.reset();
+        if (current_ + 1 == order_->size() || !may_succeed_elsewhere(page.error())) co_return page;
+        ++current_;
+        continue;
+      }
+      const bool is_end = page->empty();
+      if (!is_end) range_.start_after = page->back().key;
+      std::erase_if(*page, [](const ListEntry& entry) { return entry.key.starts_with(kOwnKeys); });
+      if (is_end || !page->empty()) co_return page;
+    }
+  }
+
+ private:
+  /// Fails while the store is being refilled, as a partial listing would pass for a full one.
+  Task<std::vector<ListEntry>> next_page(const Context& context, replica::Replica& replica) {
+    GODWIT_CO_CHECK(co_await replica.verifier().until_open(context));
+    const std::string folder = range_.prefix.substr(0, range_.prefix.rfind('/') + 1);
+    if (!can_hold(replica.store(), folder + "a")) co_return std::vector<ListEntry>();
+    if (!listing_) listing_ = replica.store().list(range_);
+    auto page = co_await listing_->next(context);
+    if (!replica.verifier().lacks_objects()) co_return page;
+    co_return fail(Code::unavailable,
+                   replica.name() + " is in initial sync and cannot be listed yet");
+  }
+
+  Result<std::vector<Member*>> order_;
+  ListOptions range_;        ///< the part that remains to be listed
+  std::size_t current_ = 0;  ///< index in `order_` of the store being listed
+  std::unique_ptr<Listing> listing_;
+};
+
+}  // namespace
+
+Result<std::vector<Member*>> ReadPath::candidates(const ReadOptions& options) const {
+  if (options.from.empty()) {
+    GODWIT_CHECK(replicas_.check_membership());
+    return replicas_.nearest(options.region);
+  }
+  GODWIT_TRY(Member* const from, replicas_.find(options.from));
+  return std::vector{from};
+}
+
+/// Returns the local stores that can serve a read of `key`, in order of preference.
+Task<std::vector<Member*>> ReadPath::holders(const Context& context, const std::string& key,
+                                             const ReadOptions& options) const {
+  GODWIT_CO_TRY(std::vector<Member*> order, candidates(options));
+  const GroupOptions& group = replicas_.options();
+  const auto may_vote = [](const Member* member) { return member->replica->self().may_vote; };
+  const bool is_one_enough = group.read_quorum == 1 &&
+                             (!quorums_overlap(replicas_) || std::ranges::all_of(order, may_vote));
+  if (is_one_enough || !options.from.empty()) co_return order;
+  std::ranges::stable_partition(order, may_vote);
+  QuorumRead read{.key = key,
+                  .quorum = group.read_quorum,
+                  .timeout = group.health_check_timeout,
+                  .policy = group.policy};
+  for (const Member* const member : order) read.order.push_back(member->replica.get());
+  std::ranges::copy(replicas_.remote_peers(), std::back_inserter(read.order));
+  GODWIT_CO_TRY(const NewestVersion newest, co_await find_newest(context, read));
+  if (!newest.version) {
+    co_return fail(Error(Code::not_found, "no such object").at({.operation = "get", .key = key}));
+  }
+  const std::vector<Member*> local = filter_members(order, newest.holders);
+  if (!local.empty()) co_return local;
+  order = filter_members(std::move(order), newest.responders);
+  if (order.empty()) {
+    co_return fail(
+        Error(Code::unavailable, "no store of this node is reachable").with(Retry::later));
+  }
+  order.resize(1);
+  GODWIT_CO_CHECK(co_await read_repair(context, key, newest, *order.front()));
+  co_return order;
+}
+
+/// Copies the result of a quorum read to the store `to`.
+Task<void> ReadPath::read_repair(const Context& context, const std::string& key,
+                                 const NewestVersion& newest, const Member& to) const {
+  const auto& sources = newest.holders.empty() ? newest.responders : newest.holders;
+  for (Duration pause = kFirstRepairDelay;; pause *= 2) {
+    const std::vector<Follower*> followers = replicas_.followers_of(to);
+    for (Follower* const follower : followers) {
+      if (std::ranges::find(sources, &follower->peer()) == sources.end()) continue;
+      GODWIT_CO_TRY(const catalog::FeedEntry entry,
+                    co_await follower->peer().read_key(context, key));
+      GODWIT_CO_CHECK(co_await follower->replicate_now(context, entry));
+    }
+    // A source's store may hold the version before the source's catalog has recorded it.
+    GODWIT_CO_TRY(const auto record,
+                  co_await to.replica->record_of(key, replica::Pending::left_out));
+    if (record.context.covers(newest.version->dot)) co_return Result<void>();
+    GODWIT_CO_CHECK(co_await context.sleep(pause));
+  }
+}
+
+Task<ReadResult> ReadPath::get(const Context& context, const std::string& key,
+                               const ReadOptions& options) {
+  GODWIT_CO_TRY(const std::vector<Member*> order, co_await holders(context, key, options));
+  co_return co_await get_from(context, order, key, options);
+}
+
+Task<ReadResult> ReadPath::get_from(const Context& context, std::vector<Member*> order,
+                                    const std::string& key, const ReadOptions& options) {
+  const MonoTime begun = context.world().mono_now();
+  const GetOptions get_options{.range = options.range, .if_match = {}};
+  const auto read = [&](Member& from) { return from.replica->get(context, key, get_options); };
+  GODWIT_CO_TRY(auto got, co_await read_first<replica::Got>(order, options, read));
+  counts_.read_time.add(context.world().mono_now() - begun);
+  Metadata& metadata = got.first.object.info.metadata;
+  metadata = replica::without_stamp(std::move(metadata));
+  co_return ReadResult{std::move(got.first.object), std::move(got.first.version),
+                       got.second->name()};
+}
+
+Task<Head> ReadPath::head(const Context& context, const std::string& key,
+                          const ReadOptions& options) {
+  GODWIT_CO_TRY(const std::vector<Member*> order, co_await holders(context, key, options));
+  co_return co_await head_from(context, order, key, options);
+}
+
+Task<Head> ReadPath::head_from(const Context& context, std::vector<Member*> order,
+                               const std::string& key, const ReadOptions& options) {
+  const auto read = [&](Member& from) { return from.replica->head(context, key); };
+  GODWIT_CO_TRY(auto got, co_await read_first<Head>(order, options, read));
+  Metadata& metadata = got.first.info.metadata;
+  metadata = replica::without_stamp(std::move(metadata));
+  co_return std::move(got.first);
+}
+
+std::unique_ptr<Listing> list_from(Result<std::vector<Member*>> order, const ListOptions& range) {
+  return std::make_unique<FallbackListing>(std::move(order), range);
+}
+
+}  // namespace godwit::group

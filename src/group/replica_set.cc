@@ -1,0 +1,335 @@
+#include "group/replica_set.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/suggest.h"
+#include "store/apart.h"
+
+namespace godwit::group {
+namespace {
+
+/// Checks that two stores do not have equal or nested locations.
+Result<void> check_no_overlap(const ReplicaStore& added, const std::string& other_name,
+                              const Store& other) {
+  auto apart = check_apart(added.store->identity(), other.identity());
+  if (apart) return {};
+  const std::string names = fmt::format("'{}' and '{}'", other_name, added.name);
+  return fail(std::move(apart).error().with_context(names));
+}
+
+Result<void> check_metadata(const ReplicaStore& added) {
+  if (added.store->capabilities().user_metadata) return {};
+  return fail(Code::invalid_argument, added.name + ": the store does not support object metadata");
+}
+
+auto is_follower_of(const Member& member, const replica::Peer& peer) {
+  return [&member, &peer](const Follower& follower) {
+    return &follower.member() == &member && &follower.peer() == &peer;
+  };
+}
+
+}  // namespace
+
+ReplicaSet::ReplicaSet(World& world, kv::Engine& engine, GroupOptions options, Events& events,
+                       BusyTime& copy_time)
+    : world_(world),
+      engine_(engine),
+      options_(std::move(options)),
+      events_(events),
+      copy_time_(copy_time),
+      clock_(options_.max_clock_drift, {}),
+      roles_{.has_primary = options_.topology == Topology::primary_replica,
+             .primary = options_.primary} {}
+
+Task<void> ReplicaSet::open(std::vector<ReplicaStore> stores) {
+  for (std::size_t i = 0; i < stores.size(); ++i) {
+    GODWIT_CO_CHECK(check_metadata(stores[i]));
+    for (std::size_t j = 0; j < i; ++j) {
+      GODWIT_CO_CHECK(check_no_overlap(stores[i], stores[j].name, *stores[j].store));
+    }
+  }
+  LastMarkers::Options markers{.directory = options_.data_dir,
+                               .group = options_.group,
+                               .late_write_window = options_.late_write_window};
+  GODWIT_CO_TRY(markers_, co_await LastMarkers::open(world_, std::move(markers)));
+  for (ReplicaStore& store : stores) {
+    GODWIT_CO_TRY(Member* const member, co_await open_member(std::move(store)));
+    member->is_removed = false;
+  }
+  connect_members();
+  co_return Result<void>();
+}
+
+/// Opens a store's replica. The Member starts as removed, until the caller connects it.
+Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
+  replica::ReplicaOptions options{
+      .group = options_.group,
+      .name = store.name,
+      .region = store.region,
+      .directory = fmt::format("{}/catalog-{}-{}", options_.data_dir, options_.group, store.name),
+      .state_directory = options_.data_dir,
+      .part_size = options_.part_size,
+      .policy = options_.policy,
+      .joiner = options_.joiner,
+      .late_write_window = options_.late_write_window,
+      .probe_timeout = options_.health_check_timeout,
+      .detection = options_.detection,
+      .keep_versions = options_.keep_versions};
+  const replica::Shared shared{engine_, *markers_, clock_, roles_};
+  auto replica =
+      co_await replica::Replica::open(world_, shared, std::move(store.store), std::move(options));
+  if (!replica) co_return fail(std::move(replica).error().with_context(store.name));
+  all_members_.push_back({.replica = *std::move(replica),
+                          .part_size = options_.part_size,
+                          .limits = role_of(store.name).limits,
+                          .is_removed = true,
+                          .counted_since = world_.wall_now()});
+  co_return &all_members_.back();
+}
+
+Task<void> ReplicaSet::close() {
+  for (Member& member : all_members_) co_await member.replica->stop();
+  Result<void> result;  // the first error
+  for (Member& member : all_members_) {
+    auto closed = co_await member.replica->close();
+    if (result) result = std::move(closed);
+  }
+  members_.clear();
+  all_members_.clear();
+  if (result && markers_) result = co_await markers_->close();
+  co_return result;
+}
+
+Task<Member*> ReplicaSet::add(const Context& context, ReplicaStore store, TargetRole role) {
+  const std::string name = store.name;
+  if (find(name)) {
+    co_return fail(Code::invalid_argument, fmt::format("'{}' is already in the group", name));
+  }
+  GODWIT_CO_CHECK(check_metadata(store));
+  for (Member* const other : members_) {
+    GODWIT_CO_CHECK(check_no_overlap(store, other->name(), other->replica->store()));
+  }
+  const auto former = std::ranges::find(all_members_, name, &Member::name);
+  Member* member = former == all_members_.end() ? nullptr : &*former;
+  if (member == nullptr) {
+    GODWIT_CO_TRY(member, co_await open_member(std::move(store)));
+  } else {
+    const bool is_same = member->replica->store().identity().url == store.store->identity().url;
+    (void)co_await store.store->close();
+    if (!is_same) {
+      co_return fail(
+          Error(Code::precondition_failed,
+                fmt::format("'{}' was previously used with a different URL", name))
+              .with_hint("choose another name, or add the target to the config and restart"));
+    }
+  }
+  // Reject a store whose marker names another group. An unreachable store is checked later.
+  const auto marker = co_await member->replica->verifier().is_outdated(context);
+  if (!marker && marker.error().code() == Code::precondition_failed) {
+    co_return std::unexpected(marker.error());
+  }
+  has_forgotten_ = false;
+  GODWIT_CO_CHECK(co_await forget_former_peers());
+  options_.roles[name] = role;
+  member->limits = role.limits;
+  member->health = {};
+  member->is_removed = false;
+  member->replica->note_failure();
+  connect_members();
+  co_return member;
+}
+
+Task<void> ReplicaSet::remove(const std::string& store) {
+  GODWIT_CO_TRY(Member* const member, find(store));
+  member->is_removed = true;
+  connect_members();
+  // Forget the location, because the store may be added again on a new disk.
+  if (MountPoint* const mount = member->replica->store().mount_point()) mount->bind("");
+  if (markers_->of(store)) GODWIT_CO_CHECK(co_await markers_->move(store, ""));
+  has_forgotten_ = false;
+  co_return co_await forget_former_peers();
+}
+
+/// Rebuilds the list of members, and gives each member a follower for every other replica.
+void ReplicaSet::connect_members() {
+  members_.clear();
+  for (Member& member : all_members_) {
+    if (!member.is_removed) members_.push_back(&member);
+  }
+  followers_.clear();
+  for (Member* const member : members_) {
+    std::vector<replica::Peer*> others = peers();
+    std::erase(others, member->replica.get());
+    for (replica::Peer* const peer : others) {
+      if (std::ranges::none_of(all_followers_, is_follower_of(*member, *peer))) {
+        all_followers_.emplace_back(world_, *member, *peer, events_, copy_time_);
+      }
+      followers_.push_back(&follower(*member, *peer));
+    }
+    member->replica->set_peers(std::move(others));
+  }
+  for (Follower& follower : all_followers_) {
+    const bool is_retired = std::ranges::find(followers_, &follower) == followers_.end();
+    if (is_retired != follower.is_retired()) follower.set_retired(is_retired);
+  }
+}
+
+void ReplicaSet::start_followers(TaskGroup& tasks, const Context& context) {
+  while (started_followers_ < all_followers_.size()) {
+    tasks.spawn(all_followers_[started_followers_++].run(context));
+  }
+}
+
+void ReplicaSet::wake_followers() {
+  for (Member& member : all_members_) member.replica->wake();
+  for (replica::Peer* const peer : options_.remote) peer->wake();
+}
+
+Task<void> ReplicaSet::forget_former_peers() {
+  const auto has_id = [](const replica::Peer* peer) { return peer->self().id != 0; };
+  if (has_forgotten_ || !std::ranges::all_of(options_.remote, has_id)) co_return Result<void>();
+  has_forgotten_ = true;
+  const std::vector<Member*> members = members_;
+  for (Member* const member : members) {
+    if (was_forgotten(*member)) GODWIT_CO_CHECK(co_await member->replica->verifier().stop_voting());
+    GODWIT_CO_CHECK(co_await member->replica->applier().forget_former_peers());
+  }
+  co_return Result<void>();
+}
+
+/// Returns true if another member has forgotten `member`, which may then have missed deletes.
+bool ReplicaSet::was_forgotten(const Member& member) const {
+  const catalog::ReplicaId id = member.replica->self().id;
+  return std::ranges::any_of(members_, [&](const Member* other) {
+    const catalog::ReplicaState& state = other->replica->self();
+    return other != &member && state.may_vote && !state.read_by.contains(id);
+  });
+}
+
+asio::awaitable<void> ReplicaSet::renew_ids(replica::Outdated outdated, const Member* except) {
+  const std::vector<Member*> members = members_;
+  for (Member* const member : members) {
+    if (member != except) (void)co_await member->replica->verifier().renew(outdated);
+  }
+}
+
+void ReplicaSet::set_primary(const std::string& store, std::uint32_t epoch) {
+  const auto former = find(roles_.primary);
+  if (former && roles_.primary != store) (*former)->replica->importer().record_demotion();
+  roles_.primary = store;
+  roles_.epoch = epoch;
+}
+
+TargetRole ReplicaSet::role_of(const std::string& store) const {
+  const auto found = options_.roles.find(store);
+  return found == options_.roles.end() ? TargetRole() : found->second;
+}
+
+std::vector<Member*> ReplicaSet::nearest(const std::string& region) const {
+  std::vector<Member*> order = members_;
+  const std::string& preferred = region.empty() ? options_.region : region;
+  // If any store may accept any write, move a store to the end after a single failure.
+  const bool writes_stay_in_region = options_.topology == Topology::multi_primary;
+  const auto comes_last = [writes_stay_in_region](const Member& member) {
+    const Health health = member.health.health();
+    if (health == Health::unhealthy) return true;
+    if (writes_stay_in_region) return false;
+    return health == Health::degraded || member.replica->verifier().has_failed().cancelled() ||
+           member.is_paused();
+  };
+  std::ranges::stable_sort(order, {}, [&](const Member* member) {
+    return std::pair(comes_last(*member), member->replica->region() != preferred);
+  });
+  return order;
+}
+
+Member& ReplicaSet::home() const {
+  const auto primary = find(roles_.primary);
+  return primary ? **primary : *nearest("").front();
+}
+
+Result<Member*> ReplicaSet::find(const std::string& store) const {
+  const auto found = std::ranges::find(members_, store, &Member::name);
+  if (found != members_.end()) return *found;
+  if (std::ranges::find(options_.remote, store, &replica::Peer::name) != options_.remote.end()) {
+    return fail(Error(Code::not_found, fmt::format("another node serves the store '{}'", store))
+                    .with_hint("send the request to the daemon of " + store));
+  }
+  std::vector<std::string> names;
+  for (const replica::Peer* const peer : peers()) names.push_back(peer->name());
+  return fail(Error(Code::not_found, fmt::format("the group has no store '{}'", store))
+                  .with_hint(suggest(store, names)));
+}
+
+std::vector<replica::Peer*> ReplicaSet::peers() const {
+  std::vector<replica::Peer*> all;
+  for (Member* const member : members_) all.push_back(member->replica.get());
+  std::ranges::copy(options_.remote, std::back_inserter(all));
+  return all;
+}
+
+std::vector<replica::Peer*> ReplicaSet::remote_peers() const {
+  std::vector<replica::Peer*> peers(options_.remote.begin(), options_.remote.end());
+  std::ranges::stable_partition(
+      peers, [](const auto* peer) { return peer->trouble().empty() && peer->self().may_vote; });
+  return peers;
+}
+
+Result<ReplicaSet::Pair> ReplicaSet::pair_of(const std::string& target) const {
+  if (target == roles_.primary) {
+    return fail(Code::not_found, fmt::format("'{}' is the primary, not a target", target));
+  }
+  const auto member = find(target);
+  const std::vector<replica::Peer*> all = peers();
+  if (!member && std::ranges::find(all, target, &replica::Peer::name) != all.end()) {
+    return fail(Error(Code::precondition_failed, member.error().message())
+                    .with_hint(member.error().hint()));
+  }
+  if (!member) return std::unexpected(member.error());
+  for (replica::Peer* const peer : all) {
+    const bool is_source =
+        roles_.has_primary ? peer->name() == roles_.primary : peer->name() != target;
+    if (is_source) return Pair{*peer, **member};
+  }
+  return fail(Code::unavailable, fmt::format("there is no store to compare '{}' with", target));
+}
+
+std::vector<Follower*> ReplicaSet::followers_of(const Member& member) const {
+  std::vector<Follower*> found = followers_;
+  std::erase_if(found, [&](const Follower* follower) { return &follower->member() != &member; });
+  return found;
+}
+
+Follower& ReplicaSet::follower(const Member& member, const replica::Peer& peer) {
+  return *std::ranges::find_if(all_followers_, is_follower_of(member, peer));
+}
+
+bool ReplicaSet::is_unavailable(const replica::Peer& peer) const {
+  if (peer.self().is_paused || !peer.trouble().empty()) return true;
+  const auto remote = std::ranges::find(options_.remote, &peer);
+  Health health = Health::unhealthy;  // the default applies to a store that was just removed
+  if (remote != options_.remote.end()) health = (*remote)->report().health;
+  if (const auto member = find(peer.name())) health = (*member)->health.health();
+  return health == Health::degraded || health == Health::unhealthy;
+}
+
+Result<void> ReplicaSet::check_membership() const {
+  std::size_t rejections = 0;
+  std::optional<Error> reason;
+  for (const replica::RemoteReplica* const remote : options_.remote) {
+    const std::optional<Error>& refusal = remote->refusal();
+    if (!refusal) continue;
+    // One report of a duplicate process outweighs all other nodes.
+    const bool is_duplicate = refusal->code() == Code::precondition_failed;
+    rejections += is_duplicate ? size() : 1;
+    if (!reason || is_duplicate) reason = Error(*refusal).with_context(remote->name());
+  }
+  if (2 * rejections < size() || !reason) return {};
+  return fail(
+      Error(Code::unavailable, reason->message()).with(Retry::never).with_hint(reason->hint()));
+}
+
+}  // namespace godwit::group

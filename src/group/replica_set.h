@@ -1,0 +1,114 @@
+#pragma once
+
+#include <deque>
+
+#include "group/follower.h"
+#include "group/group_options.h"
+
+namespace godwit::group {
+
+/// The membership of a group: this node's replicas (the members), the replicas of other nodes, and
+/// one Follower from each replica to each member.
+///
+/// Members and followers stay valid until `close`, even if their store is removed. Copy the vectors
+/// that `members` and `followers` return before suspending, because they can change.
+/// Thread safety: engine executor only.
+class ReplicaSet {
+ public:
+  /// A target and the store to compare it with.
+  struct Pair {
+    replica::Peer& source;
+    Member& target;
+  };
+
+  /// All references must outlive this object. Followers report to `events` and `copy_time`.
+  ReplicaSet(World& world, kv::Engine& engine, GroupOptions options, Events& events,
+             BusyTime& copy_time);
+  ReplicaSet(ReplicaSet&&) = delete;
+
+  /// Opens a replica for each store, without contacting the stores. Call `close` even on failure.
+  /// Errors: catalog errors; invalid_argument if stores overlap or do not support metadata.
+  [[nodiscard]] Task<void> open(std::vector<ReplicaStore> stores);
+  /// Closes all replicas. REQUIRES: the followers have stopped.
+  [[nodiscard]] Task<void> close();
+  /// Adds a member. Call `start_followers` afterwards.
+  /// Errors: as for `open`; invalid_argument if the name is in use; precondition_failed if the
+  /// store belongs to another group, or if a removed store had the same name and a different URL.
+  [[nodiscard]] Task<Member*> add(const Context& context, ReplicaStore store, TargetRole role);
+  /// Removes a member and retires its followers. Errors: not_found.
+  [[nodiscard]] Task<void> remove(const std::string& store);
+  /// Runs the followers that are not running yet in `tasks`, until `context` is cancelled.
+  void start_followers(TaskGroup& tasks, const Context& context);
+  /// Makes all followers check again whether they are paused or cancelled.
+  void wake_followers();
+  /// Makes the catalogs forget the peers that left the group. A returning store may hold objects
+  /// that were deleted in the meantime, so its feed must be read from the start. Does nothing until
+  /// all remote replicas have reported their IDs, so call this periodically.
+  [[nodiscard]] Task<void> forget_former_peers();
+  /// Gives every member other than `except` a new replica ID.
+  [[nodiscard]] asio::awaitable<void> renew_ids(replica::Outdated outdated,
+                                                const Member* except = nullptr);
+  /// Sets the primary. From now on, external writes to the other stores replace no versions.
+  void set_primary(const std::string& store, std::uint32_t epoch);
+
+  [[nodiscard]] const GroupOptions& options() const { return options_; }
+  [[nodiscard]] const replica::Roles& roles() const { return roles_; }
+  [[nodiscard]] TargetRole role_of(const std::string& store) const;
+  /// Returns the clock that timestamps this node's writes.
+  [[nodiscard]] HybridClock& clock() { return clock_; }
+
+  /// Returns the number of replicas on all nodes.
+  [[nodiscard]] std::size_t size() const { return members_.size() + options_.remote.size(); }
+  /// Returns the members in config order.
+  [[nodiscard]] const std::vector<Member*>& members() const { return members_; }
+  /// Returns the members in order of preference: those in `region` (default: this node's) first,
+  /// then in config order. Unhealthy members come last.
+  [[nodiscard]] std::vector<Member*> nearest(const std::string& region) const;
+  /// Returns the primary if it is local, and otherwise the nearest member.
+  [[nodiscard]] Member& home() const;
+  /// Returns the member with the given name. Errors: not_found, with a suggestion.
+  [[nodiscard]] Result<Member*> find(const std::string& store) const;
+  /// Returns all replicas of the group, starting with this node's.
+  [[nodiscard]] std::vector<replica::Peer*> peers() const;
+  /// Returns the remote replicas, with unreachable and non-voting replicas last.
+  [[nodiscard]] std::vector<replica::Peer*> remote_peers() const;
+  /// Pairs `target` with the primary, or in a group without a primary with the first other store,
+  /// preferring this node's. Errors: not_found for the primary or an unknown target;
+  /// precondition_failed if another node serves the target.
+  [[nodiscard]] Result<Pair> pair_of(const std::string& target) const;
+
+  [[nodiscard]] const std::vector<Follower*>& followers() const { return followers_; }
+  /// Returns the followers that replicate to `member`.
+  [[nodiscard]] std::vector<Follower*> followers_of(const Member& member) const;
+  /// Returns the follower that replicates from `peer` to `member`, which may be retired.
+  [[nodiscard]] Follower& follower(const Member& member, const replica::Peer& peer);
+
+  /// Returns true if `peer` is paused, unreachable, or failed its last health check.
+  [[nodiscard]] bool is_unavailable(const replica::Peer& peer) const;
+  /// Checks that the other nodes accept this node, without which its reads and writes are useless.
+  /// Errors: unavailable if they know another process under this node's name, or if at least half
+  /// of the group has different settings.
+  [[nodiscard]] Result<void> check_membership() const;
+
+ private:
+  [[nodiscard]] Task<Member*> open_member(ReplicaStore store);
+  void connect_members();
+  [[nodiscard]] bool was_forgotten(const Member& member) const;
+
+  World& world_;
+  kv::Engine& engine_;
+  GroupOptions options_;
+  Events& events_;
+  BusyTime& copy_time_;
+  HybridClock clock_;
+  std::unique_ptr<LastMarkers> markers_;
+  replica::Roles roles_;
+  std::deque<Member> all_members_;  ///< includes removed members
+  std::vector<Member*> members_;
+  std::deque<Follower> all_followers_;  ///< includes retired followers
+  std::vector<Follower*> followers_;
+  std::size_t started_followers_ = 0;  ///< how many of `all_followers_` are running
+  bool has_forgotten_ = false;         ///< the catalogs have forgotten the peers that left
+};
+
+}  // namespace godwit::group

@@ -1,0 +1,63 @@
+#include "group/startup_check.h"
+
+#include "group/ping.h"
+#include "replica/restored.h"
+
+namespace godwit::group {
+namespace {
+
+asio::awaitable<void> add_if_outdated(const Context& context, Member& member,
+                                      std::vector<Member*>& outdated) {
+  const auto is_outdated = co_await member.replica->verifier().is_outdated(context);
+  if (is_outdated.value_or(false)) outdated.push_back(&member);
+}
+
+}  // namespace
+
+asio::awaitable<void> StartupCheck::read_markers(const Context& context) {
+  outdated_.emplace();
+  TaskGroup reads(context.world().executor());
+  for (Member* const member : replicas_.members()) {
+    reads.spawn(add_if_outdated(context, *member, *outdated_));
+  }
+  co_await reads.join();
+}
+
+Task<void> StartupCheck::claim_stores(const Context& context) {
+  const GroupOptions& options = replicas_.options();
+  const Duration timeout = options.other_process_timeout;
+  if (timeout <= Duration::zero()) co_return Result<void>();
+  co_await read_markers(context);
+  if (outdated_->empty()) co_return Result<void>();
+  if (options.on_wait) options.on_wait(timeout);
+  std::vector<Store*> stores;
+  for (const Member* const member : *outdated_) stores.push_back(&member->replica->store());
+  GODWIT_CO_TRY(const bool is_taken, co_await is_served(context, stores, timeout));
+  if (is_taken) {
+    co_return fail(Error(Code::precondition_failed, "the group is served by another node")
+                       .with_hint("only one process serves a store: send requests to that process "
+                                  "(such as `godwit run`), or stop it first"));
+  }
+  // If a claim fails, the store is marked after its comparison.
+  const Context bounded = context.with_timeout(options.health_check_timeout);
+  for (Member* const member : *outdated_) (void)co_await member->replica->verifier().claim(bounded);
+  co_return Result<void>();
+}
+
+asio::awaitable<void> StartupCheck::verify_catalogs(const Context& context) {
+  const GroupOptions& options = replicas_.options();
+  std::vector<const replica::Peer*> local;
+  for (Member* const member : replicas_.members()) local.push_back(member->replica.get());
+  if (!outdated_) co_await read_markers(context);
+  const Context bounded = context.with_timeout(options.health_check_timeout);
+  const std::optional<bool> was_restored =
+      co_await replica::was_restored_from_backup(bounded, local, options.remote);
+  if (!outdated_->empty() || was_restored.value_or(false)) {
+    co_await replicas_.renew_ids(replica::Outdated::yes);
+  } else if (!was_restored.has_value()) {
+    // Keep voting, or after a full restart the first node would have to wait for all other nodes.
+    co_await replicas_.renew_ids(replica::Outdated::maybe);
+  }
+}
+
+}  // namespace godwit::group

@@ -1,0 +1,31 @@
+#pragma once
+
+#include "group/replica_set.h"
+
+namespace godwit::group {
+
+/// Finds out at startup whether this node's catalogs can be trusted. A store's marker is newer than
+/// its catalog if `data_dir` is new or was restored, or if another process serves the store.
+/// Call `claim_stores`, then `verify_catalogs`. Thread safety: engine executor only.
+class StartupCheck {
+ public:
+  explicit StartupCheck(ReplicaSet& replicas) : replicas_(replicas) {}
+
+  /// Takes over the stores that another process has marked. Does nothing unless
+  /// GroupOptions::other_process_timeout is set.
+  /// Errors: precondition_failed if that process is still running; cancelled, timed_out.
+  [[nodiscard]] Task<void> claim_stores(const Context& context);
+  /// Gives all members new replica IDs if the catalogs may be outdated. A restored `data_dir` has
+  /// old catalogs of all stores, and any one store may reveal that, so no store may accept writes
+  /// before this call returns. If the stores were restored too, only other nodes can detect it.
+  [[nodiscard]] asio::awaitable<void> verify_catalogs(const Context& context);
+
+ private:
+  [[nodiscard]] asio::awaitable<void> read_markers(const Context& context);
+
+  ReplicaSet& replicas_;
+  /// The members whose marker is newer than their catalog. Absent until the markers are read.
+  std::optional<std::vector<Member*>> outdated_;
+};
+
+}  // namespace godwit::group

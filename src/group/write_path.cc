@@ -1,0 +1,344 @@
+#include "group/write_path.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/suggest.h"
+#include "replica/archive.h"
+
+namespace godwit::group {
+namespace {
+
+/// Returns true if another store may retry the write. A conditional write applies at most once.
+bool may_retry_elsewhere(const Context& context, const Error& error, const WriteOptions& options) {
+  const bool may_repeat = error.outcome() == Outcome::not_applied ||
+                          (error.outcome() == Outcome::unknown && !options.expected);
+  return may_repeat && may_succeed_elsewhere(error) && context.check().has_value();
+}
+
+/// Returns the timeout for one store when another store can accept the write instead.
+Duration attempt_timeout(Duration health_check_timeout, const ClientWrite& write) {
+  constexpr Bytes kSlowestRate = kMiB;  // bytes per second
+  const Bytes size = write.body == nullptr ? 0 : write.body->rest.size.value_or(0);
+  return 2 * health_check_timeout + std::chrono::seconds(size / kSlowestRate);
+}
+
+/// Returns true if `source` has a change of `key`, possibly still pending, that `target` lacks.
+Task<bool> is_ahead(const Member& source, const Member& target, const std::string& key) {
+  using replica::Pending;
+  GODWIT_CO_TRY(const auto current, co_await target.replica->record_of(key, Pending::left_out));
+  GODWIT_CO_TRY(const auto offer, co_await source.replica->record_of(key, Pending::included));
+  co_return is_news(offer, current);
+}
+
+/// Replicates a write without waiting for the result. If that fails, the feed delivers the write.
+asio::awaitable<void> push(Context context, AckCollector::Request request) {
+  if (!request.seems_unreachable) (void)co_await request.send(context);
+}
+
+}  // namespace
+
+Task<Receipt> WritePath::put(const Context& context, const std::string& key,
+                             const transfer::Incoming& body, const WriteOptions& options) {
+  // A timestamp in the future would win over every write until that time.
+  if (options.time && *options.time > world_.wall_now() + options_.max_clock_drift) {
+    co_return fail(
+        Error(Code::invalid_argument, "the time of the write is in the future")
+            .with_hint("the time is Unix time and may be ahead by at most max_clock_drift"));
+  }
+  GODWIT_CO_TRY(std::vector<Member*> order, candidates(options));
+  if (body.uploaded != nullptr) {
+    std::ranges::partition(order, [&](Member* to) { return to->name() == body.uploaded->store; });
+  }
+  GODWIT_CO_TRY(transfer::BegunBody begun, co_await transfer::begin_body(body));
+  ClientWrite write{.key = key, .body = &begun, .options = options};
+  co_return co_await write_to(context, order, write);
+}
+
+Task<Receipt> WritePath::remove(const Context& context, const std::string& key,
+                                const WriteOptions& options) {
+  if (options.time) {
+    co_return fail(Error(Code::unsupported, "a delete cannot have an explicit time")
+                       .with_hint("omit the time"));
+  }
+  GODWIT_CO_TRY(const std::vector<Member*> order, candidates(options));
+  ClientWrite write{.key = key, .body = nullptr, .options = options};
+  co_return co_await write_to(context, order, write);
+}
+
+Task<UploadStore> WritePath::uploads(const Context& context, const std::string& store) {
+  GODWIT_CO_TRY(std::vector<Member*> order, candidates({}));
+  if (!store.empty()) std::erase_if(order, [&](Member* member) { return member->name() != store; });
+  Result<void> opened = upload_elsewhere(store);
+  for (Member* const member : order) {
+    opened = co_await member->replica->verifier().until_open(context);
+    if (opened) co_return UploadStore{member->name(), &member->replica->uploads()};
+  }
+  co_return std::unexpected(opened.error());
+}
+
+/// Returns the stores to try for a write, starting with the store in the write's region (default:
+/// this node's). A multi_primary write that names a region has no fallback stores.
+Result<std::vector<Member*>> WritePath::candidates(const WriteOptions& options) const {
+  GODWIT_CHECK(replicas_.check_membership());
+  std::vector<Member*> order = replicas_.nearest(options.region);
+  if (options.region.empty()) return order;
+  for (Member* const member : order) {
+    if (member->replica->region() != options.region) continue;
+    return options_.topology == Topology::multi_primary ? std::vector{member} : order;
+  }
+  std::vector<std::string> regions;
+  for (Member* const member : replicas_.members()) regions.push_back(member->replica->region());
+  return fail(
+      Error(Code::invalid_argument, fmt::format("no store is in the region '{}'", options.region))
+          .with_hint(suggest(options.region, regions)));
+}
+
+Task<Receipt> WritePath::write_to(const Context& context, const std::vector<Member*>& order,
+                                  ClientWrite& write) {
+  const MonoTime begun = world_.mono_now();
+  const std::string& key = write.key;
+  const WriteOptions& options = write.options;
+  const bool is_put = write.body != nullptr;
+  GODWIT_CO_TRY(KeyRwLocks::Held lock, co_await lock_key(context, write));
+  // Deletes and leaderless puts replace every known version. A merging put leaves other versions to
+  // be merged on read, and a put at a primary keeps versions that only a former primary has.
+  if (!is_put || (!options.merge && options_.topology == Topology::leaderless)) {
+    GODWIT_CO_TRY(const catalog::Clock versions, co_await versions_to_replace(context, key));
+    write.replaced.join(versions);
+  }
+  const Duration timeout = attempt_timeout(options_.health_check_timeout, write);
+  for (std::size_t i = 0;; ++i) {
+    const bool is_last = i + 1 == order.size() || write.is_large();
+    const Context bounded = is_last ? context : context.with_timeout(timeout);
+    auto written = co_await attempt(bounded, *order[i], write);
+    if (written) {
+      lock.release();
+      auto receipt = co_await await_acks(context, *order[i], key, *std::move(written), options);
+      if (is_put) counts_.write_time.add(world_.mono_now() - begun);
+      co_return receipt;
+    }
+    replica::Replica& replica = *order[i]->replica;
+    const bool is_in_doubt = is_put && written.error().outcome() == Outcome::unknown;
+    const auto& pending = replica.status().pending;
+    if (is_in_doubt && !options.merge && pending.contains(key)) {
+      write.replaced.raise(*pending.at(key).shows);
+    }
+    if (is_last || !may_retry_elsewhere(context, written.error(), options)) {
+      co_return std::unexpected(written.error());
+    }
+    replica.note_failure();
+    if (is_in_doubt) world_.mark("a put that was not answered is made elsewhere");
+  }
+}
+
+Task<void> WritePath::restore_archived(const Context& context, Member& keeper,
+                                       const std::string& name) {
+  Store& archive = keeper.replica->store();
+  GODWIT_CO_TRY(const std::string key, co_await replica::archived_key(context, archive, name));
+  const replica::Roles& roles = replicas_.roles();
+  Member* const writer =
+      roles.has_primary ? replicas_.find(roles.primary).value_or(nullptr) : &keeper;
+  if (writer == nullptr) {
+    co_return fail(Error(Code::unsupported, "only the primary's daemon can restore a conflict")
+                       .with_hint(fmt::format("send the request to the daemon of {}, whose store "
+                                              "also keeps the losing versions",
+                                              roles.primary)));
+  }
+  GODWIT_CO_TRY(KeyRwLocks::Held lock, co_await locks_.lock_shared(context, key));
+  GODWIT_CO_TRY(const catalog::Clock replaced, co_await versions_to_replace(context, key));
+  GODWIT_CO_TRY(auto written, co_await replica::restore_archived(context, archive, *writer->replica,
+                                                                 name, replaced));
+  lock.release();
+  const WriteOptions defaults;
+  GODWIT_CO_CHECK(co_await await_acks(context, *writer, key, std::move(written), defaults));
+  co_return Result<void>();
+}
+
+Task<KeyRwLocks::Held> WritePath::lock_key(const Context& context, const ClientWrite& write) {
+  if (!write.options.expected) co_return co_await locks_.lock_shared(context, write.key);
+  const bool is_only_writer = options_.remote.empty() || replicas_.roles().has_primary;
+  if (is_only_writer) co_return co_await locks_.lock_exclusive(context, write.key);
+  co_return fail(Error(Code::unsupported,
+                       "conditional writes are not supported when several nodes accept writes")
+                     .with_hint("keep such keys in a group with a primary"));
+}
+
+/// Returns the versions of `key` that a write must replace in addition to those that its store
+/// knows. Leaderless writes, and deletes at a primary, replace everything that the group knows. A
+/// multi_primary write replaces only what its own region has seen.
+Task<catalog::Clock> WritePath::versions_to_replace(const Context& context,
+                                                    const std::string& key) const {
+  catalog::Clock versions;
+  if (options_.topology == Topology::multi_primary) co_return versions;
+  std::vector<replica::Peer*> others;  // the replicas that have not voted yet
+  const std::vector<Member*> members = replicas_.members();
+  for (Member* const member : members) {
+    if (!member->replica->self().may_vote) others.push_back(member->replica.get());
+    GODWIT_CO_TRY(const auto record,
+                  co_await member->replica->record_of(key, replica::Pending::left_out));
+    versions.join(record.context);
+  }
+  if (options_.topology == Topology::primary_replica) co_return versions;
+  const std::size_t votes = replicas_.members().size() - others.size();
+  std::ranges::copy(replicas_.remote_peers(), std::back_inserter(others));
+  // At most N-W replicas lack an acknowledged write, so query N-W+1. If W is 1, query none: the
+  // write must not wait for other stores, and the later timestamp wins.
+  const std::size_t write_quorum = write_quorum_for(replicas_, options_.mode);
+  const std::size_t max_lacking = replicas_.size() - write_quorum;
+  if (write_quorum == 1 || votes > max_lacking) co_return versions;
+  const QuorumRead read{.key = key,
+                        .order = std::move(others),
+                        .quorum = max_lacking + 1 - votes,
+                        .timeout = options_.health_check_timeout};
+  GODWIT_CO_TRY(const NewestVersion newest, co_await find_newest(context, read));
+  versions.join(newest.context);
+  co_return versions;
+}
+
+/// Tries the write at the store `to`. REQUIRES: the key is locked.
+Task<replica::Written> WritePath::attempt(const Context& context, const Member& to,
+                                          const ClientWrite& write) {
+  const WriteOptions& options = write.options;
+  if (options.expected) GODWIT_CO_CHECK(co_await catch_up(context, to, write.key));
+  if (write.body == nullptr) {
+    co_return co_await to.replica->remove(context, write.key, options.expected, write.replaced);
+  }
+  const transfer::Uploaded* const uploaded = write.body->rest.uploaded;
+  if (uploaded != nullptr && uploaded->store != to.name()) {
+    co_return upload_elsewhere(uploaded->store);
+  }
+  const replica::PutRequest request{.body = *write.body,
+                                    .metadata = options.metadata,
+                                    .expected = options.expected,
+                                    .time = options.time,
+                                    .replaced = write.replaced,
+                                    .is_joined = options.merge};
+  co_return co_await to.replica->put(context, write.key, request);
+}
+
+/// Copies the other members' changes of `key` to `to`, so that `to` can check a condition. Waits
+/// until their in-doubt writes of the key are resolved. REQUIRES: the key is locked exclusively.
+Task<void> WritePath::catch_up(const Context& context, const Member& to, const std::string& key) {
+  std::vector<Member*> others = replicas_.members();
+  std::erase(others, &to);
+  // Query stores with a pending write last: they may only be copying another store's version.
+  std::ranges::stable_partition(others, [&key](const Member* member) {
+    return !member->replica->status().pending.contains(key);
+  });
+  for (const Member* const from : others) {
+    GODWIT_CO_TRY(const bool has_change, co_await is_ahead(*from, to, key));
+    if (!has_change) continue;
+    world_.mark("a store learns what others know before it checks a condition");
+    if (from->is_paused() || to.is_paused()) {
+      const std::string& paused = (from->is_paused() ? *from : to).name();
+      co_return fail(Error(Code::unavailable, paused + " is paused, and the stores differ")
+                         .with_hint("resume the store before a conditional write"));
+    }
+    GODWIT_CO_TRY(const auto entry, co_await from->replica->read_resolved_key(context, key));
+    GODWIT_CO_CHECK(co_await replicas_.follower(to, *from->replica).replicate_now(context, entry));
+  }
+  co_return Result<void>();
+}
+
+/// Waits until as many stores as the mode requires hold the write that `writer` accepted.
+Task<Receipt> WritePath::await_acks(const Context& context, const Member& writer,
+                                    const std::string& key, replica::Written written,
+                                    const WriteOptions& options) {
+  ++counts_.writes_to_primary;
+  const Mode mode = options.mode.value_or(options_.mode);
+  // A leaderless write always needs the group's write quorum, or a read could miss it.
+  const std::size_t min_quorum =
+      options_.topology == Topology::leaderless ? write_quorum_for(replicas_, options_.mode) : 1;
+  std::size_t quorum = std::max(write_quorum_for(replicas_, mode), min_quorum);
+  std::vector<AckCollector::Request> requests;
+  if (quorum > 1 && !writer.is_paused()) {
+    GODWIT_CO_TRY(requests, co_await ack_requests(context, writer, key, mode));
+    // Count again, because a store may have been paused or resumed since the write began.
+    if (mode == Mode::sync) quorum = std::max(1 + requests.size(), min_quorum);
+  }
+  if (quorum == 1 && options.priority == Priority::urgent && !writer.is_paused()) {
+    GODWIT_CO_TRY(auto pushes, co_await ack_requests(context, writer, key, mode));
+    for (auto& request : pushes) tasks_.spawn(push(background_, std::move(request)));
+  }
+  const bool may_degrade = options_.on_insufficient_acks == OnInsufficientAcks::degrade;
+  if (may_degrade) std::erase_if(requests, std::mem_fn(&AckCollector::Request::seems_unreachable));
+  Receipt receipt = receipt_of(writer, std::move(written));
+  const auto acks = std::make_shared<AckCollector>(quorum - 1, std::move(requests));
+  AckCollector::start(acks, tasks_, context.with_cancel(background_.cancel()));
+  const auto waited = co_await acks->wait(context);
+  for (const std::string& store : acks->acknowledged()) {
+    const auto target = std::ranges::find(receipt.targets, store, &TargetAck::target);
+    if (target != receipt.targets.end()) target->ack = Ack::acknowledged;
+  }
+  if (options.receipt != nullptr) *options.receipt = receipt;
+  if (acks->has_quorum()) co_return receipt;
+  std::string message =
+      fmt::format("{} of {} stores have the write", 1 + acks->acknowledged().size(), quorum);
+  events_.emit(
+      {.type = EventType::insufficient_acks, .target = {}, .key = key, .message = message});
+  if (may_degrade) {
+    ++counts_.writes_degraded;
+    co_return receipt;
+  }
+  // With a primary, the error code is the same whether a target failed or was too slow.
+  const Code failure_code = replicas_.roles().has_primary ? Code::timed_out : Code::unavailable;
+  if (!acks->last_error().empty()) message += "; " + acks->last_error();
+  co_return fail(
+      Error(waited ? failure_code : waited.error().code(), "insufficient_acks: " + message)
+          .with(Retry::never)
+          .with(Outcome::applied)
+          .with_hint("the write is kept and will be replicated when the other stores are "
+                     "reachable"));
+}
+
+/// Returns a request for each store that can acknowledge a write of `writer` and counts for `mode`.
+Task<std::vector<AckCollector::Request>> WritePath::ack_requests(const Context& context,
+                                                                 const Member& writer,
+                                                                 const std::string& key,
+                                                                 Mode mode) const {
+  GODWIT_CO_TRY(const catalog::FeedEntry entry, co_await writer.replica->read_key(context, key));
+  std::vector<AckCollector::Request> requests;
+  const auto add = [&](const std::string& store, bool seems_unreachable, auto send) {
+    const TargetRole role = replicas_.role_of(store);
+    if (mode == Mode::semi_sync && role.is_read_replica) return;
+    requests.push_back({store, seems_unreachable, std::move(send), role.sync_timeout});
+  };
+  for (Follower* const follower : replicas_.followers()) {
+    const Member& to = follower->member();
+    if (&follower->peer() != writer.replica.get() || to.is_paused()) continue;
+    add(to.name(), to.health.health() == Health::unhealthy,
+        [follower, entry](const Context& call) { return follower->replicate_now(call, entry); });
+  }
+  for (replica::RemoteReplica* const remote : options_.remote) {
+    if (remote->self().is_paused) continue;
+    add(remote->name(), !remote->trouble().empty(),
+        [remote, from = writer.name(), entry](const Context& call) {
+          return remote->take(call, from, entry);
+        });
+  }
+  co_return requests;
+}
+
+/// Returns the receipt of a write that only `writer` holds so far.
+Receipt WritePath::receipt_of(const Member& writer, replica::Written written) const {
+  Receipt receipt{.version = std::move(written.stamp.version),
+                  .etag = std::move(written.etag),
+                  .superseded = written.is_superseded};
+  const auto add_target = [&receipt](const replica::Peer& peer) {
+    receipt.targets.push_back({peer.name(), peer.self().is_paused ? Ack::excluded : Ack::pending});
+  };
+  for (const Member* const member : replicas_.members()) {
+    if (member != &writer) {
+      add_target(*member->replica);
+    } else if (!replicas_.roles().has_primary) {  // the primary is not listed as a target
+      receipt.targets.push_back({writer.name(), Ack::acknowledged});
+    }
+  }
+  for (const replica::Peer* const remote : options_.remote) add_target(*remote);
+  return receipt;
+}
+
+}  // namespace godwit::group

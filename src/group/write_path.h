@@ -1,0 +1,73 @@
+#pragma once
+
+#include "group/group_interface.h"
+#include "group/key_rw_locks.h"
+#include "group/quorum.h"
+
+namespace godwit::group {
+
+/// Executes a group's writes. A write goes to the store of its region, and is acknowledged when
+/// that store and as many others as the mode requires hold it. In a leaderless group, any store may
+/// accept any write.
+///
+/// A conditional write is checked against the newest version in any store, and excludes other
+/// writes of its key, so exactly one of several concurrent attempts wins. The exclusion covers only
+/// this node, so conditional writes are rejected if other nodes accept writes too.
+/// Thread safety: engine executor only; calls may run concurrently.
+class WritePath {
+ public:
+  /// Replication that outlasts a call runs in `tasks` until `background` is cancelled. All
+  /// arguments must outlive this object.
+  WritePath(ReplicaSet& replicas, Events& events, GroupCounts& counts, TaskGroup& tasks,
+            const Context& background)
+      : replicas_(replicas),
+        events_(events),
+        counts_(counts),
+        tasks_(tasks),
+        background_(background) {}
+
+  // See GroupInterface.
+  [[nodiscard]] Task<Receipt> put(const Context& context, const std::string& key,
+                                  const transfer::Incoming& body, const WriteOptions& options);
+  [[nodiscard]] Task<Receipt> remove(const Context& context, const std::string& key,
+                                     const WriteOptions& options);
+  [[nodiscard]] Task<UploadStore> uploads(const Context& context, const std::string& store);
+
+  /// Writes to the first store in `order` that accepts the write. After a failure,
+  /// `write.replaced` covers any version that this call may have stored.
+  [[nodiscard]] Task<Receipt> write_to(const Context& context, const std::vector<Member*>& order,
+                                       ClientWrite& write);
+  /// Writes the entry `name` of `keeper`'s conflict archive as a new version of its key.
+  /// Errors: as for `put`; not_found; unsupported if another node serves the primary.
+  [[nodiscard]] Task<void> restore_archived(const Context& context, Member& keeper,
+                                            const std::string& name);
+
+ private:
+  [[nodiscard]] Result<std::vector<Member*>> candidates(const WriteOptions& options) const;
+  [[nodiscard]] Task<KeyRwLocks::Held> lock_key(const Context& context, const ClientWrite& write);
+  [[nodiscard]] Task<catalog::Clock> versions_to_replace(const Context& context,
+                                                         const std::string& key) const;
+  [[nodiscard]] Task<replica::Written> attempt(const Context& context, const Member& to,
+                                               const ClientWrite& write);
+  [[nodiscard]] Task<void> catch_up(const Context& context, const Member& to,
+                                    const std::string& key);
+  [[nodiscard]] Task<Receipt> await_acks(const Context& context, const Member& writer,
+                                         const std::string& key, replica::Written written,
+                                         const WriteOptions& options);
+  [[nodiscard]] Task<std::vector<AckCollector::Request>> ack_requests(const Context& context,
+                                                                      const Member& writer,
+                                                                      const std::string& key,
+                                                                      Mode mode) const;
+  [[nodiscard]] Receipt receipt_of(const Member& writer, replica::Written written) const;
+
+  ReplicaSet& replicas_;
+  Events& events_;
+  GroupCounts& counts_;
+  TaskGroup& tasks_;
+  const Context& background_;
+  World& world_ = background_.world();
+  const GroupOptions& options_ = replicas_.options();
+  KeyRwLocks locks_{world_};  ///< exclusive for a conditional write, shared for other writes
+};
+
+}  // namespace godwit::group

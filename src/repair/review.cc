@@ -1,0 +1,244 @@
+#include "repair/review.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "group/ping.h"
+#include "replica/archive.h"
+
+namespace godwit::repair {
+namespace {
+
+using group::Follower;
+using group::Group;
+using group::Member;
+using group::ReplicaSet;
+
+std::string id_of(ReviewKind kind, const std::string& rest) {
+  return fmt::format("{}/{}", to_string(kind), rest);
+}
+
+/// Returns the position after which the page continues within the items of `kind` and `store`, or
+/// nullopt if the query selects none of them.
+std::optional<std::string> resume_point(const ReviewQuery& query, ReviewKind kind,
+                                        const std::string& store) {
+  const std::string prefix = id_of(kind, store.empty() ? "" : store + "/");
+  if (query.kind.value_or(kind) != kind) return std::nullopt;
+  if (query.start_after.starts_with(prefix)) return query.start_after.substr(prefix.size());
+  return query.start_after < prefix ? std::optional<std::string>("") : std::nullopt;
+}
+
+ReviewItem item_of(ReviewKind kind, const Member& member, const catalog::FeedEntry& offer) {
+  const auto* const last = chosen(ConflictPolicy::last_write_wins, offer.record.versions);
+  return {.id = id_of(kind, fmt::format("{}/{}", member.name(), offer.key)),
+          .kind = kind,
+          .key = offer.key,
+          .store = member.name(),
+          .size = offer.stored.size,
+          .written = (last == nullptr ? HybridTime{offer.position} : last->time).wall()};
+}
+
+/// Adds the held deletes or the rejected objects of `member`, which its catalog lists, to `page`.
+Task<void> add_gaps(const Member& member, ReviewKind kind, const ReviewQuery& query,
+                    ReviewPage& page) {
+  const auto after = resume_point(query, kind, member.name());
+  if (!after) co_return Result<void>();
+  const bool is_removal = kind == ReviewKind::removal;
+  const catalog::Gap gap = is_removal ? catalog::Gap::held : catalog::Gap::refused;
+  GODWIT_CO_TRY(const auto rows, co_await member.replica->catalog().gaps(gap, *after, query.most));
+  for (const catalog::Row& row : rows) {
+    const catalog::Entry& entry = row.entry;
+    ReviewItem item = item_of(kind, member, {row.key, entry.record, entry.position, entry.stored});
+    item.reason = is_removal ? "deleted externally from this store after most_removals was reached"
+                             : "the store cannot hold the object: " + entry.stored.refusal;
+    item.since = std::max(row.gap_since, HybridTime{entry.position}).wall();
+    item.tries = is_removal ? 0 : 1;
+    page.items.push_back(std::move(item));
+  }
+  co_return Result<void>();
+}
+
+/// Returns true for an unmanaged object, which is archived with the oldest possible timestamp.
+bool is_unmanaged(const replica::Archived& archived) { return archived.version.time.value <= 1; }
+
+std::string reason_of(const replica::Archived& archived) {
+  if (replica::is_resolved(archived.name)) return "replaced by a restore or a repair";
+  if (is_unmanaged(archived)) return "written externally, then replaced by the group's version";
+  return "superseded by another version";
+}
+
+/// Pings a store before a long operation, because it may have hung since its last health check.
+Task<void> check_reachable(const Context& context, Member& member) {
+  constexpr Duration kTimeout = std::chrono::seconds(2);
+  if (member.health.health() == Health::unhealthy) {
+    co_return fail(Code::unavailable, "the store is unreachable");
+  }
+  co_return co_await ping(context, member, kTimeout);
+}
+
+/// Returns the conflict losers after the name `after`, stopping once `limit` are found.
+Task<std::vector<replica::Archived>> conflicts_of(const Context& context, Member& member,
+                                                  std::string after, std::size_t limit) {
+  GODWIT_CO_CHECK(co_await check_reachable(context, member));
+  std::vector<replica::Archived> found;
+  for (bool is_last = false; !is_last && found.size() < limit;) {
+    GODWIT_CO_TRY(auto batch,
+                  co_await replica::list_archive(context, member.replica->store(), after, limit));
+    is_last = batch.size() < limit;
+    for (replica::Archived& archived : batch) {
+      after = archived.name;
+      GODWIT_CO_TRY(const bool is_rejected,
+                    co_await is_rejected_object(context, member, archived.name));
+      if (!is_rejected) found.push_back(std::move(archived));
+    }
+  }
+  co_return found;
+}
+
+asio::awaitable<void> add_conflicts(const Context& context, Member& member,
+                                    const ReviewQuery& query, ReviewPage& page) {
+  const auto after = resume_point(query, ReviewKind::conflict, "");
+  if (!after) co_return;
+  const auto losers = co_await conflicts_of(context, member, *after, query.most);
+  if (!losers) page.skipped.push_back(member.name());
+  if (!losers) co_return;
+  for (const replica::Archived& archived : *losers) {
+    page.items.push_back(
+        {.id = id_of(ReviewKind::conflict, archived.name),
+         .kind = ReviewKind::conflict,
+         .key = archived.key,
+         .store = member.name(),
+         .region = archived.version.region,
+         .reason = reason_of(archived),
+         .size = archived.size,
+         .written = is_unmanaged(archived) ? archived.kept_since : archived.version.time.wall(),
+         .since = archived.kept_since});
+  }
+}
+
+std::unexpected<Error> not_listed(const std::string& id) {
+  return fail(Error(Code::not_found, fmt::format("'{}' is not awaiting review", id))
+                  .with_hint("`godwit review` lists the open items"));
+}
+
+/// Returns the member's dead letters that are retried automatically.
+std::vector<ReviewItem> dead_letters(World& world, const ReplicaSet& replicas,
+                                     const Member& member) {
+  const auto wall_of = [&world](MonoTime time) {
+    return world.wall_now() + (time - world.mono_now());
+  };
+  std::vector<ReviewItem> items;
+  for (const Follower* const follower : replicas.followers_of(member)) {
+    for (const auto& dead : follower->queue().dead_letters()) {
+      if (!member.dead_letters.contains(dead.offer.key)) continue;
+      ReviewItem item = item_of(ReviewKind::dead_letter, member, dead.offer);
+      item.reason = dead.failure.error.to_string();
+      item.since = wall_of(*dead.failure.dead_since);
+      item.tries = dead.failure.tries;
+      item.next_try = wall_of(std::max(dead.next_try, world.mono_now()));
+      items.push_back(std::move(item));
+    }
+  }
+  return items;
+}
+
+Task<void> retry_dead_letter(const Context& context, const ReplicaSet& replicas, Member& member,
+                             const std::string& key) {
+  const std::vector<Follower*> followers = replicas.followers_of(member);
+  bool has_failed = false;
+  for (Follower* const follower : followers) {
+    if (follower->queue().failure_of(key) == nullptr) continue;
+    has_failed = true;
+    GODWIT_CO_CHECK(co_await follower->retry(context, key));
+  }
+  if (has_failed) co_return Result<void>();
+  co_return co_await member.replica->reconciler().fill_gap(context, key, catalog::Gap::refused);
+}
+
+Task<void> resolve_conflict(const Context& context, Group& stores, const std::string& name,
+                            ReviewAction action) {
+  const std::vector<Member*> members = stores.replicas().members();
+  bool is_resolved = false;
+  for (Member* const member : members) {
+    Result<void> done = co_await check_reachable(context, *member);
+    if (!done) continue;
+    if (action == ReviewAction::restore && !is_resolved) {
+      done = co_await stores.writes().restore_archived(context, *member, name);
+    } else {
+      done = co_await replica::drop_archived(context, member->replica->store(), name);
+    }
+    if (!done && done.error().code() != Code::not_found && !is_resolved) co_return done;
+    is_resolved = is_resolved || done.has_value();
+  }
+  const group::GroupOptions& options = stores.options();
+  for (Member* const member : members) {
+    member->conflicts_as_of.reset();
+    if (options.policy != ConflictPolicy::manual || member->health.health() == Health::unhealthy)
+      continue;
+    co_await refresh_conflicts(context, *member, options.health_check_timeout);
+  }
+  if (!is_resolved) co_return not_listed(id_of(ReviewKind::conflict, name));
+  stores.count_resolved_conflict();
+  co_return Result<void>();
+}
+
+}  // namespace
+
+Task<ReviewPage> review(const Context& context, const Group& stores, const ReviewQuery& query) {
+  std::vector<Member*> members = stores.replicas().members();
+  if (!query.store.empty()) {
+    GODWIT_CO_TRY(Member* const only, stores.replicas().find(query.store));
+    members = {only};
+  }
+  ReviewPage page;
+  for (Member* const member : members) {
+    co_await add_conflicts(context, *member, query, page);
+    GODWIT_CO_CHECK(co_await add_gaps(*member, ReviewKind::dead_letter, query, page));
+    GODWIT_CO_CHECK(co_await add_gaps(*member, ReviewKind::removal, query, page));
+    if (query.kind.value_or(ReviewKind::dead_letter) != ReviewKind::dead_letter) continue;
+    for (ReviewItem& item : dead_letters(context.world(), stores.replicas(), *member)) {
+      if (item.id > query.start_after) page.items.push_back(std::move(item));
+    }
+  }
+  // Remove duplicates: every store that saw a version lose has archived it.
+  std::ranges::stable_sort(page.items, {}, &ReviewItem::id);
+  const auto duplicates = std::ranges::unique(page.items, {}, &ReviewItem::id);
+  page.items.erase(duplicates.begin(), duplicates.end());
+  page.items.resize(std::min(page.items.size(), query.most));
+  co_return page;
+}
+
+Task<void> resolve(const Context& context, Group& stores, const std::string& id,
+                   ReviewAction action) {
+  // An ID is "conflict/ARCHIVE_NAME", or "KIND/STORE/KEY" for the other kinds.
+  const std::size_t first = id.find('/');
+  const std::size_t second = id.find('/', first + 1);
+  const auto kind = parse_review_kind(id.substr(0, first));
+  if (!kind || second == std::string::npos) co_return not_listed(id);
+  const bool is_retried = *kind == ReviewKind::dead_letter;
+  if (is_retried != (action == ReviewAction::retry)) {
+    co_return fail(
+        Error(Code::invalid_argument,
+              fmt::format("'{}' does not apply to a {}", to_string(action), id.substr(0, first)))
+            .with_hint(is_retried ? "use retry" : "use restore or drop"));
+  }
+  if (*kind == ReviewKind::conflict) {
+    const std::string name = id.substr(first + 1);
+    co_return co_await resolve_conflict(context, stores, name, action);
+  }
+  GODWIT_CO_TRY(Member* const member,
+                stores.replicas().find(id.substr(first + 1, second - first - 1)));
+  const std::string key = id.substr(second + 1);
+  replica::Replica& replica = *member->replica;
+  if (is_retried) co_return co_await retry_dead_letter(context, stores.replicas(), *member, key);
+  if (action == ReviewAction::restore) {
+    co_return co_await replica.reconciler().fill_gap(context, key, catalog::Gap::held);
+  }
+  GODWIT_CO_TRY(const catalog::FeedEntry entry, co_await replica.read_key(context, key));
+  if (entry.stored.gap != catalog::Gap::held) co_return not_listed(id);
+  co_return co_await replica.reconciler().accept_removal(context, key);
+}
+
+}  // namespace godwit::repair

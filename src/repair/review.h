@@ -1,0 +1,16 @@
+#pragma once
+
+#include "godwit/review.h"
+#include "group/group.h"
+
+/// The review list: conflicts, dead letters and held deletes that await an operator's decision. See
+/// ReplicatedStore::review and `resolve` for the effects and errors.
+/// Thread safety: engine executor only.
+namespace godwit::repair {
+
+[[nodiscard]] Task<ReviewPage> review(const Context& context, const group::Group& stores,
+                                      const ReviewQuery& query);
+[[nodiscard]] Task<void> resolve(const Context& context, group::Group& stores,
+                                 const std::string& id, ReviewAction action);
+
+}  // namespace godwit::repair

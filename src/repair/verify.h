@@ -1,0 +1,29 @@
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "godwit/verification.h"
+#include "group/group.h"
+
+/// Verify and repair: comparing the objects of a target with those of the primary, and fixing
+/// the differences. See ReplicationManager for the effects, costs and errors.
+/// Thread safety: engine executor only, where `progress` also runs. Calls may run concurrently.
+namespace godwit::repair {
+
+/// Receives one finding. The comparison waits for the call, and an error aborts the comparison.
+using FindingSink = std::function<Task<void>(Finding)>;
+
+/// Compares without repairing. Sets only the `found` field of the report.
+[[nodiscard]] Task<RepairReport> verify(const Context& context, group::Group& stores,
+                                        std::string target, VerifyOptions options,
+                                        const FindingSink& sink);
+[[nodiscard]] Task<RepairReport> repair(const Context& context, group::Group& stores,
+                                        std::string target, RepairOptions options,
+                                        const FindingSink& sink);
+
+/// Checks that objects can be copied to `target` now. Errors: not_found if the target was removed;
+/// precondition_failed if it is paused; unavailable if it is unreachable.
+[[nodiscard]] Result<void> check_accepts_copies(const group::Member& target);
+
+}  // namespace godwit::repair
