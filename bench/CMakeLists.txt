@@ -7,7 +7,7 @@ godwit_add_program(kv_bench SOURCES kv_bench.cc DEPS kv)
 godwit_add_program(postgres_bench SOURCES postgres_bench.cc DEPS postgres)
 godwit_add_program(pg_proxy_bench SOURCES pg_proxy_bench.cc DEPS patroni allocator)
 foreach(name calls_bench group_bench primaries_bench trouble_bench)
-  godwit_add_program(${name} SOURCES ${name}.cc DEPS api relay allocator)
+  godwit_add_program(${name} SOURCES ${name}.cc DEPS library relay allocator)
 endforeach()
 
 find_package(benchmark QUIET)

@@ -9,27 +9,27 @@ foreach(layer ${GODWIT_LAYERS})
     list(APPEND objects $<TARGET_OBJECTS:godwit_${layer}>)
   endif()
 endforeach()
-add_library(godwit_library STATIC ${objects})
-add_library(godwit::godwit ALIAS godwit_library)
-set_target_properties(godwit_library PROPERTIES OUTPUT_NAME godwit EXPORT_NAME godwit
+add_library(godwit_archive STATIC ${objects})
+add_library(godwit::godwit ALIAS godwit_archive)
+set_target_properties(godwit_archive PROPERTIES OUTPUT_NAME godwit EXPORT_NAME godwit
                                                 LINKER_LANGUAGE CXX)
-target_include_directories(godwit_library INTERFACE
+target_include_directories(godwit_archive INTERFACE
   $<BUILD_INTERFACE:${CMAKE_SOURCE_DIR}/include> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
-target_compile_features(godwit_library INTERFACE cxx_std_23)
-target_link_libraries(godwit_library INTERFACE OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH
+target_compile_features(godwit_archive INTERFACE cxx_std_23)
+target_link_libraries(godwit_archive INTERFACE OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH
                                                PkgConfig::ROCKSDB PkgConfig::ZSTD PkgConfig::ZLIB
                                                PkgConfig::LIBPQ PkgConfig::HIREDIS
                                                PkgConfig::FMT Threads::Threads)
 
 # godwit::postgres, the client library for PostgreSQL clusters.
-add_library(godwit_postgres_library STATIC $<TARGET_OBJECTS:godwit_postgres>)
-add_library(godwit::postgres ALIAS godwit_postgres_library)
-set_target_properties(godwit_postgres_library PROPERTIES
+add_library(godwit_postgres_archive STATIC $<TARGET_OBJECTS:godwit_postgres>)
+add_library(godwit::postgres ALIAS godwit_postgres_archive)
+set_target_properties(godwit_postgres_archive PROPERTIES
   OUTPUT_NAME godwit_postgres EXPORT_NAME postgres LINKER_LANGUAGE CXX)
-target_link_libraries(godwit_postgres_library INTERFACE godwit_library PkgConfig::LIBPQ)
+target_link_libraries(godwit_postgres_archive INTERFACE godwit_archive PkgConfig::LIBPQ)
 
 set(package ${CMAKE_INSTALL_LIBDIR}/cmake/godwit)
-install(TARGETS godwit_library godwit_postgres_library EXPORT godwitTargets ARCHIVE
+install(TARGETS godwit_archive godwit_postgres_archive EXPORT godwitTargets ARCHIVE
         DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/include/godwit DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}
         COMPONENT development)

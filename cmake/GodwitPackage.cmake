@@ -12,7 +12,7 @@ else()
 endif()
 # `cmake --install` also installs the library, so building the program must build the library too.
 # The library consists of objects that the program needs anyway.
-add_dependencies(godwit godwit_library godwit_postgres_library)
+add_dependencies(godwit godwit_archive godwit_postgres_archive)
 # The program generates its own manual pages and shell completions.
 set(GENERATED ${CMAKE_BINARY_DIR}/generated)
 add_custom_command(TARGET godwit POST_BUILD

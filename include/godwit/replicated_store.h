@@ -23,10 +23,6 @@
 
 namespace godwit {
 
-namespace api {
-class ObjectCalls;
-}
-
 struct WriteOptions {
   Metadata metadata;
   /// Compare-and-set: the write fails with precondition_failed unless the primary holds the
@@ -363,7 +359,6 @@ class ReplicatedStore {
  private:
   friend class ReplicationManager;
   friend class ReplicationJob;
-  friend class api::ObjectCalls;
   struct Impl;
   explicit ReplicatedStore(std::unique_ptr<Impl> impl);
   std::unique_ptr<Impl> impl_;

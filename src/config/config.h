@@ -150,6 +150,3 @@ struct ListenAt {
 [[nodiscard]] Result<ListenAt> parse_listen(const std::string& text);
 
 }  // namespace godwit::config
-namespace godwit::daemon {
-using namespace config;  // TEMPORARY
-}

@@ -11,7 +11,7 @@ namespace godwit::daemon {
 /// One field of a JSON response.
 struct Property {
   std::string name;  ///< a trailing '?' marks an optional field
-  std::string type;  ///< in the notation of `JsonValue::type` (api/json.h)
+  std::string type;  ///< in the notation of `JsonValue::type` (node/json.h)
   std::string_view help = "";
 };
 
@@ -22,7 +22,7 @@ struct Schema {
 };
 
 /// Returns the schemas of all responses, for the OpenAPI document. Most are derived from the
-/// response's `Shape` (api/json.h). ServiceTest validates every response against them.
+/// response's `Shape` (node/json.h). ServiceTest validates every response against them.
 [[nodiscard]] const std::vector<Schema>& schemas();
 
 /// Converts a `Property::type` to JSON Schema.

@@ -16,14 +16,14 @@ constexpr std::size_t kMaxIdLength = 64;
 /// Returns the client's X-Request-Id if it is safe to log, otherwise a new ID.
 std::string id_of(Service& service, const http::RequestHead& head) {
   const std::string_view given = head.headers.find("X-Request-Id").value_or("");
-  const bool fit = !given.empty() && given.size() <= kMaxIdLength &&
-                   std::ranges::all_of(given, [](unsigned char c) {
-                     return std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.';
-                   });
-  return fit ? std::string(given) : service.new_request_id();
+  const bool is_safe = !given.empty() && given.size() <= kMaxIdLength &&
+                       std::ranges::all_of(given, [](unsigned char c) {
+                         return std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.';
+                       });
+  return is_safe ? std::string(given) : service.new_request_id();
 }
 
-Reply refusal(unsigned status, const Error& error, const std::string& id) {
+Reply error_with_status(unsigned status, const Error& error, const std::string& id) {
   Reply reply = error_reply(error, id);
   reply.status = status;
   return reply;
@@ -32,7 +32,7 @@ Reply refusal(unsigned status, const Error& error, const std::string& id) {
 /// Detects browser attacks on an API without tokens: DNS rebinding (a non-loopback Host) and
 /// cross-origin requests, including those from another port of this machine.
 bool is_foreign_page(const Service& service, const http::RequestHead& head) {
-  const ApiConfig& api = service.config().api;
+  const config::ApiConfig& api = service.config().api;
   if (!api.read_token.empty() || !api.operate_token.empty()) return false;
   const auto host = head.headers.find("Host");
   const auto origin = head.headers.find("Origin");
@@ -41,14 +41,14 @@ bool is_foreign_page(const Service& service, const http::RequestHead& head) {
   return origin && *origin != own + std::string(host.value_or(""));
 }
 
-struct Found {
+struct RouteMatch {
   const Route* route = nullptr;
   std::map<std::string, std::string> path;
   std::string other_methods;  ///< the path's allowed methods, if the request's method is not one
 };
 
-Result<Found> find_route(const std::string& method, const std::string& path) {
-  Found found;
+Result<RouteMatch> find_route(const std::string& method, const std::string& path) {
+  RouteMatch found;
   for (const Route& route : routes()) {
     GODWIT_TRY(auto names, match(route.path, path));
     if (!names) continue;
@@ -62,22 +62,22 @@ Result<Found> find_route(const std::string& method, const std::string& path) {
   return found;
 }
 
-enum class Hook : std::uint8_t { welcome, unknown, refused };
+enum class Hook : std::uint8_t { accepted, unknown, refused };
 
 /// Checks a webhook request against its group's hook secret.
-Hook check_hook(Service& service, const http::RequestHead& head, const Found& found,
+Hook check_hook(Service& service, const http::RequestHead& head, const RouteMatch& found,
                 const std::map<std::string, std::string>& query) {
   if (found.route->access != Access::hook) return Hook::unknown;
   const auto& groups = service.groups().all();
   const auto group = groups.find(found.path.at("group"));
   if (group == groups.end() || group->second.detect.hook_secret.empty()) return Hook::unknown;
   const std::string& secret = group->second.detect.hook_secret;
-  for (const std::string& shown :
+  for (const std::string& candidate :
        candidate_secrets(head.headers.find("Authorization").value_or(""), query)) {
-    if (http::matches_token(shown, secret)) return Hook::welcome;
+    if (http::matches_token(candidate, secret)) return Hook::accepted;
   }
   // Without tokens, the normal access check admits everyone, so enforce the secret here.
-  const ApiConfig& api = service.config().api;
+  const config::ApiConfig& api = service.config().api;
   const bool has_tokens = !api.read_token.empty() || !api.operate_token.empty();
   return has_tokens ? Hook::unknown : Hook::refused;
 }
@@ -86,7 +86,8 @@ Reply no_token(const Route& route, const std::string& id) {
   const bool hook = route.access == Access::hook;
   Error error(Code::permission_denied,
               hook ? "the webhook secret is required" : "a valid token is required");
-  Reply reply = refusal(401, std::move(error).with_hint("Authorization: Bearer TOKEN"), id);
+  Reply reply =
+      error_with_status(401, std::move(error).with_hint("Authorization: Bearer TOKEN"), id);
   reply.headers.set("WWW-Authenticate", hook ? "Basic realm=\"godwit\"" : "Bearer");
   return reply;
 }
@@ -96,17 +97,17 @@ std::optional<Reply> check_access(const Service& service, const http::RequestHea
   if (is_foreign_page(service, head)) {
     Error error(Code::permission_denied,
                 "requests from web pages of other hosts or ports are not allowed");
-    return refusal(403, std::move(error).with_hint("connect to 127.0.0.1, or configure a token"),
-                   id);
+    return error_with_status(
+        403, std::move(error).with_hint("connect to 127.0.0.1, or configure a token"), id);
   }
   if (route.access == Access::open) return std::nullopt;
-  const ApiConfig& api = service.config().api;
+  const config::ApiConfig& api = service.config().api;
   const auto access =
       access_of(head.headers.find("Authorization").value_or(""), api.read_token, api.operate_token);
   if (!access) return no_token(route, id);
   if (*access == Access::operate || route.access == Access::read) return std::nullopt;
-  return refusal(403, Error(Code::permission_denied, "this operation requires the operate token"),
-                 id);
+  return error_with_status(
+      403, Error(Code::permission_denied, "this operation requires the operate token"), id);
 }
 
 /// Health checks, metrics and other open routes must stay available when a client floods the API.
@@ -116,7 +117,7 @@ bool is_never_limited(const Route& route) {
 
 /// Returns the rate-limit key: the role of the caller's token, or else the caller's address.
 std::string caller_of(const Service& service, const http::RequestHead& head) {
-  const ApiConfig& api = service.config().api;
+  const config::ApiConfig& api = service.config().api;
   if (api.read_token.empty() && api.operate_token.empty()) return head.peer;
   const auto access =
       access_of(head.headers.find("Authorization").value_or(""), api.read_token, api.operate_token);
@@ -141,38 +142,38 @@ std::optional<Reply> check_rate(Service& service, const http::RequestHead& head,
                      id);
 }
 
-Task<Reply> work_of(Call& call, const Route& route) {
+Task<Reply> run_handler(Call& call, const Route& route) {
   GODWIT_CO_CHECK(check_query(call.query, route.query));
   if (route.input == Input::json) {
     const auto body = co_await call.exchange.read_body(kMaxJsonBytes);
     if (!body) co_return std::unexpected(body.error());
     GODWIT_CO_TRY(call.body, parse_fields(*body, route.fields));
   }
-  co_return co_await route.work(call);
+  co_return co_await route.handler(call);
 }
 
 asio::awaitable<Reply> reply_to(Service& service, http::Exchange& exchange, const std::string& id) {
   const http::RequestHead& head = exchange.head();
-  auto asked = parse_target(head.target);
-  if (!asked) co_return error_reply(asked.error(), id);
-  auto found = find_route(head.method, asked->path);
+  auto target = parse_target(head.target);
+  if (!target) co_return error_reply(target.error(), id);
+  auto found = find_route(head.method, target->path);
   if (!found) co_return error_reply(found.error(), id);
   if (found->route == nullptr && found->other_methods.empty()) {
-    Error error(Code::not_found, "no API route matches " + asked->path);
+    Error error(Code::not_found, "no API route matches " + target->path);
     co_return error_reply(std::move(error).with_hint("see /api/v1/openapi.json"), id);
   }
   if (found->route == nullptr) {
-    Reply reply = refusal(
+    Reply reply = error_with_status(
         405,
-        Error(Code::invalid_argument, asked->path + " does not support the method " + head.method),
+        Error(Code::invalid_argument, target->path + " does not support the method " + head.method),
         id);
     reply.headers.set("Allow", found->other_methods);
     co_return reply;
   }
-  const Hook hook = check_hook(service, head, *found, asked->query);
+  const Hook hook = check_hook(service, head, *found, target->query);
   if (hook == Hook::refused) co_return no_token(*found->route, id);
   auto denied = check_access(service, head, *found->route, id);
-  if (hook == Hook::welcome) denied.reset();
+  if (hook == Hook::accepted) denied.reset();
   if (auto limited = check_rate(service, head, *found->route, denied, id)) {
     co_return *std::move(limited);
   }
@@ -182,8 +183,8 @@ asio::awaitable<Reply> reply_to(Service& service, http::Exchange& exchange, cons
             .exchange = exchange,
             .id = id,
             .path = std::move(found->path),
-            .query = std::move(asked->query)};
-  Result<Reply> reply = co_await work_of(call, *found->route);
+            .query = std::move(target->query)};
+  Result<Reply> reply = co_await run_handler(call, *found->route);
   if (reply) co_return *std::move(reply);
   Reply failed = error_reply(reply.error(), id);
   // A non-retryable limit means that the body is too large, so return 413 instead of 429.
@@ -202,9 +203,9 @@ struct RequestOutcome {
 };
 
 /// Open-ended streams never count as slow.
-bool is_slow(const Service& service, const RequestOutcome& answered) {
-  const Duration most = service.config().log.slow;
-  return most > Duration::zero() && answered.took > most && !answered.reply.follows;
+bool is_slow(const Service& service, const RequestOutcome& outcome) {
+  const Duration threshold = service.config().log.slow;
+  return threshold > Duration::zero() && outcome.took > threshold && !outcome.reply.follows;
 }
 
 /// Returns the message of an error response, or "". A failed job's `error` string does not count.
@@ -214,19 +215,19 @@ std::string error_of(const Reply& reply) {
   return error != reply.body.end() && error->is_object() ? error->value("message", "") : "";
 }
 
-void log_request(Service& service, const RequestOutcome& answered) {
-  const Reply& reply = answered.reply;
+void log_request(Service& service, const RequestOutcome& outcome) {
+  const Reply& reply = outcome.reply;
   const std::string error = error_of(reply);
   // A 503 without an error body, such as "not ready", is not a failure.
   const bool failed = reply.status >= 500 && !error.empty();
-  const bool slow = is_slow(service, answered);
+  const bool slow = is_slow(service, outcome);
   const LogLevel level = failed || slow ? LogLevel::warning : LogLevel::debug;
   if (!service.log().wants(level)) return;
-  const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(answered.took).count();
-  const std::array fields{LogField{"request_id", answered.id},
-                          LogField{"peer", answered.head.peer},
-                          LogField{"method", answered.head.method},
-                          LogField{"target", without_secret(answered.head.target)},
+  const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(outcome.took).count();
+  const std::array fields{LogField{"request_id", outcome.id},
+                          LogField{"peer", outcome.head.peer},
+                          LogField{"method", outcome.head.method},
+                          LogField{"target", without_secret(outcome.head.target)},
                           LogField{"status", reply.status},
                           LogField{"ms", ms},
                           LogField{"error", error}};
@@ -286,13 +287,13 @@ asio::awaitable<void> serve(Service& service, http::Exchange& exchange) {
 
 const std::vector<Route>& routes() {
   static const std::vector<Route> all = [] {
-    std::vector<Route> made;
-    for (auto&& some : {system_routes(), group_routes(), target_routes(), review_routes(),
-                        version_routes(), object_routes(), job_routes(), doctor_routes(),
-                        dashboard_routes(), hook_routes(), postgres_routes()}) {
-      made.insert(made.end(), some.begin(), some.end());
+    std::vector<Route> routes;
+    for (auto&& subject : {system_routes(), group_routes(), target_routes(), review_routes(),
+                           version_routes(), object_routes(), job_routes(), doctor_routes(),
+                           dashboard_routes(), hook_routes(), postgres_routes()}) {
+      routes.insert(routes.end(), subject.begin(), subject.end());
     }
-    return made;
+    return routes;
   }();
   return all;
 }

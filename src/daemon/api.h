@@ -60,17 +60,17 @@ enum class Input : std::uint8_t {
   bytes  ///< read by the handler
 };
 
-using Work = Task<Reply> (*)(Call&);
+using Handler = Task<Reply> (*)(Call&);
 
 /// One API operation. Drives dispatch, validation and the OpenAPI document.
 struct Route {
   std::string method;
   std::string path;  ///< "/api/v1/groups/{group}"; "{key...}" matches the rest of the path
   Access access = Access::read;
-  Work work = nullptr;
+  Handler handler = nullptr;
   std::string summary;
-  std::string answer;  ///< `Property::type` (answers.h) or media type; "" for no body
-  unsigned error_status_with_body = 0;  ///< error status whose body also has the type `answer`
+  std::string response;  ///< `Property::type` (answers.h) or media type; "" for no body
+  unsigned error_status_with_body = 0;  ///< error status whose body also has the type `response`
   std::vector<Argument> query;
   Input input = Input::nothing;
   std::vector<Argument> fields;

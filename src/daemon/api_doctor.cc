@@ -4,6 +4,7 @@
 #include "daemon/doctor.h"
 #include "daemon/request.h"
 #include "daemon/service.h"
+#include "node/admin.h"
 
 namespace godwit::daemon {
 namespace {
@@ -11,26 +12,28 @@ namespace {
 enum class Probing : std::uint8_t { no, yes };
 
 NodeFacts node_facts(Service& service) {
-  const ApiConfig& api = service.config().api;
-  const auto at = parse_listen(api.listen);
+  const config::ApiConfig& api = service.config().api;
+  const auto at = config::parse_listen(api.listen);
   const MonoTime now = service.world().mono_now();
   NodeFacts node{.now = service.world().wall_now(),
                  .reachable = at && !at->is_loopback(),
                  .has_tokens = !api.read_token.empty() || !api.operate_token.empty(),
                  .has_tls = !api.certificate_file.empty(),
-                 .up = now - service.began()};
-  if (const auto scraped = service.scraped()) node.since_scrape = now - *scraped;
+                 .up = now - service.started_at()};
+  if (const auto scraped = service.last_scrape()) node.since_scrape = now - *scraped;
   return node;
 }
 
-/// Collects a group's facts. Blocks.
-Result<void> fill(const ServedGroup& group, Probing probing, GroupFacts& facts) {
-  GODWIT_TRY(facts.status, group.store->status());
+Task<GroupFacts> group_facts(const ServedGroup& group, Probing probing) {
+  GroupFacts facts{
+      .config = *group.config, .detects = group.detect.any(), .open = group.host != nullptr};
+  if (!facts.open) co_return facts;
+  GODWIT_CO_TRY(facts.status, co_await group.host->status());
   facts.last_scan_error = group.last_scan_error();
   facts.last_drill = group.drills->last();
-  if (probing == Probing::no) return {};
-  GODWIT_TRY(facts.probes, group.store->probe());
-  return {};
+  if (probing == Probing::no) co_return facts;
+  GODWIT_CO_TRY(facts.probes, co_await group.host->call(node::probe));
+  co_return facts;
 }
 
 std::vector<ClusterFacts> clusters_named(PostgresClusters& clusters, const std::string& only) {
@@ -45,46 +48,28 @@ std::vector<ClusterFacts> clusters_named(PostgresClusters& clusters, const std::
   return all;
 }
 
-/// A snapshot of a group, taken when the request arrived.
-struct GroupSnapshot {
-  const ServedGroup* group;
-  std::shared_ptr<const ReplicationConfig> config;
-  bool is_open;
-};
-
-Task<Reply> answer(Call& call, Probing probing) {
+Task<Reply> diagnosis_reply(Call& call, Probing probing) {
   Service& service = call.service;
   const std::string only = call.argument("group");
   std::vector<ClusterFacts> clusters = clusters_named(service.postgres(), only);
   if (!only.empty() && clusters.empty()) GODWIT_CO_CHECK(service.groups().find(only));
-  std::vector<GroupSnapshot> patients;
-  for (const auto& [name, group] : service.groups().all()) {
-    if (only.empty() || only == name) patients.push_back({&group, group.config, !!group.store});
-  }
-  auto gather = [&world = service.world(), data_dir = service.config().node.data_dir, patients,
-                 probing, node = node_facts(service),
-                 clusters = std::move(clusters)]() mutable -> Result<Json> {
-    Facts facts{.node = node, .groups = {}, .clusters = std::move(clusters)};
-    if (const auto space = world.disk().space(data_dir)) facts.node.space = *space;
-    for (const GroupSnapshot& patient : patients) {
-      GroupFacts& each =
-          facts.groups.emplace_back(GroupFacts{.config = *patient.config,
-                                               .detects = patient.group->detect.any(),
-                                               .open = patient.is_open});
-      if (each.open) GODWIT_CHECK(fill(*patient.group, probing, each));
-    }
-    return shape(examine(facts));
+  Facts facts{.node = node_facts(service), .groups = {}, .clusters = std::move(clusters)};
+  auto measure = [&disk = service.world().disk(), data_dir = service.config().node.data_dir] {
+    return disk.space(data_dir);
   };
-  Reply reply;
-  auto found = co_await service.calls().slow(std::move(gather));
-  if (!found) co_return std::unexpected(std::move(found).error());
-  reply.body = *std::move(found);
+  if (const auto space = co_await run_blocking(service.world(), std::move(measure)))
+    facts.node.space = *space;
+  for (const auto& [name, group] : service.groups().all()) {
+    if (!only.empty() && only != name) continue;
+    GODWIT_CO_TRY(facts.groups.emplace_back(), co_await group_facts(group, probing));
+  }
+  Reply reply{.body = shape(examine(facts))};
   reply.body["probed"] = probing == Probing::yes;
   co_return reply;
 }
 
-Task<Reply> diagnose(Call& call) { co_return co_await answer(call, Probing::no); }
-Task<Reply> diagnose_and_probe(Call& call) { co_return co_await answer(call, Probing::yes); }
+Task<Reply> diagnose(Call& call) { return diagnosis_reply(call, Probing::no); }
+Task<Reply> diagnose_and_probe(Call& call) { return diagnosis_reply(call, Probing::yes); }
 
 }  // namespace
 
@@ -92,16 +77,16 @@ std::vector<Route> doctor_routes() {
   const std::vector<Argument> query = {{.name = "group", .help = "check only this group"}};
   return {{.method = "GET",
            .path = "/api/v1/doctor",
-           .work = diagnose,
+           .handler = diagnose,
            .summary = "Checks the configuration and current state; most severe findings first",
-           .answer = "Diagnosis",
+           .response = "Diagnosis",
            .query = query},
           {.method = "POST",
            .path = "/api/v1/doctor",
            .access = Access::operate,
-           .work = diagnose_and_probe,
+           .handler = diagnose_and_probe,
            .summary = "Runs the checks and probes each store with a small object under .godwit/",
-           .answer = "Diagnosis",
+           .response = "Diagnosis",
            .query = query}};
 }
 

@@ -1,3 +1,5 @@
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -6,28 +8,21 @@
 #include "daemon/service.h"
 #include "daemon/shapes.h"
 #include "godwit/replication_manager.h"
+#include "node/admin.h"
 
 namespace godwit::daemon {
 namespace {
 
-/// Runs the blocking call `ask` on the group named in the path and returns its result as JSON.
+/// Runs `work` on the group named in the path and returns its result as JSON.
 template <class F>
-Task<Reply> json_reply(Call& call, F ask) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
-  auto work = [store = group->store.get(), ask] { return ask(*store); };
-  auto result = co_await call.service.calls().quick(std::move(work));
-  if (!result) co_return std::unexpected(std::move(result).error());
-  Reply reply;
-  reply.body = shape_of(*result).json();
-  co_return reply;
+Task<Reply> json_reply(Call& call, F work) {
+  GODWIT_CO_TRY(const auto result, co_await call_group(call, std::move(work)));
+  co_return Reply{.body = shape_of(result).json()};
 }
 
-Task<Json> json_of(Call& call, const ServedGroup& group) {
-  auto ask = [&group, config = group.config]() -> Result<Json> {
-    GODWIT_TRY(const GroupStatus status, group.store->status());
-    return shape_of(status, *config, group.last_scan_error(), group.drills->last()).json();
-  };
-  co_return co_await call.service.calls().quick(std::move(ask));
+Task<Json> json_of(const ServedGroup& group) {
+  GODWIT_CO_TRY(const GroupStatus status, co_await group.host->status());
+  co_return shape_of(status, *group.config, group.last_scan_error(), group.drills->last()).json();
 }
 
 Task<Reply> list_groups(Call& call) {
@@ -35,8 +30,8 @@ Task<Reply> list_groups(Call& call) {
   reply.body["groups"] = Json::array();
   for (const auto& [name, group] : call.service.groups().all()) {
     Json json = shape_of_closed(name, group.failure).json();
-    if (group.store) {
-      GODWIT_CO_TRY(json, co_await json_of(call, group));
+    if (group.host) {
+      GODWIT_CO_TRY(json, co_await json_of(group));
     }
     reply.body["groups"].push_back(std::move(json));
   }
@@ -44,43 +39,43 @@ Task<Reply> list_groups(Call& call) {
 }
 
 Task<Reply> group_status(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   Reply reply;
-  GODWIT_CO_TRY(reply.body, co_await json_of(call, *group));
+  GODWIT_CO_TRY(reply.body, co_await json_of(*group));
   co_return reply;
 }
 
 Task<Reply> group_history(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   World& world = call.service.world();
-  Reply reply;
-  reply.body =
-      group->history.tell(count_argument(call, "after", 0), world.wall_now(), world.mono_now());
-  co_return reply;
+  co_return Reply{.body = group->history.to_json(count_argument(call, "after", 0), world.wall_now(),
+                                                 world.mono_now())};
 }
 
 Task<Reply> group_metrics(Call& call) {
-  co_return co_await json_reply(call, [](ReplicatedStore& store) { return store.metrics(); });
+  return json_reply(call, [](node::Session& session) { return session.group().metrics(); });
 }
 
 Task<Reply> group_replication(Call& call) {
-  co_return co_await json_reply(
-      call, [](ReplicatedStore& store) { return ReplicationManager(store).status(); });
+  auto reply = co_await json_reply(call, [](node::Session& session) {
+    return make_replication_status(session.status(), session.group().metrics());
+  });
+  const bool is_closed = !reply && reply.error().code() == Code::precondition_failed;
+  co_return is_closed ? Reply{.body = shape_of(ReplicationStatus()).json()} : std::move(reply);
 }
 
 Task<Reply> group_kpis(Call& call) {
-  co_return co_await json_reply(
-      call, [](ReplicatedStore& store) { return ReplicationManager(store).kpis(); });
+  return json_reply(call, [](node::Session& session) {
+    return make_kpis(session.status(), session.group().metrics(), {});
+  });
 }
 
 Task<Reply> group_events(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   std::vector<Json> all = group->record->all();
   if (call.argument("writes") != "false") {
-    auto work = [store = group->store.get()] { return store->events(); };
-    const auto events = co_await call.service.calls().quick(std::move(work));
-    if (!events) co_return std::unexpected(events.error());
-    for (const Event& event : *events) {
+    GODWIT_CO_TRY(const std::vector<Event> events, co_await group->host->recent_events());
+    for (const Event& event : events) {
       if (event.type == EventType::write_replicated) all.push_back(shape_of(event).json());
     }
     std::ranges::sort(all, {},
@@ -107,18 +102,14 @@ Result<MoveOptions> move_options(const Call& call, MoveKind kind) {
 }
 
 Task<Reply> move(Call& call, MoveOptions options) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   if (!options.dry_run) {
     const std::array fields{LogField{"to", options.to}, LogField{"request_id", call.id}};
     call.service.log().line(LogLevel::warning, "primary change requested", group->config->name,
                             fields);
   }
-  auto work = [store = group->store.get(), options] { return store->move_primary(options); };
-  const auto report = co_await call.service.calls().slow(std::move(work));
-  if (!report) co_return std::unexpected(report.error());
-  Reply reply;
-  reply.body = shape_of(*report, options).json();
-  co_return reply;
+  GODWIT_CO_TRY(const MoveReport report, co_await group->host->call(node::move_primary, options));
+  co_return Reply{.body = shape_of(report, options).json()};
 }
 
 Task<Reply> failover(Call& call) {
@@ -131,32 +122,24 @@ Task<Reply> switchover(Call& call) {
   co_return co_await move(call, std::move(options));
 }
 
-/// Pauses or resumes automatic failover. See `ReplicatedStore::pause_failover`.
-Task<Reply> set_failover(Call& call, Result<void> (ReplicatedStore::*set)()) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
-  auto work = [store = group->store.get(), set] { return (store->*set)(); };
-  GODWIT_CO_CHECK(co_await call.service.calls().slow(std::move(work)));
-  Reply reply{.status = 204};
-  co_return reply;
-}
-
 Task<Reply> pause_failover(Call& call) {
-  co_return co_await set_failover(call, &ReplicatedStore::pause_failover);
+  GODWIT_CO_CHECK(co_await call_group(call, node::pause_failover));
+  co_return Reply{.status = 204};
 }
 
 Task<Reply> resume_failover(Call& call) {
-  co_return co_await set_failover(call, &ReplicatedStore::resume_failover);
+  GODWIT_CO_CHECK(co_await call_group(call, node::resume_failover));
+  co_return Reply{.status = 204};
 }
 
 /// Health check for load balancers, which read only the status code.
 Task<Reply> store_role(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
-  auto ask = [store = group->store.get()] { return store->status(); };
-  const auto status = co_await call.service.calls().quick(std::move(ask));
-  if (!status) co_return std::unexpected(status.error());
-  const std::string role = role_of(*status, call.path["target"]);
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  GODWIT_CO_TRY(const GroupStatus status, co_await group->host->status());
+  const std::string role = role_of(status, call.path["target"]);
   if (role.empty()) {
-    co_return fail(Code::not_found, "the group has no store '" + call.path["target"] + "'");
+    co_return fail(Code::not_found,
+                   fmt::format("the group has no store '{}'", call.path["target"]));
   }
   Reply reply{.status = role == "primary" ? 200U : 503U};
   reply.body = {{"role", role}};
@@ -165,24 +148,20 @@ Task<Reply> store_role(Call& call) {
 
 /// Switches over to the configured primary.
 Task<Reply> failback(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(MoveOptions options, move_options(call, MoveKind::switchover));
   options.to = group->config->primary.name;
   co_return co_await move(call, std::move(options));
 }
 
 Task<Reply> replicate(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
-  GODWIT_CO_TRY(const Priority rank, word_field(call, "priority", Priority::normal));
-  auto work = [store = group->store.get(), key = field(call, "key"), rank]() -> Result<JobStatus> {
-    GODWIT_TRY(const ReplicationJob job, ReplicationManager(*store).replicate(key, rank));
-    return job.status();
-  };
-  const auto status = co_await call.service.calls().slow(std::move(work));
-  if (!status) co_return std::unexpected(status.error());
-  Reply reply{.status = 202};
-  reply.body = shape_of(*status).json();
-  co_return reply;
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  GODWIT_CO_TRY(const Priority priority, word_field(call, "priority", Priority::normal));
+  GODWIT_CO_TRY(const std::uint64_t job,
+                co_await group->host->call(node::replicate, field(call, "key"), priority));
+  const auto job_status = [job](node::Session& session) { return session.jobs().status(job); };
+  GODWIT_CO_TRY(const JobStatus status, co_await group->host->call(job_status));
+  co_return Reply{.status = 202, .body = shape_of(status).json()};
 }
 
 std::vector<Argument> move_fields(const char* to) {
@@ -195,13 +174,13 @@ std::vector<Argument> move_fields(const char* to) {
   return fields;
 }
 
-Route move_route(std::string path, Work work, std::string summary, const char* to) {
+Route move_route(std::string path, Handler handler, std::string summary, const char* to) {
   return {.method = "POST",
           .path = std::move(path),
           .access = Access::operate,
-          .work = work,
+          .handler = handler,
           .summary = std::move(summary),
-          .answer = "Moved",
+          .response = "Moved",
           .input = Input::json,
           .fields = move_fields(to)};
 }
@@ -217,19 +196,19 @@ std::vector<Route> primary_routes(const std::string& base) {
       {.method = "POST",
        .path = base + "/failover/pause",
        .access = Access::operate,
-       .work = pause_failover,
+       .handler = pause_failover,
        .summary = "Pauses automatic failover"},
       {.method = "POST",
        .path = base + "/failover/resume",
        .access = Access::operate,
-       .work = resume_failover,
+       .handler = resume_failover,
        .summary = "Resumes automatic failover, if enabled in the config"},
       {.method = "GET",
        .path = "/primary/{group}/{target}",
        .access = Access::open,
-       .work = store_role,
+       .handler = store_role,
        .summary = "Returns 200 if the store accepts writes, otherwise 503; for load balancers",
-       .answer = "StoreRole",
+       .response = "StoreRole",
        .error_status_with_body = 503}};
 }
 
@@ -247,47 +226,47 @@ std::vector<Route> group_routes() {
   std::vector<Route> routes = {
       {.method = "GET",
        .path = "/api/v1/groups",
-       .work = list_groups,
+       .handler = list_groups,
        .summary = "Lists all groups with their status",
-       .answer = "Groups"},
+       .response = "Groups"},
       {.method = "GET",
        .path = base,
-       .work = group_status,
+       .handler = group_status,
        .summary = "Returns the status of a group",
-       .answer = "Group"},
+       .response = "Group"},
       {.method = "GET",
        .path = base + "/metrics",
-       .work = group_metrics,
+       .handler = group_metrics,
        .summary = "Returns the counters of a group since it was opened",
-       .answer = "Metrics"},
+       .response = "Metrics"},
       {.method = "GET",
        .path = base + "/replication",
-       .work = group_replication,
+       .handler = group_replication,
        .summary = "Returns the queue, workers and lag of all targets combined",
-       .answer = "Replication"},
+       .response = "Replication"},
       {.method = "GET",
        .path = base + "/kpis",
-       .work = group_kpis,
+       .handler = group_kpis,
        .summary = "Returns lag, success rate, queue length and throughput, with their limits",
-       .answer = "Kpis"},
+       .response = "Kpis"},
       {.method = "GET",
        .path = base + "/history",
-       .work = group_history,
+       .handler = group_history,
        .summary = "Returns lag, queue and throughput per target for the last hour (5 s samples)",
-       .answer = "History",
+       .response = "History",
        .query = {after}},
       {.method = "GET",
        .path = base + "/events",
-       .work = group_events,
+       .handler = group_events,
        .summary = "Lists recent events",
-       .answer = "Events",
+       .response = "Events",
        .query = {after, writes}},
       {.method = "POST",
        .path = base + "/replicate",
        .access = Access::operate,
-       .work = replicate,
+       .handler = replicate,
        .summary = "Replicates an object from the primary to all targets, including external writes",
-       .answer = "Requested",
+       .response = "Requested",
        .input = Input::json,
        .fields = {key, priority}}};
   std::ranges::move(primary_routes(base), std::back_inserter(routes));

@@ -1,3 +1,5 @@
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "daemon/api.h"
@@ -17,7 +19,7 @@ Json ignored_event(const S3Event& event, const std::string& why) {
 }
 
 /// Converts a bucket key to a store key. Returns nullopt if it is outside the store's prefix.
-std::optional<std::string> within(const StoreSpec& store, const std::string& key) {
+std::optional<std::string> key_in_store(const StoreSpec& store, const std::string& key) {
   if (!key.starts_with(store.prefix) || key.size() == store.prefix.size()) return std::nullopt;
   return key.substr(store.prefix.size());
 }
@@ -33,13 +35,14 @@ struct Holder {
   std::string key;
 };
 
-std::vector<Holder> holders_of(const DetectConfig& detect, const S3Event& event, bool& known) {
+std::vector<Holder> holders_of(const config::DetectConfig& detect, const S3Event& event,
+                               bool& has_bucket) {
   std::vector<Holder> holders;
   for (const auto& [name, store] : detect.places) {
     if (store.scheme != "s3" || store.name != event.bucket) continue;
-    known = true;
+    has_bucket = true;
     for (const std::string& key : event.keys) {
-      if (auto inner = within(store, key)) holders.push_back({name, *std::move(inner)});
+      if (auto inner = key_in_store(store, key)) holders.push_back({name, *std::move(inner)});
     }
   }
   return holders;
@@ -53,32 +56,32 @@ Change change_of(const S3Event& event, const std::string& key) {
 }
 
 /// Classifies `event` as a change or as ignored. `primary` is empty if all stores accept writes.
-Result<void> sort(const DetectConfig& detect, const std::string& primary, const S3Event& event,
-                  ClassifiedEvents& sorted) {
-  bool known = false;
-  const auto holders = holders_of(detect, event, known);
-  if (!known) {
+Result<void> classify(const config::DetectConfig& detect, const std::string& primary,
+                      const S3Event& event, ClassifiedEvents& classified) {
+  bool has_bucket = false;
+  const auto holders = holders_of(detect, event, has_bucket);
+  if (!has_bucket) {
     return fail(Error(Code::invalid_argument,
-                      "no store of this group is in the bucket '" + event.bucket + "'")
+                      fmt::format("no store of this group is in the bucket '{}'", event.bucket))
                     .with_hint("send the bucket's events to the group that uses the bucket"));
   }
   if (!event.changes) {
-    sorted.ignored.push_back(ignored_event(event, "the event changes no object"));
+    classified.ignored.push_back(ignored_event(event, "the event changes no object"));
     return {};
   }
   std::string why = "the key is outside the prefix of every store";
-  bool taken = false;
+  bool is_queued = false;
   for (const Holder& holder : holders) {
     if (holder.key.starts_with(".godwit/")) {
       why = "the object is internal to godwit";
     } else if (!primary.empty() && holder.name != primary) {
-      why = "'" + holder.name + "' is a target: external changes to targets are ignored";
+      why = fmt::format("'{}' is a target: external changes to targets are ignored", holder.name);
     } else {
-      sorted.changes.push_back(change_of(event, holder.key));
-      taken = true;
+      classified.changes.push_back(change_of(event, holder.key));
+      is_queued = true;
     }
   }
-  if (!taken) sorted.ignored.push_back(ignored_event(event, why));
+  if (!is_queued) classified.ignored.push_back(ignored_event(event, why));
   return {};
 }
 
@@ -101,27 +104,23 @@ Reply subscription(Call& call, const S3Notification& notification) {
 }
 
 Task<Reply> s3_hook(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
-  if (!group->changes || !group->detect.webhook) {
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  if (!group->detector || !group->detect.webhook) {
     co_return fail(Error(Code::precondition_failed, "webhooks are not enabled for this group")
                        .with_hint("add detect_changes = \"webhook\" to the group"));
   }
   GODWIT_CO_TRY(const std::string body, co_await call.exchange.read_body(kMaxNotificationBytes));
   GODWIT_CO_TRY(const S3Notification notification, parse_s3_notification(body));
   if (notification.kind == S3Message::subscription) co_return subscription(call, notification);
-  auto ask = [store = group->store.get()] { return store->status(); };
-  const auto status = co_await call.service.calls().quick(std::move(ask));
-  if (!status) co_return std::unexpected(status.error());
-  ClassifiedEvents sorted;
+  GODWIT_CO_TRY(const GroupStatus status, co_await group->host->status());
+  ClassifiedEvents classified;
   // Queue all events or none, because a sender resends the whole message after an error.
   for (const S3Event& event : notification.events) {
-    GODWIT_CO_CHECK(sort(group->detect, status->primary, event, sorted));
+    GODWIT_CO_CHECK(classify(group->detect, status.primary, event, classified));
   }
-  const std::size_t queued = sorted.changes.size();
-  GODWIT_CO_CHECK(group->changes->offer(std::move(sorted.changes)));
-  Reply reply;
-  reply.body = {{"queued", queued}, {"ignored", std::move(sorted.ignored)}};
-  co_return reply;
+  const std::size_t queued = classified.changes.size();
+  GODWIT_CO_CHECK(group->detector->offer(std::move(classified.changes)));
+  co_return Reply{.body = {{"queued", queued}, {"ignored", std::move(classified.ignored)}}};
 }
 
 }  // namespace
@@ -130,9 +129,9 @@ std::vector<Route> hook_routes() {
   return {{.method = "POST",
            .path = "/api/v1/groups/{group}/hooks/s3",
            .access = Access::hook,
-           .work = s3_hook,
+           .handler = s3_hook,
            .summary = "Receives S3 event notifications (AWS, SNS, MinIO, Ceph RGW) for the group",
-           .answer = "Heard",
+           .response = "Heard",
            .query = {{.name = "secret",
                       .help = "the group's hook_secret, for senders that cannot set a header"}},
            .input = Input::bytes}};

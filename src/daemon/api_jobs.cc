@@ -1,7 +1,9 @@
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
+#include "base/integer.h"
 #include "base/suggest.h"
 #include "daemon/api.h"
 #include "daemon/service.h"
@@ -10,56 +12,52 @@
 namespace godwit::daemon {
 namespace {
 
-Result<JobRequest> order_of(const Call& call) {
-  JobRequest order{.target = field(call, "target"), .prefix = field(call, "prefix")};
-  GODWIT_TRY(order.kind, word_field(call, "kind", JobKind::verify));
-  GODWIT_TRY(order.level, word_field(call, "level", VerifyLevel::checksum));
-  GODWIT_TRY(order.extra, word_field(call, "extra", Extra::keep));
+Result<JobRequest> job_request_of(const Call& call) {
+  JobRequest request{.target = field(call, "target"), .prefix = field(call, "prefix")};
+  GODWIT_TRY(request.kind, word_field(call, "kind", JobKind::verify));
+  GODWIT_TRY(request.level, word_field(call, "level", VerifyLevel::checksum));
+  GODWIT_TRY(request.extra, word_field(call, "extra", Extra::keep));
   if (call.body.contains("max_delete")) {
-    order.max_delete = call.body["max_delete"].get<std::uint64_t>();
+    request.max_delete = call.body["max_delete"].get<std::uint64_t>();
   }
   GODWIT_TRY(const auto timeout, duration_argument("timeout", field(call, "timeout")));
-  const bool is_drill = order.kind == JobKind::drill;
-  order.timeout = timeout.value_or(is_drill ? DrillOptions().patience : order.timeout);
-  const bool compares = order.kind == JobKind::verify || order.kind == JobKind::repair;
-  if (compares && order.target.empty()) {
+  const bool is_drill = request.kind == JobKind::drill;
+  request.timeout = timeout.value_or(is_drill ? DrillOptions().timeout : request.timeout);
+  const bool compares = request.kind == JobKind::verify || request.kind == JobKind::repair;
+  if (compares && request.target.empty()) {
     return fail(Code::invalid_argument, "'target' is missing");
   }
-  if (!compares && !order.prefix.empty()) {
+  if (!compares && !request.prefix.empty()) {
     return fail(Code::invalid_argument, "'prefix' applies only to verify and repair");
   }
-  if (is_drill && !order.target.empty()) {
+  if (is_drill && !request.target.empty()) {
     return fail(Code::invalid_argument,
                 "'target' does not apply to a drill, which tests all stores");
   }
-  return order;
+  return request;
 }
 
 /// Rejects an unknown target immediately, instead of starting a job that will fail.
-Task<void> check_target(Call& call, const ServedGroup& group, const std::string& target) {
+Task<void> check_target(const ServedGroup& group, const std::string& target) {
   if (target.empty()) co_return Result<void>();
-  auto ask = [store = group.store.get(), target]() -> Result<void> {
-    GODWIT_TRY(const GroupStatus status, store->status());
-    std::vector<std::string> names;
-    for (const TargetStatus& each : status.targets) names.push_back(each.name);
-    if (std::ranges::find(names, target) != names.end()) return {};
-    return fail(Error(Code::not_found, "there is no target '" + target + "'")
-                    .with_hint(target == status.primary ? "that store is the primary"
-                                                        : suggest(target, names)));
-  };
-  GODWIT_CO_CHECK(co_await call.service.calls().quick(std::move(ask)));
-  co_return Result<void>();
+  GODWIT_CO_TRY(const GroupStatus status, co_await group.host->status());
+  std::vector<std::string> names;
+  for (const TargetStatus& other : status.targets) names.push_back(other.name);
+  if (std::ranges::find(names, target) != names.end()) co_return Result<void>();
+  co_return fail(Error(Code::not_found, fmt::format("there is no target '{}'", target))
+                     .with_hint(target == status.primary ? "that store is the primary"
+                                                         : suggest(target, names)));
 }
 
 Task<Reply> start_job(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
-  GODWIT_CO_TRY(JobRequest order, order_of(call));
-  GODWIT_CO_CHECK(co_await check_target(call, *group, order.target));
-  order.group = group->config->name;
-  GODWIT_CO_TRY(const std::uint64_t number, call.service.jobs().start(*group, order));
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  GODWIT_CO_TRY(JobRequest request, job_request_of(call));
+  GODWIT_CO_CHECK(co_await check_target(*group, request.target));
+  request.group = group->config->name;
+  GODWIT_CO_TRY(const std::uint64_t number, call.service.jobs().start(*group, request));
   Reply reply{.status = 202};
   GODWIT_CO_TRY(reply.body, call.service.jobs().find(number));
-  reply.headers.set("Location", "/api/v1/jobs/" + std::to_string(number));
+  reply.headers.set("Location", fmt::format("/api/v1/jobs/{}", number));
   co_return reply;
 }
 
@@ -71,10 +69,8 @@ Task<Reply> list_jobs(Call& call) {
 
 Result<std::uint64_t> number_of(const Call& call) {
   const std::string text = call.path.at("job");
-  std::uint64_t number = 0;
-  const auto read = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (read.ec == std::errc() && read.ptr == text.data() + text.size()) return number;
-  return fail(Error(Code::not_found, "there is no job '" + text + "'")
+  if (const auto number = parse_integer<std::uint64_t>(text)) return *number;
+  return fail(Error(Code::not_found, fmt::format("there is no job '{}'", text))
                   .with_hint("use a job number, as listed by godwit jobs"));
 }
 
@@ -100,9 +96,9 @@ std::vector<Route> job_routes() {
       {.method = "POST",
        .path = "/api/v1/groups/{group}/jobs",
        .access = Access::operate,
-       .work = start_job,
+       .handler = start_job,
        .summary = "Starts a sync, verify, repair or drill; the Location header has the job's URL",
-       .answer = "Job",
+       .response = "Job",
        .input = Input::json,
        .fields = {{.name = "kind", .required = true, .help = "sync, verify, repair or drill"},
                   {.name = "target",
@@ -119,20 +115,20 @@ std::vector<Route> job_routes() {
                            "and again for its removal (default: 5m)"}}},
       {.method = "GET",
        .path = "/api/v1/jobs",
-       .work = list_jobs,
+       .handler = list_jobs,
        .summary = "Lists jobs, newest first",
-       .answer = "Jobs"},
+       .response = "Jobs"},
       {.method = "GET",
        .path = "/api/v1/jobs/{job}",
-       .work = get_job,
+       .handler = get_job,
        .summary = "Returns a job with its first 1000 findings",
-       .answer = "Job"},
+       .response = "Job"},
       {.method = "DELETE",
        .path = "/api/v1/jobs/{job}",
        .access = Access::operate,
-       .work = cancel_job,
+       .handler = cancel_job,
        .summary = "Cancels a job; store operations in flight are completed",
-       .answer = "Job"}};
+       .response = "Job"}};
 }
 
 }  // namespace godwit::daemon

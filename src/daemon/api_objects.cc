@@ -1,21 +1,25 @@
-#include <charconv>
+#include <fmt/format.h>
+
 #include <limits>
 #include <utility>
 
-#include "api/object_calls.h"
+#include "base/integer.h"
 #include "base/text.h"
 #include "daemon/api.h"
 #include "daemon/service.h"
 #include "daemon/shapes.h"
+#include "node/objects.h"
 
 namespace godwit::daemon {
 namespace {
 
+/// Request bodies up to this size are buffered. Larger bodies are streamed.
+constexpr Bytes kMaxBufferedBody = 4 * kMiB;
 /// Total memory for fully buffered request bodies.
-constexpr Bytes kBodiesHeld = 64 * kMiB;
+constexpr Bytes kBufferedBodyBudget = 64 * kMiB;
 /// Memory charged per streamed upload, which buffers at least one part.
-constexpr Bytes kUploadHeld = 8 * kMiB;
-constexpr Bytes kUploadsHeld = 512 * kMiB;
+constexpr Bytes kMemoryPerUpload = 8 * kMiB;
+constexpr Bytes kUploadBudget = 512 * kMiB;
 constexpr std::uint64_t kMaxListed = 1000;
 constexpr std::string_view kMetaPrefix = "x-godwit-meta-";
 
@@ -131,132 +135,144 @@ std::optional<RequestedRange> range_of(std::string_view text) {
   text.remove_prefix(kUnit.size());
   const std::size_t dash = text.find('-');
   if (dash == std::string_view::npos) return std::nullopt;
-  const auto number = [](std::string_view digits) -> std::optional<Bytes> {
-    Bytes value = 0;
-    const auto read = std::from_chars(digits.data(), digits.data() + digits.size(), value);
-    const bool whole = read.ec == std::errc() && read.ptr == digits.data() + digits.size();
-    return whole ? std::optional(value) : std::nullopt;
-  };
-  const RequestedRange asked{.first = number(text.substr(0, dash)),
-                             .last = number(text.substr(dash + 1))};
-  if (!asked.first && !asked.last) return std::nullopt;
-  if (asked.first && asked.last && *asked.last < *asked.first) return std::nullopt;
-  return asked;
+  const RequestedRange requested{.first = parse_integer<Bytes>(text.substr(0, dash)),
+                                 .last = parse_integer<Bytes>(text.substr(dash + 1))};
+  if (!requested.first && !requested.last) return std::nullopt;
+  if (requested.first && requested.last && *requested.last < *requested.first) return std::nullopt;
+  return requested;
 }
 
-/// An object opened for a GET. Has no body if the range is empty.
+/// An object opened for a GET.
 struct FoundObject {
-  api::OpenObject object;
-  ByteRange range;  ///< the bytes to send
+  node::OpenObject object;  ///< has no stream if `first_chunk` holds all bytes to send
+  ByteRange range = {};     ///< the bytes to send
+  std::string first_chunk = {};
 };
 
+/// Opens an object, or its `requested` range, and reads the first chunk. Most objects need no
+/// further call. Runs on the group's thread.
+Task<FoundObject> open_range(node::Session& session, const std::string& key, ReadOptions options,
+                             const std::optional<ByteRange>& requested, std::stop_token stop) {
+  options.range = requested;
+  GODWIT_CO_TRY(auto object, co_await node::open_object(session, key, options, std::move(stop)));
+  const Bytes size = object.head.info.size;
+  ByteRange range = requested.value_or(ByteRange{.offset = 0, .size = size});
+  range.size = std::min(size - std::min(size, range.offset), range.size);
+  std::string chunk(std::min<Bytes>(range.size, node::kChunkSize), '\0');
+  const MutableByteSpan buffer = std::as_writable_bytes(std::span(chunk));
+  GODWIT_CO_TRY(const std::size_t count, co_await node::read_chunk(session, object, buffer));
+  if (range.size == chunk.size()) object.stream = {};
+  chunk.resize(count);
+  co_return FoundObject{std::move(object), range, std::move(chunk)};
+}
+
 /// Opens a suffix range, or a range that may start past the end. Needs an extra HEAD for the size.
-Task<FoundObject> head_and_open(api::ObjectCalls& objects, const std::string& key,
-                                ReadOptions options, const RequestedRange& asked) {
+Task<FoundObject> head_and_open(node::Session& session, const std::string& key,
+                                const ReadOptions& options, const RequestedRange& requested,
+                                std::stop_token stop) {
   constexpr int kMaxOpenAttempts = 5;
-  for (int looks = 1;; ++looks) {
-    FoundObject found;
-    GODWIT_CO_TRY(found.object.head, co_await objects.head(key, options));
-    const Bytes size = found.object.head.info.size;
-    found.range = asked.of(size);
-    if (found.range.size == 0) co_return found;
-    options.range = found.range;
-    auto opened = co_await objects.get(key, options);
+  for (int attempt = 1;; ++attempt) {
+    GODWIT_CO_TRY(Head head, co_await node::head_object(session, key, options));
+    const ByteRange range = requested.of(head.info.size);
+    if (range.size == 0) co_return FoundObject{.object = {.head = std::move(head)}};
+    auto found = co_await open_range(session, key, options, range, stop);
     // A different size means that the object was overwritten after the HEAD.
-    const bool is_same = opened && opened->head.info.size == size;
-    if (!is_same && looks < kMaxOpenAttempts) continue;
-    if (!opened) co_return std::unexpected(opened.error());
-    if (!is_same) co_return fail(Code::unavailable, "the object keeps changing during the read");
-    found.object = *std::move(opened);
-    co_return found;
+    if (found && found->object.head.info.size == head.info.size) co_return found;
+    if (attempt < kMaxOpenAttempts) continue;
+    if (!found) co_return found;
+    co_return fail(Code::unavailable, "the object keeps changing during the read");
   }
 }
 
-Task<FoundObject> open_object(api::ObjectCalls& objects, const std::string& key,
-                              ReadOptions options, const std::optional<RequestedRange>& asked) {
-  if (asked && !asked->first) co_return co_await head_and_open(objects, key, options, *asked);
-  if (asked) options.range = asked->of(std::numeric_limits<Bytes>::max());
-  FoundObject found;
-  auto opened = co_await objects.get(key, options);
-  const bool may_lie_behind = asked && !opened && opened.error().code() == Code::invalid_argument;
-  options.range.reset();
-  if (may_lie_behind) co_return co_await head_and_open(objects, key, options, *asked);
-  if (!opened) co_return std::unexpected(opened.error());
-  found.object = *std::move(opened);
-  const Bytes size = found.object.head.info.size;
-  found.range = asked ? asked->of(size) : ByteRange{.offset = 0, .size = size};
-  co_return found;
+Task<FoundObject> find_object(node::Session& session, const std::string& key,
+                              const ReadOptions& options,
+                              const std::optional<RequestedRange>& requested,
+                              std::stop_token stop) {
+  if (!requested) co_return co_await open_range(session, key, options, std::nullopt, stop);
+  if (requested->first) {
+    const ByteRange range = requested->of(std::numeric_limits<Bytes>::max());
+    auto found = co_await open_range(session, key, options, range, stop);
+    // A store reports a range that starts past the end as invalid_argument.
+    if (found || found.error().code() != Code::invalid_argument) co_return found;
+  }
+  co_return co_await head_and_open(session, key, options, *requested, stop);
 }
 
 Reply no_byte_in_range(const Call& call, Bytes size) {
   Reply reply =
       error_reply(Error(Code::invalid_argument, "the range is outside the object"), call.id);
   reply.status = 416;
-  reply.headers.set("Content-Range", "bytes */" + std::to_string(size));
+  reply.headers.set("Content-Range", fmt::format("bytes */{}", size));
   return reply;
 }
 
-http::Answer answer_of(const Call& call, const Head& head, const std::optional<ByteRange>& range) {
+http::Answer object_response(const Call& call, const Head& head,
+                             const std::optional<ByteRange>& range) {
   http::Answer answer{.status = range ? 206U : 200U, .headers = headers_of(head)};
   answer.headers.set("X-Request-Id", call.id);
   answer.headers.set("Accept-Ranges", "bytes");
   if (range) {
-    answer.headers.set("Content-Range", "bytes " + std::to_string(range->offset) + "-" +
-                                            std::to_string(range->offset + range->size - 1) + "/" +
-                                            std::to_string(head.info.size));
+    answer.headers.set("Content-Range",
+                       fmt::format("bytes {}-{}/{}", range->offset, range->offset + range->size - 1,
+                                   head.info.size));
   }
   return answer;
 }
 
 /// Streams a body that is larger than its first buffer. Aborts the response if the body ends early.
-Task<void> stream_object(http::Exchange& exchange, http::Answer answer, FoundObject& found) {
+Task<void> stream_object(node::Host& host, http::Exchange& exchange, http::Answer answer,
+                         FoundObject& found) {
   GODWIT_CO_CHECK(co_await exchange.begin(std::move(answer), {found.range.size}));
-  std::string& piece = found.object.begun;
-  GODWIT_CO_CHECK(co_await exchange.send(as_bytes(piece)));
-  piece.resize(api::ObjectCalls::kPiece);
-  const MutableByteSpan room = std::as_writable_bytes(std::span(piece));
-  for (std::size_t count = room.size(); count == room.size();) {
-    GODWIT_CO_TRY(count, co_await found.object.rest->read(room));
-    GODWIT_CO_CHECK(co_await exchange.send(room.first(count)));
+  std::string& chunk = found.first_chunk;
+  GODWIT_CO_CHECK(co_await exchange.send(as_bytes(chunk)));
+  chunk.resize(node::kChunkSize);
+  const MutableByteSpan buffer = std::as_writable_bytes(std::span(chunk));
+  for (std::size_t count = buffer.size(); count == buffer.size();) {
+    GODWIT_CO_TRY(count, co_await host.call(node::read_chunk, found.object, buffer));
+    GODWIT_CO_CHECK(co_await exchange.send(buffer.first(count)));
   }
   co_return co_await exchange.end();
 }
 
 Task<Reply> get_object(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(ReadOptions options, read_options(call));
   World& world = call.service.world();
   // Without an explicit timeout, only the start of the response has a deadline.
   if (call.argument("timeout").empty()) {
     call.exchange.set_response_deadline(world.mono_now() + std::exchange(options.timeout, {}));
   }
-  api::ObjectCalls objects(world, *group->store, call.exchange.unwanted());
-  const auto asked = range_of(call.exchange.head().headers.find("Range").value_or(""));
-  auto opened = co_await open_object(objects, call.path["key"], options, asked);
+  const auto requested = range_of(call.exchange.head().headers.find("Range").value_or(""));
+  std::stop_source stop;
+  CancelRegistration until_open = call.exchange.unwanted().on_cancel([&] { stop.request_stop(); });
+  auto opened = co_await group->host->call(find_object, call.path["key"], options, requested,
+                                           stop.get_token());
+  until_open = {};
   if (!opened && call.exchange.unwanted().cancelled()) {
     co_return fail(Code::timed_out, "no store responded within api.request_timeout");
   }
   if (!opened) co_return std::unexpected(opened.error());
   FoundObject& found = *opened;
   const Head& head = found.object.head;
-  if (asked && found.range.size == 0) co_return no_byte_in_range(call, head.info.size);
-  http::Answer answer = answer_of(call, head, asked ? std::optional(found.range) : std::nullopt);
+  if (requested && found.range.size == 0) co_return no_byte_in_range(call, head.info.size);
+  http::Answer answer =
+      object_response(call, head, requested ? std::optional(found.range) : std::nullopt);
   Reply reply{.status = answer.status, .sent = true};
-  if (found.object.rest) {
-    GODWIT_CO_CHECK(co_await stream_object(call.exchange, std::move(answer), found));
+  if (found.object.stream) {
+    GODWIT_CO_CHECK(co_await stream_object(*group->host, call.exchange, std::move(answer), found));
     co_return reply;
   }
-  answer.body = std::move(found.object.begun);
+  answer.body = std::move(found.first_chunk);
   GODWIT_CO_CHECK(co_await call.exchange.respond(std::move(answer)));
   co_return reply;
 }
 
 Task<Reply> head_object_route(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(const ReadOptions options, read_options(call));
-  api::ObjectCalls objects(call.service.world(), *group->store);
-  GODWIT_CO_TRY(const Head head, co_await objects.head(call.path["key"], options));
-  http::Answer answer = answer_of(call, head, std::nullopt);
+  GODWIT_CO_TRY(const Head head,
+                co_await group->host->call(node::head_object, call.path["key"], options));
+  http::Answer answer = object_response(call, head, std::nullopt);
   Reply reply{.status = answer.status, .sent = true};
   GODWIT_CO_CHECK(co_await call.exchange.begin(std::move(answer), {head.info.size}));
   GODWIT_CO_CHECK(co_await call.exchange.end());
@@ -285,49 +301,90 @@ Result<Reply> write_reply(const Call& call, const Result<Receipt>& written,
 /// A request body with a size limit.
 class RequestBody final : public Body {
  public:
-  RequestBody(http::Exchange& exchange, Bytes most) : exchange_(exchange), most_(most) {}
+  RequestBody(http::Exchange& exchange, Bytes limit) : exchange_(exchange), limit_(limit) {}
 
   Task<std::size_t> read(MutableByteSpan into) override {
     GODWIT_CO_TRY(const std::size_t count, co_await exchange_.read(into));
     read_ += count;
-    if (read_ > most_) co_return too_large(most_);
+    if (read_ > limit_) co_return too_large(limit_);
     co_return count;
   }
-  [[nodiscard]] static std::unexpected<Error> too_large(Bytes most) {
-    return fail(Code::limit_exceeded, "the body is larger than " + format_bytes(most));
+  [[nodiscard]] static std::unexpected<Error> too_large(Bytes limit) {
+    return fail(Code::limit_exceeded, "the body is larger than " + format_bytes(limit));
   }
 
  private:
   http::Exchange& exchange_;
-  Bytes most_;
+  Bytes limit_;
   Bytes read_ = 0;
 };
 
+/// Lets the group's thread read a request body, starting with the bytes that are already buffered.
+class CrossLoopBody final : public Body {
+ public:
+  /// `rest` belongs to the executor of `home`.
+  CrossLoopBody(World& home, std::string buffered, Body& rest)
+      : home_(home), buffered_(std::move(buffered)), rest_(rest) {}
+
+  Task<std::size_t> read(MutableByteSpan into) override {
+    GODWIT_CO_TRY(const std::size_t count, co_await buffered_.read(into));
+    if (count > 0) co_return count;
+    co_return co_await node::run_on(home_, read_full(rest_, into));
+  }
+
+ private:
+  World& home_;
+  MemoryBody buffered_;
+  Body& rest_;
+};
+
+/// Writes the request's body to the group. Buffers a small body, and streams a large one.
+Task<Receipt> put_body(Call& call, node::Host& host, Body& body, const WriteOptions& options) {
+  const std::string& key = call.path["key"];
+  const std::optional<Bytes> size = call.exchange.body_size();
+  const Bytes max_buffered = size.value_or(kMaxBufferedBody);
+  std::string buffered;
+  if (max_buffered <= kMaxBufferedBody) {
+    GODWIT_CO_TRY(buffered, co_await read_up_to(body, {}, max_buffered + 1));
+    if (buffered.size() <= max_buffered)
+      co_return co_await host.call(node::put_object, key, buffered, options);
+  }
+  World& home = call.service.world();
+  CrossLoopBody streamed(home, std::move(buffered), body);
+  co_return co_await host.call([&](node::Session& session) -> Task<Receipt> {
+    const Context context = session.streaming_context(options.timeout, options.request_id);
+    // Ends a read that waits for the client. The abort reaches `home` before the result of this
+    // call does, so `call` is still alive.
+    const CancelRegistration on_cancel = context.cancel().on_cancel(
+        [&home, &call] { asio::post(home.executor(), [&call] { call.exchange.abort_body(); }); });
+    const transfer::Incoming incoming{.body = &streamed, .size = size};
+    co_return co_await session.group().put(context, key, incoming, options);
+  });
+}
+
 Task<std::unique_ptr<Budget::Share>> take_memory(Call& call, std::optional<Bytes> size) {
   Service& service = call.service;
-  const bool is_held = size && *size <= api::ObjectCalls::kMaxBufferedBody;
-  if (is_held) co_return co_await service.bodies().take(service.world(), *size, kBodiesHeld);
-  co_return co_await service.uploads().take(service.world(), kUploadHeld, kUploadsHeld);
+  const bool is_buffered = size && *size <= kMaxBufferedBody;
+  if (is_buffered)
+    co_return co_await service.bodies().take(service.world(), *size, kBufferedBodyBudget);
+  co_return co_await service.uploads().take(service.world(), kMemoryPerUpload, kUploadBudget);
 }
 
 Task<Reply> put_object(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(WriteOptions options, write_options(call));
   options.metadata = metadata_of(call.exchange.head().headers);
-  const Bytes most = call.service.config().api.max_body;
+  const Bytes limit = call.service.config().api.max_body;
   const std::optional<Bytes> size = call.exchange.body_size();
-  if (size.value_or(0) > most) co_return RequestBody::too_large(most);
-  const bool is_large = size.value_or(kUploadHeld) > api::ObjectCalls::kMaxBufferedBody;
+  if (size.value_or(0) > limit) co_return RequestBody::too_large(limit);
+  const bool is_large = size.value_or(kMemoryPerUpload) > kMaxBufferedBody;
   // A large upload has no deadline unless the client sets one.
   if (is_large && call.argument("timeout").empty()) options.timeout = {};
   GODWIT_CO_TRY(const auto share, co_await take_memory(call, size));
   Receipt receipt;
   options.receipt = &receipt;
-  RequestBody body(call.exchange, most);
-  api::ObjectCalls objects(call.service.world(), *group->store);
-  const api::SentBody sent{
-      .body = &body, .size = size, .give_up = [&call] { call.exchange.abort_body(); }};
-  const auto written = co_await objects.put(call.path["key"], sent, options);
+  RequestBody body(call.exchange, limit);
+  const auto written = co_await put_body(call, *group->host, body, options);
   if (!written && written.error().code() == Code::limit_exceeded) {
     co_return std::unexpected(written.error());
   }
@@ -335,44 +392,44 @@ Task<Reply> put_object(Call& call) {
 }
 
 Task<Reply> remove_object(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(WriteOptions options, write_options(call));
   Receipt receipt;
   options.receipt = &receipt;
-  api::ObjectCalls objects(call.service.world(), *group->store);
-  const Result<Receipt> written = co_await objects.remove(call.path["key"], options);
+  const Result<Receipt> written =
+      co_await group->host->call(node::remove_object, call.path["key"], options);
   co_return write_reply(call, written, receipt);
 }
 
 Task<Reply> list_objects(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(const ReadOptions options, read_options(call));
-  const std::uint64_t most =
+  const std::uint64_t limit =
       std::clamp<std::uint64_t>(count_argument(call, "limit", kMaxListed), 1, kMaxListed);
   const ListRange range{.prefix = call.argument("prefix"),
                         .start_after = call.argument("start_after")};
-  api::ObjectCalls objects(call.service.world(), *group->store);
-  GODWIT_CO_TRY(const api::ListPage page, co_await objects.list(range, most, options));
-  Reply reply;
-  reply.body = {{"objects", JsonValue(page.entries).json}, {"more", page.has_more}};
-  co_return reply;
+  GODWIT_CO_TRY(auto entries,
+                co_await group->host->call(node::list_objects, range, limit + 1, options));
+  const bool has_more = entries.size() > limit;
+  if (has_more) entries.pop_back();
+  co_return Reply{.body = {{"objects", JsonValue(entries).json}, {"more", has_more}}};
 }
 
 }  // namespace
 
 std::vector<Route> object_routes() {
   const std::string all = "/api/v1/groups/{group}/objects";
-  const std::string one = all + "/{key...}";
+  const std::string object = all + "/{key...}";
   const Argument timeout{.name = "timeout", .help = "such as 10s"};
-  const std::vector<Argument> from_where = {
+  const std::vector<Argument> source = {
       {.name = "preference", .help = "primary, secondary, nearest, any or secondary_only"},
       {.name = "from", .help = "read only from this store, even if its data is stale"},
       {.name = "region", .help = "the client's region, for preference=nearest"},
       timeout};
-  std::vector<Argument> reads = from_where;
+  std::vector<Argument> reads = source;
   reads.push_back(
       {.name = "at_least", .help = "minimum version to return, from a write's receipt"});
-  std::vector<Argument> lists = from_where;
+  std::vector<Argument> lists = source;
   lists.push_back({.name = "prefix", .help = "list only the keys with this prefix"});
   lists.push_back({.name = "start_after", .help = "list only the keys after this key"});
   lists.push_back({.name = "limit", .type = Type::count, .help = "1 to 1000"});
@@ -390,35 +447,35 @@ std::vector<Route> object_routes() {
            "merge with the current object instead of replacing it, if the group merges conflicts"});
   return {{.method = "GET",
            .path = all,
-           .work = list_objects,
+           .handler = list_objects,
            .summary = "Lists objects in key order",
-           .answer = "Objects",
+           .response = "Objects",
            .query = lists},
           {.method = "GET",
-           .path = one,
-           .work = get_object,
+           .path = object,
+           .handler = get_object,
            .summary = "Reads an object, or one byte range given in the Range header",
-           .answer = "*/*",
+           .response = "*/*",
            .query = reads},
           {.method = "HEAD",
-           .path = one,
-           .work = head_object_route,
+           .path = object,
+           .handler = head_object_route,
            .summary = "Returns the metadata of an object",
            .query = reads},
           {.method = "PUT",
-           .path = one,
+           .path = object,
            .access = Access::operate,
-           .work = put_object,
+           .handler = put_object,
            .summary = "Writes an object, with metadata from the X-Godwit-Meta-NAME headers",
-           .answer = "Receipt",
+           .response = "Receipt",
            .query = puts,
            .input = Input::bytes},
           {.method = "DELETE",
-           .path = one,
+           .path = object,
            .access = Access::operate,
-           .work = remove_object,
+           .handler = remove_object,
            .summary = "Removes an object from all stores",
-           .answer = "Receipt",
+           .response = "Receipt",
            .query = writes}};
 }
 

@@ -23,16 +23,12 @@ Task<Reply> list_clusters(Call& call) {
 
 Task<Reply> cluster_status(Call& call) {
   GODWIT_CO_TRY(const ServedCluster* served, call.service.postgres().find(call.path["cluster"]));
-  Reply reply;
-  reply.body = json_of(call.path["cluster"], *served);
-  co_return reply;
+  co_return Reply{.body = json_of(call.path["cluster"], *served)};
 }
 
 Task<Reply> cluster_events(Call& call) {
   GODWIT_CO_TRY(const ServedCluster* served, call.service.postgres().find(call.path["cluster"]));
-  Reply reply;
-  reply.body = {{"events", served->record->all()}};
-  co_return reply;
+  co_return Reply{.body = {{"events", served->record->all()}}};
 }
 
 Reply port_reply(const std::string& server) {
@@ -56,33 +52,33 @@ Task<Reply> read_only_port(Call& call) {
 }  // namespace
 
 std::vector<Route> postgres_routes() {
-  const std::string one = "/api/v1/postgres/{cluster}";
+  const std::string cluster = "/api/v1/postgres/{cluster}";
   return {{.method = "GET",
            .path = "/api/v1/postgres",
-           .work = list_clusters,
+           .handler = list_clusters,
            .summary = "Lists all monitored PostgreSQL clusters",
-           .answer = "PostgresClusters"},
+           .response = "PostgresClusters"},
           {.method = "GET",
-           .path = one,
-           .work = cluster_status,
+           .path = cluster,
+           .handler = cluster_status,
            .summary = "Returns the leader, standby lag and problems of a cluster",
-           .answer = "PostgresCluster"},
+           .response = "PostgresCluster"},
           {.method = "GET",
-           .path = one + "/events",
-           .work = cluster_events,
+           .path = cluster + "/events",
+           .handler = cluster_events,
            .summary = "Lists the events of a cluster, oldest first",
-           .answer = "Events"},
+           .response = "Events"},
           {.method = "GET",
-           .path = one + "/read-write",
-           .work = read_write_port,
+           .path = cluster + "/read-write",
+           .handler = read_write_port,
            .summary = "Returns 200 if this node can open sessions to the leader, otherwise 503",
-           .answer = "PostgresPort",
+           .response = "PostgresPort",
            .error_status_with_body = 503},
           {.method = "GET",
-           .path = one + "/read-only",
-           .work = read_only_port,
+           .path = cluster + "/read-only",
+           .handler = read_only_port,
            .summary = "Returns 200 if this node can open read-only sessions, otherwise 503",
-           .answer = "PostgresPort",
+           .response = "PostgresPort",
            .error_status_with_body = 503}};
 }
 

@@ -4,6 +4,7 @@
 #include "daemon/api.h"
 #include "daemon/service.h"
 #include "daemon/shapes.h"
+#include "node/admin.h"
 
 namespace godwit::daemon {
 namespace {
@@ -18,24 +19,19 @@ Task<Reply> list_review(Call& call) {
   if (const std::string kind = call.argument("kind"); !kind.empty()) {
     GODWIT_CO_TRY(query.kind, parse_review_kind(kind));
   }
-  auto work = [query](ReplicatedStore& store) { return store.review(query); };
-  GODWIT_CO_TRY(const ReviewPage page, co_await ask_group(call, std::move(work)));
-  Reply reply;
-  reply.body = shape_of(page).json();
-  co_return reply;
+  GODWIT_CO_TRY(const ReviewPage page, co_await call_group(call, node::review, query));
+  co_return Reply{.body = shape_of(page).json()};
 }
 
 Task<Reply> resolve_item(Call& call) {
   GODWIT_CO_TRY(const ReviewAction action, parse_review_action(field(call, "action")));
   const std::string id = field(call, "id");
-  auto work = [id, action](ReplicatedStore& store) { return store.resolve(id, action); };
-  GODWIT_CO_CHECK(co_await ask_group(call, std::move(work)));
+  GODWIT_CO_CHECK(co_await call_group(call, node::resolve, id, action));
   const std::array fields{LogField{"id", id}, LogField{"action", std::string(to_string(action))},
                           LogField{"request_id", call.id}};
   call.service.log().line(LogLevel::info, "an operator resolved a review item", call.path["group"],
                           fields);
-  Reply reply{.status = 204};
-  co_return reply;
+  co_return Reply{.status = 204};
 }
 
 }  // namespace
@@ -45,9 +41,9 @@ std::vector<Route> review_routes() {
   return {
       {.method = "GET",
        .path = path,
-       .work = list_review,
+       .handler = list_review,
        .summary = "Lists items that need manual review: conflicts, dead letters, held removals",
-       .answer = "ReviewPage",
+       .response = "ReviewPage",
        .query = {{.name = "kind", .help = "conflict, dead_letter or removal (default: all)"},
                  {.name = "store",
                   .help = "only this store (default: all stores that this daemon serves)"},
@@ -56,7 +52,7 @@ std::vector<Route> review_routes() {
       {.method = "POST",
        .path = path + "/resolve",
        .access = Access::operate,
-       .work = resolve_item,
+       .handler = resolve_item,
        .summary = "Resolves one review item",
        .input = Input::json,
        .fields = {{.name = "id", .required = true, .help = "the item's id in the review list"},

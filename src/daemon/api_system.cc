@@ -22,16 +22,11 @@ Task<void> respond(Call& call, const char* type, std::string text) {
   co_return co_await call.exchange.respond(std::move(answer));
 }
 
-Task<Reply> healthz(Call&) {
-  Reply reply;
-  reply.body = {{"status", "ok"}, {"version", kVersion}};
-  co_return reply;
-}
+Task<Reply> healthz(Call&) { co_return Reply{.body = {{"status", "ok"}, {"version", kVersion}}}; }
 
 /// Returns true if at least one of the group's local stores is reachable.
-asio::awaitable<bool> is_usable(Service& service, const ServedGroup& group) {
-  auto ask = [store = group.store.get()] { return store->status(); };
-  const auto status = co_await service.calls().quick(std::move(ask));
+asio::awaitable<bool> is_usable(const ServedGroup& group) {
+  const auto status = co_await group.host->status();
   co_return status.has_value() && has_store(*status);
 }
 
@@ -41,8 +36,8 @@ Task<Reply> readyz(Call& call) {
   Json groups = Json::object();
   for (const auto& [name, group] : service.groups().all()) {
     groups[name] = group.failure ? "not_served" : "opening";
-    if (!group.store) continue;
-    const bool usable = co_await is_usable(service, group);
+    if (!group.host) continue;
+    const bool usable = co_await is_usable(group);
     groups[name] = usable ? "open" : "no_store";
     ready = ready && usable;
   }
@@ -52,56 +47,44 @@ Task<Reply> readyz(Call& call) {
 }
 
 Task<Reply> role(Call& call) {
-  const ApiConfig& api = call.service.config().api;
+  const config::ApiConfig& api = call.service.config().api;
   const auto given = call.exchange.head().headers.find("Authorization").value_or("");
   const auto access = access_of(given, api.read_token, api.operate_token);
-  Reply reply;
-  reply.body = {{"role", access == Access::operate ? "operate" : "read"}};
-  co_return reply;
+  co_return Reply{.body = {{"role", access == Access::operate ? "operate" : "read"}}};
 }
 
 Task<Reply> metrics(Call& call) {
   Service& service = call.service;
   service.record_scrape();
-  std::vector<const ServedGroup*> open;
+  std::vector<GroupMetricsInput> groups;
   for (const auto& [name, group] : service.groups().all()) {
-    if (group.store) open.push_back(&group);
+    if (!group.host) continue;
+    GODWIT_CO_TRY(GroupStatus status, co_await group.host->status());
+    GODWIT_CO_TRY(ReplicationMetrics counts, co_await group.host->metrics());
+    groups.push_back({.status = std::move(status),
+                      .metrics = std::move(counts),
+                      .scan_failing = !group.last_scan_error().empty(),
+                      .last_drill = group.drills->last()});
   }
-  auto collect = [open]() -> Result<std::vector<GroupMetricsInput>> {
-    std::vector<GroupMetricsInput> figures;
-    for (const ServedGroup* group : open) {
-      GODWIT_TRY(GroupStatus status, group->store->status());
-      GODWIT_TRY(ReplicationMetrics counts, group->store->metrics());
-      figures.push_back({.status = std::move(status),
-                         .metrics = std::move(counts),
-                         .scan_failing = !group->last_scan_error().empty(),
-                         .last_drill = group->drills->last()});
-    }
-    return figures;
-  };
-  const auto figures = co_await service.calls().quick(std::move(collect));
-  if (!figures) co_return std::unexpected(figures.error());
   const auto usable = [](const GroupMetricsInput& group) { return has_store(group.status); };
   const bool ready = service.is_ready() && service.groups().all_open();
-  const ProcessMetricsInput process{.ready = ready && std::ranges::all_of(*figures, usable),
+  const ProcessMetricsInput process{.ready = ready && std::ranges::all_of(groups, usable),
                                     .connections = service.connections(),
                                     .jobs_running = service.jobs().running()};
   std::vector<PostgresMetricsInput> clusters;
   for (const auto& [name, served] : service.postgres().all()) {
     if (served.cluster) clusters.push_back({.name = name, .status = served.cluster->status()});
   }
-  std::string text = metrics_text(*figures, clusters, process, service.config().api.metrics_alias);
+  std::string text = metrics_text(groups, clusters, process, service.config().api.metrics_alias);
   GODWIT_CO_CHECK(
       co_await respond(call, "text/plain; version=0.0.4; charset=utf-8", std::move(text)));
-  Reply reply{.sent = true};
-  co_return reply;
+  co_return Reply{.sent = true};
 }
 
 Task<Reply> openapi_document(Call& call) {
   std::string text = openapi();
   GODWIT_CO_CHECK(co_await respond(call, "application/json", std::move(text)));
-  Reply reply{.sent = true};
-  co_return reply;
+  co_return Reply{.sent = true};
 }
 
 /// Streams events until the service stops. Fails if the client disconnects.
@@ -131,8 +114,7 @@ Task<Reply> follow_events(Call& call) {
   GODWIT_CO_CHECK(co_await call.exchange.begin(std::move(answer), {}));
   // A client disconnect is the normal end of the stream.
   (void)co_await send_events(call, *subscription);
-  Reply reply{.sent = true, .follows = true};
-  co_return reply;
+  co_return Reply{.sent = true, .follows = true};
 }
 
 Task<Reply> reload(Call& call) {
@@ -156,44 +138,44 @@ std::vector<Route> system_routes() {
   return {{.method = "GET",
            .path = "/healthz",
            .access = Access::open,
-           .work = healthz,
+           .handler = healthz,
            .summary = "Liveness check: responds while the process is running",
-           .answer = "Alive"},
+           .response = "Alive"},
           {.method = "GET",
            .path = "/readyz",
            .access = Access::open,
-           .work = readyz,
+           .handler = readyz,
            .summary = "Returns 200 if each servable group has a reachable store, otherwise 503",
-           .answer = "Readiness",
+           .response = "Readiness",
            .error_status_with_body = 503},
           {.method = "GET",
            .path = "/api/v1/role",
-           .work = role,
+           .handler = role,
            .summary = "Returns the role of the caller's token: read or operate",
-           .answer = "Role"},
+           .response = "Role"},
           {.method = "GET",
            .path = "/metrics",
-           .work = metrics,
+           .handler = metrics,
            .summary = "Returns all metrics in the Prometheus text format",
-           .answer = "text/plain"},
+           .response = "text/plain"},
           {.method = "GET",
            .path = "/api/v1/openapi.json",
            .access = Access::open,
-           .work = openapi_document,
+           .handler = openapi_document,
            .summary = "Returns this OpenAPI document",
-           .answer = "object"},
+           .response = "object"},
           {.method = "GET",
            .path = "/api/v1/events",
-           .work = follow_events,
+           .handler = follow_events,
            .summary = "Streams events as server-sent events",
-           .answer = "text/event-stream",
+           .response = "text/event-stream",
            .query = {group, writes}},
           {.method = "POST",
            .path = "/api/v1/reload",
            .access = Access::operate,
-           .work = reload,
+           .handler = reload,
            .summary = "Reloads the config and reports which changes were applied or refused",
-           .answer = "Reloaded"}};
+           .response = "Reloaded"}};
 }
 
 }  // namespace godwit::daemon

@@ -1,3 +1,5 @@
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -6,84 +8,69 @@
 #include "daemon/api.h"
 #include "daemon/service.h"
 #include "daemon/shapes.h"
+#include "node/admin.h"
 
 namespace godwit::daemon {
 namespace {
 
-/// Logs a successful operator action on a target and returns 204.
-Task<Reply> acted(Call& call, const ServedGroup& group, Result<void> result) {
-  if (!result) co_return std::unexpected(std::move(result).error());
+/// Logs a successful operator action on a target and returns 204, or returns the action's error.
+Result<Reply> action_reply(Call& call, const Result<void>& result) {
+  GODWIT_CHECK(result);
   const std::array fields{
       LogField{"target", call.path["target"]}, LogField{"method", call.exchange.head().method},
       LogField{"path", call.exchange.head().target}, LogField{"request_id", call.id}};
-  call.service.log().line(LogLevel::info, "operator action", group.config->name, fields);
-  co_return Reply{.status = 204};
-}
-
-/// Applies `act` to the target named in the path.
-template <class F>
-Task<Reply> act_on(Call& call, F act) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
-  auto work = [store = group->store.get(), target = call.path["target"], act] {
-    return act(*store, target);
-  };
-  auto result = co_await call.service.calls().slow(std::move(work));
-  co_return co_await acted(call, *group, std::move(result));
+  call.service.log().line(LogLevel::info, "operator action", call.path["group"], fields);
+  return Reply{.status = 204};
 }
 
 Task<Reply> pause(Call& call) {
-  co_return co_await act_on(
-      call, [](ReplicatedStore& store, const std::string& target) { return store.pause(target); });
+  co_return action_reply(call, co_await call_group(call, node::pause, call.path["target"]));
 }
 
 Task<Reply> resume(Call& call) {
-  co_return co_await act_on(
-      call, [](ReplicatedStore& store, const std::string& target) { return store.resume(target); });
+  co_return action_reply(call, co_await call_group(call, node::resume, call.path["target"]));
 }
 
 Task<Reply> remove_target(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
-  auto removed = co_await call.service.groups().remove_target(*group, call.path["target"]);
-  co_return co_await acted(call, *group, std::move(removed));
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  co_return action_reply(call, co_await Groups::remove_target(*group, call.path["target"]));
 }
 
 Task<Reply> set_workers(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
   const auto workers = call.body["workers"].get<std::size_t>();
-  auto set = co_await call.service.groups().set_workers(*group, call.path["target"], workers);
-  co_return co_await acted(call, *group, std::move(set));
+  co_return action_reply(
+      call, co_await call_group(call, node::set_workers, call.path["target"], workers));
 }
 
-/// Returns the store named in the request body. `written` is the config now on disk. Fails if that
+/// Returns the store named in the request body. `on_disk` is the config now on disk. Fails if that
 /// config gives the store another URL than the running config, since the request is then ambiguous.
-Result<StoreSpec> store_of(const Call& call, const Config& written) {
+Result<StoreSpec> store_of(const Call& call, const config::Config& on_disk) {
   const auto& stores = call.service.config().stores;
   const std::string name = field(call, "store");
   const auto store = stores.find(name);
   if (store == stores.end()) {
-    std::vector<std::string> known;
-    for (const auto& [each, spec] : stores) known.push_back(each);
-    return fail(Error(Code::invalid_argument, "'store': there is no [stores." + name + "]")
-                    .with_hint(written.stores.contains(name)
+    std::vector<std::string> names;
+    for (const auto& [other, spec] : stores) names.push_back(other);
+    return fail(Error(Code::invalid_argument, fmt::format("'store': there is no [stores.{}]", name))
+                    .with_hint(on_disk.stores.contains(name)
                                    ? "the store is new in the config: reload the config first"
-                                   : suggest(name, known)));
+                                   : suggest(name, names)));
   }
-  const auto now = written.stores.find(name);
+  const auto now = on_disk.stores.find(name);
   const std::string url = store->second.to_url();
-  if (now == written.stores.end() || now->second.to_url() == url) return store->second;
+  if (now == on_disk.stores.end() || now->second.to_url() == url) return store->second;
   return fail(
-      Error(Code::precondition_failed, "the location of [stores." + name +
-                                           "] has changed since the daemon started "
-                                           "with " +
-                                           url)
+      Error(Code::precondition_failed,
+            fmt::format("the location of [stores.{}] has changed since the daemon started with {}",
+                        name, url))
           .with_hint("restart the daemon, then run `godwit status` for the remaining steps"));
 }
 
 /// Returns the config entry for the store at `url`, whether a target or the initial primary.
-std::optional<ReplicaTarget> entry_of(const Config& written, const std::string& group,
+std::optional<ReplicaTarget> entry_of(const config::Config& on_disk, const std::string& group,
                                       const std::string& url) {
-  const auto found = std::ranges::find(written.groups, group, &ReplicationConfig::name);
-  if (found == written.groups.end()) return std::nullopt;
+  const auto found = std::ranges::find(on_disk.groups, group, &ReplicationConfig::name);
+  if (found == on_disk.groups.end()) return std::nullopt;
   const StoreConfig& primary = found->primary;
   if (primary.url == url) {
     return ReplicaTarget{
@@ -110,10 +97,10 @@ ReplicaTarget target_of(const Call& call, const StoreSpec& store,
 }
 
 Task<Reply> add_target(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
-  GODWIT_CO_TRY(const Config written, co_await call.service.read_config());
-  GODWIT_CO_TRY(const StoreSpec store, store_of(call, written));
-  const auto entry = entry_of(written, group->config->name, store.to_url());
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  GODWIT_CO_TRY(const config::Config on_disk, co_await call.service.read_config());
+  GODWIT_CO_TRY(const StoreSpec store, store_of(call, on_disk));
+  const auto entry = entry_of(on_disk, group->config->name, store.to_url());
   GODWIT_CO_CHECK(co_await call.service.groups().add_target(*group, target_of(call, store, entry)));
   std::string note = "initial sync started; godwit status shows the progress";
   if (!entry) note += "\nalso add the target to the config, so that it remains after a restart";
@@ -126,15 +113,15 @@ Task<Reply> add_target(Call& call) {
 
 std::vector<Route> target_routes() {
   const std::string all = "/api/v1/groups/{group}/targets";
-  const std::string one = all + "/{target}";
+  const std::string target = all + "/{target}";
   const auto operate = Access::operate;
   return {
       {.method = "POST",
        .path = all,
        .access = operate,
-       .work = add_target,
+       .handler = add_target,
        .summary = "Adds a target and starts its initial sync; omitted fields come from the config",
-       .answer = "Added",
+       .response = "Added",
        .input = Input::json,
        .fields = {{.name = "store", .required = true, .help = "a name from [stores] in the config"},
                   {.name = "name", .help = "unique in the group"},
@@ -144,24 +131,24 @@ std::vector<Route> target_routes() {
                    .type = Type::boolean,
                    .help = "true: never promote this target"}}},
       {.method = "DELETE",
-       .path = one,
+       .path = target,
        .access = operate,
-       .work = remove_target,
+       .handler = remove_target,
        .summary = "Removes a target and discards its queue; the store keeps its objects"},
       {.method = "POST",
-       .path = one + "/pause",
+       .path = target + "/pause",
        .access = operate,
-       .work = pause,
+       .handler = pause,
        .summary = "Pauses replication to a target, also across restarts; writes are queued"},
       {.method = "POST",
-       .path = one + "/resume",
+       .path = target + "/resume",
        .access = operate,
-       .work = resume,
+       .handler = resume,
        .summary = "Resumes replication to a target"},
       {.method = "PUT",
-       .path = one + "/workers",
+       .path = target + "/workers",
        .access = operate,
-       .work = set_workers,
+       .handler = set_workers,
        .summary = "Sets the maximum number of concurrent copies, until the next restart",
        .input = Input::json,
        .fields = {{.name = "workers", .type = Type::count, .required = true, .help = "1 to 128"}}}};

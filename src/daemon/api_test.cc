@@ -2,12 +2,10 @@
 
 #include <gtest/gtest.h>
 
-#include <atomic>
-#include <future>
 #include <set>
 #include <sstream>
-#include <thread>
 
+#include "node/objects.h"
 #include "support/random_bytes.h"
 #include "support/service_fixture.h"
 
@@ -84,16 +82,20 @@ TEST_F(ApiTest, empty_and_multipart_objects_round_trip) {
   EXPECT_TRUE(ask("GET", kGroup + "/objects/large").body == large);
 }
 
+asio::awaitable<void> keep_rewriting(node::Host& host, const bool& ended) {
+  for (std::size_t i = 0;; ++i) {
+    if (ended) break;
+    const std::string body(4 + i % 50, static_cast<char>('a' + i % 26));
+    EXPECT_TRUE(co_await host.call(node::put_object, std::string("k"), body, WriteOptions()));
+  }
+}
+
 TEST_F(ApiTest, a_constantly_rewritten_key_is_always_read_whole) {
   open();
-  ReplicatedStore& store = *service_->groups().find("g").value()->store;
-  ASSERT_TRUE(store.put("k", "0000"));
-  std::atomic<bool> ended = false;
-  std::thread writer([&store, &ended] {
-    for (std::size_t i = 0; !ended; ++i) {
-      EXPECT_TRUE(store.put("k", std::string(4 + i % 50, static_cast<char>('a' + i % 26))));
-    }
-  });
+  ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "0000").status, 200U);
+  bool ended = false;
+  TaskGroup writer(world_.executor());
+  writer.spawn(keep_rewriting(host(), ended));
   for (int i = 0; i < 300; ++i) {
     const Answered whole = ask("GET", kGroup + "/objects/k");
     EXPECT_EQ(whole.status, 200U) << whole.body;
@@ -104,7 +106,7 @@ TEST_F(ApiTest, a_constantly_rewritten_key_is_always_read_whole) {
     EXPECT_EQ(part.body.size(), 3U);
   }
   ended = true;
-  writer.join();
+  world_.run(writer.join());
 }
 
 Task<unsigned> send_half(http::Client& client, Context context, http::Request& request) {
@@ -491,49 +493,38 @@ TEST_F(ApiTest, history_is_available_from_startup) {
   EXPECT_TRUE(ask("GET", kGroup + "/history?after=1").json()["at_ms"].empty());
 }
 
+/// Makes a call that stays in flight until the group is closed.
+asio::awaitable<void> wait_for_close(node::Host& host) {
+  EXPECT_FALSE(co_await host.call([](node::Session& session) -> Task<void> {
+    co_return co_await session.streaming_context({}, {}).sleep(test::kNever);
+  }));
+}
+
 TEST_F(ApiTest, calls_over_the_group_limit_get_a_retryable_error) {
   group = "max_pending_calls = 1\n";
   open();
   // The history sampler also calls the group, but only periodically.
   ASSERT_TRUE(
       eventually_responds(kGroup + "/history", [](const Json& json) { return json["last"] == 1; }));
-  std::promise<void> begun;
-  std::promise<void> go_on;
-  ReplicatedStore& store = *service_->groups().find("g").value()->store;
-  // The test may have ended when the callback wakes.
-  auto wait = [&begun, may_end = go_on.get_future().share()](const Result<Receipt>&) {
-    begun.set_value();
-    may_end.wait();
-  };
-  ASSERT_TRUE(store.put_async("k", "1", {}, std::move(wait)));
-  begun.get_future().wait();
+  TaskGroup waiting(world_.executor());
+  waiting.spawn(wait_for_close(host()));
   const Answered refused = ask("GET", kGroup);
-  go_on.set_value();
+  EXPECT_TRUE(test::run_task(world_, host().close({})));
+  world_.run(waiting.join());
   EXPECT_TRUE(is_error(refused, 429, "limit_exceeded"));
   EXPECT_TRUE(refused.json()["error"]["retry"]);
-}
-
-asio::awaitable<void> wait_for_a_store(Service& service, std::shared_future<void> answer) {
-  auto work = [answer] {
-    answer.wait();
-    return Result<void>();
-  };
-  (void)co_await service.calls().slow(std::move(work));
 }
 
 TEST_F(ApiTest, calls_blocked_on_stores_do_not_block_readers) {
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);
-  std::promise<void> answer;
   TaskGroup waiting(world_.executor());
-  const std::shared_future<void> answered = answer.get_future().share();
-  for (std::size_t i = 0; i < Calls::kMaxSlowCalls; ++i) {
-    waiting.spawn(wait_for_a_store(*service_, answered));
-  }
+  for (std::size_t i = 0; i < 2 * Service::kBlockingThreads; ++i)
+    waiting.spawn(wait_for_close(host()));
   EXPECT_EQ(ask("GET", kGroup + "/objects/k").body, "1");
   EXPECT_EQ(ask("HEAD", kGroup + "/objects/k").status, 200U);
   EXPECT_EQ(ask("GET", kGroup + "/objects").status, 200U);
-  answer.set_value();
+  EXPECT_TRUE(test::run_task(world_, host().close({})));
   world_.run(waiting.join());
 }
 

@@ -5,6 +5,7 @@
 #include "daemon/request.h"
 #include "daemon/service.h"
 #include "daemon/shapes.h"
+#include "node/admin.h"
 
 namespace godwit::daemon {
 namespace {
@@ -12,8 +13,8 @@ namespace {
 constexpr std::uint64_t kMaxSteps = 1000;
 
 Task<Reply> list_versions(Call& call) {
-  auto work = [key = call.argument("key")](ReplicatedStore& store) { return store.versions(key); };
-  GODWIT_CO_TRY(const auto versions, co_await ask_group(call, std::move(work)));
+  GODWIT_CO_TRY(const auto versions,
+                co_await call_group(call, node::versions, call.argument("key")));
   Reply reply;
   reply.body["versions"] = JsonValue(versions).json;
   co_return reply;
@@ -40,8 +41,7 @@ Result<RestoreOptions> restore_options(const Call& call) {
 
 Task<Reply> restore_versions(Call& call) {
   GODWIT_CO_TRY(const RestoreOptions options, restore_options(call));
-  auto work = [options](ReplicatedStore& store) { return store.restore(options); };
-  GODWIT_CO_TRY(const RestoreReport report, co_await ask_group(call, std::move(work)));
+  GODWIT_CO_TRY(const RestoreReport report, co_await call_group(call, node::restore, options));
   if (!options.dry_run) {
     const std::array fields{LogField{options.is_prefix ? "prefix" : "key", options.key},
                             LogField{"steps", report.steps.size()},
@@ -49,9 +49,7 @@ Task<Reply> restore_versions(Call& call) {
     call.service.log().line(LogLevel::info, "an operator restored older versions",
                             call.path["group"], fields);
   }
-  Reply reply;
-  reply.body = shape_of(report, options).json();
-  co_return reply;
+  co_return Reply{.body = shape_of(report, options).json()};
 }
 
 }  // namespace
@@ -61,16 +59,16 @@ std::vector<Route> version_routes() {
   return {
       {.method = "GET",
        .path = group + "/versions",
-       .work = list_versions,
+       .handler = list_versions,
        .summary = "Lists the current version of a key and the older versions under keep_versions",
-       .answer = "Versions",
+       .response = "Versions",
        .query = {{.name = "key", .required = true, .help = "whose"}}},
       {.method = "POST",
        .path = group + "/restore",
        .access = Access::operate,
-       .work = restore_versions,
+       .handler = restore_versions,
        .summary = "Restores older versions as new writes; repeat until `next` is empty",
-       .answer = "Restored",
+       .response = "Restored",
        .input = Input::json,
        .fields = {
            {.name = "key", .help = "the key to restore"},

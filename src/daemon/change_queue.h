@@ -1,16 +1,14 @@
 #pragma once
 
-#include <condition_variable>
 #include <cstdint>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <span>
 #include <string>
 #include <unordered_map>
 
 #include "base/result.h"
-#include "world/world.h"
+#include "world/condition.h"
 
 namespace godwit::daemon {
 
@@ -30,7 +28,8 @@ struct Change {
   std::optional<std::string> etag{};  ///< see ChangeHint
 };
 
-/// A bounded, deduplicating delay queue of keys to check for external changes. Thread-safe.
+/// A bounded, deduplicating delay queue of keys to check for external changes.
+/// Use only on the World's executor.
 class ChangeQueue {
  public:
   static constexpr std::size_t kMaxQueued = 100'000;
@@ -39,27 +38,24 @@ class ChangeQueue {
 
   explicit ChangeQueue(World& world) : world_(world) {}
 
-  /// Schedules the keys for checking after the delay `in`. A key that is already queued gets the
+  /// Schedules the keys for checking after `delay`. A key that is already queued gets the
   /// earlier of the two times. Queues all or none. Errors: throttled (with a retry delay) if full.
-  [[nodiscard]] Result<void> offer(std::span<const Change> changes, Duration in);
+  [[nodiscard]] Result<void> offer(std::span<const Change> changes, Duration delay);
   /// Requeues a key returned by `take`, ignoring the size limit.
-  void put_back(Change change, Duration in);
-  /// Blocks until a key is due. Returns nullopt after stop().
-  [[nodiscard]] std::optional<Change> take();
-  void stop();
-  [[nodiscard]] std::size_t size();
+  void put_back(Change change, Duration delay);
+  /// Waits until a key is due, and removes it. Errors: those of `context`.
+  [[nodiscard]] Task<Change> take(const Context& context);
+  [[nodiscard]] std::size_t size() const { return keys_.size(); }
 
  private:
-  using Waiting = std::multimap<MonoTime, Change>;
+  using Schedule = std::multimap<MonoTime, Change>;
 
-  void add(Change change, MonoTime at);
+  void add(Change change, MonoTime due);
 
   World& world_;
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  Waiting waiting_;
-  std::unordered_map<std::string, Waiting::iterator> keys_;
-  bool stopped_ = false;
+  ConditionVariable changed_;
+  Schedule schedule_;
+  std::unordered_map<std::string, Schedule::iterator> keys_;
 };
 
 }  // namespace godwit::daemon

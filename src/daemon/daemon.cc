@@ -14,10 +14,11 @@ namespace {
 
 constexpr int kInterrupted = 130;
 
-Result<Config> read_config(World& world, const DaemonOptions& options) {
-  GODWIT_TRY(Config config,
-             load_config(world, options.config_file, options.working_directory, options.overrides));
-  GODWIT_CHECK(add_group_of_environment(world, config));
+Result<config::Config> read_config(World& world, const DaemonOptions& options) {
+  GODWIT_TRY(config::Config config,
+             config::load_config(world, options.config_file, options.working_directory,
+                                 options.overrides));
+  GODWIT_CHECK(config::add_group_of_environment(world, config));
   if (!config.groups.empty() || !config.postgres.empty()) return config;
   return fail(
       Error(Code::invalid_argument, "the config defines no group and no PostgreSQL cluster")
@@ -34,7 +35,7 @@ DaemonEnd end_of(const Error& error) {
 /// Connects a `Service` to signals and systemd.
 class Daemon {
  public:
-  Daemon(RealWorld& world, Config config, const DaemonOptions& options, std::ostream& log)
+  Daemon(RealWorld& world, config::Config config, const DaemonOptions& options, std::ostream& log)
       : world_(world),
         service_(
             world, std::move(config), [&world, &options] { return read_config(world, options); },
@@ -124,8 +125,8 @@ asio::awaitable<void> Daemon::run() {
 }  // namespace
 
 DaemonEnd run_daemon(const DaemonOptions& options, std::ostream& log) {
-  RealWorld world({.blocking_threads = Calls::kThreads});
-  Result<Config> config = read_config(world, options);
+  RealWorld world({.blocking_threads = Service::kBlockingThreads});
+  Result<config::Config> config = read_config(world, options);
   if (!config) {
     log << "godwit: " << config.error().to_string() << "\n";
     return DaemonEnd::bad_config;

@@ -9,7 +9,7 @@ namespace godwit::daemon {
 
 struct DaemonOptions {
   std::string config_file;  ///< empty: search as `load_config` does
-  Overrides overrides;
+  config::Overrides overrides;
   std::string working_directory;
 };
 

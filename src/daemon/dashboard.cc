@@ -78,15 +78,15 @@ std::vector<Route> dashboard_routes() {
   return {{.method = "GET",
            .path = "/",
            .access = Access::open,
-           .work = serve_index,
+           .handler = serve_index,
            .summary = "The dashboard",
-           .answer = "text/html"},
+           .response = "text/html"},
           {.method = "GET",
            .path = "/dashboard/{file}",
            .access = Access::open,
-           .work = serve_asset,
+           .handler = serve_asset,
            .summary = "A file of the dashboard",
-           .answer = "*/*"}};
+           .response = "*/*"}};
 }
 
 }  // namespace godwit::daemon

@@ -4,11 +4,11 @@
 #include <string>
 #include <vector>
 
-#include "api/json.h"
 #include "daemon/attention.h"
 #include "daemon/json.h"
 #include "godwit/config.h"
 #include "godwit/status.h"
+#include "node/json.h"
 #include "patroni/state.h"
 #include "postgres/doctor.h"
 #include "world/disk.h"
@@ -36,7 +36,7 @@ struct GroupFacts {
   bool detects = false;  ///< external change detection is enabled
   bool open = true;      ///< if false, the fields below are not set
   GroupStatus status;
-  std::string last_scan_error;     ///< from `Changes::trouble`
+  std::string last_scan_error;     ///< from `ChangeDetector::last_scan_error`
   Json last_drill;                 ///< from `DrillRecord::last`
   std::vector<StoreProbe> probes;  ///< empty unless the stores were probed
 };

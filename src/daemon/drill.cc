@@ -1,14 +1,15 @@
 #include "daemon/drill.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <condition_variable>
-#include <cstdio>
 #include <map>
 #include <utility>
 
 #include "base/duration.h"
 #include "base/timestamp.h"
 #include "daemon/attention.h"
+#include "node/objects.h"
 #include "world/disk.h"
 
 namespace godwit::daemon {
@@ -20,120 +21,70 @@ constexpr const char* kMadeBy = "made-by";
 constexpr const char* kDrill = "godwit drill";
 constexpr std::size_t kMaxLeftovers = 1000;
 constexpr Bytes kMaxRecordBytes = kMiB;
-/// Poll interval, as a fallback for dropped events.
+/// Poll interval, as a fallback for arrivals that raise no event.
 constexpr Duration kFallbackPollInterval = std::chrono::seconds(1);
 /// Poll interval if a target is on another node, whose arrivals raise no local events.
 constexpr Duration kRemotePollInterval = std::chrono::milliseconds(10);
 /// Read timeout, so that a hung store does not delay the others.
-constexpr Duration kRead = std::chrono::seconds(10);
+constexpr Duration kReadTimeout = std::chrono::seconds(10);
 
 std::string bytes_of(std::uint64_t seed) {
   std::string bytes(kSize, '\0');
-  for (char& each : bytes) {
+  for (char& byte : bytes) {
     seed = seed * 6364136223846793005U + 1442695040888963407U;
-    each = static_cast<char>(seed >> 56U);
+    byte = static_cast<char>(seed >> 56U);
   }
   return bytes;
 }
 
 std::string key_of(WallTime at, std::uint64_t seed) {
-  char tail[16];
-  std::snprintf(tail, sizeof tail, "%08x", static_cast<unsigned>(seed & 0xFFFFFFFFU));
-  return std::string(kDrillPrefix) + timestamp(at) + "-" + tail;
+  return fmt::format("{}{}-{:08x}", kDrillPrefix, timestamp(at), seed & 0xFFFFFFFFU);
 }
 
-/// Records when each target applied or rejected the drill's latest operation. Thread-safe.
-class Arrivals {
- public:
-  explicit Arrivals(World& world) : world_(world) {}
+/// When each target applied the drill's latest operation, or why it rejected the operation.
+struct Arrivals {
+  std::map<std::string, MonoTime> applied;
+  std::map<std::string, std::string> rejected;
 
-  void hear(const Event& event) {
-    const std::lock_guard lock(mutex_);
-    if (event.type == EventType::write_replicated) {
-      arrived_[event.target] = world_.mono_now();
-    } else if (event.type == EventType::write_failed) {
-      refused_[event.target] = event.message;
-    } else {
-      return;
-    }
-    ++count_;
-    changed_.notify_all();
+  [[nodiscard]] bool has_result(const std::string& target) const {
+    return applied.contains(target) || rejected.contains(target);
   }
-  /// Resets the state before the next operation.
-  void forget() {
-    const std::lock_guard lock(mutex_);
-    arrived_.clear();
-    refused_.clear();
-  }
-  [[nodiscard]] std::uint64_t count() const {
-    const std::lock_guard lock(mutex_);
-    return count_;
-  }
-  /// Waits until `count()` differs from `known`, for at most `most`.
-  void wait(std::uint64_t known, Duration most, const std::stop_token& stop) {
-    std::unique_lock lock(mutex_);
-    changed_.wait_for(lock, stop, most, [&] { return count_ != known; });
-  }
-  [[nodiscard]] bool heard_of(const std::string& target) const {
-    const std::lock_guard lock(mutex_);
-    return arrived_.contains(target) || refused_.contains(target);
-  }
-  /// Returns the arrival time, or the current time if no event was received.
-  [[nodiscard]] MonoTime when(const std::string& target) const {
-    const std::lock_guard lock(mutex_);
-    const auto found = arrived_.find(target);
-    return found == arrived_.end() ? world_.mono_now() : found->second;
-  }
-  /// Returns the error message if the target rejected the operation.
-  [[nodiscard]] std::optional<std::string> refused(const std::string& target) const {
-    const std::lock_guard lock(mutex_);
-    const auto found = refused_.find(target);
-    return found == refused_.end() ? std::nullopt : std::optional(found->second);
-  }
-
- private:
-  World& world_;
-  mutable std::mutex mutex_;
-  std::condition_variable_any changed_;
-  std::uint64_t count_ = 0;
-  std::map<std::string, MonoTime> arrived_;
-  std::map<std::string, std::string> refused_;
 };
 
 class Drill {
  public:
-  Drill(World& world, ReplicatedStore& store, const DrillOptions& options, std::stop_token stop)
-      : world_(world),
-        store_(store),
-        options_(options),
-        stop_(std::move(stop)),
-        bytes_(bytes_of(options.seed)),
-        arrivals_(world) {
-    report_.began = world.wall_now();
-    report_.key = key_of(report_.began, options.seed);
+  Drill(const Context& context, node::Session& session, const DrillOptions& options)
+      : context_(context), world_(context.world()), session_(session), options_(options) {
+    const std::uint64_t seed = world_.random();
+    bytes_ = bytes_of(seed);
+    report_.began = world_.wall_now();
+    report_.key = key_of(report_.began, seed);
     report_.size = kSize;
   }
 
-  Result<DrillReport> run() {
+  Task<DrillReport> run() {
     const MonoTime begun = world_.mono_now();
-    GODWIT_CHECK(list_stores());
-    remove_leftovers();
-    GODWIT_TRY(const std::uint64_t handler, store_.on_event([this](const Event& event) {
-      if (event.key == report_.key) arrivals_.hear(event);
-    }));
-    if (write()) follow_write();
-    remove();
-    store_.remove_handler(handler);
+    list_stores();
+    co_await remove_leftovers();
+    Events& events = session_.group().events();
+    const std::uint64_t handler = events.subscribe([this](const Event& event) { record(event); });
+    if (co_await write()) co_await follow_write();
+    co_await remove();
+    events.unsubscribe(handler);
     report_.took = world_.mono_now() - begun;
-    if (!stop_.stop_requested()) return std::move(report_);
-    return fail(Code::cancelled, report_.cleaned
-                                     ? "the drill was cancelled; its object is removed"
-                                     : "the drill was cancelled; its object " + report_.key +
-                                           " is removed by the next drill");
+    if (!is_cancelled()) co_return std::move(report_);
+    if (report_.cleaned)
+      co_return fail(Code::cancelled, "the drill was cancelled; its object is removed");
+    co_return fail(
+        Code::cancelled,
+        fmt::format("the drill was cancelled; its object {} is removed by the next drill",
+                    report_.key));
   }
 
  private:
-  using Waiting = std::vector<StoreDrill*>;
+  using Stores = std::vector<StoreDrill*>;
+  /// Checks one store, and returns true once the result for that store is final.
+  using Check = asio::awaitable<bool> (Drill::*)(StoreDrill&);
 
   static void fail_store(StoreDrill& store, std::string why, std::string hint) {
     store.proof = Proof::failed;
@@ -142,11 +93,25 @@ class Drill {
   }
 
   StoreDrill& primary() { return report_.stores.front(); }
-  void step() { options_.progress(++done_, 2 + 2 * tried_); }
+  void step() { options_.progress({.done = ++steps_done_, .total = 2 + 2 * tested_targets_}); }
+  [[nodiscard]] bool is_cancelled() const { return context_.cancel().cancelled(); }
+
+  void record(const Event& event) {
+    if (event.key != report_.key) return;
+    if (event.type == EventType::write_replicated) {
+      arrivals_.applied[event.target] = world_.mono_now();
+    } else if (event.type == EventType::write_failed) {
+      arrivals_.rejected[event.target] = event.message;
+    } else {
+      return;
+    }
+    has_new_event_ = true;
+    new_event_.notify_all();
+  }
 
   /// Formats a CLI command for a hint.
   [[nodiscard]] std::string command(const std::string& what, const std::string& store) const {
-    return "godwit " + what + " " + store + " --group " + group_;
+    return fmt::format("godwit {} {} --group {}", what, store, group_);
   }
 
   [[nodiscard]] std::string hint_of(const TargetStatus& target) const {
@@ -155,8 +120,8 @@ class Drill {
     return "see godwit status for details";
   }
 
-  Result<void> list_stores() {
-    GODWIT_TRY(const GroupStatus status, store_.status());
+  void list_stores() {
+    const GroupStatus status = session_.status();
     group_ = status.name;
     const bool all_write = status.topology != Topology::primary_replica;
     // Without a primary, the first store takes the write.
@@ -169,7 +134,7 @@ class Drill {
     if (all_write) region_ = region;
     for (const TargetStatus& target : status.targets) {
       if (target.name == writer || (all_write && target.is_remote)) continue;
-      if (target.is_remote) between_looks_ = kRemotePollInterval;
+      if (target.is_remote) poll_interval_ = kRemotePollInterval;
       StoreDrill store{
           .store = target.name, .region = target.region, .role = all_write ? "replica" : "target"};
       const bool served = target.state == State::active || target.state == State::syncing;
@@ -177,73 +142,75 @@ class Drill {
         store.why = note_of(target);
         store.hint = hint_of(target);
       } else {
-        ++tried_;
+        ++tested_targets_;
       }
       report_.stores.push_back(std::move(store));
     }
-    return {};
   }
 
   /// Deletes objects left by interrupted drills.
-  void remove_leftovers() {
-    std::vector<std::string> keys;
+  asio::awaitable<void> remove_leftovers() {
     const ListRange range{.prefix = std::string(kDrillPrefix)};
-    (void)store_.list(range, [&keys](const ListEntry& entry) {
-      keys.push_back(entry.key);
-      return keys.size() < kMaxLeftovers;
-    });
-    for (const std::string& key : keys) {
-      const auto head = store_.head(key, {.preference = ReadPreference::primary});
+    const auto entries = co_await node::list_objects(session_, range, kMaxLeftovers, {});
+    if (!entries) co_return;  // the next drill tries again
+    for (const ListEntry& entry : *entries) {
+      const auto head =
+          co_await node::head_object(session_, entry.key, {.preference = ReadPreference::primary});
       if (!head) continue;
       const auto& user = head->info.metadata.user;
       const auto maker = user.find(kMadeBy);
-      if (maker != user.end() && maker->second == kDrill) (void)store_.remove(key);
+      if (maker == user.end() || maker->second != kDrill) continue;
+      (void)co_await node::remove_object(session_, entry.key, {});
     }
   }
 
-  bool write() {
+  asio::awaitable<bool> write() {
     const MonoTime begun = world_.mono_now();
-    WriteOptions how{.mode = Mode::async, .region = region_, .timeout = options_.patience};
-    how.metadata.user[kMadeBy] = kDrill;
-    const auto written = store_.put(report_.key, bytes_, how);
+    WriteOptions options{.mode = Mode::async, .region = region_, .timeout = options_.timeout};
+    options.metadata.user[kMadeBy] = kDrill;
+    const auto written = co_await node::put_object(session_, report_.key, bytes_, options);
     acknowledged_ = world_.mono_now();
     step();
     if (!written) {
-      for (StoreDrill* target : targets_to_try()) {
+      for (StoreDrill* target : targets_to_test()) {
         target->why = "not tested because the write failed";
       }
       fail_store(primary(), "the write failed: " + written.error().to_string(),
                  "the group accepts no writes: see godwit status");
-      return false;
+      co_return false;
     }
     primary().written = acknowledged_ - begun;
-    return true;
+    co_return true;
   }
 
-  /// Calls `ended` for each store after an event and periodically, until it has returned true for
-  /// all stores or the timeout expires. Returns the stores that are still pending.
-  template <class Ended>
-  Waiting await_all(Waiting waiting, Ended ended) {
-    const MonoTime deadline = world_.mono_now() + options_.patience;
-    MonoTime next_look = world_.mono_now() + between_looks_;
-    for (;;) {
-      const std::uint64_t count = arrivals_.count();
+  /// Runs `check` for each store after an event and periodically, until it has returned true for
+  /// all stores or the timeout expires. Returns the stores that timed out, or none if cancelled.
+  asio::awaitable<Stores> wait_for_all(Stores waiting, Check check) {
+    const MonoTime deadline = world_.mono_now() + options_.timeout;
+    MonoTime next_poll = world_.mono_now() + poll_interval_;
+    while (true) {
+      has_new_event_ = false;
       const MonoTime now = world_.mono_now();
-      const bool at_all = now >= std::min(next_look, deadline);
-      if (at_all) next_look = now + between_looks_;
-      std::erase_if(waiting, [&](StoreDrill* store) {
-        const bool over = (at_all || arrivals_.heard_of(store->store)) && ended(*store);
-        if (over) step();
-        return over;
-      });
-      if (waiting.empty() || now >= deadline || stop_.stop_requested()) return waiting;
-      arrivals_.wait(count, std::min(next_look, deadline) - now, stop_);
+      const bool polls = now >= std::min(next_poll, deadline);
+      if (polls) next_poll = now + poll_interval_;
+      for (StoreDrill*& store : waiting) {
+        if (!polls && !arrivals_.has_result(store->store)) continue;
+        if (!co_await (this->*check)(*store)) continue;
+        store = nullptr;
+        step();
+      }
+      std::erase(waiting, nullptr);
+      if (is_cancelled()) co_return Stores();
+      if (waiting.empty() || now >= deadline) co_return waiting;
+      if (!has_new_event_) (void)co_await new_event_.wait(context_, std::min(next_poll, deadline));
     }
   }
 
   /// Returns the time from the acknowledgement to the arrival at `store`.
-  [[nodiscard]] Duration taken_by(const StoreDrill& store) const {
-    return std::max(arrivals_.when(store.store) - acknowledged_, Duration::zero());
+  [[nodiscard]] Duration delay_of(const StoreDrill& store) const {
+    const auto event = arrivals_.applied.find(store.store);
+    const MonoTime arrival = event == arrivals_.applied.end() ? world_.mono_now() : event->second;
+    return std::max(arrival - acknowledged_, Duration::zero());
   }
 
   void read_back(StoreDrill& store, const std::string& body) {
@@ -254,26 +221,28 @@ class Drill {
   }
 
   /// Reads the object from `store`. Returns true once the result, good or bad, is final.
-  bool has_answered(StoreDrill& store) {
-    const auto found = store_.get(report_.key, {.from = store.store, .timeout = kRead});
+  asio::awaitable<bool> check_arrival(StoreDrill& store) {
+    const auto found = co_await node::get_object(session_, report_.key,
+                                                 {.from = store.store, .timeout = kReadTimeout});
     if (found) {
-      if (!store.takes_write) store.written = taken_by(store);
+      if (!store.takes_write) store.written = delay_of(store);
       read_back(store, found->body);
-      return true;
+      co_return true;
     }
     if (store.takes_write) {
       fail_store(store, "cannot be read: " + found.error().to_string(),
                  "the store accepted the write; see godwit status");
-      return true;
+      co_return true;
     }
-    const auto refused = arrivals_.refused(store.store);
-    if (!refused) return false;
-    fail_store(store, "rejected the object: " + *refused, command("review --store", store.store));
-    return true;
+    const auto rejection = arrivals_.rejected.find(store.store);
+    if (rejection == arrivals_.rejected.end()) co_return false;
+    fail_store(store, "rejected the object: " + rejection->second,
+               command("review --store", store.store));
+    co_return true;
   }
 
-  Waiting targets_to_try() {
-    Waiting waiting;
+  Stores targets_to_test() {
+    Stores waiting;
     for (StoreDrill& store : report_.stores) {
       if (!store.takes_write && store.why.empty()) waiting.push_back(&store);
     }
@@ -281,38 +250,38 @@ class Drill {
   }
 
   /// Records a timeout, using the store's current status as the explanation.
-  void blame(StoreDrill& store, const std::string& what) {
-    const auto status = store_.status();
-    const std::string late = what + " after " + format_duration(options_.patience);
-    TargetStatus now{.name = store.store};
-    if (status) {
-      const auto found = std::ranges::find(status->targets, store.store, &TargetStatus::name);
-      if (found != status->targets.end()) now = *found;
-    }
-    fail_store(store, late + ": " + note_of(now), hint_of(now));
+  void record_timeout(StoreDrill& store, const std::string& what) {
+    const GroupStatus status = session_.status();
+    const auto found = std::ranges::find(status.targets, store.store, &TargetStatus::name);
+    const TargetStatus now =
+        found == status.targets.end() ? TargetStatus{.name = store.store} : *found;
+    fail_store(
+        store,
+        fmt::format("{} after {}: {}", what, format_duration(options_.timeout), note_of(now)),
+        hint_of(now));
     if (now.state == State::paused) store.proof = Proof::not_proven;
   }
 
-  void follow_write() {
-    (void)has_answered(primary());
-    const Waiting late = await_all(targets_to_try(), [this](auto& s) { return has_answered(s); });
-    if (stop_.stop_requested()) return;
-    for (StoreDrill* store : late) blame(*store, "does not have the object");
+  asio::awaitable<void> follow_write() {
+    co_await check_arrival(primary());
+    const Stores late = co_await wait_for_all(targets_to_test(), &Drill::check_arrival);
+    for (StoreDrill* store : late) record_timeout(*store, "does not have the object");
   }
 
-  bool is_gone(StoreDrill& store) {
-    const auto found = store_.head(report_.key, {.from = store.store, .timeout = kRead});
-    if (found || found.error().code() != Code::not_found) return false;
-    if (!store.takes_write) store.removed = taken_by(store);
+  asio::awaitable<bool> check_removal(StoreDrill& store) {
+    const auto found = co_await node::head_object(session_, report_.key,
+                                                  {.from = store.store, .timeout = kReadTimeout});
+    if (found || found.error().code() != Code::not_found) co_return false;
+    if (!store.takes_write) store.removed = delay_of(store);
     store.proof = Proof::proven;
-    return true;
+    co_return true;
   }
 
   /// Deletes the test object, even if the write failed.
-  void remove() {
-    arrivals_.forget();
+  asio::awaitable<void> remove() {
+    arrivals_ = {};
     const MonoTime begun = world_.mono_now();
-    const auto removed = store_.remove(report_.key, {.mode = Mode::async});
+    const auto removed = co_await node::remove_object(session_, report_.key, {.mode = Mode::async});
     acknowledged_ = world_.mono_now();
     step();
     report_.cleaned = removed.has_value();
@@ -321,32 +290,33 @@ class Drill {
         fail_store(primary(), "the removal failed: " + removed.error().to_string(),
                    "the next drill removes " + report_.key);
       }
-      return;
+      co_return;
     }
     primary().removed = acknowledged_ - begun;
-    if (primary().verified && !is_gone(primary())) {
+    if (primary().verified && !co_await check_removal(primary())) {
       fail_store(primary(), "still has the object that was removed", "see godwit status");
     }
-    Waiting waiting = targets_to_try();
+    Stores waiting = targets_to_test();
     std::erase_if(waiting, [](const StoreDrill* store) { return !store->verified; });
-    const Waiting late = await_all(waiting, [this](auto& s) { return is_gone(s); });
-    if (stop_.stop_requested()) return;
-    for (StoreDrill* store : late) blame(*store, "still has the removed object");
+    const Stores late = co_await wait_for_all(waiting, &Drill::check_removal);
+    for (StoreDrill* store : late) record_timeout(*store, "still has the removed object");
   }
 
+  const Context& context_;
   World& world_;
-  ReplicatedStore& store_;
+  node::Session& session_;
   const DrillOptions& options_;
-  std::stop_token stop_;
-  const std::string bytes_;
+  std::string bytes_;
   Arrivals arrivals_;
+  bool has_new_event_ = false;
+  ConditionVariable new_event_;
   std::string group_;
   std::string region_;  ///< region that takes the write; empty for the primary
   DrillReport report_;
   MonoTime acknowledged_{};
-  Duration between_looks_ = kFallbackPollInterval;
-  std::uint64_t tried_ = 0;  // number of targets under test
-  std::uint64_t done_ = 0;
+  Duration poll_interval_ = kFallbackPollInterval;
+  std::uint64_t tested_targets_ = 0;  // number of targets under test
+  std::uint64_t steps_done_ = 0;
 };
 
 }  // namespace
@@ -382,38 +352,33 @@ Shape shape_of(const DrillReport& report) {
            {"stores", report.stores}}};
 }
 
-Result<DrillReport> run_drill(World& world, ReplicatedStore& store, const DrillOptions& options,
-                              const std::stop_token& stop) {
-  Drill drill(world, store, options, stop);
-  return drill.run();
+Task<DrillReport> run_drill(const Context& context, node::Session& session,
+                            const DrillOptions& options) {
+  Drill drill(context, session, options);
+  co_return co_await drill.run();
 }
 
-Result<void> DrillRecord::load() {
-  GODWIT_TRY(const auto text, read_file_if_there(world_.disk(), path_, kMaxRecordBytes));
-  if (!text) return {};
+Task<void> DrillRecord::load() {
+  auto read = [this] { return read_file_if_there(world_.disk(), path_, kMaxRecordBytes); };
+  GODWIT_CO_TRY(const auto text, co_await run_blocking(world_, std::move(read)));
+  if (!text) co_return Result<void>();
   Json json = Json::parse(*text, nullptr, false);
   const bool is_drill = json.is_object() && json.contains("result") && json["result"].is_string() &&
                         json.contains("at_ms") && json["at_ms"].is_number();
   if (!is_drill) {
-    return fail(Error(Code::corrupted, path_ + " is not a valid drill report")
-                    .with_hint("remove the file, or run a drill to overwrite it"));
+    co_return fail(Error(Code::corrupted, path_ + " is not a valid drill report")
+                       .with_hint("remove the file, or run a drill to overwrite it"));
   }
-  const std::lock_guard lock(mutex_);
   last_ = std::move(json);
-  return {};
+  co_return Result<void>();
 }
 
-Result<void> DrillRecord::save(const DrillReport& report) {
-  const std::lock_guard lock(mutex_);
-  last_ = shape_of(report).json();
-  const std::string text = dump(last_) + "\n";
-  GODWIT_CHECK(replace_file(world_.disk(), path_, as_bytes(text), godwit::Access::owner_only));
-  return {};
-}
-
-Json DrillRecord::last() const {
-  const std::lock_guard lock(mutex_);
-  return last_;
+Task<void> DrillRecord::save(Json report) {
+  last_ = std::move(report);
+  return run_blocking(world_, [this, text = dump(last_) + "\n"]() -> Result<void> {
+    GODWIT_CHECK(replace_file(world_.disk(), path_, as_bytes(text), godwit::Access::owner_only));
+    return {};
+  });
 }
 
 }  // namespace godwit::daemon

@@ -1,18 +1,14 @@
 #pragma once
 
-#include <functional>
-#include <mutex>
 #include <optional>
-#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "api/json.h"
 #include "base/enum_names.h"
 #include "daemon/json.h"
-#include "godwit/replicated_store.h"
-#include "world/world.h"
+#include "node/json.h"
+#include "node/session.h"
 
 // A drill is an end-to-end test of a group: write, replicate, read back and delete a test object.
 namespace godwit::daemon {
@@ -59,24 +55,21 @@ struct DrillReport {
 [[nodiscard]] Shape shape_of(const DrillReport& report);
 
 struct DrillOptions {
-  std::uint64_t seed = 0;  ///< determines the object's name and content
   /// Timeout for replicating the write, and again for replicating the deletion.
-  Duration patience = std::chrono::minutes(5);
-  /// Called on the caller's thread after each step.
-  std::function<void(std::uint64_t done, std::uint64_t total)> progress = [](auto, auto) {};
+  Duration timeout = std::chrono::minutes(5);
+  ProgressSink progress = [](const WorkProgress&) {};  ///< called after each step
 };
 
 /// Writes a test object, waits for it to reach each available target, reads it back from every
 /// store, deletes it, and waits until it is gone everywhere. Deletes leftovers of earlier drills
 /// first, and always attempts its own deletion (see `DrillReport::cleaned`).
 ///
-/// Store failures go in the report. Errors: cancelled, and the errors of `store.status()`.
-/// Blocks, so do not call on an engine thread. Run at most one drill per group at a time.
-[[nodiscard]] Result<DrillReport> run_drill(World& world, ReplicatedStore& store,
-                                            const DrillOptions& options,
-                                            const std::stop_token& stop);
+/// Store failures go in the report. Errors: cancelled. Cancelling `context` ends the waits, but not
+/// the calls to the group. Engine thread only. Run at most one drill per group at a time.
+[[nodiscard]] Task<DrillReport> run_drill(const Context& context, node::Session& session,
+                                          const DrillOptions& options);
 
-/// Persists a group's last drill report across restarts. Thread-safe.
+/// Persists a group's last drill report across restarts. Use only on the World's executor.
 class DrillRecord {
  public:
   /// `directory` must exist before `save` is called.
@@ -84,16 +77,15 @@ class DrillRecord {
       : world_(world), path_(directory + "/drill") {}
 
   /// Loads the saved report, if any. On a disk error or corruption, `last` stays null.
-  [[nodiscard]] Result<void> load();
-  /// Saves the report. On a disk error, the report is still kept in memory.
-  [[nodiscard]] Result<void> save(const DrillReport& report);
+  [[nodiscard]] Task<void> load();
+  /// Saves a report in JSON form. On a disk error, the report is still kept in memory.
+  [[nodiscard]] Task<void> save(Json report);
   /// Returns the last report as JSON (see `shape_of`), or null if there is none.
-  [[nodiscard]] Json last() const;
+  [[nodiscard]] const Json& last() const { return last_; }
 
  private:
   World& world_;
   std::string path_;
-  mutable std::mutex mutex_;
   Json last_;
 };
 

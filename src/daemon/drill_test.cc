@@ -14,14 +14,14 @@ bool has_ended(const Json& job) { return job["state"] != "running"; }
 class DrillTest : public ServiceTest {
  protected:
   /// Waits for the service's first drill to finish and returns the job.
-  Json drill(const std::string& patience = "1h") {
-    begin(patience);
+  Json drill(const std::string& timeout = "1h") {
+    begin(timeout);
     EXPECT_TRUE(eventually_responds(kJob, has_ended));
     return ask("GET", kJob).json();
   }
-  void begin(const std::string& patience) {
+  void begin(const std::string& timeout) {
     const Answered begun =
-        ask("POST", kGroup + "/jobs", R"({"kind": "drill", "timeout": ")" + patience + "\"}");
+        ask("POST", kGroup + "/jobs", R"({"kind": "drill", "timeout": ")" + timeout + "\"}");
     EXPECT_EQ(begun.status, 202U) << begun.body;
     EXPECT_EQ(begun.headers.find("Location"), kJob);
   }
@@ -89,9 +89,8 @@ TEST_F(DrillTest, a_corrupt_record_is_logged_and_overwritten) {
 
 TEST_F(DrillTest, a_store_that_corrupts_data_is_reported) {
   open();
-  ReplicatedStore& served = *(*service_->groups().find("g"))->store;
   // Handlers run in registration order, so the drill sees the event after the corruption.
-  ASSERT_TRUE(served.on_event([this](const Event& event) {
+  const auto corrupt = [this](const Event& event) {
     if (event.type != EventType::write_replicated || event.target != "c") return;
     const std::string file = path("c/" + event.key);
     if (!std::filesystem::exists(file)) return;
@@ -99,7 +98,11 @@ TEST_F(DrillTest, a_store_that_corrupts_data_is_reported) {
     const auto written = std::filesystem::last_write_time(file);
     std::fstream(file) << "damaged";
     std::filesystem::last_write_time(file, written);
-  }));
+  };
+  const auto subscribe = [&](node::Session& session) {
+    return session.group().events().subscribe(corrupt);
+  };
+  ASSERT_TRUE(test::run_task(world_, host().call(subscribe)));
   const Json job = drill();
   EXPECT_FALSE(job["all_well"]);
   EXPECT_EQ(job["report"]["result"], "failed");

@@ -34,7 +34,7 @@ asio::awaitable<void> Subscription::wait(World& world, Duration timeout, CancelT
   std::ignore = co_await event_queued_.wait(context, world.mono_now() + timeout);
 }
 
-void EventHub::tell(const std::string& group, const Event& event) {
+void EventHub::publish(const std::string& group, const Event& event) {
   asio::post(world_.executor(), [weak = weak_from_this(), group, event] {
     const auto hub = weak.lock();
     if (!hub) return;

@@ -44,12 +44,12 @@ class Subscription {
 [[nodiscard]] std::string server_sent(const std::deque<Json>& events);
 
 /// Distributes the events of all groups to subscribers.
-/// Use only on the World's executor, except for `tell`.
+/// Use only on the World's executor, except for `publish`.
 class EventHub : public std::enable_shared_from_this<EventHub> {
  public:
   explicit EventHub(World& world) : world_(world) {}
   /// Publishes an event without blocking. Thread-safe.
-  void tell(const std::string& group, const Event& event);
+  void publish(const std::string& group, const Event& event);
   /// Returns a new subscription, which receives events until it is destroyed.
   [[nodiscard]] std::shared_ptr<Subscription> subscribe(EventFilter filter);
 

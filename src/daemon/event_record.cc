@@ -58,7 +58,7 @@ Result<void> EventRecord::load() {
   return {};
 }
 
-Result<void> EventRecord::note(const Event& event) {
+Result<void> EventRecord::append(const Event& event) {
   if (event.type == EventType::write_replicated) return {};
   const std::lock_guard lock(mutex_);
   const auto position = std::ranges::lower_bound(events_, event.number, {}, number_of);

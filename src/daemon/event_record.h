@@ -23,7 +23,7 @@ class EventRecord {
   static constexpr std::size_t kMaxPrimaryEvents = 200;  ///< primary changes and failed failovers
   static constexpr std::size_t kMaxOtherEvents = 600;
 
-  /// `directory` must exist before `note` is called.
+  /// `directory` must exist before `append` is called.
   EventRecord(World& world, const std::string& directory)
       : world_(world), path_(directory + "/events") {}
 
@@ -31,7 +31,7 @@ class EventRecord {
   [[nodiscard]] Result<void> load();
   /// Records an event, ignoring duplicates and `write_replicated`. Appends are not synced, so a
   /// power failure may lose them. On a disk error, the event is still kept in memory.
-  [[nodiscard]] Result<void> note(const Event& event);
+  [[nodiscard]] Result<void> append(const Event& event);
   /// Returns the events in API format, oldest first.
   [[nodiscard]] std::vector<Json> all() const;
 

@@ -34,11 +34,11 @@ TEST_F(EventRecordTest, recorded_events_survive_a_restart) {
   EXPECT_TRUE(known().empty());
   EventRecord record(world_, "/data");
   ASSERT_TRUE(record.load());
-  ASSERT_TRUE(record.note(event(EventType::failover_triggered)));
-  ASSERT_TRUE(record.note(event(EventType::write_replicated, "k")));
-  ASSERT_TRUE(record.note(event(EventType::conflict_detected, "k")));
+  ASSERT_TRUE(record.append(event(EventType::failover_triggered)));
+  ASSERT_TRUE(record.append(event(EventType::write_replicated, "k")));
+  ASSERT_TRUE(record.append(event(EventType::conflict_detected, "k")));
   --last_;
-  ASSERT_TRUE(record.note(event(EventType::conflict_detected, "k")))
+  ASSERT_TRUE(record.append(event(EventType::conflict_detected, "k")))
       << "the event is already recorded";
   EXPECT_EQ(known(), (std::vector<std::string>{"failover_triggered 1", "conflict_detected 3"}));
 }
@@ -48,11 +48,11 @@ TEST_F(EventRecordTest, conflicts_and_a_flapping_region_do_not_evict_a_failover_
     EventRecord record(world_, "/data");
     ASSERT_TRUE(record.load());
     if (run == 0) {
-      ASSERT_TRUE(record.note(event(EventType::failover_triggered)));
+      ASSERT_TRUE(record.append(event(EventType::failover_triggered)));
     }
     for (int i = 0; i < 2500; ++i) {
-      ASSERT_TRUE(record.note(event(EventType::conflict_detected, "k")));
-      ASSERT_TRUE(record.note(event(EventType::target_unhealthy)));
+      ASSERT_TRUE(record.append(event(EventType::conflict_detected, "k")));
+      ASSERT_TRUE(record.append(event(EventType::target_unhealthy)));
     }
   }
   const auto all = known();

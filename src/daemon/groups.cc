@@ -1,11 +1,13 @@
 #include "daemon/groups.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <utility>
 
 #include "base/suggest.h"
-#include "godwit/replication_manager.h"
+#include "node/admin.h"
 #include "world/disk.h"
 #include "world/real/real_thread.h"
 
@@ -34,104 +36,112 @@ ReplicationConfig with_target(ReplicationConfig config, ReplicaTarget target) {
     return config;
   }
   std::erase_if(config.targets,
-                [&](const ReplicaTarget& each) { return each.name == target.name; });
+                [&](const ReplicaTarget& other) { return other.name == target.name; });
   config.targets.push_back(std::move(target));
   return config;
 }
 
+void warn_if_failed(LogSink& log, std::string_view message, const Result<void>& result) {
+  if (!result) log.write(LogLevel::warning, message, {{"error", result.error().to_string()}});
+}
+
+asio::awaitable<void> close_group(ServedGroup& group, Duration drain, GroupClosing& closing) {
+  if (group.detector) group.detector->stop();
+  closing.report = co_await group.host->close(drain);
+  if (group.detector) co_await group.detector->join();
+}
+
 }  // namespace
 
-asio::awaitable<void> Groups::open_one(Groups& groups, ServedGroup& group) {
+asio::awaitable<void> Groups::open_group(ServedGroup& group) {
   const std::shared_ptr<const ReplicationConfig> config = group.config;
-  auto open = [config, drills = group.drills.get(), record = group.record] {
-    if (const auto loaded = record->load(); !loaded) {
-      config->log->write(LogLevel::warning, "cannot load earlier events",
-                         {{"error", loaded.error().to_string()}});
-    }
-    auto made = ReplicatedStore::open(*config);
-    if (const auto loaded = drills->load(); !loaded) {
-      config->log->write(LogLevel::warning, "cannot load the last drill report",
-                         {{"error", loaded.error().to_string()}});
-    }
-    return made;
-  };
-  auto store = co_await run_blocking(groups.world_, std::move(open));
-  if (!store) {
-    group.failure = std::move(store).error();
+  LogSink& log = *config->log;
+  warn_if_failed(log, "cannot load earlier events",
+                 co_await run_blocking(world_, [&group] { return group.record->load(); }));
+  auto host = std::make_unique<node::Host>(*config);
+  Result<void> opened = co_await host->open(*config);
+  warn_if_failed(log, "cannot load the last drill report", co_await group.drills->load());
+  if (!opened) {
+    group.failure = std::move(opened).error();
     co_return;
   }
-  auto tell = [log = config->log, events = groups.events_, name = config->name,
-               record = group.record](const Event& event) {
-    events->tell(name, event);
-    if (const auto noted = record->note(event); !noted) {
-      log->write(LogLevel::warning, "cannot persist an event",
-                 {{"error", noted.error().to_string()}});
-    }
+  co_await publish_events(*host, group);
+  group.host = std::move(host);
+  if (group.detect.any()) {
+    group.detector =
+        std::make_unique<ChangeDetector>(world_, *group.host, group.detect, config->log);
+  }
+  log.write(LogLevel::info, "group is open",
+            {{"primary", config->primary.url},
+             {"targets", config->targets.size() + config->replicas.size()}});
+}
+
+/// Sends the group's events to the subscribers, the event record and the log. The handler has its
+/// own thread, so a slow disk or log delays no event loop.
+asio::awaitable<void> Groups::publish_events(node::Host& host, const ServedGroup& group) {
+  auto publish = [log = group.config->log, events = events_, name = group.config->name,
+                  record = group.record](const Event& event) {
+    events->publish(name, event);
+    warn_if_failed(*log, "cannot persist an event", record->append(event));
     const LogLevel level = level_of(event.type);
     if (!log->wants(level)) return;
     log->write(level, to_string(event.type),
                {{"target", event.target}, {"key", event.key}, {"what", event.message}});
   };
-  (void)(*store)->on_event(std::move(tell));  // fails only on a closed store
+  (void)host.handlers().add(std::move(publish));  // fails only on a closed group
   // Record the events that occurred before the handler was registered.
-  auto note_first = [from = store->get(), record = group.record]() -> Result<void> {
-    GODWIT_TRY(const std::vector<Event> first, from->events());
-    for (const Event& event : first) GODWIT_CHECK(record->note(event));
+  const Result<std::vector<Event>> earlier = co_await host.recent_events();
+  if (!earlier) co_return;
+  auto persist = [&]() -> Result<void> {
+    for (const Event& event : *earlier) GODWIT_CHECK(group.record->append(event));
     return {};
   };
-  (void)co_await run_blocking(groups.world_, std::move(note_first));
-  group.store = *std::move(store);
-  if (group.detect.any()) {
-    group.changes =
-        std::make_unique<Changes>(groups.world_, *group.store, group.detect, config->log);
-  }
-  config->log->write(LogLevel::info, "group is open",
-                     {{"primary", config->primary.url},
-                      {"targets", config->targets.size() + config->replicas.size()}});
+  warn_if_failed(*group.config->log, "cannot persist an event",
+                 co_await run_blocking(world_, persist));
 }
 
-/// Creates the group objects and assigns them round-robin to shared event loops, since most groups
-/// are lightly loaded. Groups with S3 buckets share the first loop with the gateway.
-void Groups::prepare(const Config& config) {
-  const std::size_t wanted = config.node.event_loops;
-  const std::size_t most = wanted > 0 ? wanted : RealThread::hardware_threads();
-  std::vector<std::shared_ptr<EventLoop>> loops(most);
+/// Creates the group objects and assigns them round-robin to shared event loops, since max_loops
+/// groups are lightly loaded. Groups with S3 buckets share the first loop with the gateway.
+void Groups::prepare(const config::Config& config) {
+  const std::size_t limit = config.node.event_loops;
+  const std::size_t max_loops = limit > 0 ? limit : RealThread::hardware_threads();
+  std::vector<std::shared_ptr<EventLoop>> loops(max_loops);
   std::size_t turn = config.s3 ? 1 : 0;
-  for (const ReplicationConfig& each : config.groups) {
-    const bool has_buckets = config.s3 && config.s3->gateway.uses(each.name);
-    std::shared_ptr<EventLoop>& loop = loops[has_buckets ? 0 : turn++ % most];
+  for (const ReplicationConfig& configured : config.groups) {
+    const bool has_buckets = config.s3 && config.s3->gateway.uses(configured.name);
+    std::shared_ptr<EventLoop>& loop = loops[has_buckets ? 0 : turn++ % max_loops];
     if (!loop) loop = make_event_loop();
-    ServedGroup& group = groups_[each.name];
-    auto prepared = std::make_shared<ReplicationConfig>(each);
-    prepared->log = std::make_shared<GroupLog>(log_, each.name);
+    ServedGroup& group = groups_[configured.name];
+    auto prepared = std::make_shared<ReplicationConfig>(configured);
+    prepared->log = std::make_shared<GroupLog>(log_, configured.name);
     prepared->event_loop = loop;
     group.config = std::move(prepared);
-    if (const auto found = config.detect.find(each.name); found != config.detect.end()) {
+    if (const auto found = config.detect.find(configured.name); found != config.detect.end()) {
       group.detect = found->second;
     }
-    group.drills = std::make_unique<DrillRecord>(world_, each.data_dir);
-    group.record = std::make_shared<EventRecord>(world_, each.data_dir);
+    group.drills = std::make_unique<DrillRecord>(world_, configured.data_dir);
+    group.record = std::make_shared<EventRecord>(world_, configured.data_dir);
   }
 }
 
 /// Makes the data directory private. Failure, as on a volume owned by another user, is ignored
-/// because each group protects its own subdirectory.
+/// because configured group protects its own subdirectory.
 asio::awaitable<void> Groups::make_data_dir_private() {
   std::vector<std::string> own;
   for (const auto& [name, group] : groups_) own.push_back(group.config->data_dir);
   if (own.empty()) co_return;
-  auto close = [&disk = world_.disk(), &directory = data_dir_, own = std::move(own)] {
+  auto protect = [&disk = world_.disk(), &directory = data_dir_, own = std::move(own)] {
     return make_private_directory(disk, directory, own);
   };
-  (void)co_await run_blocking(world_, std::move(close));
+  (void)co_await run_blocking(world_, std::move(protect));
 }
 
-Task<void> Groups::open(const Config& config) {
+Task<void> Groups::open(const config::Config& config) {
   GODWIT_CO_CHECK(check_places(config.groups, config.node.data_dir));
   data_dir_ = config.node.data_dir;
   prepare(config);
   for (const ReplicationConfig& group : config.groups) {
-    for (const std::string& key : ineffective_keys(config, group)) {
+    for (const std::string& key : config::ineffective_keys(config, group)) {
       const std::array fields{LogField{"key", key}};
       log_.line(LogLevel::warning,
                 "this setting has no effect in a group where all stores accept writes", group.name,
@@ -140,9 +150,9 @@ Task<void> Groups::open(const Config& config) {
   }
   co_await make_data_dir_private();
   TaskGroup openings(world_.executor());
-  for (auto& [name, group] : groups_) openings.spawn(open_one(*this, group));
+  for (auto& [name, group] : groups_) openings.spawn(open_group(group));
   co_await openings.join();
-  const auto failed = [](const auto& each) { return each.second.failure.has_value(); };
+  const auto failed = [](const auto& entry) { return entry.second.failure.has_value(); };
   if (!groups_.empty() && std::ranges::all_of(groups_, failed)) {
     const auto& [name, group] = *groups_.begin();
     co_return fail(Error(*group.failure).with_context("group " + name));
@@ -155,90 +165,56 @@ Task<void> Groups::open(const Config& config) {
   co_return Result<void>();
 }
 
-asio::awaitable<void> Groups::close_one(Groups& groups, ServedGroup& group, Duration drain,
-                                        GroupClosing& closing) {
-  auto close = [store = group.store.get(), drain] { return store->close(drain); };
-  closing.report = co_await run_blocking(groups.world_, std::move(close));
-}
-
 asio::awaitable<std::vector<GroupClosing>> Groups::close(Duration drain) {
   std::vector<GroupClosing> closings;
   closings.reserve(groups_.size());
   TaskGroup tasks(world_.executor());
   for (auto& [name, group] : groups_) {
-    if (!group.store) continue;
-    if (group.changes) group.changes->stop();
+    if (!group.host) continue;
     closings.push_back({.name = name, .report = CloseReport()});
-    tasks.spawn(close_one(*this, group, drain, closings.back()));
+    tasks.spawn(close_group(group, drain, closings.back()));
   }
   co_await tasks.join();
   co_return closings;
 }
 
 asio::awaitable<void> Groups::sample_history() {
-  std::vector<ServedGroup*> open;
   for (auto& [name, group] : groups_) {
-    if (group.store) open.push_back(&group);
-  }
-  auto ask = [open] {
-    std::vector<Result<GroupStatus>> statuses;
-    statuses.reserve(open.size());
-    for (const ServedGroup* group : open) statuses.push_back(group->store->status());
-    return statuses;
-  };
-  const auto statuses = co_await run_blocking(world_, std::move(ask));
-  const MonoTime now = world_.mono_now();
-  for (std::size_t i = 0; i < open.size(); ++i) {
-    if (statuses[i]) open[i]->history.note(now, *statuses[i]);
+    if (!group.host) continue;
+    const Result<GroupStatus> status = co_await group.host->status();
+    if (status) group.history.add_sample(world_.mono_now(), *status);
   }
 }
 
 /// Checks that adding `target` to `group` would not overlap a store of any group.
-Result<void> Groups::check_place_of(const ServedGroup& group, const ReplicaTarget& target) const {
-  std::vector<ReplicationConfig> wanted;
-  for (const auto& [name, each] : groups_) {
-    wanted.push_back(&each == &group ? with_target(*each.config, target) : *each.config);
+Result<void> Groups::check_location(const ServedGroup& group, const ReplicaTarget& target) const {
+  std::vector<ReplicationConfig> configs;
+  for (const auto& [name, other] : groups_) {
+    configs.push_back(&other == &group ? with_target(*other.config, target) : *other.config);
   }
-  return check_places(wanted, data_dir_);
+  return check_places(configs, data_dir_);
 }
 
 Task<void> Groups::add_target(ServedGroup& group, ReplicaTarget target) {
-  GODWIT_CO_CHECK(check_place_of(group, target));
-  GODWIT_CO_TRY(StoreSpec place, parse_store_url(target.url, "/"));
-  auto add = [store = group.store.get(), target] { return store->add_target(target); };
-  GODWIT_CO_CHECK(co_await calls_.slow(std::move(add)));
-  if (group.changes) group.changes->add_store(target.name, place);
-  group.detect.places[target.name] = std::move(place);
+  GODWIT_CO_CHECK(check_location(group, target));
+  GODWIT_CO_TRY(StoreSpec spec, parse_store_url(target.url, "/"));
+  GODWIT_CO_CHECK(co_await group.host->call(node::add_target, target));
+  if (group.detector) group.detector->add_store(target.name, spec);
+  group.detect.places[target.name] = std::move(spec);
   group.config = std::make_shared<ReplicationConfig>(with_target(*group.config, std::move(target)));
   co_return Result<void>();
 }
 
 Task<void> Groups::remove_target(ServedGroup& group, const std::string& target) {
-  auto remove = [store = group.store.get(), target] { return store->remove_target(target); };
-  GODWIT_CO_CHECK(co_await calls_.slow(std::move(remove)));
+  GODWIT_CO_CHECK(co_await group.host->call(node::remove_target, target));
   auto config = std::make_shared<ReplicationConfig>(*group.config);
-  std::erase_if(config->targets, [&](const ReplicaTarget& each) { return each.name == target; });
+  std::erase_if(config->targets, [&](const ReplicaTarget& other) { return other.name == target; });
   group.config = std::move(config);
   co_return Result<void>();
 }
 
-Task<void> Groups::set_workers(ServedGroup& group, const std::string& target, std::size_t workers) {
-  auto set = [store = group.store.get(), target, workers] {
-    return ReplicationManager(*store).set_workers(target, workers);
-  };
-  co_return co_await calls_.quick(std::move(set));
-}
-
-Task<void> Groups::renew_nodes(ServedGroup& group, const NodeLink& nodes) {
-  auto renew = [store = group.store.get(), nodes] { return store->renew_nodes(nodes); };
-  co_return co_await calls_.quick(std::move(renew));
-}
-
 Task<void> Groups::set_alerts(ServedGroup& group, const AlertLimits& alerts) {
-  auto set = [store = group.store.get(), alerts] {
-    return ReplicationManager(*store).set_alerts(alerts);
-  };
-  GODWIT_CO_CHECK(co_await calls_.quick(std::move(set)));
+  GODWIT_CO_CHECK(co_await group.host->call(node::set_alerts, alerts));
   auto config = std::make_shared<ReplicationConfig>(*group.config);
   config->alerts = alerts;
   group.config = std::move(config);
@@ -249,27 +225,27 @@ Result<ServedGroup*> Groups::find(const std::string& name) {
   const auto found = groups_.find(name);
   if (found == groups_.end()) {
     std::vector<std::string> names;
-    for (const auto& [known, group] : groups_) names.push_back(known);
+    for (const auto& [other, group] : groups_) names.push_back(other);
     return fail(
-        Error(Code::not_found, "there is no group '" + name + "'")
+        Error(Code::not_found, fmt::format("there is no group '{}'", name))
             .with_hint(names.empty() ? "the config defines no groups" : suggest(name, names)));
   }
   const std::optional<Error>& failure = found->second.failure;
   if (failure) {
-    return fail(
-        Error(Code::unavailable, "group '" + name + "' is not served: " + failure->to_string())
-            .with(Retry::never)
-            .with_hint("fix this error, then restart the daemon"));
+    return fail(Error(Code::unavailable,
+                      fmt::format("group '{}' is not served: {}", name, failure->to_string()))
+                    .with(Retry::never)
+                    .with_hint("fix this error, then restart the daemon"));
   }
-  if (found->second.store) return &found->second;
-  return fail(Error(Code::unavailable, "group '" + name + "' is not open yet")
+  if (found->second.host) return &found->second;
+  return fail(Error(Code::unavailable, fmt::format("group '{}' is not open yet", name))
                   .with(Retry::later)
                   .with_retry_after(std::chrono::seconds(1)));
 }
 
 bool Groups::all_open() const {
   return std::ranges::all_of(groups_,
-                             [](const auto& each) { return each.second.store != nullptr; });
+                             [](const auto& entry) { return entry.second.host != nullptr; });
 }
 
 }  // namespace godwit::daemon

@@ -6,32 +6,30 @@
 #include <string>
 #include <vector>
 
-#include "daemon/calls.h"
-#include "daemon/changes.h"
+#include "daemon/change_detector.h"
 #include "daemon/drill.h"
 #include "daemon/event_hub.h"
 #include "daemon/event_record.h"
 #include "daemon/history.h"
 #include "daemon/line_log.h"
-#include "godwit/replicated_store.h"
-#include "world/signal.h"
+#include "node/host.h"
 
 namespace godwit::daemon {
 
 /// The daemon's state for one group.
 struct ServedGroup {
   std::shared_ptr<const ReplicationConfig> config;  ///< immutable; replaced on every change
-  DetectConfig detect;
-  std::unique_ptr<ReplicatedStore> store;  ///< null until the group is open
-  std::optional<Error> failure;            ///< why opening failed; cleared only by a restart
-  std::unique_ptr<Changes> changes;        ///< null if change detection is off
+  config::DetectConfig detect;
+  std::unique_ptr<node::Host> host;          ///< null until the group is open
+  std::optional<Error> failure;              ///< why opening failed; cleared only by a restart
+  std::unique_ptr<ChangeDetector> detector;  ///< null if change detection is off
   History history;
   std::unique_ptr<DrillRecord> drills;
   std::shared_ptr<EventRecord> record;
 
-  /// See `Changes::trouble`.
+  /// See `ChangeDetector::last_scan_error`.
   [[nodiscard]] std::string last_scan_error() const {
-    return changes ? changes->trouble() : std::string();
+    return detector ? detector->last_scan_error() : std::string();
   }
 };
 
@@ -41,17 +39,17 @@ struct GroupClosing {
   Result<CloseReport> report;
 };
 
-/// Opens and owns all configured groups. Use only on the World's executor. Calls into the stores
-/// run on the blocking pool.
+/// Opens and owns all configured groups. Use only on the World's executor. Each group runs
+/// on another event loop, and is reached through its `host`.
 class Groups {
  public:
-  /// The referenced objects must outlive this object.
-  Groups(World& world, LineLog& log, Calls& calls, std::shared_ptr<EventHub> events)
-      : world_(world), log_(log), calls_(calls), events_(std::move(events)) {}
+  /// `world` and `log` must outlive this object.
+  Groups(World& world, LineLog& log, std::shared_ptr<EventHub> events)
+      : world_(world), log_(log), events_(std::move(events)) {}
 
   /// Opens all groups concurrently. Logs the groups that fail and serves the rest.
   /// Errors: those of `check_places`; if no group opens, the error of the first group by name.
-  [[nodiscard]] Task<void> open(const Config& config);
+  [[nodiscard]] Task<void> open(const config::Config& config);
   /// Closes all open groups concurrently (see `ReplicatedStore::close`). The objects stay valid
   /// until `destroy_groups`, because requests and jobs may still refer to them.
   [[nodiscard]] asio::awaitable<std::vector<GroupClosing>> close(Duration drain);
@@ -59,14 +57,11 @@ class Groups {
   [[nodiscard]] asio::awaitable<void> sample_history();
   void destroy_groups() { groups_.clear(); }
 
-  // These methods change an open group. They return the errors of ReplicatedStore and
-  // ReplicationManager; `add_target` also those of `check_places`.
+  // These methods change an open group and its `config`. They return the errors of the functions
+  // in node/admin.h; `add_target` also those of `check_places`.
   [[nodiscard]] Task<void> add_target(ServedGroup& group, ReplicaTarget target);
-  [[nodiscard]] Task<void> remove_target(ServedGroup& group, const std::string& target);
-  [[nodiscard]] Task<void> set_workers(ServedGroup& group, const std::string& target,
-                                       std::size_t workers);
-  [[nodiscard]] Task<void> renew_nodes(ServedGroup& group, const NodeLink& nodes);
-  [[nodiscard]] Task<void> set_alerts(ServedGroup& group, const AlertLimits& alerts);
+  [[nodiscard]] static Task<void> remove_target(ServedGroup& group, const std::string& target);
+  [[nodiscard]] static Task<void> set_alerts(ServedGroup& group, const AlertLimits& alerts);
 
   /// Returns an open group. Errors: not_found (with a suggestion); unavailable if it is not open.
   [[nodiscard]] Result<ServedGroup*> find(const std::string& name);
@@ -74,17 +69,15 @@ class Groups {
   [[nodiscard]] bool all_open() const;
 
  private:
-  void prepare(const Config& config);
+  void prepare(const config::Config& config);
   [[nodiscard]] asio::awaitable<void> make_data_dir_private();
-  [[nodiscard]] Result<void> check_place_of(const ServedGroup& group,
+  [[nodiscard]] Result<void> check_location(const ServedGroup& group,
                                             const ReplicaTarget& target) const;
-  static asio::awaitable<void> open_one(Groups& groups, ServedGroup& group);
-  static asio::awaitable<void> close_one(Groups& groups, ServedGroup& group, Duration drain,
-                                         GroupClosing& closing);
+  [[nodiscard]] asio::awaitable<void> open_group(ServedGroup& group);
+  [[nodiscard]] asio::awaitable<void> publish_events(node::Host& host, const ServedGroup& group);
 
   World& world_;
   LineLog& log_;
-  Calls& calls_;
   std::shared_ptr<EventHub> events_;
   std::map<std::string, ServedGroup> groups_;
   std::string data_dir_;  ///< parent of the groups' data directories

@@ -30,7 +30,7 @@ Json rounded(float value, double scale) {
 
 }  // namespace
 
-void History::note(MonoTime now, const GroupStatus& status) {
+void History::add_sample(MonoTime now, const GroupStatus& status) {
   const std::uint64_t before = last_++;
   const std::size_t at = index_of(last_);
   const Duration elapsed = before == 0 ? Duration::zero() : now - times_[index_of(before)];
@@ -90,7 +90,7 @@ Json History::series_json(const std::string& name, const Series& series,
           {"writes_per_second", column(&Sample::writes_per_second, 10)}};
 }
 
-Json History::tell(std::uint64_t after, WallTime wall_now, MonoTime mono_now) const {
+Json History::to_json(std::uint64_t after, WallTime wall_now, MonoTime mono_now) const {
   using std::chrono::milliseconds;
   const std::uint64_t oldest = last_ < kMaxSamples ? 1 : last_ - kMaxSamples + 1;
   // An `after` beyond `last_` comes from before a restart, so send everything.

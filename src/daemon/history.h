@@ -21,7 +21,7 @@ class History {
   static constexpr std::size_t kMaxTargets = 100;
 
   /// Adds a sample. Drops the oldest sample beyond `kMaxSamples`.
-  void note(MonoTime now, const GroupStatus& status);
+  void add_sample(MonoTime now, const GroupStatus& status);
 
   /// Returns the samples numbered above `after`, oldest first, as {"interval_ms", "last", "at_ms":
   /// [...], "targets": [{"name", "lag_ms": [...], ...}]}.
@@ -29,7 +29,7 @@ class History {
   /// A value is null if it was unknown or the store was not a target. A rate is also null for a
   /// target's first sample and after a counter reset. Timestamps are derived from `wall_now`, so
   /// they stay ordered and evenly spaced even if the clock was adjusted.
-  [[nodiscard]] Json tell(std::uint64_t after, WallTime wall_now, MonoTime mono_now) const;
+  [[nodiscard]] Json to_json(std::uint64_t after, WallTime wall_now, MonoTime mono_now) const;
 
  private:
   /// One measurement of one target. NaN means unknown.

@@ -26,7 +26,7 @@ constexpr MonoTime kStart{seconds(100)};
 constexpr WallTime kWall{seconds(1'700'000'000)};
 
 Json json_of(const History& history, std::uint64_t after = 0, MonoTime now = kStart) {
-  return history.tell(after, kWall, now);
+  return history.to_json(after, kWall, now);
 }
 
 TEST(History, is_empty_before_the_first_sample) {
@@ -41,8 +41,8 @@ TEST(History, reports_lag_and_queue_immediately_and_rates_from_the_second_sample
   TargetStatus b = target_status("b", 10, 1000);
   b.lag = milliseconds(1500);
   b.tasks = 7;
-  history.note(kStart, group({b}));
-  history.note(kStart + seconds(4), group({target_status("b", 30, 5000)}));
+  history.add_sample(kStart, group({b}));
+  history.add_sample(kStart + seconds(4), group({target_status("b", 30, 5000)}));
   const Json json = json_of(history, 0, kStart + seconds(4));
   EXPECT_EQ(json["interval_ms"], 5000);
   EXPECT_EQ(json["at_ms"], Json({1'699'999'996'000, 1'700'000'000'000}));
@@ -58,8 +58,8 @@ TEST(History, never_rounds_a_small_value_to_zero) {
   History history;
   TargetStatus b = target_status("b");
   b.lag = std::chrono::microseconds(3);
-  history.note(kStart, group({b}));
-  history.note(kStart + seconds(1000), group({target_status("b", 1, 1)}));
+  history.add_sample(kStart, group({b}));
+  history.add_sample(kStart + seconds(1000), group({target_status("b", 1, 1)}));
   const Json series = json_of(history)["targets"][0];
   EXPECT_EQ(series["lag_ms"][0], 1);
   EXPECT_EQ(series["bytes_per_second"][1], 1);
@@ -68,10 +68,10 @@ TEST(History, never_rounds_a_small_value_to_zero) {
 
 TEST(History, has_gaps_for_absent_targets_and_no_rate_after_a_counter_reset) {
   History history;
-  history.note(kStart, group({target_status("b", 5)}));
-  history.note(kStart + seconds(5), group({target_status("c", 90)}));
-  history.note(kStart + seconds(10), group({target_status("b", 6), target_status("c", 2)}));
-  history.note(kStart + seconds(15), group({target_status("b", 16), target_status("c", 3)}));
+  history.add_sample(kStart, group({target_status("b", 5)}));
+  history.add_sample(kStart + seconds(5), group({target_status("c", 90)}));
+  history.add_sample(kStart + seconds(10), group({target_status("b", 6), target_status("c", 2)}));
+  history.add_sample(kStart + seconds(15), group({target_status("b", 16), target_status("c", 3)}));
   const Json json = json_of(history);
   const Json& b = json["targets"][0];
   EXPECT_EQ(b["tasks"], Json({0, nullptr, 0, 0}));
@@ -83,7 +83,7 @@ TEST(History, has_gaps_for_absent_targets_and_no_rate_after_a_counter_reset) {
 
 TEST(History, returns_samples_after_a_number_or_all_for_a_number_of_another_process) {
   History history;
-  for (int i = 0; i < 10; ++i) history.note(kStart + seconds(i), group({target_status("b")}));
+  for (int i = 0; i < 10; ++i) history.add_sample(kStart + seconds(i), group({target_status("b")}));
   EXPECT_EQ(json_of(history)["at_ms"].size(), 10U);
   EXPECT_EQ(json_of(history, 7)["at_ms"].size(), 3U);
   EXPECT_EQ(json_of(history, 7)["targets"][0]["tasks"].size(), 3U);
@@ -93,12 +93,12 @@ TEST(History, returns_samples_after_a_number_or_all_for_a_number_of_another_proc
 
 TEST(History, keeps_samples_and_removed_targets_for_an_hour) {
   History history;
-  history.note(kStart, group({target_status("gone")}));
+  history.add_sample(kStart, group({target_status("gone")}));
   const std::size_t more = History::kMaxSamples + 5;
   for (std::size_t i = 1; i <= more; ++i) {
     TargetStatus b = target_status("b");
     b.tasks = i;
-    history.note(kStart + seconds(i), group({b}));
+    history.add_sample(kStart + seconds(i), group({b}));
   }
   const Json json = json_of(history, 0, kStart + seconds(more));
   EXPECT_EQ(json["last"], more + 1);
@@ -113,7 +113,7 @@ TEST(History, keeps_samples_and_removed_targets_for_an_hour) {
 TEST(History, has_a_bound_for_targets_that_come_and_go) {
   History history;
   for (std::size_t i = 0; i < 2 * History::kMaxTargets; ++i) {
-    history.note(kStart + seconds(i), group({target_status("t" + std::to_string(1000 + i))}));
+    history.add_sample(kStart + seconds(i), group({target_status("t" + std::to_string(1000 + i))}));
   }
   const Json targets = json_of(history)["targets"];
   ASSERT_EQ(targets.size(), History::kMaxTargets);

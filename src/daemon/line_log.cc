@@ -19,7 +19,7 @@ std::string quoted(const std::string& value) {
 
 }  // namespace
 
-void LineLog::configure(const LogConfig& config) {
+void LineLog::configure(const config::LogConfig& config) {
   level_ = config.level;
   format_ = config.format;
 }
@@ -29,8 +29,8 @@ void LineLog::line(LogLevel level, std::string_view message, std::string_view gr
   if (!wants(level)) return;
   std::string text;
   const std::string at = timestamp(world_.wall_now());
-  if (format_ == LogFormat::json) {
-    Json json{{"at", at}, {"level", show_value(level)}, {"message", message}};
+  if (format_ == config::LogFormat::json) {
+    Json json{{"at", at}, {"level", config::show_value(level)}, {"message", message}};
     if (!group.empty()) json["group"] = group;
     for (const LogField& field : fields) {
       if (field.value.empty()) continue;
@@ -39,7 +39,7 @@ void LineLog::line(LogLevel level, std::string_view message, std::string_view gr
     }
     text = dump(json);
   } else {
-    text = fmt::format("{} {} {}", at, show_value(level), message);
+    text = fmt::format("{} {} {}", at, config::show_value(level), message);
     if (!group.empty()) text += " group=" + quoted(std::string(group));
     for (const LogField& field : fields) {
       if (!field.value.empty()) text += fmt::format(" {}={}", field.name, quoted(field.value));

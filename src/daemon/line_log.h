@@ -17,11 +17,11 @@ namespace godwit::daemon {
 class LineLog final : public LogSink {
  public:
   /// `out` must outlive the log.
-  LineLog(World& world, std::ostream& out, const LogConfig& config)
+  LineLog(World& world, std::ostream& out, const config::LogConfig& config)
       : world_(world), out_(out), level_(config.level), format_(config.format) {}
 
   /// Changes the level and format of subsequent lines.
-  void configure(const LogConfig& config);
+  void configure(const config::LogConfig& config);
   [[nodiscard]] bool wants(LogLevel level) const override { return level >= level_; }
   void write(LogLevel level, std::string_view message,
              std::initializer_list<LogField> fields) override {
@@ -36,7 +36,7 @@ class LineLog final : public LogSink {
   std::ostream& out_;
   std::mutex mutex_;
   std::atomic<LogLevel> level_;
-  std::atomic<LogFormat> format_;
+  std::atomic<config::LogFormat> format_;
 };
 
 /// A log sink that adds a group's name to every line.

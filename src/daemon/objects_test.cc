@@ -1,8 +1,6 @@
 #include <gtest/gtest.h>
 
-#include <atomic>
 #include <cstring>
-#include <thread>
 #include <vector>
 
 #include "support/service_fixture.h"
@@ -86,7 +84,7 @@ asio::awaitable<void> upload(http::Client& client, Context context, http::Reques
 }
 
 TEST_F(ObjectsTest, concurrent_uploads_can_outnumber_threads) {
-  constexpr std::size_t kUploads = Calls::kThreads + 4;
+  constexpr std::size_t kUploads = Service::kBlockingThreads + 4;
   open();
   client_ = http::make_client(world_);
   const Context context = Context(world_).with_timeout(test::kHangLimit);
@@ -103,21 +101,14 @@ TEST_F(ObjectsTest, concurrent_uploads_can_outnumber_threads) {
   EXPECT_EQ(statuses, std::vector<unsigned>(kUploads, 200));
 }
 
-/// A body that pauses near its end and continues once `store` is closed.
+/// A body that pauses near its end to close the group.
 class PausedBody final : public Body {
  public:
-  PausedBody(World& world, ReplicatedStore& store) : world_(world), store_(store) {}
-  ~PausedBody() override { closing_.join(); }
+  explicit PausedBody(node::Host& host) : host_(host) {}
 
   Task<std::size_t> read(MutableByteSpan into) override {
-    if (left_ < kSize / 4 && !closing_.joinable()) {
-      closing_ = std::thread([this] {
-        EXPECT_TRUE(store_.close(std::chrono::milliseconds(1)));
-        is_closed_ = true;
-      });
-    }
-    if (closing_.joinable()) {
-      EXPECT_TRUE(co_await test::co_eventually(world_, [this] { return is_closed_.load(); }));
+    if (left_ < kSize / 4 && !std::exchange(is_closed_, true)) {
+      EXPECT_TRUE(co_await host_.close(std::chrono::milliseconds(1)));
     }
     const std::size_t count = std::min<Bytes>(into.size(), left_);
     std::memset(into.data(), 'x', count);
@@ -128,17 +119,15 @@ class PausedBody final : public Body {
   static constexpr Bytes kSize = 24'000'000;
 
  private:
-  World& world_;
-  ReplicatedStore& store_;
-  std::thread closing_;
-  std::atomic<bool> is_closed_ = false;
+  node::Host& host_;
+  bool is_closed_ = false;
   Bytes left_ = kSize;
 };
 
 TEST_F(ObjectsTest, an_upload_in_flight_gets_an_error_when_the_group_closes) {
   open();
   client_ = http::make_client(world_);
-  PausedBody body(world_, *service_->groups().find("g").value()->store);
+  PausedBody body(host());
   http::Request request{.method = "PUT",
                         .endpoint = service_->endpoint(),
                         .target = kGroup + "/objects/k",
@@ -170,8 +159,8 @@ TEST_F(ObjectsTest, a_slow_reader_does_not_block_other_clients) {
   http::Request request{
       .method = "GET", .endpoint = service_->endpoint(), .target = kGroup + "/objects/large"};
   const Context context = Context(world_).with_timeout(test::kHangLimit);
-  const auto slow_ones =
-      test::run_task(world_, begin_reads(*client_, context, Calls::kThreads + 4, request));
+  const auto slow_ones = test::run_task(
+      world_, begin_reads(*client_, context, Service::kBlockingThreads + 4, request));
   ASSERT_TRUE(slow_ones) << slow_ones.error().to_string();
   EXPECT_EQ(ask("GET", kGroup + "/objects/small").body, "1");
   EXPECT_EQ(ask("GET", kGroup + "/objects").json()["objects"].size(), 2U);

@@ -73,7 +73,7 @@ Json body_of(const Route& route) {
 
 Json response_of(const Route& route, const char* description) {
   Json response{{"description", description}};
-  if (!route.answer.empty()) response["content"] = content_of(route.answer);
+  if (!route.response.empty()) response["content"] = content_of(route.response);
   return response;
 }
 

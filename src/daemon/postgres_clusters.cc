@@ -10,7 +10,7 @@
 
 namespace godwit::daemon {
 
-asio::awaitable<void> PostgresClusters::open(const Config& config) {
+asio::awaitable<void> PostgresClusters::open(const config::Config& config) {
   if (config.postgres.empty()) co_return;
   client_ = http::make_client(world_);
   for (const patroni::ClusterConfig& cluster_config : config.postgres) {
@@ -57,9 +57,9 @@ asio::awaitable<void> PostgresClusters::open_cluster(const patroni::ClusterConfi
 void PostgresClusters::publish_event(const std::string& name, ServedCluster& served, Event event) {
   event.number = ++served.last_event;
   event.at = world_.wall_now();
-  events_->tell(name, event);
+  events_->publish(name, event);
   GroupLog log(log_, name);
-  if (const auto recorded = served.record->note(event); !recorded) {
+  if (const auto recorded = served.record->append(event); !recorded) {
     log.write(LogLevel::warning, "cannot persist an event",
               {{"error", recorded.error().to_string()}});
   }

@@ -29,7 +29,7 @@ class PostgresClusters {
       : world_(world), log_(log), events_(std::move(events)) {}
 
   /// Opens each cluster in turn, without waiting for its servers. Logs the clusters that fail.
-  [[nodiscard]] asio::awaitable<void> open(const Config& config);
+  [[nodiscard]] asio::awaitable<void> open(const config::Config& config);
   /// Closes all clusters and their client sessions.
   [[nodiscard]] asio::awaitable<void> close();
 

@@ -1,13 +1,17 @@
 #include "daemon/reload.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
+
+#include "node/admin.h"
 
 namespace godwit::daemon {
 namespace {
 
 /// Returns the keys that were added, removed or changed.
-std::set<std::string> changed_keys(const Config& before, const Config& now) {
+std::set<std::string> changed_keys(const config::Config& before, const config::Config& now) {
   std::set<std::string> changed;
   for (const auto& [key, value] : before.settings) {
     const auto other = now.settings.find(key);
@@ -19,10 +23,10 @@ std::set<std::string> changed_keys(const Config& before, const Config& now) {
   return changed;
 }
 
-std::string path_of(const std::string& group) { return "groups." + group + "."; }
+std::string path_of(const std::string& group) { return fmt::format("groups.{}.", group); }
 
 std::string path_of(const std::string& group, const std::string& target) {
-  return path_of(group) + "targets." + target + ".";
+  return fmt::format("groups.{}.targets.{}.", group, target);
 }
 
 /// Extracts the target names from keys of the form "groups.G.targets.NAME.KEY".
@@ -45,175 +49,180 @@ const ReplicaTarget* find(const ReplicationConfig& group, const std::string& tar
 
 }  // namespace
 
-Rate rate_of(const ApiConfig& api) {
+Rate rate_of(const config::ApiConfig& api) {
   const std::uint32_t burst = api.rate_burst > 0 ? api.rate_burst : 2 * api.rate_limit;
   return {.per_second = static_cast<double>(api.rate_limit), .burst = static_cast<double>(burst)};
 }
 
-Reload::Reload(const Parts& parts, const Config& fresh)
-    : parts_(parts), fresh_(fresh), changed_(changed_keys(parts.config, fresh)) {}
+Reload::Reload(const Components& running, const config::Config& new_config)
+    : running_(running),
+      new_config_(new_config),
+      changed_(changed_keys(running.config, new_config)) {}
 
 asio::awaitable<ReloadReport> Reload::run() {
-  take_log();
-  take_tokens();
-  take_api();
-  take_certificate();
-  co_await take_s3();
-  take_node();
-  take_keys();
-  take_new_stores();
-  for (const ReplicationConfig& group : fresh_.groups) {
-    co_await take_group(group);
+  apply_log();
+  apply_tokens();
+  apply_api();
+  apply_certificate();
+  co_await apply_s3();
+  apply_node();
+  apply_credential_files();
+  apply_new_stores();
+  for (const ReplicationConfig& group : new_config_.groups) {
+    co_await apply_group(group);
   }
   drop_old_stores();
-  refused("", "requires a restart");
+  mark_refused("", "requires a restart");
   std::ranges::sort(report_.applied);
   std::ranges::sort(report_.refused, {}, &ReloadReport::Refused::key);
   co_return std::move(report_);
 }
 
-void Reload::take_log() {
+void Reload::apply_log() {
   if (!has_changed("log.")) return;
-  parts_.config.log = fresh_.log;
-  parts_.log.configure(fresh_.log);
-  applied("log.");
+  running_.config.log = new_config_.log;
+  running_.log.configure(new_config_.log);
+  mark_applied("log.");
 }
 
-void Reload::take_tokens() {
-  ApiConfig wanted = parts_.config.api;  // check against the current listen address
-  wanted.read_token = fresh_.api.read_token;
-  wanted.operate_token = fresh_.api.operate_token;
-  const Result<void> safe = check_listen_security(wanted);
-  if (safe) parts_.config.api = std::move(wanted);
-  for (const char* token : {"api.read_token", "api.operate_token"}) settle(token, safe);
+void Reload::apply_tokens() {
+  config::ApiConfig wanted = running_.config.api;  // check against the current listen address
+  wanted.read_token = new_config_.api.read_token;
+  wanted.operate_token = new_config_.api.operate_token;
+  const Result<void> safe = config::check_listen_security(wanted);
+  if (safe) running_.config.api = std::move(wanted);
+  for (const char* token : {"api.read_token", "api.operate_token"}) mark_result(token, safe);
 }
 
-void Reload::take_api() {
-  ApiConfig& api = parts_.config.api;
-  const ApiConfig& wanted = fresh_.api;
+void Reload::apply_api() {
+  config::ApiConfig& api = running_.config.api;
+  const config::ApiConfig& wanted = new_config_.api;
   if (has_changed("api.rate_")) {
     api.rate_limit = wanted.rate_limit;
     api.rate_burst = wanted.rate_burst;
-    parts_.rate_limit.configure(rate_of(api));
-    applied("api.rate_");
+    running_.rate_limit.configure(rate_of(api));
+    mark_applied("api.rate_");
   }
   api.max_body = wanted.max_body;
   api.request_timeout = wanted.request_timeout;
   api.metrics_alias = wanted.metrics_alias;
   for (const char* key : {"api.max_body", "api.request_timeout", "api.metrics_alias"}) {
-    applied(key);
+    mark_applied(key);
   }
 }
 
-void Reload::take_certificate() {
-  ApiConfig& api = parts_.config.api;
-  const http::TlsOptions wanted{.certificate_file = fresh_.api.certificate_file,
-                                .key_file = fresh_.api.key_file};
+void Reload::apply_certificate() {
+  config::ApiConfig& api = running_.config.api;
+  const http::TlsOptions wanted{.certificate_file = new_config_.api.certificate_file,
+                                .key_file = new_config_.api.key_file};
   // Switching between http and https needs a restart.
   if (api.certificate_file.empty() || wanted.certificate_file.empty()) return;
-  const Result<void> renewed = parts_.server.renew_certificate(wanted);
+  const Result<void> renewed = running_.server.renew_certificate(wanted);
   if (renewed) {
     api.certificate_file = wanted.certificate_file;
     api.key_file = wanted.key_file;
   }
   // The file's content may have changed even if its name has not.
   changed_.insert("api.certificate_file");
-  settle("api.certificate_file", renewed);
-  settle("api.key_file", renewed);
+  mark_result("api.certificate_file", renewed);
+  mark_result("api.key_file", renewed);
 }
 
-asio::awaitable<void> Reload::take_s3() {
-  if (parts_.s3 == nullptr || !fresh_.s3) co_return;
-  const auto taken = co_await parts_.s3->set_keys(fresh_.s3->gateway.keys);
-  settle("s3.keys.", taken);
-  const http::TlsOptions wanted{.certificate_file = fresh_.s3->certificate_file,
-                                .key_file = fresh_.s3->key_file};
-  if (parts_.config.s3->certificate_file.empty() || wanted.certificate_file.empty()) co_return;
-  const auto renewed = co_await parts_.s3->renew_certificate(wanted);
+asio::awaitable<void> Reload::apply_s3() {
+  if (running_.s3 == nullptr || !new_config_.s3) co_return;
+  const auto taken = co_await running_.s3->set_keys(new_config_.s3->gateway.keys);
+  mark_result("s3.keys.", taken);
+  const http::TlsOptions wanted{.certificate_file = new_config_.s3->certificate_file,
+                                .key_file = new_config_.s3->key_file};
+  if (running_.config.s3->certificate_file.empty() || wanted.certificate_file.empty()) co_return;
+  const auto renewed = co_await running_.s3->renew_certificate(wanted);
   // The file's content may have changed even if its name has not.
   changed_.insert("s3.certificate_file");
-  settle("s3.certificate_file", renewed);
-  settle("s3.key_file", renewed);
+  mark_result("s3.certificate_file", renewed);
+  mark_result("s3.key_file", renewed);
 }
 
-void Reload::take_node() {
-  parts_.config.node.drain = fresh_.node.drain;
-  applied("node.drain");
+void Reload::apply_node() {
+  running_.config.node.drain = new_config_.node.drain;
+  mark_applied("node.drain");
 }
 
 /// Reports rotated credential files as applied, since stores reread those files themselves.
-void Reload::take_keys() {
-  for (const auto& [name, spec] : fresh_.stores) {
-    const auto store = parts_.config.stores.find(name);
-    if (store == parts_.config.stores.end()) continue;
+void Reload::apply_credential_files() {
+  for (const auto& [name, spec] : new_config_.stores) {
+    const auto store = running_.config.stores.find(name);
+    if (store == running_.config.stores.end()) continue;
     for (const auto& [secret, file] : spec.secrets) {
       const auto before = store->second.secrets.find(secret);
       const bool is_same = before != store->second.secrets.end() && before->second == file;
-      if (secret.ends_with("_file") && is_same) applied("stores." + name + "." + secret);
+      if (secret.ends_with("_file") && is_same)
+        mark_applied(fmt::format("stores.{}.{}", name, secret));
     }
   }
 }
 
 /// Must run before the targets that refer to the new stores are added.
-void Reload::take_new_stores() {
-  for (const auto& [name, spec] : fresh_.stores) {
-    if (!parts_.config.stores.try_emplace(name, spec).second) continue;
-    applied("stores." + name + ".");
+void Reload::apply_new_stores() {
+  for (const auto& [name, spec] : new_config_.stores) {
+    if (!running_.config.stores.try_emplace(name, spec).second) continue;
+    mark_applied(fmt::format("stores.{}.", name));
   }
 }
 
 /// Removes deleted stores from the config. Groups that still use them are unaffected.
 void Reload::drop_old_stores() {
-  const auto is_old = [this](const auto& store) { return !fresh_.stores.contains(store.first); };
-  for (const auto& store : parts_.config.stores) {
-    if (is_old(store)) applied("stores." + store.first + ".");
+  const auto is_old = [this](const auto& store) {
+    return !new_config_.stores.contains(store.first);
+  };
+  for (const auto& store : running_.config.stores) {
+    if (is_old(store)) mark_applied(fmt::format("stores.{}.", store.first));
   }
-  std::erase_if(parts_.config.stores, is_old);
+  std::erase_if(running_.config.stores, is_old);
 }
 
-asio::awaitable<void> Reload::take_group(const ReplicationConfig& wanted) {
-  const auto group = parts_.groups.find(wanted.name);
+asio::awaitable<void> Reload::apply_group(const ReplicationConfig& wanted) {
+  const auto group = running_.groups.find(wanted.name);
   // A new group needs a restart.
   if (!group) co_return;
-  take_hook_secret(**group, wanted.name);
-  co_await take_nodes(**group, wanted);
-  co_await take_alerts(**group, wanted);
-  co_await take_targets(**group, wanted);
+  apply_hook_secret(**group, wanted.name);
+  co_await apply_nodes(**group, wanted);
+  co_await apply_alerts(**group, wanted);
+  co_await apply_targets(**group, wanted);
 }
 
-void Reload::take_hook_secret(ServedGroup& group, const std::string& name) {
-  const auto detect = fresh_.detect.find(name);
-  if (detect == fresh_.detect.end()) return;
+void Reload::apply_hook_secret(ServedGroup& group, const std::string& name) {
+  const auto detect = new_config_.detect.find(name);
+  if (detect == new_config_.detect.end()) return;
   group.detect.hook_secret = detect->second.hook_secret;
-  applied(path_of(name) + "hook_secret");
+  mark_applied(path_of(name) + "hook_secret");
 }
 
-asio::awaitable<void> Reload::take_nodes(ServedGroup& group, const ReplicationConfig& wanted) {
+asio::awaitable<void> Reload::apply_nodes(ServedGroup& group, const ReplicationConfig& wanted) {
   const std::string path = path_of(wanted.name);
-  const auto renewed = co_await parts_.groups.renew_nodes(group, wanted.nodes);
+  const auto renewed = co_await group.host->call(node::renew_nodes, wanted.nodes);
   // The file's content may have changed even if its name has not.
   if (!wanted.nodes.certificate_file.empty()) changed_.insert(path + "nodes_certificate");
   for (const char* key : {"nodes_certificate", "nodes_key", "nodes_token"}) {
-    settle(path + key, renewed);
+    mark_result(path + key, renewed);
   }
 }
 
-asio::awaitable<void> Reload::take_alerts(ServedGroup& group, const ReplicationConfig& wanted) {
+asio::awaitable<void> Reload::apply_alerts(ServedGroup& group, const ReplicationConfig& wanted) {
   const std::string path = path_of(wanted.name);
   if (!has_changed(path + "lag_alert") && !has_changed(path + "queue_alert")) co_return;
-  const auto set = co_await parts_.groups.set_alerts(group, wanted.alerts);
-  settle(path + "lag_alert", set);
-  settle(path + "queue_alert", set);
+  const auto set = co_await Groups::set_alerts(group, wanted.alerts);
+  mark_result(path + "lag_alert", set);
+  mark_result(path + "queue_alert", set);
 }
 
 /// Adds targets before removing any, so that a replacement keeps enough targets at all times. If an
 /// addition fails, the old targets stay, since one of them may hold the only copy.
-asio::awaitable<void> Reload::take_targets(ServedGroup& group, const ReplicationConfig& wanted) {
+asio::awaitable<void> Reload::apply_targets(ServedGroup& group, const ReplicationConfig& wanted) {
   std::vector<std::string> old;
   std::string missing;
   for (const std::string& name : targets_of(changed_, wanted.name)) {
     if (const ReplicaTarget* target = find(wanted, name)) {
-      co_await take_target(group, *target);
+      co_await apply_target(group, *target);
       if (find(*group.config, name) == nullptr) missing = name;
     } else {
       old.push_back(name);
@@ -222,42 +231,44 @@ asio::awaitable<void> Reload::take_targets(ServedGroup& group, const Replication
   for (const std::string& name : old) {
     const std::string path = path_of(wanted.name, name);
     if (find(*group.config, name) == nullptr) {
-      applied(path);  // already removed through the API
+      mark_applied(path);  // already removed through the API
     } else if (!missing.empty()) {
-      refused(path, "the target is kept until '" + missing + "' is a target");
+      mark_refused(path, fmt::format("the target is kept until '{}' is a target", missing));
     } else {
-      const auto removed = co_await parts_.groups.remove_target(group, name);
-      settle(path, removed);
+      const auto removed = co_await Groups::remove_target(group, name);
+      mark_result(path, removed);
     }
   }
 }
 
-asio::awaitable<void> Reload::take_target(ServedGroup& group, const ReplicaTarget& wanted) {
+asio::awaitable<void> Reload::apply_target(ServedGroup& group, const ReplicaTarget& wanted) {
   const std::string path = path_of(group.config->name, wanted.name);
   const ReplicaTarget* served = find(*group.config, wanted.name);
   const auto same = std::ranges::find(group.config->targets, wanted.url, &ReplicaTarget::url);
   if (served == nullptr && !wanted.node.empty()) {
-    refused(path, "requires a restart");
+    mark_refused(path, "requires a restart");
   } else if (served == nullptr && same != group.config->targets.end()) {
-    refused(path, "the store is already in this group as '" + same->name +
-                      "' (keep that name: name = \"" + same->name + "\")");
+    mark_refused(
+        path,
+        fmt::format("the store is already in this group as '{0}' (keep that name: name = \"{0}\")",
+                    same->name));
   } else if (served == nullptr) {
-    const auto added = co_await parts_.groups.add_target(group, wanted);
-    settle(path, added);
-  } else if (was_there(path)) {
-    co_await take_workers(group, wanted);
+    const auto added = co_await running_.groups.add_target(group, wanted);
+    mark_result(path, added);
+  } else if (was_configured(path)) {
+    co_await apply_workers(group, wanted);
   } else if (wanted.url != served->url) {
-    refused(path, "a target of that name was added with another store");
+    mark_refused(path, "a target of that name was added with another store");
   } else {
-    applied(path);  // already added through the API
+    mark_applied(path);  // already added through the API
   }
 }
 
-asio::awaitable<void> Reload::take_workers(ServedGroup& group, const ReplicaTarget& wanted) {
+asio::awaitable<void> Reload::apply_workers(ServedGroup& group, const ReplicaTarget& wanted) {
   const std::string path = path_of(group.config->name, wanted.name);
   if (!has_changed(path + "workers")) co_return;
-  const auto set = co_await parts_.groups.set_workers(group, wanted.name, wanted.workers);
-  settle(path + "workers", set);
+  const auto set = co_await group.host->call(node::set_workers, wanted.name, wanted.workers);
+  mark_result(path + "workers", set);
 }
 
 bool Reload::has_changed(const std::string& prefix) const {
@@ -266,19 +277,19 @@ bool Reload::has_changed(const std::string& prefix) const {
 }
 
 /// Returns true if the running config has a key with this prefix.
-bool Reload::was_there(const std::string& prefix) const {
-  const auto first = parts_.config.settings.lower_bound(prefix);
-  return first != parts_.config.settings.end() && first->first.starts_with(prefix);
+bool Reload::was_configured(const std::string& prefix) const {
+  const auto first = running_.config.settings.lower_bound(prefix);
+  return first != running_.config.settings.end() && first->first.starts_with(prefix);
 }
 
 /// Marks the changed keys with this prefix as applied.
-void Reload::applied(const std::string& prefix) {
-  auto& now = parts_.config.settings;
+void Reload::mark_applied(const std::string& prefix) {
+  auto& now = running_.config.settings;
   for (auto key = changed_.lower_bound(prefix);
        key != changed_.end() && key->starts_with(prefix);) {
     // Update the baseline for the next reload. Refused keys keep their old values.
-    const auto value = fresh_.settings.find(*key);
-    if (value == fresh_.settings.end()) {
+    const auto value = new_config_.settings.find(*key);
+    if (value == new_config_.settings.end()) {
       now.erase(*key);
     } else {
       now[*key] = value->second;
@@ -288,7 +299,7 @@ void Reload::applied(const std::string& prefix) {
   }
 }
 
-void Reload::refused(const std::string& prefix, const std::string& why) {
+void Reload::mark_refused(const std::string& prefix, const std::string& why) {
   for (auto key = changed_.lower_bound(prefix);
        key != changed_.end() && key->starts_with(prefix);) {
     report_.refused.push_back({*key, why});
@@ -296,11 +307,11 @@ void Reload::refused(const std::string& prefix, const std::string& why) {
   }
 }
 
-void Reload::settle(const std::string& prefix, const Result<void>& result) {
+void Reload::mark_result(const std::string& prefix, const Result<void>& result) {
   if (result) {
-    applied(prefix);
+    mark_applied(prefix);
   } else {
-    refused(prefix, result.error().to_string());
+    mark_refused(prefix, result.error().to_string());
   }
 }
 

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "config/config.h"
-#include "daemon/calls.h"
 #include "daemon/groups.h"
 #include "daemon/line_log.h"
 #include "daemon/rate_limit.h"
@@ -25,15 +24,15 @@ struct ReloadReport {
 };
 
 /// Returns the configured rate limit for authorized callers.
-[[nodiscard]] Rate rate_of(const ApiConfig& api);
+[[nodiscard]] Rate rate_of(const config::ApiConfig& api);
 
 /// Applies the config changes that do not need a restart. See "Start, stop, reload" in
 /// docs/guides/daemon.md. Use only on the World's executor.
 class Reload {
  public:
   /// The parts of the service that a reload updates. `config` is the running config.
-  struct Parts {
-    Config& config;
+  struct Components {
+    config::Config& config;
     LineLog& log;
     RateLimit& rate_limit;
     Groups& groups;
@@ -41,40 +40,41 @@ class Reload {
     S3Endpoint* s3;  ///< null without [s3]
   };
 
-  Reload(const Parts& parts, const Config& fresh);
+  Reload(const Components& running, const config::Config& new_config);
 
   /// Applies the changes and reports any that were refused. Call once.
   [[nodiscard]] asio::awaitable<ReloadReport> run();
 
  private:
-  void take_log();
-  void take_tokens();
-  void take_api();
-  void take_certificate();
-  [[nodiscard]] asio::awaitable<void> take_s3();
-  void take_node();
-  void take_keys();
-  void take_new_stores();
+  void apply_log();
+  void apply_tokens();
+  void apply_api();
+  void apply_certificate();
+  [[nodiscard]] asio::awaitable<void> apply_s3();
+  void apply_node();
+  void apply_credential_files();
+  void apply_new_stores();
   void drop_old_stores();
-  [[nodiscard]] asio::awaitable<void> take_group(const ReplicationConfig& wanted);
-  void take_hook_secret(ServedGroup& group, const std::string& name);
-  [[nodiscard]] asio::awaitable<void> take_nodes(ServedGroup& group,
-                                                 const ReplicationConfig& wanted);
-  [[nodiscard]] asio::awaitable<void> take_alerts(ServedGroup& group,
+  [[nodiscard]] asio::awaitable<void> apply_group(const ReplicationConfig& wanted);
+  void apply_hook_secret(ServedGroup& group, const std::string& name);
+  [[nodiscard]] asio::awaitable<void> apply_nodes(ServedGroup& group,
                                                   const ReplicationConfig& wanted);
-  [[nodiscard]] asio::awaitable<void> take_targets(ServedGroup& group,
+  [[nodiscard]] asio::awaitable<void> apply_alerts(ServedGroup& group,
                                                    const ReplicationConfig& wanted);
-  [[nodiscard]] asio::awaitable<void> take_target(ServedGroup& group, const ReplicaTarget& wanted);
-  [[nodiscard]] asio::awaitable<void> take_workers(ServedGroup& group, const ReplicaTarget& wanted);
+  [[nodiscard]] asio::awaitable<void> apply_targets(ServedGroup& group,
+                                                    const ReplicationConfig& wanted);
+  [[nodiscard]] asio::awaitable<void> apply_target(ServedGroup& group, const ReplicaTarget& wanted);
+  [[nodiscard]] asio::awaitable<void> apply_workers(ServedGroup& group,
+                                                    const ReplicaTarget& wanted);
 
   [[nodiscard]] bool has_changed(const std::string& prefix) const;
-  [[nodiscard]] bool was_there(const std::string& prefix) const;
-  void applied(const std::string& prefix);
-  void refused(const std::string& prefix, const std::string& why);
-  void settle(const std::string& prefix, const Result<void>& result);
+  [[nodiscard]] bool was_configured(const std::string& prefix) const;
+  void mark_applied(const std::string& prefix);
+  void mark_refused(const std::string& prefix, const std::string& why);
+  void mark_result(const std::string& prefix, const Result<void>& result);
 
-  Parts parts_;
-  const Config& fresh_;
+  Components running_;
+  const config::Config& new_config_;
   std::set<std::string> changed_;  ///< changed keys that are not yet applied or refused
   ReloadReport report_;
 };

@@ -312,7 +312,7 @@ TEST_F(AnswersTest, every_response_matches_the_openapi_document) {
   cancel_job();
   for (const Route& route : routes()) {
     // The endless event stream has its own test.
-    const bool streams = route.answer == "text/event-stream";
+    const bool streams = route.response == "text/event-stream";
     EXPECT_TRUE(streams || succeeded_.contains(&route)) << route.method << " " << route.path;
   }
   const std::string document = openapi();

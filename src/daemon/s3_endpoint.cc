@@ -2,10 +2,7 @@
 
 #include <utility>
 
-#include "api/object_calls.h"
-#include "api/runner.h"
 #include "daemon/request.h"
-#include "gateway/gateway.h"
 
 namespace godwit::daemon {
 namespace {
@@ -23,75 +20,55 @@ std::shared_ptr<EventLoop> loop_of(const gateway::Config& config, const Groups& 
 gateway::Groups open_groups(const gateway::Config& config, const Groups& groups) {
   gateway::Groups open;
   for (const auto& [name, served] : groups.all()) {
-    if (!served.store || !config.uses(name)) continue;
-    const api::GroupOnLoop there = api::ObjectCalls::on_loop(*served.store);
-    open.emplace(name, gateway::Group{&there.group, there.context, served.config->region,
-                                      served.config->call_timeout});
+    if (!served.host || !config.uses(name)) continue;
+    node::Session& session = served.host->session();
+    open.emplace(name, gateway::Group{&session.group(), session.streaming_context({}, {}),
+                                      session.region(), session.call_timeout()});
   }
   return open;
 }
 
-/// Wraps `work` in a task, so that it can run on the gateway's loop.
-template <class T, class F>
-Task<T> soon(F work) {
-  co_return work();
-}
-
-Task<void> stop(gateway::Gateway& gateway, Duration grace) {
-  co_await gateway.stop(grace);
-  co_return Result<void>();
-}
-
 }  // namespace
 
-struct S3Endpoint::Impl {
-  Impl(const gateway::Config& config, const Groups& groups, LogSink& log)
-      : runner(kMaxCalls, loop_of(config, groups)),
-        gateway(std::in_place, runner.world(), config, open_groups(config, groups), log) {}
+S3Endpoint::S3Endpoint(const config::S3Config& config, const Groups& groups, LogSink& log)
+    : engine_(kMaxCalls, loop_of(config.gateway, groups)),
+      gateway_(std::in_place, engine_.world(), config.gateway, open_groups(config.gateway, groups),
+               log) {}
 
-  api::Runner runner;
-  std::optional<gateway::Gateway> gateway;  ///< reset by `close`
-};
-
-S3Endpoint::S3Endpoint(const S3Config& config, const Groups& groups, LogSink& log)
-    : impl_(std::make_unique<Impl>(config.gateway, groups, log)) {}
-
-S3Endpoint::~S3Endpoint() = default;
-
-Task<http::Endpoint> S3Endpoint::listen(const S3Config& config) {
-  GODWIT_CO_TRY(const ListenAt at, parse_listen(config.listen));
+Task<http::Endpoint> S3Endpoint::listen(const config::S3Config& config) {
+  GODWIT_CO_TRY(const config::ListenAt at, config::parse_listen(config.listen));
   const http::ServerOptions options{.address = at.address,
                                     .port = at.port,
                                     .max_connections = config.max_connections,
                                     .certificate_file = config.certificate_file,
                                     .key_file = config.key_file};
-  auto work = soon<http::Endpoint>([&]() -> Result<http::Endpoint> {
-    GODWIT_CHECK(impl_->gateway->listen(options));
-    return impl_->gateway->server().endpoint();
-  });
-  co_return co_await impl_->runner.await(std::move(work));
+  co_return co_await engine_.call(node::deferred([&]() -> Result<http::Endpoint> {
+    GODWIT_CHECK(gateway_->listen(options));
+    return gateway_->server().endpoint();
+  }));
 }
 
 Task<void> S3Endpoint::set_keys(const std::vector<gateway::AccessKey>& keys) {
-  return impl_->runner.await(soon<void>([this, &keys] {
-    if (impl_->gateway) impl_->gateway->set_keys(keys);
+  return engine_.call(node::deferred([this, &keys] {
+    gateway_->set_keys(keys);
     return Result<void>();
   }));
 }
 
 Task<void> S3Endpoint::renew_certificate(const http::TlsOptions& own) {
-  return impl_->runner.await(soon<void>([this, &own] {
-    return impl_->gateway ? impl_->gateway->server().renew_certificate(own) : Result<void>();
-  }));
+  return engine_.call(
+      node::deferred([this, &own] { return gateway_->server().renew_certificate(own); }));
 }
 
 asio::awaitable<void> S3Endpoint::close(Duration grace) {
-  (void)co_await impl_->runner.await(stop(*impl_->gateway, grace));
-  auto drop = soon<void>([this] {
-    impl_->gateway.reset();
-    return Result<void>();
-  });
-  (void)co_await impl_->runner.await(std::move(drop));
+  if (!engine_.refuse_calls()) co_return;
+  // Admitted calls never suspend and are already queued, so they end before `stop` begins.
+  const auto stop = [&]() -> Task<void> {
+    co_await gateway_->stop(grace);
+    gateway_.reset();
+    co_return Result<void>();
+  };
+  (void)co_await node::run_on(engine_.world(), stop());
 }
 
 }  // namespace godwit::daemon

@@ -1,10 +1,11 @@
 #pragma once
 
-#include <memory>
+#include <optional>
 
 #include "config/config.h"
 #include "daemon/groups.h"
-#include "http/transport.h"
+#include "gateway/gateway.h"
+#include "node/engine.h"
 
 namespace godwit::daemon {
 
@@ -13,23 +14,22 @@ namespace godwit::daemon {
 class S3Endpoint {
  public:
   /// Does not listen yet. `groups` must be open, and must be closed after this endpoint.
-  S3Endpoint(const S3Config& config, const Groups& groups, LogSink& log);
+  S3Endpoint(const config::S3Config& config, const Groups& groups, LogSink& log);
   S3Endpoint(S3Endpoint&&) = delete;
-  /// REQUIRES: `close` has completed.
-  ~S3Endpoint();
 
   /// Starts listening. Errors: see `http::listen`.
-  [[nodiscard]] Task<http::Endpoint> listen(const S3Config& config);
+  [[nodiscard]] Task<http::Endpoint> listen(const config::S3Config& config);
   /// Replaces the access keys for subsequent requests.
   [[nodiscard]] Task<void> set_keys(const std::vector<gateway::AccessKey>& keys);
   /// See `http::Server::renew_certificate`.
   [[nodiscard]] Task<void> renew_certificate(const http::TlsOptions& own);
-  /// Stops the gateway, giving in-flight requests `grace` to finish.
+  /// Stops the gateway, giving in-flight requests `grace` to finish. Await this before
+  /// destruction. Later calls fail.
   [[nodiscard]] asio::awaitable<void> close(Duration grace);
 
  private:
-  struct Impl;
-  std::unique_ptr<Impl> impl_;
+  node::Engine engine_;
+  std::optional<gateway::Gateway> gateway_;  ///< used and destroyed on the engine thread
 };
 
 }  // namespace godwit::daemon

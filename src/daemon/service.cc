@@ -1,6 +1,7 @@
 #include "daemon/service.h"
 
-#include <cstdio>
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "daemon/event_webhook.h"
@@ -13,7 +14,6 @@ namespace {
 
 /// Time allowed for in-flight requests at shutdown.
 constexpr Duration kGrace = std::chrono::seconds(3);
-constexpr Duration kPollInterval = std::chrono::milliseconds(10);
 
 /// Allows for typos but slows down token guessing.
 constexpr Rate kWrongTokens{.per_second = 10, .burst = 100};
@@ -41,33 +41,33 @@ void log_closing(LineLog& log, const GroupClosing& closing) {
            closing.name, fields);
 }
 
+asio::awaitable<void> stop_server(http::Server* server, Duration grace, CancelSource& stopped) {
+  if (server != nullptr) co_await server->stop(grace);
+  stopped.cancel();
+}
+
 }  // namespace
 
-Service::Service(World& world, Config config, Reader reader, std::ostream& log)
+Service::Service(World& world, config::Config config, Reader reader, std::ostream& log)
     : world_(world),
       config_(std::move(config)),
       reader_(std::move(reader)),
       log_(world, log, config_.log),
       events_(std::make_shared<EventHub>(world)),
-      calls_(world),
-      groups_(world, log_, calls_, events_),
+      groups_(world, log_, events_),
       postgres_(world, log_, events_),
       jobs_(world),
       rate_limit_(rate_of(config_.api)),
       wrong_tokens_(kWrongTokens),
       helpers_(world.executor()),
-      began_(world.mono_now()) {}
+      started_at_(world.mono_now()) {}
 
-std::string Service::new_request_id() {
-  char text[20];
-  std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(world_.random()));
-  return text;
-}
+std::string Service::new_request_id() { return fmt::format("{:016x}", world_.random()); }
 
 Result<void> Service::listen() {
-  const ApiConfig& api = config_.api;
-  GODWIT_CHECK(check_listen_security(api));
-  GODWIT_TRY(const ListenAt at, parse_listen(api.listen));
+  const config::ApiConfig& api = config_.api;
+  GODWIT_CHECK(config::check_listen_security(api));
+  GODWIT_TRY(const config::ListenAt at, config::parse_listen(api.listen));
   if (!at.is_loopback() && api.certificate_file.empty()) {
     log_.line(LogLevel::warning, "tokens are sent unencrypted: no certificate_file is set", {}, {});
   }
@@ -76,13 +76,13 @@ Result<void> Service::listen() {
                               .max_connections = api.max_connections,
                               .certificate_file = api.certificate_file,
                               .key_file = api.key_file};
-  options.refuse = [this](unsigned status, const std::string& why) {
+  options.refuse = [this](unsigned status, const std::string& reason) {
     const Code code = status == 500   ? Code::internal
                       : status == 501 ? Code::unsupported
                       : status == 503 ? Code::throttled
                                       : Code::invalid_argument;
     http::Answer answer{.status = status,
-                        .body = dump(error_json(Error(code, why), new_request_id())) + "\n"};
+                        .body = dump(error_json(Error(code, reason), new_request_id())) + "\n"};
     answer.headers.set("Content-Type", "application/json");
     return answer;
   };
@@ -103,12 +103,12 @@ Task<void> Service::open() {
   if (config_.s3) GODWIT_CO_CHECK(co_await open_s3());
   co_await postgres_.open(config_);
   ready_ = true;
-  helpers_.spawn(keep_history(*this));
+  helpers_.spawn(history_loop());
   co_return Result<void>();
 }
 
 Task<void> Service::open_s3() {
-  const S3Config& config = *config_.s3;
+  const config::S3Config& config = *config_.s3;
   s3_ = std::make_unique<S3Endpoint>(config, groups_, log_);
   auto at = co_await s3_->listen(config);
   if (!at) co_return fail(std::move(at).error().with_context("[s3]"));
@@ -131,18 +131,11 @@ void Service::start_webhooks() {
   }
 }
 
-asio::awaitable<void> Service::keep_history(Service& service) {
-  const Context context = Context(service.world_).with_cancel(service.closing_.token());
-  for (bool going = true; going;) {
-    co_await service.groups_.sample_history();
-    const Result<void> slept =
-        co_await context.sleep(until_next(service.world_, History::kInterval));
-    going = slept.has_value();
-  }
-}
-
-asio::awaitable<void> Service::stop_server(http::Server& server, Duration grace) {
-  co_await server.stop(grace);
+asio::awaitable<void> Service::history_loop() {
+  const Context context = Context(world_).with_cancel(closing_.token());
+  do {
+    co_await groups_.sample_history();
+  } while (co_await context.sleep(until_next(world_, History::kInterval)));
 }
 
 asio::awaitable<void> Service::close() {
@@ -153,42 +146,36 @@ asio::awaitable<void> Service::close() {
   if (webhook_client_) (void)co_await webhook_client_->close();
   TaskGroup stopping(world_.executor());
   // Outlast the drain, so that clients waiting for a store still receive their result.
-  if (server_) stopping.spawn(stop_server(*server_, config_.node.drain + 2 * kGrace));
-  const Context patient = Context(world_).with_timeout(kGrace);
+  CancelSource server_stopped;
+  stopping.spawn(stop_server(server_.get(), config_.node.drain + 2 * kGrace, server_stopped));
+  const MonoTime grace_end = world_.mono_now() + kGrace;
   if (s3_) co_await s3_->close(kGrace);
-  while (stopping.running() > 0) {
-    const Result<void> slept = co_await patient.sleep(kPollInterval);
-    if (!slept) break;
-  }
+  (void)co_await world_.sleep_until(grace_end, server_stopped.token());
   jobs_.cancel_all();
   // Closing the groups also ends the calls that wait for stores, and thus their requests.
   const std::vector<GroupClosing> closings = co_await groups_.close(config_.node.drain);
   co_await stopping.join();
   for (const GroupClosing& closing : closings) log_closing(log_, closing);
-  auto join = [this] {
-    jobs_.join();
-    return Result<void>();
-  };
-  (void)co_await run_blocking(world_, std::move(join));
+  co_await jobs_.join();
   s3_.reset();
   groups_.destroy_groups();
 }
 
-Task<Config> Service::read_config() {
+Task<config::Config> Service::read_config() {
   Reader reader = reader_;
   co_return co_await run_blocking(world_, std::move(reader));
 }
 
 Task<ReloadReport> Service::reload() {
-  GODWIT_CO_TRY(const Config fresh, co_await read_config());
-  Reload taking({.config = config_,
+  GODWIT_CO_TRY(const config::Config fresh, co_await read_config());
+  Reload reload({.config = config_,
                  .log = log_,
                  .rate_limit = rate_limit_,
                  .groups = groups_,
                  .server = *server_,
                  .s3 = s3_.get()},
                 fresh);
-  ReloadReport report = co_await taking.run();
+  ReloadReport report = co_await reload.run();
   for (const std::string& key : report.applied) {
     const std::array fields{LogField{"key", key}};
     log_.line(LogLevel::info, "reloaded", {}, fields);

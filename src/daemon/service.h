@@ -9,7 +9,6 @@
 
 #include "config/config.h"
 #include "daemon/api.h"
-#include "daemon/calls.h"
 #include "daemon/event_hub.h"
 #include "daemon/groups.h"
 #include "daemon/jobs.h"
@@ -27,10 +26,12 @@ namespace godwit::daemon {
 /// Use only on the World's executor.
 class Service {
  public:
+  /// Recommended size of the World's blocking pool, which only performs file I/O and DNS lookups.
+  static constexpr std::size_t kBlockingThreads = 16;
   /// Rereads the config for a reload.
-  using Reader = std::function<Result<Config>()>;
+  using Reader = std::function<Result<config::Config>()>;
 
-  Service(World& world, Config config, Reader reader, std::ostream& log);
+  Service(World& world, config::Config config, Reader reader, std::ostream& log);
   Service(Service&&) = delete;
 
   /// Starts the API, then opens all groups. The API reports "not ready" until then. Call `close`
@@ -43,17 +44,16 @@ class Service {
   /// Rereads the config and applies the changes (see `Reload`). If reading fails, nothing changes.
   [[nodiscard]] Task<ReloadReport> reload();
   /// Reads the config from disk, which may differ from the running `config()`.
-  [[nodiscard]] Task<Config> read_config();
+  [[nodiscard]] Task<config::Config> read_config();
 
   [[nodiscard]] http::Endpoint endpoint() const { return server_->endpoint(); }
   [[nodiscard]] World& world() { return world_; }
-  [[nodiscard]] const Config& config() const { return config_; }
+  [[nodiscard]] const config::Config& config() const { return config_; }
   [[nodiscard]] LineLog& log() { return log_; }
   [[nodiscard]] EventHub& events() { return *events_; }
   [[nodiscard]] Groups& groups() { return groups_; }
   [[nodiscard]] PostgresClusters& postgres() { return postgres_; }
   [[nodiscard]] Jobs& jobs() { return jobs_; }
-  [[nodiscard]] Calls& calls() { return calls_; }
   /// Memory budget for fully buffered request bodies.
   [[nodiscard]] Budget& bodies() { return bodies_; }
   /// Memory budget for streamed uploads.
@@ -62,10 +62,10 @@ class Service {
   [[nodiscard]] RateLimit& rate_limit() { return rate_limit_; }
   /// Rate limit for requests with a wrong or missing token.
   [[nodiscard]] RateLimit& wrong_tokens() { return wrong_tokens_; }
-  [[nodiscard]] MonoTime began() const { return began_; }
+  [[nodiscard]] MonoTime started_at() const { return started_at_; }
   /// Records that /metrics was requested.
-  void record_scrape() { scraped_ = world_.mono_now(); }
-  [[nodiscard]] std::optional<MonoTime> scraped() const { return scraped_; }
+  void record_scrape() { last_scrape_ = world_.mono_now(); }
+  [[nodiscard]] std::optional<MonoTime> last_scrape() const { return last_scrape_; }
   [[nodiscard]] std::size_t connections() const { return server_->connections(); }
   /// Returns 16 random hexadecimal digits.
   [[nodiscard]] std::string new_request_id();
@@ -73,16 +73,14 @@ class Service {
  private:
   [[nodiscard]] Result<void> listen();
   [[nodiscard]] Task<void> open_s3();
-  static asio::awaitable<void> keep_history(Service& service);
+  [[nodiscard]] asio::awaitable<void> history_loop();
   void start_webhooks();
-  static asio::awaitable<void> stop_server(http::Server& server, Duration grace);
 
   World& world_;
-  Config config_;
+  config::Config config_;
   Reader reader_;
   LineLog log_;
   std::shared_ptr<EventHub> events_;
-  Calls calls_;
   Groups groups_;
   PostgresClusters postgres_;
   Jobs jobs_;
@@ -96,17 +94,22 @@ class Service {
   CancelSource closing_;
   TaskGroup helpers_;
   bool ready_ = false;
-  MonoTime began_;
-  std::optional<MonoTime> scraped_;
+  MonoTime started_at_;
+  std::optional<MonoTime> last_scrape_;
 };
 
-/// Runs `work` on the group named in the path and returns its result. Uses `Calls::slow`.
-template <class F>
-[[nodiscard]] asio::awaitable<std::invoke_result_t<const F&, ReplicatedStore&>> ask_group(
-    Call& call, F work) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
-  auto bound = [store = group->store.get(), work = std::move(work)] { return work(*store); };
-  co_return co_await call.service.calls().slow(std::move(bound));
+/// Returns the group that the request's path names. Errors: those of `Groups::find`.
+[[nodiscard]] inline Result<ServedGroup*> find_group(const Call& call) {
+  return call.service.groups().find(call.path.at("group"));
+}
+
+/// Runs `work(session, args...)` on the group that the request's path names. See
+/// `node::Host::call`.
+template <class F, class... Args>
+[[nodiscard]] node::TaskOf<F, node::Session, Args...> call_group(const Call& call, F work,
+                                                                 Args&&... args) {
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  co_return co_await group->host->call(std::move(work), args...);
 }
 
 }  // namespace godwit::daemon

@@ -76,7 +76,7 @@ TEST_F(ServiceTest, a_group_that_cannot_be_opened_leaves_the_others_served) {
 
 TEST_F(ServiceTest, a_target_that_cannot_be_reached_at_the_start_is_no_failure) {
   group = "";
-  auto config = parse_config(
+  auto config = config::parse_config(
       home_,
       "[node]\ndata_dir = \"" + path("data") + "\"\n[api]\nlisten = \"127.0.0.1:0\"\n" +
           "[stores.a]\nurl = \"file://" + path("a") + "\"\n" +
@@ -434,14 +434,14 @@ TEST_F(ServiceTest, a_reload_keeps_a_target_that_is_primary_or_needed) {
 
 TEST_F(ServiceTest, log_lines_follow_the_configured_format_and_level) {
   std::ostringstream out;
-  LineLog log(world_, out, {.level = LogLevel::info, .format = LogFormat::text});
+  LineLog log(world_, out, {.level = LogLevel::info, .format = config::LogFormat::text});
   log.write(LogLevel::debug, "not wanted", {});
   log.write(LogLevel::warning, "it happened", {{"key", "a b"}, {"plain", "x"}, {"empty", ""}});
   EXPECT_EQ(out.str().find("not wanted"), std::string::npos);
   EXPECT_NE(out.str().find("Z warning it happened key=\"a b\" plain=x\n"), std::string::npos)
       << out.str();
   out.str("");
-  log.configure({.level = LogLevel::debug, .format = LogFormat::json});
+  log.configure({.level = LogLevel::debug, .format = config::LogFormat::json});
   GroupLog of_group(log, "g");
   of_group.write(LogLevel::debug, "line\nbreak", {{"key", "\xff"}, {"ms", 2}, {"id", "2"}});
   const Json json = Json::parse(out.str());

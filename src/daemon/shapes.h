@@ -2,14 +2,14 @@
 
 #include <fmt/format.h>
 
-#include "api/json_shapes.h"
 #include "base/public_enums.h"
 #include "daemon/api.h"
 #include "daemon/attention.h"
 #include "daemon/json.h"
+#include "node/json_shapes.h"
 #include "patroni/managed_cluster.h"
 
-// JSON response shapes that extend the library's (api/json.h), and helpers for request arguments.
+// JSON response shapes that extend the library's (node/json.h), and helpers for request arguments.
 namespace godwit::daemon {
 
 [[nodiscard]] Shape shape_of(const Attention& attention);

@@ -28,13 +28,13 @@ class ResponseValidator {
   }
 
  private:
-  /// Returns the expected response type, in the form of Route::answer.
+  /// Returns the expected response type, in the form of Route::response.
   static std::string wanted_of(const std::string& method, const std::string& path,
                                unsigned status) {
     for (const Route& route : routes()) {
       const auto names = match(route.path, path);
       if (!names || !*names || route.method != method) continue;
-      if (status < 400 || status == route.error_status_with_body) return route.answer;
+      if (status < 400 || status == route.error_status_with_body) return route.response;
     }
     return "Error";
   }

@@ -48,12 +48,12 @@ class ServiceTest : public testing::Test {
     return text + "[groups.g]\nprimary = \"a\"\n" + group + "targets = [" + targets + "]\n" + more;
   }
   [[nodiscard]] std::string path(const std::string& name) const { return home_.path(name); }
-  [[nodiscard]] Result<Config> read_config() {
-    return parse_config(home_, base_config(), "t.toml");
+  [[nodiscard]] Result<config::Config> read_config() {
+    return config::parse_config(home_, base_config(), "t.toml");
   }
 
   [[nodiscard]] Result<void> try_open() {
-    GODWIT_TRY(Config config, read_config());
+    GODWIT_TRY(config::Config config, read_config());
     service_ = std::make_unique<Service>(
         world_, std::move(config), [this] { return read_config(); }, log_);
     return test::run_task(world_, service_->open());
@@ -68,6 +68,9 @@ class ServiceTest : public testing::Test {
     if (service_) world_.run(service_->close());
     service_.reset();
   }
+
+  /// Returns the host of the group "g".
+  [[nodiscard]] node::Host& host() { return *service_->groups().find("g").value()->host; }
 
   static Task<Answered> fetch(http::Client& client, Context context, http::Request& request) {
     GODWIT_CO_TRY(http::Response response, co_await client.send(context, request));
@@ -149,7 +152,7 @@ class ServiceTest : public testing::Test {
   std::string log_format = "text";
   std::string token;  ///< the bearer token to send
   test::FakeWorld home_;
-  RealWorld world_{{.blocking_threads = Calls::kThreads}};
+  RealWorld world_{{.blocking_threads = Service::kBlockingThreads}};
   std::ostringstream log_;
   std::unique_ptr<http::Client> client_;
   std::unique_ptr<Service> service_;

@@ -37,6 +37,8 @@ class DirectoryWatch {
 
   /// Waits up to `at_most` for changes.
   [[nodiscard]] Result<Changes> wait(Duration at_most);
+  /// Returns a file descriptor that is readable when `wait` would not block.
+  [[nodiscard]] int descriptor() const { return fd_; }
   /// Returns false once the inotify watch limit has left some directory unwatched.
   [[nodiscard]] bool sees_all() const { return sees_all_; }
 

@@ -1,0 +1,18 @@
+godwit_add_library(library
+  SOURCES object_store.cc pipe.cc replicated_store.cc replication_manager.cc
+  DEPS base world kv http store store_schemes store_layers transfer repair node
+  TESTS bad_input_test.cc clock_test.cc coded_group_test.cc item_objects_test.cc mishaps_test.cc
+        multi_primary_test.cc nodes_test.cc replicated_store_test.cc replication_manager_test.cc)
+
+# These tests mostly wait for fsync, so CTest runs them as several entries in parallel.
+if(GODWIT_TESTS)
+  set(long StoreTest.a_thousand_saves_at_once_are_all_kept)
+  set(manager ManagerTest.*:Mishaps.*)
+  add_test(NAME library_manager_test COMMAND library_test --gtest_filter=${manager})
+  add_test(NAME library_multi_primary_test COMMAND library_test --gtest_filter=MultiPrimary.*)
+  add_test(NAME library_nodes_test COMMAND library_test --gtest_filter=Nodes.*)
+  add_test(NAME library_long_test COMMAND library_test --gtest_filter=${long})
+  set_tests_properties(library_long_test PROPERTIES LABELS long)
+  set_tests_properties(library_test PROPERTIES
+    ENVIRONMENT GTEST_FILTER=-${manager}:MultiPrimary.*:Nodes.*:${long})
+endif()

@@ -1,0 +1,40 @@
+#pragma once
+
+#include <atomic>
+#include <utility>
+
+#include "library/runner.h"
+#include "node/session.h"
+#include "node/thrown_by.h"
+
+namespace godwit {
+
+struct ReplicatedStore::Impl {
+  explicit Impl(const ReplicationConfig& config)
+      : engine(config.max_pending_calls, config.event_loop), session(engine, config.log) {}
+
+  /// Runs `work(session, args...)` on the engine thread and blocks until it has ended.
+  template <class Work, class... Args>
+  node::ResultOf<Work, node::Session, Args...> call(Work work, Args&&... args) {
+    return library::run(engine, node::deferred(std::move(work), session, args...));
+  }
+  /// Starts `work(session, args...)` on the engine thread, with copies of `args`, and passes the
+  /// result to `callback`. Catches, counts and logs the exceptions of `callback`.
+  template <class T, class Work, class... Args>
+  Result<void> start(Callback<T> callback, Work work, Args... args) {
+    auto bound = [this, work, ... args = std::move(args)] { return work(session, args...); };
+    auto guarded = [this, callback = std::move(callback)](Result<T> result) mutable {
+      const auto thrown = node::thrown_by([&] { callback(std::move(result)); });
+      if (!thrown) return;
+      ++callback_errors;
+      session.log().write(LogLevel::error, "a callback threw an exception", {{"what", *thrown}});
+    };
+    return library::start<T>(engine, node::deferred(std::move(bound)), std::move(guarded));
+  }
+
+  std::atomic<std::uint64_t> callback_errors = 0;
+  node::Engine engine;
+  node::Session session;
+};
+
+}  // namespace godwit

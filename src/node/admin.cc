@@ -1,0 +1,111 @@
+#include "node/admin.h"
+
+#include <utility>
+
+#include "node/settings.h"
+#include "repair/review.h"
+#include "repair/versions.h"
+
+namespace godwit::node {
+
+Task<void> add_target(Session& session, const ReplicaTarget& target) {
+  GODWIT_CO_TRY(auto* const group, session.with_primary());
+  const Context context = session.context({});
+  GODWIT_CO_TRY(const Member member, member_of(target));
+  GODWIT_CO_CHECK(co_await session.opener().check_location(member));
+  GODWIT_CO_TRY(auto store, session.opener().open(member));
+  group::ReplicaStore replica{target.name, target.region, std::move(store)};
+  GODWIT_CO_CHECK(co_await group->add_target(context, std::move(replica), role_of(target)));
+  GODWIT_CO_TRY(const group::Member* const added, session.stores().replicas().find(target.name));
+  co_await session.opener().try_create(context, member, added->replica->store());
+  co_return Result<void>();
+}
+
+Task<void> remove_target(Session& session, const std::string& target) {
+  GODWIT_CO_TRY(auto* const group, session.with_primary());
+  co_return co_await group->remove_target(target);
+}
+
+Task<void> pause(Session& session, const std::string& target) {
+  const auto group = session.with_primary();
+  // The primary cannot be paused, and `pair_of` has the error that says so.
+  if (group && target == (*group)->primary())
+    GODWIT_CO_CHECK(session.stores().replicas().pair_of(target));
+  co_return co_await session.stores().pause(target);
+}
+
+Task<void> resume(Session& session, const std::string& target) {
+  return session.stores().resume(target);
+}
+
+Result<void> set_workers(Session& session, const std::string& target, std::size_t workers) {
+  GODWIT_CHECK(check_workers(target, workers));
+  return session.stores().set_workers(target, workers);
+}
+
+Result<void> set_alerts(Session& session, const AlertLimits& alerts) {
+  if (alerts.lag.value_or(Duration::zero()) < Duration::zero()) {
+    return fail(Code::invalid_argument, "lag_alert is negative");
+  }
+  session.stores().set_alerts(alerts);
+  return {};
+}
+
+Result<void> renew_nodes(Session& session, const NodeLink& nodes) {
+  const http::TlsOptions tls{.certificate_file = nodes.certificate_file,
+                             .key_file = nodes.key_file};
+  return session.links().renew(tls, nodes.token);
+}
+
+Task<std::vector<StoreProbe>> probe(Session& session) {
+  co_return co_await session.group().probe(session.streaming_context({}, "probe"));
+}
+
+Task<MoveReport> move_primary(Session& session, const MoveOptions& options) {
+  GODWIT_CO_TRY(auto* const group, session.with_primary());
+  const Duration timeout = 2 * options.patience + session.call_timeout();
+  co_return co_await group->move_primary(session.context(timeout, options.request_id), options);
+}
+
+Task<void> pause_failover(Session& session) {
+  GODWIT_CO_TRY(auto* const group, session.with_primary());
+  co_return co_await group->pause_failover(session.context({}), true);
+}
+
+Task<void> resume_failover(Session& session) {
+  GODWIT_CO_TRY(auto* const group, session.with_primary());
+  co_return co_await group->pause_failover(session.context({}), false);
+}
+
+Task<ExternalChange> import_change(Session& session, const std::string& key,
+                                   const ChangeHint& hint) {
+  co_return co_await session.stores().import_change(session.context({}, "import"), key, hint);
+}
+
+Task<ScanReport> scan(Session& session, Duration timeout) {
+  co_return co_await session.stores().scan(session.context(timeout, "scan"));
+}
+
+Task<std::uint64_t> replicate(Session& session, const std::string& key, Priority priority) {
+  co_return co_await session.jobs().begin(session.context({}, "replicate"), key, priority);
+}
+
+Task<ReviewPage> review(Session& session, const ReviewQuery& query) {
+  co_return co_await repair::review(session.context({}, "review"), session.stores(), query);
+}
+
+Task<void> resolve(Session& session, const std::string& id, ReviewAction action) {
+  const Context context = session.streaming_context({}, "resolve");
+  co_return co_await repair::resolve(context, session.stores(), id, action);
+}
+
+Task<std::vector<ObjectVersion>> versions(Session& session, const std::string& key) {
+  co_return co_await repair::versions_of(session.context({}, "versions"), session.stores(), key);
+}
+
+Task<RestoreReport> restore(Session& session, const RestoreOptions& options) {
+  const Context context = session.streaming_context({}, "restore");
+  co_return co_await repair::restore(context, session.group(), session.stores(), options);
+}
+
+}  // namespace godwit::node

@@ -1,0 +1,45 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "node/session.h"
+
+// Administrative operations on an open session. Each validates its arguments and chooses the
+// deadline and request ID. The method of the same name in ReplicatedStore or ReplicationManager
+// documents the effects and errors. Reference arguments must outlive the task.
+// Thread safety: engine thread only.
+namespace godwit::node {
+
+// Targets and settings.
+[[nodiscard]] Task<void> add_target(Session& session, const ReplicaTarget& target);
+[[nodiscard]] Task<void> remove_target(Session& session, const std::string& target);
+[[nodiscard]] Task<void> pause(Session& session, const std::string& target);
+[[nodiscard]] Task<void> resume(Session& session, const std::string& target);
+[[nodiscard]] Result<void> set_workers(Session& session, const std::string& target,
+                                       std::size_t workers);
+[[nodiscard]] Result<void> set_alerts(Session& session, const AlertLimits& alerts);
+[[nodiscard]] Result<void> renew_nodes(Session& session, const NodeLink& nodes);
+[[nodiscard]] Task<std::vector<StoreProbe>> probe(Session& session);
+
+// Switchover and failover.
+[[nodiscard]] Task<MoveReport> move_primary(Session& session, const MoveOptions& options);
+[[nodiscard]] Task<void> pause_failover(Session& session);
+[[nodiscard]] Task<void> resume_failover(Session& session);
+
+// External changes.
+[[nodiscard]] Task<ExternalChange> import_change(Session& session, const std::string& key,
+                                                 const ChangeHint& hint);
+[[nodiscard]] Task<ScanReport> scan(Session& session, Duration timeout);
+/// Returns the number of the new job in `Session::jobs`.
+[[nodiscard]] Task<std::uint64_t> replicate(Session& session, const std::string& key,
+                                            Priority priority);
+
+// The review list and retained versions.
+[[nodiscard]] Task<ReviewPage> review(Session& session, const ReviewQuery& query);
+[[nodiscard]] Task<void> resolve(Session& session, const std::string& id, ReviewAction action);
+[[nodiscard]] Task<std::vector<ObjectVersion>> versions(Session& session, const std::string& key);
+[[nodiscard]] Task<RestoreReport> restore(Session& session, const RestoreOptions& options);
+
+}  // namespace godwit::node

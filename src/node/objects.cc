@@ -1,0 +1,108 @@
+#include "node/objects.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace godwit::node {
+namespace {
+
+ReadOptions with_default_region(const Session& session, ReadOptions options) {
+  if (options.region.empty()) options.region = session.region();
+  return options;
+}
+
+Head take_head(group::ReadResult& read) {
+  return {.info = std::move(read.object.info),
+          .version = std::move(read.version),
+          .from = std::move(read.from)};
+}
+
+}  // namespace
+
+Task<Receipt> put_object(Session& session, const std::string& key, std::string_view body,
+                         const WriteOptions& options) {
+  const Context context = session.context(options.timeout, options.request_id);
+  ViewBody bytes(as_bytes(body));
+  const transfer::Incoming incoming{.body = &bytes, .size = body.size()};
+  co_return co_await session.group().put(context, key, incoming, options);
+}
+
+Task<Receipt> remove_object(Session& session, const std::string& key, const WriteOptions& options) {
+  const Context context = session.context(options.timeout, options.request_id);
+  co_return co_await session.group().remove(context, key, options);
+}
+
+Task<Object> get_object(Session& session, const std::string& key, const ReadOptions& options) {
+  const Context context = session.context(options.timeout, options.request_id);
+  const ReadOptions regional = with_default_region(session, options);
+  GODWIT_CO_TRY(auto&& read, co_await session.group().get(context, key, regional));
+  Bytes size = read.object.info.size;
+  if (options.range) size = std::min(size, options.range->size);
+  GODWIT_CO_TRY(std::string body, co_await read_whole(*read.object.body, size, options.max_bytes));
+  co_return Object{.body = std::move(body), .head = take_head(read)};
+}
+
+Task<Head> head_object(Session& session, const std::string& key, const ReadOptions& options) {
+  const Context context = session.context(options.timeout, options.request_id);
+  const ReadOptions regional = with_default_region(session, options);
+  co_return co_await session.group().head(context, key, regional);
+}
+
+Task<OpenObject> open_object(Session& session, const std::string& key, const ReadOptions& options,
+                             std::stop_token stop) {
+  const Context context = session.streaming_context(options.timeout, options.request_id);
+  std::unique_ptr<OpenObject::Stream> stream(new OpenObject::Stream{.scope = {context, stop}});
+  const ReadOptions regional = with_default_region(session, options);
+  GODWIT_CO_TRY(auto&& read, co_await session.group().get(stream->scope.context(), key, regional));
+  stream->body = std::move(read.object.body);
+  co_return OpenObject{.head = take_head(read), .stream = {session, std::move(stream)}};
+}
+
+Task<std::size_t> read_chunk(Session& /*session*/, const OpenObject& object, MutableByteSpan into) {
+  return read_full(*object.stream->body, into);
+}
+
+Result<Handle<Listing>> open_listing(Session& session, const ListRange& range,
+                                     const ReadOptions& options) {
+  if (options.at_least || options.range) {
+    return fail(Code::invalid_argument,
+                "at_least and range apply to a single object, not to a listing");
+  }
+  const ListOptions keys{.prefix = range.prefix, .start_after = range.start_after};
+  return Handle<Listing>(session,
+                         session.group().list(keys, with_default_region(session, options)));
+}
+
+Task<std::vector<ListEntry>> next_page(Session& session, const Handle<Listing>& listing,
+                                       const ReadOptions& options) {
+  const Context context = session.context(options.timeout, options.request_id);
+  co_return co_await listing->next(context);
+}
+
+Task<std::vector<ListEntry>> list_objects(Session& session, const ListRange& range,
+                                          std::size_t max_entries, const ReadOptions& options) {
+  GODWIT_CO_TRY(const Handle<Listing> listing, open_listing(session, range, options));
+  std::vector<ListEntry> entries;
+  while (entries.size() < max_entries) {
+    GODWIT_CO_TRY(std::vector<ListEntry> page, co_await next_page(session, listing, options));
+    if (page.empty()) break;
+    std::ranges::move(page, std::back_inserter(entries));
+  }
+  if (entries.size() > max_entries) entries.resize(max_entries);
+  co_return entries;
+}
+
+Task<std::string> read_whole(Body& body, Bytes size, Bytes max_size) {
+  if (size > max_size) {
+    co_return fail(Error(Code::limit_exceeded, "the body is larger than " + format_bytes(max_size))
+                       .with_hint("use a streaming read"));
+  }
+  std::string bytes(size, '\0');
+  GODWIT_CO_TRY(const std::size_t count,
+                co_await read_full(body, std::as_writable_bytes(std::span(bytes))));
+  bytes.resize(count);
+  co_return bytes;
+}
+
+}  // namespace godwit::node

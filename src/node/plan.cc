@@ -1,0 +1,351 @@
+#include "node/plan.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <set>
+#include <utility>
+
+#include "base/suggest.h"
+#include "clock/version.h"
+#include "coordination/coordinator.h"
+#include "http/url.h"
+#include "store/schemes/schemes.h"
+
+namespace godwit {
+namespace node {
+namespace {
+
+std::unexpected<Error> invalid_config(const std::string& what, const std::string& hint = {}) {
+  return fail(Error(Code::invalid_argument, what).with_hint(hint));
+}
+
+/// Names the config field in the error of `result`.
+template <class T>
+Result<T> in_field(const std::string& field, Result<T> result) {
+  if (result) return result;
+  return fail(std::move(result).error().with_context(field));
+}
+
+Result<std::string> absolute(const std::string& path) {
+  std::error_code error;
+  auto full = std::filesystem::absolute(path, error);
+  if (!error) return full.lexically_normal().string();
+  return fail(Code::invalid_argument, fmt::format("'{}': {}", path, error.message()));
+}
+
+/// `field` names the store in messages. `store` is a PrimaryStore or a ReplicaTarget.
+template <class S>
+Result<Member> make_member(const std::string& field, const S& store) {
+  if (store.store && !store.url.empty()) {
+    return fail(Code::invalid_argument, field + ": give a `url` or a `store`, not both");
+  }
+  if (store.store) {
+    return Member{.name = store.name,
+                  .spec = {.scheme = "items", .name = store.store->url()},
+                  .items = store.store};
+  }
+  GODWIT_TRY(StoreSpec spec, in_field(field + ".url", parse_url(store.url)));
+  spec.secrets = store.secrets;
+  return Member{.name = store.name, .spec = std::move(spec)};
+}
+
+Result<void> check_mergers(const ReplicationConfig& config) {
+  Mergers mergers;
+  for (const auto& [name, merger] : config.mergers) {
+    auto added = mergers.add(name, merger);
+    if (!added) {
+      return fail(Error(Code::invalid_argument, "mergers: " + added.error().message()));
+    }
+  }
+  if (config.conflict_resolution != ConflictPolicy::merge) return {};
+  GODWIT_CHECK(in_field("merger", mergers.find(config.merger)));
+  return {};
+}
+
+Result<void> check_numbers(const ReplicationConfig& config) {
+  constexpr Duration kNone{};
+  if (config.max_pending_calls == 0) return invalid_config("max_pending_calls must be at least 1");
+  if (config.call_timeout < kNone) return invalid_config("call_timeout is negative");
+  if (config.late_write_window < kNone) return invalid_config("late_write_window is negative");
+  if (config.max_clock_drift < kNone) return invalid_config("max_clock_drift is negative");
+  if (config.conflict_retention < kNone) return invalid_config("conflict_retention is negative");
+  if (config.keep_versions < kNone) return invalid_config("keep_versions is negative");
+  if (config.max_replication_lag < kNone) return invalid_config("max_replication_lag is negative");
+  if (config.alerts.lag.value_or(kNone) < kNone) return invalid_config("lag_alert is negative");
+  if (config.health_check_interval <= kNone)
+    return invalid_config("health_check_interval must be > 0");
+  if (config.health_check_timeout <= kNone)
+    return invalid_config("health_check_timeout must be > 0");
+  return {};
+}
+
+Result<void> check_quorum(const std::string& name, std::size_t quorum, std::size_t stores) {
+  if (quorum <= stores) return {};
+  return invalid_config(fmt::format("{} is {}, but the group has {} stores", name, quorum, stores),
+                        "a majority of the stores is typical");
+}
+
+/// Validates the quorums, which must overlap so that a read sees all earlier writes.
+Result<void> check_quorums(const ReplicationConfig& config) {
+  const std::size_t stores = config.replicas.size();
+  if (config.topology != Topology::leaderless) {
+    const bool is_set = config.write_quorum > 0 || config.read_quorum > 0;
+    if (is_set)
+      return invalid_config("quorums apply only to the leaderless topology",
+                            "remove write_quorum and read_quorum");
+    const bool is_enough = config.mode != Mode::semi_sync || config.min_sync_replicas < stores;
+    if (is_enough && config.min_sync_replicas > 0) return {};
+    return invalid_config(fmt::format("min_sync_replicas is {}", config.min_sync_replicas),
+                          "the store that accepts the write is not counted");
+  }
+  if (config.mode != Mode::async) {
+    return invalid_config("mode does not apply to a leaderless group",
+                          "set `write_quorum` instead");
+  }
+  GODWIT_CHECK(check_quorum("write_quorum", config.write_quorum, stores));
+  GODWIT_CHECK(check_quorum("read_quorum", config.read_quorum, stores));
+  const Quorums quorums = quorums_of(config);
+  if (quorums.write + quorums.read > stores || config.allow_weak_quorum) return {};
+  return invalid_config(
+      fmt::format("write_quorum {} and read_quorum {} of {} stores: a read may miss a write",
+                  quorums.write, quorums.read, stores),
+      "make their sum exceed the number of stores, or set allow_weak_quorum");
+}
+
+/// Validates the URL of the node that serves a remote store.
+Result<void> check_node_url(const std::string& name, const StoreConfig& store) {
+  if (!store.url.empty() || store.store)
+    return invalid_config(name + ": give a `url` or a `node`", "not both");
+  const std::string field = name + ".node";
+  GODWIT_CHECK(in_field(field, http::parse_url(store.node)));
+  if (store.node.find_first_of("?#") == std::string::npos) return {};
+  return invalid_config(
+      fmt::format("{}: '{}' may contain only an address and a path", field, store.node),
+      "such as https://nyc3.example.com:7071");
+}
+
+/// Validates the settings for stores that other nodes serve.
+Result<void> check_nodes(const ReplicationConfig& config) {
+  const std::string& listen = config.nodes.listen;
+  const bool is_private =
+      listen.starts_with("127.") || listen.starts_with("[::1]") || listen.starts_with("localhost:");
+  if (!listen.empty() && !is_private && config.nodes.token.empty()) {
+    return invalid_config(
+        fmt::format("nodes.listen: anyone who can reach {} could read all objects", listen),
+        "set a token, the same on all nodes");
+  }
+  const std::vector<StoreConfig> remote = config.remote_stores();
+  const bool has_primary = config.topology == Topology::primary_replica;
+  if (!config.etcd.endpoints.empty() && (remote.empty() || !has_primary)) {
+    return invalid_config("etcd applies only to a group with a primary and several nodes",
+                          "remove the setting");
+  }
+  for (const std::string& endpoint : config.etcd.endpoints) {
+    GODWIT_CHECK(in_field("etcd", http::parse_url(endpoint)));
+  }
+  for (const StoreConfig& store : remote) {
+    if (has_primary && std::ranges::count(remote, store.node, &StoreConfig::node) > 1) {
+      return invalid_config("targets: two stores have the node " + store.node,
+                            "target store needs its own node");
+    }
+    const std::string name = (has_primary ? "targets." : "replicas.") + store.name;
+    GODWIT_CHECK(
+        check_node_url(has_primary && store.name == config.primary.name ? "primary" : name, store));
+  }
+  if (!has_primary) {
+    if (remote.size() < config.replicas.size()) return {};
+    return invalid_config("replicas: every store is served by another node",
+                          "give this node's store a `url`");
+  }
+  if (remote.empty()) {
+    if (listen.empty()) return {};
+    return invalid_config("nodes.listen: no store of the group has a `node`",
+                          "set `node` on the remote stores, or remove nodes.listen");
+  }
+  if (remote.size() != config.targets.size()) {
+    return invalid_config(
+        fmt::format("targets: this node serves {} stores",
+                    config.targets.size() + 1 - remote.size()),
+        "in a group with a primary, target node serves one store: give the other stores a "
+        "`node`");
+  }
+  if (!listen.empty()) return {};
+  return invalid_config("nodes.listen is missing: the other nodes must be able to reach this node",
+                        "nodes_listen = \"0.0.0.0:7071\"");
+}
+
+Result<void> check_replicas(const ReplicationConfig& config) {
+  if (!config.primary.url.empty() || config.primary.store || !config.primary.node.empty() ||
+      !config.targets.empty()) {
+    return invalid_config(fmt::format("the topology {} has no `primary` and no `targets`",
+                                      to_string(config.topology)),
+                          "list all stores in `replicas`");
+  }
+  if (config.replicas.empty())
+    return invalid_config("replicas: the list is empty", "add at least one store");
+  std::set<std::string> names;
+  for (const StoreConfig& store : config.replicas) {
+    GODWIT_CHECK(in_field("replicas.name", check_name("a store", store.name)));
+    if (!names.insert(store.name).second) {
+      return invalid_config(fmt::format("replicas.name: '{}' is used twice", store.name),
+                            "store names must be unique");
+    }
+    GODWIT_CHECK(in_field("replicas." + store.name + ".region", check_region(store.region)));
+  }
+  GODWIT_CHECK(check_quorums(config));
+  GODWIT_CHECK(check_nodes(config));
+  if (config.on_insufficient_acks != OnInsufficientAcks::fail) {
+    return invalid_config("on_insufficient_acks applies only to a group with a primary",
+                          "remove the setting");
+  }
+  const ReadPreference reads = config.read_preference;
+  if (reads != ReadPreference::primary && reads != ReadPreference::nearest) {
+    return invalid_config(
+        "read_preference: a group without a primary always reads from the nearest store",
+        "remove the setting");
+  }
+  if (config.conflict_resolution != ConflictPolicy::primary_wins) return check_mergers(config);
+  return fail(
+      Error(Code::unsupported, "conflict_resolution: 'primary_wins' needs a primary")
+          .with_hint("without a primary, use last_write_wins, first_write_wins, merge or manual"));
+}
+
+Result<void> check_target(const ReplicaTarget& target) {
+  const auto bad = [&target](const std::string& what) {
+    return fail(Code::invalid_argument, fmt::format("targets.{}.{}", target.name, what));
+  };
+  GODWIT_CHECK(in_field("targets.name", check_name("a store", target.name)));
+  GODWIT_CHECK(in_field("targets." + target.name + ".region", check_region(target.region)));
+  if (target.sync_timeout <= Duration::zero()) return bad("sync_timeout must be > 0");
+  if (target.max_retry_attempts == 0) return bad("max_retry_attempts must be at least 1");
+  if (target.retry_delay < Duration::zero()) return bad("retry_delay is negative");
+  if (target.longest_retry_delay < target.retry_delay) {
+    return bad("longest_retry_delay is shorter than retry_delay");
+  }
+  return check_workers(target.name, target.workers);
+}
+
+Result<void> check_primary_and_targets(const ReplicationConfig& config) {
+  if (config.write_quorum > 0 || config.read_quorum > 0) {
+    return invalid_config("quorums apply only to the leaderless topology",
+                          "remove write_quorum and read_quorum");
+  }
+  if (!config.replicas.empty()) {
+    return invalid_config("`replicas` applies only to a topology without a primary",
+                          "set the `topology`, or name a `primary` and `targets`");
+  }
+  GODWIT_CHECK(in_field("primary_region", check_region(config.primary.region)));
+  GODWIT_CHECK(in_field("primary", check_name("a store", config.primary.name)));
+  std::set<std::string> names{config.primary.name};
+  for (const ReplicaTarget& target : config.targets) {
+    GODWIT_CHECK(check_target(target));
+    if (!names.insert(target.name).second) {
+      return invalid_config(fmt::format("targets.name '{}' is used twice", target.name));
+    }
+  }
+  const FailoverConfig& failover = config.failover;
+  if (failover.check_interval <= Duration())
+    return invalid_config("failover.check_interval must be > 0");
+  if (failover.check_timeout <= Duration())
+    return invalid_config("failover.check_timeout must be > 0");
+  if (failover.detection_window < failover.check_interval) {
+    return invalid_config("failover.detection_window is shorter than failover.check_interval");
+  }
+  const auto voters = std::ranges::count(config.targets, false, &ReplicaTarget::is_read_replica);
+  const std::size_t required = config.min_sync_replicas;
+  if (config.mode == Mode::semi_sync && (required == 0 || std::cmp_greater(required, voters))) {
+    return invalid_config(
+        fmt::format("min_sync_replicas is {}, but {} targets can acknowledge (read "
+                    "replicas do not count)",
+                    required, voters));
+  }
+  GODWIT_CHECK(check_nodes(config));
+  return check_mergers(config);
+}
+
+}  // namespace
+
+Quorums quorums_of(const ReplicationConfig& config) {
+  const std::size_t majority = config.replicas.size() / 2 + 1;
+  const auto chosen = [majority](std::size_t quorum) { return quorum == 0 ? majority : quorum; };
+  return {.write = chosen(config.write_quorum), .read = chosen(config.read_quorum)};
+}
+
+Result<StoreSpec> parse_url(const std::string& url) {
+  const std::size_t colon = url.find(':');
+  const std::string scheme = url.substr(0, colon);
+  const bool has_scheme = colon != std::string::npos && colon < url.find('/');
+  const auto schemes = scheme_names();
+  if (has_scheme && std::ranges::find(schemes, scheme) == schemes.end()) {
+    return fail(
+        Error(Code::invalid_argument, fmt::format("'{}:' is not a known store type", scheme))
+            .with_hint(suggest(scheme, schemes)));
+  }
+  GODWIT_TRY(const std::string here, absolute("."));
+  return parse_store_url(url, here);
+}
+
+Result<void> check_workers(const std::string& target, std::size_t workers) {
+  constexpr std::size_t kMaxWorkers = 128;
+  if (workers >= 1 && workers <= kMaxWorkers) return {};
+  return fail(Code::invalid_argument, fmt::format("targets.{}.workers must be at {}", target,
+                                                  workers == 0 ? "least 1" : "most 128"));
+}
+
+Result<Member> member_of(const ReplicaTarget& target) {
+  GODWIT_CHECK(check_target(target));
+  return make_member("targets." + target.name, target);
+}
+
+Result<Plan> make_plan(const ReplicationConfig& config) {
+  Plan plan;
+  GODWIT_CHECK(in_field("name", check_name("a group", config.name)));
+  if (config.data_dir.empty()) return fail(Code::invalid_argument, "data_dir is empty");
+  GODWIT_TRY(plan.data_dir, absolute(config.data_dir));
+  GODWIT_CHECK(check_numbers(config));
+  if (config.topology != Topology::primary_replica) {
+    GODWIT_CHECK(check_replicas(config));
+    for (const StoreConfig& store : config.replicas) {
+      if (!store.node.empty()) continue;
+      GODWIT_TRY(Member member, make_member("replicas." + store.name, store));
+      plan.members.push_back(std::move(member));
+    }
+    return plan;
+  }
+  GODWIT_CHECK(check_primary_and_targets(config));
+  if (config.primary.node.empty()) {
+    GODWIT_TRY(Member primary, make_member("primary", config.primary));
+    plan.members.push_back(std::move(primary));
+  }
+  for (const ReplicaTarget& target : config.targets) {
+    if (!target.node.empty()) continue;
+    GODWIT_TRY(Member member, member_of(target));
+    plan.members.push_back(std::move(member));
+  }
+  return plan;
+}
+
+}  // namespace node
+
+std::vector<StoreConfig> ReplicationConfig::remote_stores() const {
+  std::vector<StoreConfig> stores = replicas;
+  stores.push_back(primary);
+  for (const ReplicaTarget& target : targets) {
+    stores.push_back({.name = target.name,
+                      .url = target.url,
+                      .region = target.region,
+                      .store = target.store,
+                      .node = target.node});
+  }
+  std::erase_if(stores, [](const StoreConfig& store) { return store.node.empty(); });
+  return stores;
+}
+
+Result<void> ReplicationConfig::validate() const {
+  GODWIT_CHECK(node::make_plan(*this));
+  return {};
+}
+
+}  // namespace godwit

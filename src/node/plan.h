@@ -1,0 +1,50 @@
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "crdt/merge.h"
+#include "godwit/config.h"
+#include "store/spec.h"
+#include "world/disk.h"
+
+namespace godwit::node {
+
+/// A named store of a group, with its parsed URL.
+struct Member {
+  std::string name;
+  StoreSpec spec;
+  std::shared_ptr<ItemStore> items;  ///< an application-defined store; `spec` then only names it
+};
+
+/// A validated config, in the form that the lower layers use.
+struct Plan {
+  std::vector<Member> members;  ///< this node's stores, the primary first
+  std::string data_dir;         ///< absolute
+};
+
+/// Both functions fail with invalid_argument, naming the field.
+[[nodiscard]] Result<void> check_workers(const std::string& target, std::size_t workers);
+[[nodiscard]] Result<Member> member_of(const ReplicaTarget& target);
+/// Parses a store URL from a config. Paths are relative to the working directory.
+/// Errors: invalid_argument, with the closest known scheme.
+[[nodiscard]] Result<StoreSpec> parse_url(const std::string& url);
+
+/// The write and read quorums of a leaderless group.
+struct Quorums {
+  std::size_t write = 1;
+  std::size_t read = 1;
+};
+[[nodiscard]] Quorums quorums_of(const ReplicationConfig& config);
+
+/// Validates a config. Errors: invalid_argument, naming the field and suggesting a spelling.
+[[nodiscard]] Result<Plan> make_plan(const ReplicationConfig& config);
+
+/// Checks that a store and `data_dir` do not overlap, after resolving symbolic links. Otherwise a
+/// put could overwrite a catalog, and a sync could copy or delete one. Performs blocking I/O.
+/// Errors: invalid_argument, with a remedy.
+[[nodiscard]] Result<void> check_data_dir(Disk& disk, const Member& member,
+                                          const std::string& data_dir);
+
+}  // namespace godwit::node

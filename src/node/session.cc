@@ -1,0 +1,234 @@
+#include "node/session.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "coordination/etcd_coordinator.h"
+#include "coordination/local_coordinator.h"
+#include "node/settings.h"
+#include "world/disk.h"
+
+namespace godwit::node {
+namespace {
+
+/// How often `close` checks the status of the targets, which partly comes from other nodes.
+constexpr Duration kDrainPollInterval = std::chrono::milliseconds(5);
+/// Minimum time that `close` allows for a switchover to another node.
+constexpr Duration kMinHandOverTimeout = std::chrono::seconds(5);
+/// Minimum timeout for connections to other nodes. A live node sends data at least once per second.
+constexpr Duration kMinNodeTimeout = std::chrono::seconds(3);
+
+/// Checks and creates the data directory. Performs blocking I/O.
+Result<void> prepare_data_dir(Disk& disk, const Plan& plan) {
+  for (const Member& member : plan.members) {
+    GODWIT_CHECK(check_data_dir(disk, member, plan.data_dir));
+  }
+  const std::array own_files{plan.data_dir + "/coordinator"};
+  auto created = make_private_directory(disk, plan.data_dir, own_files);
+  if (created) return created;
+  return fail(std::move(created).error().with_context("data_dir"));
+}
+
+CloseReport close_report_of(const GroupStatus& status) {
+  CloseReport report{.in_doubt = status.in_doubt};
+  for (const TargetStatus& target : status.targets) {
+    if (target.caught_up) continue;
+    report.backlogs.push_back(
+        {.target = target.name, .tasks = target.tasks, .dead_letters = target.dead_letters});
+  }
+  report.drained = report.in_doubt == 0 && report.backlogs.empty();
+  return report;
+}
+
+}  // namespace
+
+Session::Session(Engine& engine, std::shared_ptr<LogSink> log)
+    : engine_(engine), log_(std::move(log)), handlers_(this->log()) {}
+
+Task<void> Session::open(const ReplicationConfig& config) {
+  GODWIT_CO_TRY(const Plan plan, make_plan(config));
+  region_ = config.region;
+  call_timeout_ = config.call_timeout;
+  http::ClientOptions client;
+  client.tls.ca_file = config.ca_file;
+  client_ = http::make_client(world(), client);
+  client.connect_timeout = client.idle_timeout =
+      std::max(config.health_check_timeout, kMinNodeTimeout);
+  node_client_ = http::make_client(world(), client);
+  opener_.emplace(world(), *client_, databases_, plan.data_dir,
+                  SlowCalls{log_.get(), config.slow_call});
+  Result<void> opened = co_await open_group(context({}), config, plan);
+  if (opened) opened = listen_to_nodes(config.nodes);
+  if (!opened) {
+    (void)co_await release();  // the caller needs the first error
+    co_return opened;
+  }
+  group_->events().subscribe([this](const Event& event) { handlers_.push(event); });
+  co_return opened;
+}
+
+Task<void> Session::open_group(const Context& context, const ReplicationConfig& config,
+                               const Plan& plan) {
+  auto prepare = [&disk = world().disk(), &plan] { return prepare_data_dir(disk, plan); };
+  GODWIT_CO_CHECK(co_await run_blocking(world(), std::move(prepare)));
+  const bool has_primary = config.topology == Topology::primary_replica;
+  if (has_primary) GODWIT_CO_CHECK(co_await open_coordinator(context, config, plan));
+  GODWIT_CO_TRY(std::vector<peers::RemoteOptions> remote, remote_replicas_of(config));
+  // With several nodes, the current primary is learned from the other nodes or from etcd.
+  const bool decides_primary = has_primary && remote.empty();
+  GroupSnapshot saved;
+  if (decides_primary) {
+    GODWIT_CO_TRY(saved, co_await coordinator_->read(context, config.name));
+  }
+  const bool is_first_open = saved.revision == 0;
+  const peers::Transports transports{.nodes = *node_client_, .forwarded = *client_};
+  links_ = std::make_unique<peers::Links>(world(), transports, node_info_of(config, plan),
+                                          std::move(remote));
+  std::vector<group::ReplicaStore> stores;
+  for (const Member& member : plan.members) {
+    GODWIT_CO_TRY(auto store, opener_->open(member));
+    // After the first open, a missing store is lost or not mounted, and must not be recreated.
+    if (is_first_open) co_await opener_->try_create(context, member, *store);
+    stores.push_back(
+        {.name = member.name, .region = region_of(config, member.name), .store = std::move(store)});
+  }
+  GODWIT_CO_TRY(group::GroupOptions options, group_options_of(config, plan, links_->peers()));
+  if (decides_primary) options.primary = is_first_open ? config.primary.name : saved.state.primary;
+  GODWIT_CO_TRY(auto base, co_await group::Group::open(context, databases_, std::move(options),
+                                                       std::move(stores)));
+  stores_ = base.get();
+  jobs_ = std::make_unique<repair::Jobs>(world(), *stores_);
+  if (!has_primary) {
+    group_ = std::move(base);
+    co_return Result<void>();
+  }
+  primary::PrimaryReplicaOptions roles{.first = config.primary.name,
+                                       .read_preference = config.read_preference,
+                                       .failover = config.failover,
+                                       .nodes = links_->nodes(),
+                                       .has_etcd = !config.etcd.endpoints.empty()};
+  GODWIT_CO_TRY(auto group, co_await primary::PrimaryReplica::open(
+                                context, *coordinator_, std::move(roles), std::move(base)));
+  with_primary_ = group.get();
+  group_ = std::move(group);
+  co_return Result<void>();
+}
+
+Task<void> Session::open_coordinator(const Context& context, const ReplicationConfig& config,
+                                     const Plan& plan) {
+  if (config.etcd.endpoints.empty()) {
+    auto local = co_await LocalCoordinator::open(context, plan.data_dir + "/coordinator");
+    if (!local) co_return fail(std::move(local).error().with_context("data_dir"));
+    coordinator_ = *std::move(local);
+    co_return Result<void>();
+  }
+  etcd::Options options{.endpoints = config.etcd.endpoints,
+                        .user = config.etcd.user,
+                        .password = config.etcd.password,
+                        .tls = {.ca_file = config.ca_file},
+                        .timeout = config.failover.check_timeout};
+  GODWIT_CO_TRY(auto client, etcd::Client::make(*node_client_, std::move(options)));
+  coordinator_ = make_etcd_coordinator(std::move(client), config.etcd.prefix);
+  co_return Result<void>();
+}
+
+Result<void> Session::listen_to_nodes(const NodeLink& nodes) {
+  if (nodes.listen.empty()) return {};
+  GODWIT_TRY(const http::Url url, http::parse_url("http://" + nodes.listen));
+  peers::PeerServerOptions options{.http = {.address = url.endpoint.host,
+                                            .port = url.endpoint.port,
+                                            .certificate_file = nodes.certificate_file,
+                                            .key_file = nodes.key_file},
+                                   .token = nodes.token};
+  auto listening = links_->listen(std::move(options), {*stores_, with_primary_});
+  if (!listening) return fail(std::move(listening).error().with_context("nodes.listen"));
+  return {};
+}
+
+Task<CloseReport> Session::close(Duration drain_for) {
+  const Context draining = Context(world()).with_timeout(drain_for);
+  if (with_primary_ != nullptr) {
+    const Context handing_over = context(std::max(drain_for, kMinHandOverTimeout), "close");
+    co_await with_primary_->hand_over(handing_over);
+    co_await links_->drain(handing_over);
+  }
+  Result<void> in_time = co_await engine_.wait_until_idle(draining);
+  while (in_time && !is_drained()) in_time = co_await draining.sleep(kDrainPollInterval);
+  cancel_.cancel();
+  GODWIT_CO_CHECK(co_await engine_.wait_until_idle(Context(world())));
+  CloseReport report = close_report_of(group_->status());
+  GODWIT_CO_CHECK(co_await release());
+  co_return report;
+}
+
+/// Closes everything, continuing after errors. Returns the first error.
+Task<void> Session::release() {
+  Result<void> first;
+  const auto record = [&first](Result<void> result) {
+    if (first && !result) first = std::move(result);
+  };
+  released_.cancel();
+  if (jobs_) co_await jobs_->stop();
+  if (links_) co_await links_->stop_listening();
+  if (group_) record(co_await group_->close());
+  if (links_) co_await links_->stop();
+  jobs_.reset();
+  links_.reset();
+  stores_ = nullptr;
+  with_primary_ = nullptr;
+  group_.reset();
+  if (coordinator_) record(co_await coordinator_->close());
+  coordinator_.reset();
+  for (auto* const client : {&client_, &node_client_}) {
+    record(co_await (*client)->close());
+    client->reset();
+  }
+  handlers_.stop();
+  co_return first;
+}
+
+/// Returns true if `close` need not wait any longer. Targets that failed their last check are not
+/// awaited, because they may be down for days.
+bool Session::is_drained() const {
+  const GroupStatus status = group_->status();
+  // A remote primary keeps accepting writes, so this node might never catch up.
+  if (with_primary_ != nullptr && !stores_->replicas().find(status.primary)) return true;
+  return status.in_doubt == 0 &&
+         std::ranges::all_of(status.targets, [](const TargetStatus& target) {
+           const bool needs_operator =
+               target.dead_letters > 0 && target.tasks <= target.dead_letters;
+           const bool is_failing =
+               target.health == Health::degraded || target.health == Health::unhealthy;
+           return target.caught_up || needs_operator || target.state == State::paused || is_failing;
+         });
+}
+
+Context Session::context(Duration timeout, const std::string& request_id) const {
+  return streaming_context(timeout > Duration::zero() ? timeout : call_timeout_, request_id);
+}
+
+Context Session::streaming_context(Duration timeout, const std::string& request_id) const {
+  const Context context = Context(world())
+                              .with_cancel(cancel_.token())
+                              .with_retry_budget(budget_)
+                              .with_request_id(request_id);
+  return timeout > Duration::zero() ? context.with_timeout(timeout) : context;
+}
+
+GroupStatus Session::status() const {
+  GroupStatus status = group_->status();
+  status.handler_errors = handlers_.errors();
+  status.events_dropped = handlers_.dropped();
+  return status;
+}
+
+Result<primary::PrimaryReplica*> Session::with_primary() {
+  if (with_primary_ != nullptr) return with_primary_;
+  return fail(
+      Error(Code::unsupported, "the group has no primary and no targets")
+          .with_hint(
+              "all stores accept writes; to change the stores, edit `replicas` and restart"));
+}
+
+}  // namespace godwit::node

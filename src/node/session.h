@@ -1,0 +1,93 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "coordination/coordinator.h"
+#include "godwit/replicated_store.h"
+#include "http/client.h"
+#include "kv/rocks_engine.h"
+#include "node/engine.h"
+#include "node/event_pump.h"
+#include "node/store_opener.h"
+#include "peers/links.h"
+#include "primary/primary_replica.h"
+#include "repair/jobs.h"
+
+namespace godwit::node {
+
+/// One group on this node, from open to close. Owns the stores, catalogs, coordinator and peer
+/// links. objects.h and admin.h have the operations on an open session.
+///
+/// Thread safety: engine thread only, except for the constructor, the destructor and `handlers`.
+class Session {
+ public:
+  /// `engine` must outlive the session. `log` may be null.
+  Session(Engine& engine, std::shared_ptr<LogSink> log);
+  Session(Session&&) = delete;
+
+  /// See ReplicatedStore::open. Leaves nothing open on failure.
+  [[nodiscard]] Task<void> open(const ReplicationConfig& config);
+  /// See ReplicatedStore::close. REQUIRES: Engine::refuse_calls has been called.
+  [[nodiscard]] Task<CloseReport> close(Duration drain_for);
+  /// Calls `listener` during `close`, after the last call has ended and before the group is closed.
+  [[nodiscard]] CancelRegistration on_release(std::move_only_function<void()> listener) const {
+    return released_.token().on_cancel(std::move(listener));
+  }
+
+  /// Returns a context that expires after `timeout`, or after the config's `call_timeout` if
+  /// `timeout` is 0. `close` cancels the context.
+  [[nodiscard]] Context context(Duration timeout, const std::string& request_id = {}) const;
+  /// Like `context`, but without a deadline if `timeout` is 0.
+  [[nodiscard]] Context streaming_context(Duration timeout, const std::string& request_id) const;
+
+  /// Returns the group's status, including the counters of `handlers`.
+  [[nodiscard]] GroupStatus status() const;
+  /// Returns the group as clients use it, whatever its topology.
+  [[nodiscard]] group::GroupInterface& group() { return *group_; }
+  /// Returns the stores of the group, without the routing to a primary.
+  [[nodiscard]] group::Group& stores() { return *stores_; }
+  /// Returns the group if it has a primary. Errors: unsupported.
+  [[nodiscard]] Result<primary::PrimaryReplica*> with_primary();
+  [[nodiscard]] repair::Jobs& jobs() { return *jobs_; }
+  [[nodiscard]] peers::Links& links() { return *links_; }
+  [[nodiscard]] StoreOpener& opener() { return *opener_; }
+  /// Returns the handlers that receive the group's events on their own thread.
+  [[nodiscard]] EventPump& handlers() { return handlers_; }
+  [[nodiscard]] World& world() const { return engine_.world(); }
+  [[nodiscard]] LogSink& log() const { return log_ ? *log_ : null_log(); }
+  [[nodiscard]] const std::string& region() const { return region_; }
+  [[nodiscard]] Duration call_timeout() const { return call_timeout_; }
+
+ private:
+  [[nodiscard]] Task<void> open_group(const Context& context, const ReplicationConfig& config,
+                                      const Plan& plan);
+  [[nodiscard]] Task<void> open_coordinator(const Context& context, const ReplicationConfig& config,
+                                            const Plan& plan);
+  [[nodiscard]] Result<void> listen_to_nodes(const NodeLink& nodes);
+  [[nodiscard]] Task<void> release();
+  [[nodiscard]] bool is_drained() const;
+
+  Engine& engine_;
+  std::shared_ptr<LogSink> log_;
+  std::string region_;
+  Duration call_timeout_{};
+  CancelSource cancel_;    ///< ends the calls that outlast the drain
+  CancelSource released_;  ///< see `on_release`
+  std::shared_ptr<RetryBudget> budget_ = std::make_shared<RetryBudget>();
+  std::unique_ptr<http::Client> client_;
+  std::unique_ptr<http::Client> node_client_;  ///< for the other nodes of the group, and for etcd
+  kv::RocksEngine databases_;
+  std::optional<StoreOpener> opener_;
+  std::unique_ptr<Coordinator> coordinator_;
+  std::unique_ptr<group::GroupInterface> group_;
+  group::Group* stores_ = nullptr;                   ///< `group_`, or the stores underneath it
+  primary::PrimaryReplica* with_primary_ = nullptr;  ///< `group_`, if it has a primary
+  std::unique_ptr<repair::Jobs> jobs_;
+  std::unique_ptr<peers::Links> links_;  ///< connections to other nodes
+  EventPump handlers_;                   ///< declared last, so that its thread is joined first
+};
+
+}  // namespace godwit::node

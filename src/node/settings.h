@@ -1,0 +1,24 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "group/group.h"
+#include "node/plan.h"
+#include "peers/links.h"
+
+// Converts a validated ReplicationConfig to the options of the lower layers.
+namespace godwit::node {
+
+[[nodiscard]] group::TargetRole role_of(const ReplicaTarget& target);
+/// Returns this node's identity and the settings that must be equal on all nodes.
+[[nodiscard]] peers::NodeInfo node_info_of(const ReplicationConfig& config, const Plan& plan);
+[[nodiscard]] std::string region_of(const ReplicationConfig& config, const std::string& store);
+/// Returns the addresses of the replicas that other nodes serve.
+[[nodiscard]] Result<std::vector<peers::RemoteOptions>> remote_replicas_of(
+    const ReplicationConfig& config);
+/// Returns the options that all topologies share. Does not set the primary.
+[[nodiscard]] Result<group::GroupOptions> group_options_of(
+    const ReplicationConfig& config, const Plan& plan, std::vector<replica::RemoteReplica*> remote);
+
+}  // namespace godwit::node

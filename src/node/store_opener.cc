@@ -1,0 +1,53 @@
+#include "node/store_opener.h"
+
+#include <utility>
+
+#include "node/item_objects.h"
+#include "store/coding/coded_store.h"
+#include "store/layers/layers.h"
+#include "store/schemes/schemes.h"
+
+namespace godwit::node {
+
+StoreOpener::StoreOpener(World& world, http::Transport& transport, kv::RocksEngine& databases,
+                         std::string data_dir, const SlowCalls& slow)
+    : world_(world), data_dir_(std::move(data_dir)), slow_(slow) {
+  add_schemes(registry_, transport, databases);
+}
+
+Task<void> StoreOpener::check_location(const Member& member) {
+  return run_blocking(world_,
+                      [this, &member] { return check_data_dir(world_.disk(), member, data_dir_); });
+}
+
+Result<std::unique_ptr<Store>> StoreOpener::open(const Member& member) {
+  const LayerOptions layers{.slow = slow_};
+  if (member.items) return with_layers(make_item_objects(world_, member.items), layers);
+  StoreSpec spec = member.spec;
+  if (spec.on_disk()) spec.options.try_emplace("missing", "empty");
+  if (spec.scheme == "file") spec.options.try_emplace("odd_names", "skip");
+  const auto coding = coding::take_coding(spec);
+  if (!coding) return fail(Error(coding.error()).with_context(member.name));
+  auto store = registry_.open(world_, spec);
+  if (!store) return fail(std::move(store).error().with_context(member.name));
+  auto coded = coding::with_coding(world_, with_layers(*std::move(store), layers), *coding,
+                                   coding::Listed::often);
+  if (!coded) return fail(std::move(coded).error().with_context(member.name));
+  return coded;
+}
+
+asio::awaitable<void> StoreOpener::try_create(const Context& context, const Member& member,
+                                              Store& store) {
+  if (member.spec.scheme == "file") {
+    auto create = [this, &member] {
+      return world_.disk().make_directory(member.spec.prefix, Access::shared);
+    };
+    (void)co_await run_blocking(world_, std::move(create));
+  } else if (member.spec.scheme == "rocksdb") {
+    // The first call of any kind creates the database.
+    const std::string key = "any";
+    (void)co_await store.head(context, key);
+  }
+}
+
+}  // namespace godwit::node

@@ -1,0 +1,37 @@
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "http/transport.h"
+#include "kv/rocks_engine.h"
+#include "node/plan.h"
+#include "store/layers/slow_calls.h"
+#include "store/registry.h"
+
+namespace godwit::node {
+
+/// Opens the stores of one group. Thread safety: engine thread only.
+class StoreOpener {
+ public:
+  /// `transport` and `databases` must outlive the opened stores.
+  StoreOpener(World& world, http::Transport& transport, kv::RocksEngine& databases,
+              std::string data_dir, const SlowCalls& slow);
+
+  /// Runs `check_data_dir` on the blocking pool.
+  [[nodiscard]] Task<void> check_location(const Member& member);
+  /// Returns the store with its standard layers, compression and encryption. Performs no I/O.
+  [[nodiscard]] Result<std::unique_ptr<Store>> open(const Member& member);
+  /// Creates the store's directory or database, so that it exists even if nothing is written.
+  /// Ignores errors, because a group also opens with unreachable stores.
+  [[nodiscard]] asio::awaitable<void> try_create(const Context& context, const Member& member,
+                                                 Store& store);
+
+ private:
+  World& world_;
+  std::string data_dir_;
+  SlowCalls slow_;
+  StoreRegistry registry_;
+};
+
+}  // namespace godwit::node
