@@ -1,8 +1,8 @@
 #include "coordination/checked_text.h"
 
-#include <array>
+#include <fmt/format.h>
+
 #include <charconv>
-#include <cstdio>
 #include <utility>
 
 #include "base/crc.h"
@@ -11,12 +11,12 @@ namespace godwit {
 namespace {
 
 std::string checksum_of(std::string_view text) {
-  std::array<char, 16> digits{};
-  std::snprintf(digits.data(), digits.size(), "%08x", crc32c(as_bytes(text)));
-  return digits.data();
+  return fmt::format("{:08x}", crc32c(as_bytes(text)));
 }
 
-std::unexpected<Error> damaged(std::string why) { return fail(Code::corrupted, std::move(why)); }
+std::unexpected<Error> damaged(std::string reason) {
+  return fail(Code::corrupted, std::move(reason));
+}
 
 /// Parses and removes the format number, and the following space, from the front of `head`.
 Result<unsigned> take_format(std::string_view& head) {
@@ -32,14 +32,13 @@ Result<unsigned> take_format(std::string_view& head) {
 }  // namespace
 
 std::string with_checksum(const TextKind& kind, std::string_view body) {
-  return std::string(kind.name) + " " + std::to_string(kind.format) + " " + checksum_of(body) +
-         "\n" + std::string(body);
+  return fmt::format("{} {} {}\n{}", kind.name, kind.format, checksum_of(body), body);
 }
 
 Result<std::string_view> check_text(const TextKind& kind, std::string_view text) {
   const std::string magic = std::string(kind.name) + " ";
   if (!text.starts_with(magic)) {
-    return damaged("the text does not begin with '" + std::string(kind.name) + "'");
+    return damaged(fmt::format("the text does not begin with '{}'", kind.name));
   }
   const std::size_t line = text.find('\n');
   if (line == std::string_view::npos) return damaged("the first line is truncated");
@@ -49,9 +48,10 @@ Result<std::string_view> check_text(const TextKind& kind, std::string_view text)
   // Check the format first, because a newer format may define the rest of the line differently.
   if (format > kind.format) {
     return fail(
-        Error(Code::unsupported, "written by a newer release, in format " + std::to_string(format) +
-                                     "; this release reads up to format " +
-                                     std::to_string(kind.format))
+        Error(Code::unsupported,
+              fmt::format(
+                  "written by a newer release, in format {}; this release reads up to format {}",
+                  format, kind.format))
             .with_hint("upgrade godwit to the release that wrote the data, or a newer release"));
   }
   if (format == 0 || head != checksum_of(body)) return damaged("checksum mismatch");

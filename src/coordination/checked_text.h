@@ -14,6 +14,7 @@ struct TextKind {
   unsigned format = 1;    ///< the newest format that this release can read
 };
 
+/// Returns `body` preceded by the header line.
 [[nodiscard]] std::string with_checksum(const TextKind& kind, std::string_view body);
 /// Validates the header line and returns the text after it. Errors: unsupported if a newer release
 /// wrote the file; corrupted if the file is truncated, modified or of another kind.

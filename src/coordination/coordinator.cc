@@ -1,5 +1,7 @@
 #include "coordination/coordinator.h"
 
+#include <fmt/format.h>
+
 #include "clock/version.h"
 
 namespace godwit {
@@ -16,24 +18,23 @@ Result<void> check_names(const GroupState& state) {
 Result<void> check_name(std::string_view what, std::string_view name) {
   const Result<void> checked = check_region(name);
   if (checked) return {};
-  return fail(Error(Code::invalid_argument,
-                    "'" + std::string(name) + "' is not " + std::string(what) + "'s name")
+  return fail(Error(Code::invalid_argument, fmt::format("'{}' is not {}'s name", name, what))
                   .with_hint(checked.error().hint()));
 }
 
 Result<void> check_succession(const GroupState& before, const GroupState& after) {
-  const std::string step =
-      "from epoch " + std::to_string(before.epoch) + " to " + std::to_string(after.epoch);
+  const std::string step = fmt::format("from epoch {} to {}", before.epoch, after.epoch);
   if (after.epoch < before.epoch) {
     return fail(Code::invalid_argument, step + ": the epoch must not decrease");
   }
   if (after.primary != before.primary && after.epoch == before.epoch) {
-    return fail(Code::invalid_argument,
-                step + ": a new primary ('" + after.primary + "') requires a higher epoch");
+    return fail(
+        Code::invalid_argument,
+        fmt::format("{}: a new primary ('{}') requires a higher epoch", step, after.primary));
   }
   if (after.fenced.size() > kMaxTargets) {
     return fail(Code::invalid_argument,
-                "a group cannot have more than " + std::to_string(kMaxTargets) + " targets");
+                fmt::format("a group cannot have more than {} targets", kMaxTargets));
   }
   return check_names(after);
 }

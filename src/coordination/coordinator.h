@@ -87,7 +87,7 @@ class Coordinator {
 // Helpers for implementations.
 
 /// Validates a state transition: the epoch never decreases, a new primary needs a higher epoch, all
-/// names are valid, and at most kMostTargets stores are fenced. Errors: invalid_argument.
+/// names are valid, and at most kMaxTargets stores are fenced. Errors: invalid_argument.
 [[nodiscard]] Result<void> check_succession(const GroupState& before, const GroupState& after);
 /// Validates a name. `what`, such as "a group", is used in the message. Errors: invalid_argument.
 [[nodiscard]] Result<void> check_name(std::string_view what, std::string_view name);

@@ -1,5 +1,7 @@
 #include "coordination/etcd.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <charconv>
 #include <nlohmann/json.hpp>
@@ -55,49 +57,49 @@ json range_of(const std::string& prefix) {
 }
 
 /// An error response from etcd.
-struct Refusal {
+struct ErrorResponse {
   unsigned http = 0;
   Status status{};
-  std::string words;  ///< etcd's error message
+  std::string message;  ///< etcd's error message
 
-  [[nodiscard]] bool says(std::string_view what) const { return words.contains(what); }
+  [[nodiscard]] bool mentions(std::string_view phrase) const { return message.contains(phrase); }
   /// Returns true if the auth token is invalid. Tokens expire after minutes, and when users change.
-  [[nodiscard]] bool is_about_token() const {
-    return status == Status::unauthenticated || says("invalid auth token") ||
-           says("revision of auth store is old");
+  [[nodiscard]] bool is_token_invalid() const {
+    return status == Status::unauthenticated || mentions("invalid auth token") ||
+           mentions("revision of auth store is old");
   }
 };
 
-Refusal read_refusal(unsigned http, const std::string& body) {
-  const json told = json::parse(body, nullptr, false);
-  Refusal refusal{.http = http,
-                  .status = static_cast<Status>(number(told, "code")),
-                  .words = text(told, "error")};
-  if (refusal.words.empty()) refusal.words = "status " + std::to_string(http);
-  return refusal;
+ErrorResponse parse_error(unsigned http, const std::string& body) {
+  const json parsed = json::parse(body, nullptr, false);
+  ErrorResponse failure{.http = http,
+                        .status = static_cast<Status>(number(parsed, "code")),
+                        .message = text(parsed, "error")};
+  if (failure.message.empty()) failure.message = "status " + std::to_string(http);
+  return failure;
 }
 
-Error error_of(const Refusal& refusal) {
-  const std::string& words = refusal.words;
-  if (refusal.says("user name is empty")) {
-    return Error(Code::permission_denied, words)
+Error error_of(const ErrorResponse& failure) {
+  const std::string& message = failure.message;
+  if (failure.mentions("user name is empty")) {
+    return Error(Code::permission_denied, message)
         .with_hint("etcd requires authentication: set a user and a password in the config");
   }
-  if (refusal.says("authentication failed")) {
-    return Error(Code::permission_denied, words).with_hint("check the user and password of etcd");
+  if (failure.mentions("authentication failed")) {
+    return Error(Code::permission_denied, message).with_hint("check the user and password of etcd");
   }
-  switch (refusal.status) {
+  switch (failure.status) {
     case Status::permission_denied:
-    case Status::unauthenticated: return {Code::permission_denied, words};
-    case Status::not_found: return {Code::not_found, words};
-    case Status::invalid_argument: return {Code::invalid_argument, words};
-    case Status::failed_precondition: return {Code::precondition_failed, words};
+    case Status::unauthenticated: return {Code::permission_denied, message};
+    case Status::not_found: return {Code::not_found, message};
+    case Status::invalid_argument: return {Code::invalid_argument, message};
+    case Status::failed_precondition: return {Code::precondition_failed, message};
   }
   constexpr unsigned kNotFound = 404;
-  if (refusal.http == kNotFound) {
-    return Error(Code::unsupported, words).with_hint("etcd 3.4 or later is required");
+  if (failure.http == kNotFound) {
+    return Error(Code::unsupported, message).with_hint("etcd 3.4 or later is required");
   }
-  return {Code::unavailable, words};
+  return {Code::unavailable, message};
 }
 
 class GatewayClient final : public Client {
@@ -111,18 +113,18 @@ class GatewayClient final : public Client {
   Task<void> replace(const Context& context, const KeyValue& next) override;
   Task<std::int64_t> grant(const Context& context, std::chrono::seconds ttl) override;
   Task<void> renew(const Context& context, std::int64_t lease) override;
-  Task<Lease> look(const Context& context, std::int64_t lease) override;
+  Task<Lease> time_to_live(const Context& context, std::int64_t lease) override;
   Task<void> revoke(const Context& context, std::int64_t lease) override;
   Task<void> check_revoke(const Context& context, std::int64_t lease) override;
 
  private:
   /// Sends a request to the endpoint that responded last, failing over to the other endpoints.
-  [[nodiscard]] Task<json> ask(const Context& context, std::string path, json question);
+  [[nodiscard]] Task<json> call(const Context& context, std::string path, json payload);
   /// Sends a request, logging in if necessary. The response body may still be streaming.
   [[nodiscard]] Task<http::Response> send(const Context& context, const http::Endpoint& endpoint,
-                                          const std::string& path, const std::string& question);
+                                          const std::string& path, const std::string& payload);
   [[nodiscard]] Task<http::Response> post(const Context& context, const http::Endpoint& endpoint,
-                                          const std::string& path, const std::string& question);
+                                          const std::string& path, const std::string& payload);
   /// Returns the user's first role, or the placeholder "ROLE" if etcd does not reveal it.
   [[nodiscard]] asio::awaitable<std::string> role(const Context& context);
   [[nodiscard]] Task<void> log_in(const Context& context, const http::Endpoint& endpoint);
@@ -132,17 +134,17 @@ class GatewayClient final : public Client {
   const std::vector<http::Endpoint> endpoints_;
   std::size_t current_ = 0;  ///< the endpoint to try first
   std::string token_;        ///< empty if not logged in
-  bool has_no_users_ = false;
+  bool is_auth_disabled_ = false;
 };
 
 Task<http::Response> GatewayClient::post(const Context& context, const http::Endpoint& endpoint,
-                                         const std::string& path, const std::string& question) {
-  ViewBody body(as_bytes(question));
+                                         const std::string& path, const std::string& payload) {
+  ViewBody body(as_bytes(payload));
   http::Request request{.method = "POST",
                         .endpoint = endpoint,
                         .target = path,
                         .body = &body,
-                        .body_size = question.size(),
+                        .body_size = payload.size(),
                         .tls = &options_.tls,
                         .proxying = http::Proxying::never};
   if (!token_.empty()) request.headers.set("Authorization", token_);
@@ -151,93 +153,94 @@ Task<http::Response> GatewayClient::post(const Context& context, const http::End
 
 Task<void> GatewayClient::log_in(const Context& context, const http::Endpoint& endpoint) {
   token_.clear();
-  const json who{{"name", options_.user}, {"password", options_.password}};
-  const std::string question = who.dump();
-  GODWIT_CO_TRY(const http::Response answer,
-                co_await post(context, endpoint, "/v3/auth/authenticate", question));
-  GODWIT_CO_TRY(const std::string body, co_await read_all(*answer.body, kMiB));
-  if (answer.status == 200) {
+  const json credentials{{"name", options_.user}, {"password", options_.password}};
+  const std::string payload = credentials.dump();
+  GODWIT_CO_TRY(const http::Response response,
+                co_await post(context, endpoint, "/v3/auth/authenticate", payload));
+  GODWIT_CO_TRY(const std::string body, co_await read_all(*response.body, kMiB));
+  if (response.status == 200) {
     token_ = text(json::parse(body, nullptr, false), "token");
     co_return Result<void>();
   }
-  const Refusal refusal = read_refusal(answer.status, body);
-  if (!refusal.says("authentication is not enabled")) {
-    co_return fail(error_of(refusal).at({.store = endpoint.to_string()}));
+  const ErrorResponse failure = parse_error(response.status, body);
+  if (!failure.mentions("authentication is not enabled")) {
+    co_return fail(error_of(failure).at({.store = endpoint.to_string()}));
   }
-  has_no_users_ = true;
+  is_auth_disabled_ = true;
   co_return Result<void>();
 }
 
 Task<http::Response> GatewayClient::send(const Context& context, const http::Endpoint& endpoint,
-                                         const std::string& path, const std::string& question) {
+                                         const std::string& path, const std::string& payload) {
   const bool has_user = !options_.user.empty();
   for (bool is_last = !has_user;; is_last = true) {
-    if (has_user && !has_no_users_ && token_.empty()) {
+    if (has_user && !is_auth_disabled_ && token_.empty()) {
       GODWIT_CO_CHECK(co_await log_in(context, endpoint));
     }
-    GODWIT_CO_TRY(http::Response answer, co_await post(context, endpoint, path, question));
-    if (answer.status == 200) co_return answer;
-    GODWIT_CO_TRY(const std::string body, co_await read_all(*answer.body, kMiB));
-    const Refusal refusal = read_refusal(answer.status, body);
+    GODWIT_CO_TRY(http::Response response, co_await post(context, endpoint, path, payload));
+    if (response.status == 200) co_return response;
+    GODWIT_CO_TRY(const std::string body, co_await read_all(*response.body, kMiB));
+    const ErrorResponse failure = parse_error(response.status, body);
     // Authentication may have been enabled since the last login.
-    const bool logs_in = refusal.is_about_token() || refusal.says("user name is empty");
-    if (is_last || !logs_in) co_return fail(error_of(refusal).at({.store = endpoint.to_string()}));
+    const bool needs_login = failure.is_token_invalid() || failure.mentions("user name is empty");
+    if (is_last || !needs_login)
+      co_return fail(error_of(failure).at({.store = endpoint.to_string()}));
     token_.clear();
-    has_no_users_ = false;
+    is_auth_disabled_ = false;
   }
 }
 
-Task<json> GatewayClient::ask(const Context& context, std::string path, json question) {
-  const std::string body = question.dump();
+Task<json> GatewayClient::call(const Context& context, std::string path, json payload) {
+  const std::string body = payload.dump();
   std::optional<Error> error;
   // Try once more than there are endpoints, because a pooled connection may have been closed.
-  for (std::size_t tries = 0; tries <= endpoints_.size(); ++tries) {
+  for (std::size_t attempt = 0; attempt <= endpoints_.size(); ++attempt) {
     GODWIT_CO_CHECK(context.check());
-    const std::size_t asked = current_;
-    const http::Endpoint& endpoint = endpoints_[asked];
+    const std::size_t index = current_;
+    const http::Endpoint& endpoint = endpoints_[index];
     const Context limited = context.with_timeout(options_.timeout);
-    Result<http::Response> answer = co_await send(limited, endpoint, path, body);
-    Result<std::string> told = std::string();
-    if (answer) told = co_await read_all(*answer->body, kMaxResponseSize);
-    if (answer && told) {
-      json parsed = json::parse(*told, nullptr, false);
+    Result<http::Response> response = co_await send(limited, endpoint, path, body);
+    Result<std::string> content = std::string();
+    if (response) content = co_await read_all(*response->body, kMaxResponseSize);
+    if (response && content) {
+      json parsed = json::parse(*content, nullptr, false);
       if (parsed.is_object()) co_return parsed;
       co_return fail(Error(Code::corrupted, "the endpoint is not an etcd server")
                          .at({.store = endpoint.to_string()}));
     }
-    error = answer ? told.error() : answer.error();
+    error = response ? content.error() : response.error();
     if (error->code() != Code::unavailable && error->code() != Code::timed_out) break;
     // An etcd that has lost its data hangs on requests with an old token, so log in again.
     if (error->code() == Code::timed_out) token_.clear();
-    if (current_ == asked) current_ = (asked + 1) % endpoints_.size();
+    if (current_ == index) current_ = (index + 1) % endpoints_.size();
   }
   if (error->code() != Code::timed_out) co_return fail(*std::move(error));
   co_return fail(Error(Code::unavailable, error->message()).at(error->where()));
 }
 
 Task<Snapshot> GatewayClient::list(const Context& context, const std::string& prefix) {
-  json question = range_of(prefix);
-  GODWIT_CO_TRY(const json answer, co_await ask(context, "/v3/kv/range", std::move(question)));
+  json payload = range_of(prefix);
+  GODWIT_CO_TRY(const json response, co_await call(context, "/v3/kv/range", std::move(payload)));
   Snapshot snapshot;
-  if (const auto header = answer.find("header"); header != answer.end()) {
+  if (const auto header = response.find("header"); header != response.end()) {
     snapshot.revision = number(*header, "revision");
   }
-  const auto keys = answer.find("kvs");
-  if (keys == answer.end()) co_return snapshot;
-  for (const json& each : *keys) {
-    snapshot.keys.push_back({.key = decoded(each, "key"),
-                             .value = decoded(each, "value"),
-                             .lease = number(each, "lease"),
-                             .changed = number(each, "mod_revision")});
+  const auto keys = response.find("kvs");
+  if (keys == response.end()) co_return snapshot;
+  for (const json& entry : *keys) {
+    snapshot.keys.push_back({.key = decoded(entry, "key"),
+                             .value = decoded(entry, "value"),
+                             .lease = number(entry, "lease"),
+                             .changed = number(entry, "mod_revision")});
   }
   co_return snapshot;
 }
 
 /// Returns true if a line of a watch response reports a change.
 Result<bool> reports_change(std::string_view line) {
-  const json told = json::parse(line, nullptr, false);
-  const auto result = told.find("result");
-  if (result == told.end()) return fail(Code::unavailable, "etcd closed the watch");
+  const json parsed = json::parse(line, nullptr, false);
+  const auto result = parsed.find("result");
+  if (result == parsed.end()) return fail(Code::unavailable, "etcd closed the watch");
   if (number(*result, "compact_revision") != 0) {
     return fail(Code::precondition_failed, "etcd has compacted this revision");
   }
@@ -252,21 +255,21 @@ Task<void> GatewayClient::wait(const Context& context, const std::string& prefix
                                std::int64_t revision) {
   json range = range_of(prefix);
   range["start_revision"] = std::to_string(revision + 1);
-  const json question{{"create_request", std::move(range)}};
-  const std::string body = question.dump();
+  const json payload{{"create_request", std::move(range)}};
+  const std::string body = payload.dump();
   const http::Endpoint endpoint = endpoints_[current_];
-  GODWIT_CO_TRY(const http::Response answer, co_await send(context, endpoint, "/v3/watch", body));
-  std::string news;
-  std::string piece(std::size_t{1} << 14, '\0');
-  while (news.size() < kMaxWatchEventSize) {
+  GODWIT_CO_TRY(const http::Response response, co_await send(context, endpoint, "/v3/watch", body));
+  std::string buffer;
+  std::string chunk(std::size_t{1} << 14, '\0');
+  while (buffer.size() < kMaxWatchEventSize) {
     GODWIT_CO_TRY(const std::size_t count,
-                  co_await answer.body->read(std::as_writable_bytes(std::span(piece))));
+                  co_await response.body->read(std::as_writable_bytes(std::span(chunk))));
     if (count == 0) co_return fail(Code::unavailable, "etcd closed the watch");
-    news.append(piece, 0, count);
-    for (std::size_t end = 0; (end = news.find('\n')) != std::string::npos;) {
-      GODWIT_CO_TRY(const bool is_change, reports_change(std::string_view(news).substr(0, end)));
+    buffer.append(chunk, 0, count);
+    for (std::size_t end = 0; (end = buffer.find('\n')) != std::string::npos;) {
+      GODWIT_CO_TRY(const bool is_change, reports_change(std::string_view(buffer).substr(0, end)));
       if (is_change) co_return Result<void>();
-      news.erase(0, end + 1);
+      buffer.erase(0, end + 1);
     }
   }
   co_return Result<void>();
@@ -280,98 +283,102 @@ Task<void> GatewayClient::replace(const Context& context, const KeyValue& next) 
                        {"mod_revision", std::to_string(next.changed)}};
   const json put{{"request_put", {{"key", key}, {"value", to_base64(as_bytes(next.value))}}}};
   json transaction{{"compare", json::array({unchanged})}, {"success", json::array({put})}};
-  GODWIT_CO_TRY(const json answer, co_await ask(context, "/v3/kv/txn", std::move(transaction)));
-  const auto succeeded = answer.find("succeeded");
-  if (succeeded != answer.end() && *succeeded == true) co_return Result<void>();
+  GODWIT_CO_TRY(const json response, co_await call(context, "/v3/kv/txn", std::move(transaction)));
+  const auto succeeded = response.find("succeeded");
+  if (succeeded != response.end() && *succeeded == true) co_return Result<void>();
   co_return fail(Code::precondition_failed, next.key + " was modified concurrently");
 }
 
 Task<std::int64_t> GatewayClient::grant(const Context& context, std::chrono::seconds ttl) {
-  json question{{"TTL", std::to_string(ttl.count())}};
-  GODWIT_CO_TRY(const json answer, co_await ask(context, "/v3/lease/grant", std::move(question)));
-  const std::int64_t lease = number(answer, "ID");
+  json payload{{"TTL", std::to_string(ttl.count())}};
+  GODWIT_CO_TRY(const json response, co_await call(context, "/v3/lease/grant", std::move(payload)));
+  const std::int64_t lease = number(response, "ID");
   if (lease == 0) co_return fail(Code::unavailable, "etcd did not grant a lease");
   co_return lease;
 }
 
 Task<void> GatewayClient::renew(const Context& context, std::int64_t lease) {
-  json question{{"ID", std::to_string(lease)}};
-  GODWIT_CO_TRY(const json answer,
-                co_await ask(context, "/v3/lease/keepalive", std::move(question)));
+  json payload{{"ID", std::to_string(lease)}};
+  GODWIT_CO_TRY(const json response,
+                co_await call(context, "/v3/lease/keepalive", std::move(payload)));
   // The response is a one-line stream, in which an error replaces the `result` field.
-  const auto result = answer.find("result");
-  if (result == answer.end()) co_return fail(Code::unavailable, "etcd did not renew the lease");
+  const auto result = response.find("result");
+  if (result == response.end()) co_return fail(Code::unavailable, "etcd did not renew the lease");
   if (number(*result, "TTL") <= 0) co_return fail(Code::not_found, "the lease has expired");
   co_return Result<void>();
 }
 
-Task<Lease> GatewayClient::look(const Context& context, std::int64_t lease) {
-  json question{{"ID", std::to_string(lease)}};
-  GODWIT_CO_TRY(const json answer,
-                co_await ask(context, "/v3/lease/timetolive", std::move(question)));
+Task<Lease> GatewayClient::time_to_live(const Context& context, std::int64_t lease) {
+  json payload{{"ID", std::to_string(lease)}};
+  GODWIT_CO_TRY(const json response,
+                co_await call(context, "/v3/lease/timetolive", std::move(payload)));
   // The TTL is omitted (0) if less than a second remains, and is -1 for an expired lease.
-  const std::int64_t left = number(answer, "TTL");
-  if (left < 0) co_return fail(Code::not_found, "the session has expired");
-  co_return Lease{.left = std::chrono::seconds(left),
-                  .granted = std::chrono::seconds(number(answer, "grantedTTL"))};
+  const std::int64_t remaining = number(response, "TTL");
+  if (remaining < 0) co_return fail(Code::not_found, "the session has expired");
+  co_return Lease{.left = std::chrono::seconds(remaining),
+                  .granted = std::chrono::seconds(number(response, "grantedTTL"))};
 }
 
 Task<void> GatewayClient::revoke(const Context& context, std::int64_t lease) {
-  json question{{"ID", std::to_string(lease)}};
-  GODWIT_CO_CHECK(co_await ask(context, "/v3/lease/revoke", std::move(question)));
+  json payload{{"ID", std::to_string(lease)}};
+  GODWIT_CO_CHECK(co_await call(context, "/v3/lease/revoke", std::move(payload)));
   co_return Result<void>();
 }
 
 asio::awaitable<std::string> GatewayClient::role(const Context& context) {
-  json who{{"name", options_.user}};
-  const Result<json> user = co_await ask(context, "/v3/auth/user/get", std::move(who));
+  json payload{{"name", options_.user}};
+  const Result<json> user = co_await call(context, "/v3/auth/user/get", std::move(payload));
   if (!user) co_return "ROLE";
   const auto roles = user->find("roles");
-  const bool has_one = roles != user->end() && roles->is_array() && !roles->empty();
-  co_return has_one && roles->front().is_string() ? roles->front().get<std::string>() : "ROLE";
+  const bool has_role = roles != user->end() && roles->is_array() && !roles->empty();
+  co_return has_role && roles->front().is_string() ? roles->front().get<std::string>() : "ROLE";
 }
 
 /// Returns the longest common prefix of `keys` that ends in '/'.
 std::string folder_of(const std::vector<std::string>& keys) {
   std::string folder = keys.front();
-  for (const std::string& each : keys) {
-    const auto [end, ignored] = std::ranges::mismatch(folder, each);
+  for (const std::string& key : keys) {
+    const auto [end, ignored] = std::ranges::mismatch(folder, key);
     folder.erase(end, folder.end());
   }
   return folder.substr(0, folder.rfind('/') + 1);
 }
 
 Task<void> GatewayClient::check_revoke(const Context& context, std::int64_t lease) {
-  json question{{"ID", std::to_string(lease)}, {"keys", true}};
+  json payload{{"ID", std::to_string(lease)}, {"keys", true}};
   GODWIT_CO_TRY(const json session,
-                co_await ask(context, "/v3/lease/timetolive", std::move(question)));
-  const auto told = session.find("keys");
-  if (told == session.end() || !told->is_array() || told->empty()) co_return Result<void>();
+                co_await call(context, "/v3/lease/timetolive", std::move(payload)));
+  const auto attached = session.find("keys");
+  if (attached == session.end() || !attached->is_array() || attached->empty())
+    co_return Result<void>();
   std::vector<std::string> keys;
   json puts = json::array();
-  for (const json& each : *told) {
-    keys.push_back(from_base64(each.is_string() ? each.get<std::string>() : "").value_or(""));
-    puts.push_back({{"request_put", {{"key", each}}}});
+  for (const json& key : *attached) {
+    keys.push_back(from_base64(key.is_string() ? key.get<std::string>() : "").value_or(""));
+    puts.push_back({{"request_put", {{"key", key}}}});
   }
   // etcd checks permissions before it evaluates the condition, which is always false.
-  const json never{
-      {"key", told->front()}, {"target", "CREATE"}, {"result", "LESS"}, {"create_revision", "0"}};
-  json transaction{{"compare", json::array({never})}, {"success", std::move(puts)}};
-  const Result<json> answer = co_await ask(context, "/v3/kv/txn", std::move(transaction));
-  if (answer) co_return Result<void>();
-  if (answer.error().code() != Code::permission_denied) co_return fail(Error(answer.error()));
+  const json always_false{{"key", attached->front()},
+                          {"target", "CREATE"},
+                          {"result", "LESS"},
+                          {"create_revision", "0"}};
+  json transaction{{"compare", json::array({always_false})}, {"success", std::move(puts)}};
+  const Result<json> response = co_await call(context, "/v3/kv/txn", std::move(transaction));
+  if (response) co_return Result<void>();
+  if (response.error().code() != Code::permission_denied) co_return fail(Error(response.error()));
   const std::string own_role = co_await role(context);
-  co_return fail(Error(answer.error())
-                     .with_hint("etcdctl role grant-permission " + own_role +
-                                " --prefix readwrite " + folder_of(keys)));
+  co_return fail(
+      Error(response.error())
+          .with_hint(fmt::format("etcdctl role grant-permission {} --prefix readwrite {}", own_role,
+                                 folder_of(keys))));
 }
 
 }  // namespace
 
 Result<std::unique_ptr<Client>> Client::make(http::Transport& transport, Options options) {
   std::vector<http::Endpoint> endpoints;
-  for (const std::string& each : options.endpoints) {
-    GODWIT_TRY(const http::Url url, http::parse_url(each));
+  for (const std::string& text : options.endpoints) {
+    GODWIT_TRY(const http::Url url, http::parse_url(text));
     endpoints.push_back(url.endpoint);
   }
   if (endpoints.empty()) return fail(Code::invalid_argument, "no etcd endpoint is configured");

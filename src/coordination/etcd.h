@@ -65,7 +65,7 @@ class Client {
   /// Renews a lease. Additional errors: not_found if the lease has expired.
   [[nodiscard]] virtual Task<void> renew(const Context& context, std::int64_t lease) = 0;
   /// Returns a lease's time to live. Additional errors: not_found if the lease has expired.
-  [[nodiscard]] virtual Task<Lease> look(const Context& context, std::int64_t lease) = 0;
+  [[nodiscard]] virtual Task<Lease> time_to_live(const Context& context, std::int64_t lease) = 0;
   /// Revokes a lease, which deletes its keys. Additional errors: not_found if it has expired.
   [[nodiscard]] virtual Task<void> revoke(const Context& context, std::int64_t lease) = 0;
   /// Checks, without changing anything, that the user may revoke the lease, which requires write

@@ -1,5 +1,7 @@
 #include "coordination/etcd_coordinator.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "coordination/group_file.h"
@@ -40,7 +42,7 @@ class EtcdCoordinator final : public Coordinator {
     return client_->renew(context, lease);
   }
   Task<void> check_lease(const Context& context, LeaseId lease) override {
-    GODWIT_CO_CHECK(co_await client_->look(context, lease));
+    GODWIT_CO_CHECK(co_await client_->time_to_live(context, lease));
     co_return Result<void>();
   }
   Task<void> revoke_lease(const Context& context, LeaseId lease) override {
@@ -52,7 +54,7 @@ class EtcdCoordinator final : public Coordinator {
   /// Returns the group's etcd entry. If the entry does not exist, only its key is set.
   Task<etcd::KeyValue> row_of(const Context& context, const std::string& group) {
     GODWIT_CO_CHECK(check_name("a group", group));
-    etcd::KeyValue row{.key = prefix_ + "/" + group + "/state"};
+    etcd::KeyValue row{.key = fmt::format("{}/{}/state", prefix_, group)};
     GODWIT_CO_TRY(const etcd::Snapshot found, co_await client_->list(context, row.key));
     if (!found.keys.empty() && found.keys.front().key == row.key) row = found.keys.front();
     co_return row;

@@ -59,7 +59,7 @@ TEST_F(EtcdTest, switches_to_the_next_endpoint_after_a_timeout) {
     return test::ScriptedResponse{.headers = {}, .body = R"({"TTL":"12","grantedTTL":"30"})"};
   });
   for (int i = 0; i < 2; ++i) {
-    EXPECT_EQ(test::run_task(world, client->look(context, 7)).value().left,
+    EXPECT_EQ(test::run_task(world, client->time_to_live(context, 7)).value().left,
               std::chrono::seconds(12));
   }
   EXPECT_EQ(transport.asked.size(), 3U);
@@ -69,7 +69,8 @@ TEST_F(EtcdTest, is_unavailable_if_no_endpoint_responds) {
   use([](const test::Asked&) -> Result<test::ScriptedResponse> {
     return fail(Code::timed_out, "no answer");
   });
-  EXPECT_EQ(test::run_task(world, client->look(context, 7)).error().code(), Code::unavailable);
+  EXPECT_EQ(test::run_task(world, client->time_to_live(context, 7)).error().code(),
+            Code::unavailable);
 }
 
 TEST_F(EtcdTest, distinguishes_a_nearly_expired_session_from_an_expired_session) {
@@ -77,9 +78,10 @@ TEST_F(EtcdTest, distinguishes_a_nearly_expired_session_from_an_expired_session)
   use([&](const test::Asked&) -> Result<test::ScriptedResponse> {
     return test::ScriptedResponse{.headers = {}, .body = "{" + ttl + "}"};
   });
-  EXPECT_EQ(test::run_task(world, client->look(context, 7)).value().left, Duration::zero());
+  EXPECT_EQ(test::run_task(world, client->time_to_live(context, 7)).value().left, Duration::zero());
   ttl = R"("TTL":"-1")";
-  EXPECT_EQ(test::run_task(world, client->look(context, 7)).error().code(), Code::not_found);
+  EXPECT_EQ(test::run_task(world, client->time_to_live(context, 7)).error().code(),
+            Code::not_found);
 }
 
 TEST_F(EtcdTest, an_expired_token_is_renewed) {

@@ -44,7 +44,7 @@ GroupState to_state(const Json& json) {
   return state;
 }
 
-Result<GroupRecord> to_record(const Json& json) {
+GroupRecord to_record(const Json& json) {
   GroupRecord record;
   json.at("group").get_to(record.group);
   json.at("revision").get_to(record.snapshot.revision);
@@ -54,9 +54,9 @@ Result<GroupRecord> to_record(const Json& json) {
 
 }  // namespace
 
-std::unexpected<Error> damaged_group(std::string_view why) {
+std::unexpected<Error> damaged_group(std::string_view reason) {
   return fail(
-      Error(Code::corrupted, "damaged: " + std::string(why))
+      Error(Code::corrupted, "damaged: " + std::string(reason))
           .with_hint(
               "restore a backup, or stop all nodes, move the file away and restart the group "
               "with an epoch higher than any in its stores"));
@@ -74,9 +74,7 @@ Result<GroupRecord> decode_group(std::string_view text) {
   if (!body && body.error().code() == Code::corrupted) return damaged_group(body.error().message());
   if (!body) return fail(Error(body.error()));
   try {
-    Result<GroupRecord> record = to_record(Json::parse(*body));
-    if (!record) return damaged_group(record.error().message());
-    return record;
+    return to_record(Json::parse(*body));
   } catch (const Json::exception& error) {
     return damaged_group(error.what());
   }

@@ -21,7 +21,7 @@ inline constexpr Bytes kLargestGroupFile = kMiB;
 /// Encodes a record as the line "godwit-group FORMAT CRC32C", followed by the checksummed JSON.
 [[nodiscard]] std::string encode_group(const GroupRecord& record);
 /// Returns a `corrupted` error for a damaged group file, with recovery instructions.
-[[nodiscard]] std::unexpected<Error> damaged_group(std::string_view why);
+[[nodiscard]] std::unexpected<Error> damaged_group(std::string_view reason);
 /// Decodes the output of `encode_group`. Errors: unsupported if a newer release wrote the text;
 /// corrupted if the text is truncated, modified or of another kind.
 [[nodiscard]] Result<GroupRecord> decode_group(std::string_view text);

@@ -1,5 +1,7 @@
 #include "coordination/last_markers.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include <utility>
@@ -15,26 +17,26 @@ namespace {
 using Json = nlohmann::json;
 
 constexpr TextKind kMarkersFile{.name = "godwit-markers", .format = 1};
-constexpr Bytes kLargest = kMiB;
+constexpr Bytes kMaxMarkersFileSize = kMiB;
 
-struct Kept {
-  std::string home;
-  bool ended = false;
+struct MarkersFile {
+  std::string directory_name;
+  bool is_closed = false;
   std::map<std::string, LastMarker> stores;
 };
 
-Result<Kept> parse(std::string_view text) {
+Result<MarkersFile> parse(std::string_view text) {
   GODWIT_TRY(const std::string_view body, check_text(kMarkersFile, text));
   try {
     const Json json = Json::parse(body);
-    Kept kept{.home = json.at("directory").get<std::string>(),
-              .ended = json.at("ended").get<bool>()};
+    MarkersFile file{.directory_name = json.at("directory").get<std::string>(),
+                     .is_closed = json.at("ended").get<bool>()};
     for (const auto& [name, store] : json.at("stores").items()) {
-      kept.stores[name] = {.place = store.at("place").get<std::string>(),
-                           .shown = store.at("shown").get<std::uint64_t>(),
+      file.stores[name] = {.location = store.at("place").get<std::string>(),
+                           .confirmed = store.at("shown").get<std::uint64_t>(),
                            .sent = store.at("sent").get<std::uint64_t>()};
     }
-    return kept;
+    return file;
   } catch (const Json::exception& error) {
     return fail(Code::corrupted, error.what());
   }
@@ -42,17 +44,17 @@ Result<Kept> parse(std::string_view text) {
 
 }  // namespace
 
-Continuity judge(const std::optional<LastMarker>& known,
-                 const std::optional<std::uint64_t>& number) {
-  if (!known || known->shown == 0) return Continuity::unknown;
-  if (!number || *number < known->shown) return Continuity::rolled_back;
-  return *number > known->sent ? Continuity::ahead : Continuity::same;
+Continuity continuity_of(const std::optional<LastMarker>& recorded,
+                         const std::optional<std::uint64_t>& number) {
+  if (!recorded || recorded->confirmed == 0) return Continuity::unknown;
+  if (!number || *number < recorded->confirmed) return Continuity::rolled_back;
+  return *number > recorded->sent ? Continuity::ahead : Continuity::same;
 }
 
 LastMarkers::LastMarkers(World& world, Options options)
     : world_(world),
       options_(std::move(options)),
-      path_(options_.directory + "/markers-" + options_.group),
+      path_(fmt::format("{}/markers-{}", options_.directory, options_.group)),
       done_(world.executor()) {}
 
 Task<std::unique_ptr<LastMarkers>> LastMarkers::open(World& world, Options options) {
@@ -63,7 +65,7 @@ Task<std::unique_ptr<LastMarkers>> LastMarkers::open(World& world, Options optio
 
 Task<void> LastMarkers::load() {
   struct Found {
-    std::string home;
+    std::string directory_name;
     std::optional<std::string> text;
   };
   auto work = [this]() -> Result<Found> {
@@ -71,25 +73,25 @@ Task<void> LastMarkers::load() {
     Found found;
     const std::string directory = options_.directory.empty() ? "/" : options_.directory;
     GODWIT_CHECK(disk.make_directory(directory, Access::owner_only));
-    GODWIT_TRY(found.home, disk.root(directory, Links::follow)->name());
-    GODWIT_TRY(found.text, read_file_if_there(disk, path_, kLargest));
+    GODWIT_TRY(found.directory_name, disk.root(directory, Links::follow)->name());
+    GODWIT_TRY(found.text, read_file_if_there(disk, path_, kMaxMarkersFileSize));
     return found;
   };
   GODWIT_CO_TRY(Found found, co_await run_blocking(world_, std::move(work)));
-  home_ = std::move(found.home);
+  directory_name_ = std::move(found.directory_name);
   if (!found.text) co_return Result<void>();
-  auto kept = parse(*found.text);
-  if (!kept) {
-    co_return fail(std::move(kept)
+  auto file = parse(*found.text);
+  if (!file) {
+    co_return fail(std::move(file)
                        .error()
                        .with_hint("move the file away; all targets will then be compared")
                        .with_context(path_));
   }
-  is_copy_ = kept->home != home_ && !kept->ended;
+  is_copy_ = file->directory_name != directory_name_ && !file->is_closed;
   if (is_copy_) co_return Result<void>();
-  stores_ = std::move(kept->stores);
+  stores_ = std::move(file->stores);
   for (const auto& [name, marker] : stores_) {
-    if (marker.shown != marker.sent) doubt(name);
+    if (marker.confirmed != marker.sent) mark_in_doubt(name);
   }
   co_return co_await save();
 }
@@ -113,35 +115,35 @@ Task<void> LastMarkers::put(NextMarker& next) {
   const std::uint64_t number = std::max(stores_[store].sent, next.above) + 1;
   stores_[store].sent = number;
   GODWIT_CO_CHECK(co_await save());
-  auto place = co_await next.put(number);
-  if (!place && place.error().outcome() != Outcome::not_applied) doubt(store);
-  if (!place) co_return std::unexpected(std::move(place).error());
+  auto location = co_await next.put(number);
+  if (!location && location.error().outcome() != Outcome::not_applied) mark_in_doubt(store);
+  if (!location) co_return std::unexpected(std::move(location).error());
   const auto found = stores_.find(store);
   if (found == stores_.end()) co_return Result<void>();  // the store was removed concurrently
-  found->second.place = *std::move(place);
-  std::uint64_t& shown = found->second.shown;
-  shown = may_land(store) ? std::max<std::uint64_t>(shown, 1) : number;
+  found->second.location = *std::move(location);
+  std::uint64_t& confirmed = found->second.confirmed;
+  confirmed = has_late_write(store) ? std::max<std::uint64_t>(confirmed, 1) : number;
   co_return co_await save();
 }
 
 /// Records that a marker write has an unknown outcome.
-void LastMarkers::doubt(const std::string& store) {
-  doubts_[store] = world_.mono_now() + options_.late_write_window;
+void LastMarkers::mark_in_doubt(const std::string& store) {
+  in_doubt_until_[store] = world_.mono_now() + options_.late_write_window;
 }
 
 /// Returns true if an earlier marker write may still overwrite the latest marker.
-bool LastMarkers::may_land(const std::string& store) const {
-  const auto doubt = doubts_.find(store);
-  return doubt != doubts_.end() && doubt->second > world_.mono_now();
+bool LastMarkers::has_late_write(const std::string& store) const {
+  const auto found = in_doubt_until_.find(store);
+  return found != in_doubt_until_.end() && found->second > world_.mono_now();
 }
 
-Task<void> LastMarkers::move(const std::string& store, std::string place) {
-  stores_[store].place = std::move(place);
+Task<void> LastMarkers::move(const std::string& store, std::string location) {
+  stores_[store].location = std::move(location);
   co_return co_await save();
 }
 
 Task<void> LastMarkers::close() {
-  ended_ = true;
+  is_closed_ = true;
   co_return co_await save();
 }
 
@@ -177,9 +179,10 @@ Task<void> LastMarkers::save() {
 std::string LastMarkers::to_text() const {
   Json stores = Json::object();
   for (const auto& [name, marker] : stores_) {
-    stores[name] = {{"place", marker.place}, {"shown", marker.shown}, {"sent", marker.sent}};
+    stores[name] = {{"place", marker.location}, {"shown", marker.confirmed}, {"sent", marker.sent}};
   }
-  const Json json = {{"directory", home_}, {"ended", ended_}, {"stores", std::move(stores)}};
+  const Json json = {
+      {"directory", directory_name_}, {"ended", is_closed_}, {"stores", std::move(stores)}};
   return with_checksum(kMarkersFile, json.dump(2) + "\n");
 }
 

@@ -15,9 +15,10 @@ namespace godwit {
 
 /// This node's record of the numbered marker object that it last wrote to a store.
 struct LastMarker {
-  std::string place;        ///< the store's directory (see Root::name); empty for other stores
-  std::uint64_t shown = 0;  ///< the store is known to hold this marker or a later one
-  /// The highest marker number sent. If it exceeds `shown`, the outcome of that write is unknown.
+  std::string location;         ///< the store's directory (see Root::name); empty for other stores
+  std::uint64_t confirmed = 0;  ///< the store is known to hold this marker or a later one
+  /// The highest marker number sent. If it exceeds `confirmed`, the outcome of that write is
+  /// unknown.
   std::uint64_t sent = 0;
   bool operator==(const LastMarker&) const = default;
 };
@@ -30,8 +31,9 @@ enum class Continuity : std::uint8_t {
   ahead         ///< the marker is newer than any sent: this node's state is outdated
 };
 
-[[nodiscard]] Continuity judge(const std::optional<LastMarker>& known,
-                               const std::optional<std::uint64_t>& number);
+/// Compares the `number` of a store's marker, absent if it has none, with this node's record.
+[[nodiscard]] Continuity continuity_of(const std::optional<LastMarker>& recorded,
+                                       const std::optional<std::uint64_t>& number);
 
 /// A request to write the next marker.
 struct NextMarker {
@@ -47,8 +49,8 @@ struct NextMarker {
 /// store does not. Conversely, a marker newer than any that this node sent shows that this node's
 /// directory was restored from a backup.
 ///
-/// Example: to write marker 7, persist sent = 7, write the marker, then persist shown = 7.
-/// - The target's disk is replaced by last night's copy, which has marker 3: set_back.
+/// Example: to write marker 7, persist sent = 7, write the marker, then persist confirmed = 7.
+/// - The target's disk is replaced by last night's copy, which has marker 3: rolled_back.
 /// - This machine is restored to a snapshot with sent = 5, and the store has marker 7: ahead.
 /// Thread safety: engine executor only.
 class LastMarkers {
@@ -65,12 +67,13 @@ class LastMarkers {
   /// Returns true if the directory was copied while in use. The original catalogs may have advanced
   /// since, so nothing in the copy can be trusted.
   [[nodiscard]] bool is_copy() const { return is_copy_; }
+  /// Returns the record for `store`, or nullopt if this node has never marked the store.
   [[nodiscard]] std::optional<LastMarker> of(const std::string& store) const;
   /// Writes the next marker. Calls for one store are serialized.
   /// Errors: disk errors, in which case no marker is written; the errors of `next.put`.
   [[nodiscard]] Task<void> mark(NextMarker next);
-  /// Records that the store, with its marker, has moved to the directory `place`.
-  [[nodiscard]] Task<void> move(const std::string& store, std::string place);
+  /// Records that the store, with its marker, has moved to the directory `location`.
+  [[nodiscard]] Task<void> move(const std::string& store, std::string location);
   /// Records a clean shutdown of the catalogs, which makes later copies of the directory valid.
   [[nodiscard]] Task<void> close();
 
@@ -78,20 +81,20 @@ class LastMarkers {
   LastMarkers(World& world, Options options);
   [[nodiscard]] Task<void> load();
   [[nodiscard]] Task<void> put(NextMarker& next);
-  void doubt(const std::string& store);
-  [[nodiscard]] bool may_land(const std::string& store) const;
+  void mark_in_doubt(const std::string& store);
+  [[nodiscard]] bool has_late_write(const std::string& store) const;
   [[nodiscard]] Task<void> save();
   [[nodiscard]] std::string to_text() const;
 
   World& world_;
   Options options_;
   std::string path_;
-  std::string home_;  ///< the directory's Root::name
+  std::string directory_name_;  ///< the directory's Root::name
   bool is_copy_ = false;
-  bool ended_ = false;
+  bool is_closed_ = false;
   std::map<std::string, LastMarker> stores_;
-  std::set<std::string> busy_;              ///< stores with a marker write in flight
-  std::map<std::string, MonoTime> doubts_;  ///< until then, an older marker write may be applied
+  std::set<std::string> busy_;                      ///< stores with a marker write in flight
+  std::map<std::string, MonoTime> in_doubt_until_;  ///< by store; see `late_write_window`
   std::uint64_t changes_ = 0;
   std::uint64_t saved_ = 0;  ///< the value of `changes_` that is on disk
   bool is_saving_ = false;

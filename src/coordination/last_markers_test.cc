@@ -13,8 +13,8 @@ namespace {
 using namespace std::chrono_literals;
 namespace fs = std::filesystem;
 
-Task<std::string> at_place(std::string place) { co_return place; }
-Task<std::string> in_vain(Outcome outcome) {
+Task<std::string> succeed_at(std::string location) { co_return location; }
+Task<std::string> fail_with(Outcome outcome) {
   co_return fail(Error(Code::timed_out, "no answer").with(outcome));
 }
 
@@ -35,12 +35,12 @@ class LastMarkersTest : public testing::Test {
   Result<void> mark(std::uint64_t above = 0) {
     NextMarker next{.store = "a", .above = above, .put = [this](std::uint64_t number) {
                       sent_ = number;
-                      return outcome_ ? in_vain(*outcome_) : at_place("disk");
+                      return outcome_ ? fail_with(*outcome_) : succeed_at("disk");
                     }};
     return test::run_task(world_, markers_->mark(std::move(next)));
   }
-  [[nodiscard]] Continuity judge(const std::optional<std::uint64_t>& number) const {
-    return godwit::judge(markers_->of("a"), number);
+  [[nodiscard]] Continuity continuity_of(const std::optional<std::uint64_t>& number) const {
+    return godwit::continuity_of(markers_->of("a"), number);
   }
   void wait(Duration duration) {
     ASSERT_TRUE(test::run_task(world_, Context(world_).sleep(duration)));
@@ -54,19 +54,19 @@ class LastMarkersTest : public testing::Test {
 };
 
 TEST_F(LastMarkersTest, a_store_is_unchanged_while_it_holds_the_last_marker) {
-  EXPECT_EQ(judge(std::nullopt), Continuity::unknown);
+  EXPECT_EQ(continuity_of(std::nullopt), Continuity::unknown);
   for (int i = 0; i < 3; ++i) ASSERT_TRUE(mark());
   EXPECT_EQ(sent_, 3U);
-  EXPECT_EQ(judge(3), Continuity::same);
-  EXPECT_EQ(judge(2), Continuity::rolled_back);
-  EXPECT_EQ(judge(std::nullopt), Continuity::rolled_back);
-  EXPECT_EQ(judge(4), Continuity::ahead);
+  EXPECT_EQ(continuity_of(3), Continuity::same);
+  EXPECT_EQ(continuity_of(2), Continuity::rolled_back);
+  EXPECT_EQ(continuity_of(std::nullopt), Continuity::rolled_back);
+  EXPECT_EQ(continuity_of(4), Continuity::ahead);
 }
 
 TEST_F(LastMarkersTest, markers_survive_a_process_crash) {
   for (int i = 0; i < 3; ++i) ASSERT_TRUE(mark());
   restart();
-  EXPECT_EQ(markers_->of("a"), (LastMarker{.place = "disk", .shown = 3, .sent = 3}));
+  EXPECT_EQ(markers_->of("a"), (LastMarker{.location = "disk", .confirmed = 3, .sent = 3}));
   ASSERT_TRUE(mark());
   EXPECT_EQ(sent_, 4U);
 }
@@ -77,12 +77,12 @@ TEST_F(LastMarkersTest, an_in_doubt_marker_may_overwrite_a_later_marker_for_a_wh
   ASSERT_FALSE(mark());
   outcome_.reset();
   ASSERT_TRUE(mark());
-  EXPECT_EQ(judge(2), Continuity::same)
+  EXPECT_EQ(continuity_of(2), Continuity::same)
       << "the second marker was applied late and overwrote the third";
-  EXPECT_EQ(judge(std::nullopt), Continuity::rolled_back);
+  EXPECT_EQ(continuity_of(std::nullopt), Continuity::rolled_back);
   wait(2min);
   ASSERT_TRUE(mark());
-  EXPECT_EQ(judge(3), Continuity::rolled_back);
+  EXPECT_EQ(continuity_of(3), Continuity::rolled_back);
 }
 
 TEST_F(LastMarkersTest, an_in_doubt_marker_is_remembered_after_a_clean_restart) {
@@ -93,7 +93,7 @@ TEST_F(LastMarkersTest, an_in_doubt_marker_is_remembered_after_a_clean_restart) 
   restart();
   outcome_.reset();
   ASSERT_TRUE(mark());
-  EXPECT_EQ(judge(2), Continuity::same);
+  EXPECT_EQ(continuity_of(2), Continuity::same);
 }
 
 TEST_F(LastMarkersTest, a_failed_marker_write_may_have_been_applied) {
@@ -101,11 +101,11 @@ TEST_F(LastMarkersTest, a_failed_marker_write_may_have_been_applied) {
   outcome_ = Outcome::not_applied;
   ASSERT_FALSE(mark());
   const std::uint64_t failed = sent_;
-  EXPECT_EQ(judge(failed), Continuity::same);
+  EXPECT_EQ(continuity_of(failed), Continuity::same);
   outcome_.reset();
   ASSERT_TRUE(mark());
   restart();
-  EXPECT_EQ(judge(sent_), Continuity::same);
+  EXPECT_EQ(continuity_of(sent_), Continuity::same);
   EXPECT_GT(sent_, failed);
 }
 
@@ -131,7 +131,7 @@ TEST_F(LastMarkersTest, a_directory_may_move_when_its_node_has_ended) {
   directory_ = world_.path("copy");
   restart();
   EXPECT_FALSE(markers_->is_copy());
-  EXPECT_EQ(judge(1), Continuity::same);
+  EXPECT_EQ(continuity_of(1), Continuity::same);
 }
 
 TEST_F(LastMarkersTest, a_damaged_file_is_rejected_with_a_remedy) {

@@ -1,5 +1,7 @@
 #include "coordination/local_coordinator.h"
 
+#include <fmt/format.h>
+
 #include <optional>
 #include <utility>
 
@@ -14,7 +16,7 @@ std::string parent_of(const std::string& path) {
 }
 
 // Syncs `directory` and its possibly new ancestors: a file is durable only if its path is.
-Result<void> sync_names(Disk& disk, std::string directory) {
+Result<void> sync_path(Disk& disk, std::string directory) {
   const std::string own = directory;
   for (;;) {
     const Result<void> synced = disk.sync_directory(directory);
@@ -26,7 +28,7 @@ Result<void> sync_names(Disk& disk, std::string directory) {
   }
 }
 
-Result<std::shared_ptr<void>> take_directory(Disk& disk, const std::string& directory) {
+Result<std::shared_ptr<void>> lock_directory(Disk& disk, const std::string& directory) {
   GODWIT_CHECK(disk.make_directory(directory, Access::owner_only));
   auto lock = disk.lock(directory + "/lock");
   if (!lock && lock.error().code() == Code::precondition_failed) {
@@ -35,7 +37,7 @@ Result<std::shared_ptr<void>> take_directory(Disk& disk, const std::string& dire
         "run`; a second store needs a data_dir of its own"));
   }
   if (!lock) return lock;
-  GODWIT_CHECK(sync_names(disk, directory));
+  GODWIT_CHECK(sync_path(disk, directory));
   return lock;
 }
 
@@ -54,7 +56,7 @@ Result<std::optional<GroupRecord>> load(Disk& disk, const std::string& path,
   if (!text) return std::nullopt;
   Result<GroupRecord> record = decode_group(*text);
   if (record && record->group != group) {
-    record = damaged_group("the file belongs to the group '" + record->group + "'");
+    record = damaged_group(fmt::format("the file belongs to the group '{}'", record->group));
   }
   if (!record) return fail(std::move(record).error().with_context(path));
   GODWIT_CHECK(replace_file(disk, path, as_bytes(*text), Access::owner_only));
@@ -64,70 +66,70 @@ Result<std::optional<GroupRecord>> load(Disk& disk, const std::string& path,
 }  // namespace
 
 /// A mutex guard that serializes calls, so that each call sees the previous call's durable state.
-class LocalCoordinator::Turn {
+class LocalCoordinator::Guard {
  public:
-  explicit Turn(LocalCoordinator& owner) : owner_(&owner) { owner.busy_ = true; }
-  Turn(Turn&& other) noexcept : owner_(std::exchange(other.owner_, nullptr)) {}
-  Turn& operator=(Turn&&) = delete;
-  ~Turn() {
+  explicit Guard(LocalCoordinator& owner) : owner_(&owner) { owner.is_locked_ = true; }
+  Guard(Guard&& other) noexcept : owner_(std::exchange(other.owner_, nullptr)) {}
+  Guard& operator=(Guard&&) = delete;
+  ~Guard() {
     if (owner_ == nullptr) return;
-    owner_->busy_ = false;
-    owner_->free_.notify_one();
+    owner_->is_locked_ = false;
+    owner_->unlocked_.notify_one();
   }
 
  private:
   LocalCoordinator* owner_;
 };
 
-struct LocalCoordinator::Visit {
-  Turn turn;
+struct LocalCoordinator::LockedGroup {
+  Guard guard;
   Group* group;
 };
 
 LocalCoordinator::LocalCoordinator(World& world, std::string directory, std::shared_ptr<void> lock)
     : world_(world),
       directory_(std::move(directory)),
-      lock_(std::move(lock)),
-      free_(world.executor()) {}
+      directory_lock_(std::move(lock)),
+      unlocked_(world.executor()) {}
 
 Task<std::unique_ptr<LocalCoordinator>> LocalCoordinator::open(const Context& context,
                                                                const std::string& directory) {
   GODWIT_CO_CHECK(context.check());
   World& world = context.world();
-  auto work = [&disk = world.disk(), &directory] { return take_directory(disk, directory); };
+  auto work = [&disk = world.disk(), &directory] { return lock_directory(disk, directory); };
   GODWIT_CO_TRY(std::shared_ptr<void> lock, co_await run_blocking(world, std::move(work)));
   co_return std::unique_ptr<LocalCoordinator>(
       new LocalCoordinator(world, directory, std::move(lock)));
 }
 
 std::string LocalCoordinator::path_of(const std::string& group) const {
-  return directory_ + "/" + group + ".group";
+  return fmt::format("{}/{}.group", directory_, group);
 }
 
-Task<LocalCoordinator::Visit> LocalCoordinator::visit(const Context& context,
-                                                      const std::string& name) {
+Task<LocalCoordinator::LockedGroup> LocalCoordinator::lock_group(const Context& context,
+                                                                 const std::string& name) {
   GODWIT_CO_CHECK(context.check());
   GODWIT_CO_CHECK(check_name("a group", name));
-  while (busy_) co_await free_.wait();
-  Turn turn(*this);
+  while (is_locked_) co_await unlocked_.wait();
+  Guard guard(*this);
   GODWIT_CO_CHECK(context.check());
   if (!groups_.contains(name) && groups_.size() == kMaxGroups) {
-    co_return fail(Code::limit_exceeded, "more than " + std::to_string(kMaxGroups) + " groups");
+    co_return fail(Code::limit_exceeded, fmt::format("more than {} groups", kMaxGroups));
   }
   Group& group = groups_[name];
   group.record.group = name;
-  if (!group.is_sure) GODWIT_CO_CHECK(co_await make_sure(group));
-  co_return Visit{std::move(turn), &group};
+  if (!group.is_durable) GODWIT_CO_CHECK(co_await reload(group));
+  co_return LockedGroup{std::move(guard), &group};
 }
 
-Task<void> LocalCoordinator::make_sure(Group& group) {
+Task<void> LocalCoordinator::reload(Group& group) {
   const std::string name = group.record.group;
   auto work = [&disk = world_.disk(), path = path_of(name), name] {
     return load(disk, path, name);
   };
   GODWIT_CO_TRY(std::optional<GroupRecord> found, co_await run_blocking(world_, std::move(work)));
   group.record = found ? *std::move(found) : GroupRecord{.group = name};
-  group.is_sure = true;
+  group.is_durable = true;
   co_return Result<void>();
 }
 
@@ -135,14 +137,15 @@ Task<void> LocalCoordinator::save(Group& group, GroupRecord next) {
   auto work = [&disk = world_.disk(), path = path_of(next.group),
                text = encode_group(next)]() -> Result<void> {
     if (text.size() > kLargestGroupFile) {
-      return fail(Code::limit_exceeded, path + " would grow to " + format_bytes(text.size()));
+      return fail(Code::limit_exceeded,
+                  fmt::format("{} would grow to {}", path, format_bytes(text.size())));
     }
     GODWIT_CHECK(replace_file(disk, path, as_bytes(text), Access::owner_only));
     return {};
   };
   Result<void> saved = co_await run_blocking(world_, std::move(work));
   if (!saved) {
-    group.is_sure = saved.error().outcome() == Outcome::not_applied;
+    group.is_durable = saved.error().outcome() == Outcome::not_applied;
     co_return saved;
   }
   group.record = std::move(next);
@@ -150,30 +153,29 @@ Task<void> LocalCoordinator::save(Group& group, GroupRecord next) {
 }
 
 Task<GroupSnapshot> LocalCoordinator::read(const Context& context, const std::string& group) {
-  GODWIT_CO_TRY(const Visit here, co_await visit(context, group));
-  co_return here.group->record.snapshot;
+  GODWIT_CO_TRY(const LockedGroup locked, co_await lock_group(context, group));
+  co_return locked.group->record.snapshot;
 }
 
 Task<std::uint64_t> LocalCoordinator::compare_and_swap(const Context& context,
                                                        const std::string& group,
                                                        const GroupSnapshot& next) {
-  GODWIT_CO_TRY(const Visit here, co_await visit(context, group));
-  GroupRecord record = here.group->record;
+  GODWIT_CO_TRY(const LockedGroup locked, co_await lock_group(context, group));
+  GroupRecord record = locked.group->record;
   if (next.revision != record.snapshot.revision) {
-    co_return fail(Code::precondition_failed, "the group '" + group + "' is at revision " +
-                                                  std::to_string(record.snapshot.revision) +
-                                                  ", no longer at " +
-                                                  std::to_string(next.revision));
+    co_return fail(Code::precondition_failed,
+                   fmt::format("the group '{}' is at revision {}, no longer at {}", group,
+                               record.snapshot.revision, next.revision));
   }
   GODWIT_CO_CHECK(check_succession(record.snapshot.state, next.state));
   record.snapshot = {.state = next.state, .revision = next.revision + 1};
-  GODWIT_CO_CHECK(co_await save(*here.group, std::move(record)));
+  GODWIT_CO_CHECK(co_await save(*locked.group, std::move(record)));
   co_return next.revision + 1;
 }
 
 Task<LeaseId> LocalCoordinator::grant_lease(const Context& /*context*/, std::chrono::seconds ttl) {
   const MonoTime now = world_.mono_now();
-  std::erase_if(leases_, [now](const auto& each) { return each.second.end <= now; });
+  std::erase_if(leases_, [now](const auto& entry) { return entry.second.end <= now; });
   const auto lease = static_cast<LeaseId>(1 + (world_.random() >> 2U));
   leases_[lease] = {.ttl = ttl, .end = now + ttl};
   co_return lease;
@@ -198,7 +200,7 @@ Task<void> LocalCoordinator::revoke_lease(const Context& context, LeaseId lease)
 }
 
 Task<void> LocalCoordinator::close() {
-  lock_.reset();
+  directory_lock_.reset();
   co_return Result<void>();
 }
 

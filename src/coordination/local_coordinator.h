@@ -45,29 +45,29 @@ class LocalCoordinator final : public Coordinator {
  private:
   struct Group {
     GroupRecord record;
-    bool is_sure = false;  ///< `record` matches the disk and is durable
+    bool is_durable = false;  ///< `record` matches the disk and is durable
   };
   struct Lease {
     Duration ttl{};
     MonoTime end{};
   };
-  class Turn;
-  struct Visit;
+  class Guard;
+  struct LockedGroup;
 
   LocalCoordinator(World& world, std::string directory, std::shared_ptr<void> lock);
 
-  [[nodiscard]] Task<Visit> visit(const Context& context, const std::string& group);
-  [[nodiscard]] Task<void> make_sure(Group& group);
+  [[nodiscard]] Task<LockedGroup> lock_group(const Context& context, const std::string& group);
+  [[nodiscard]] Task<void> reload(Group& group);
   [[nodiscard]] Task<void> save(Group& group, GroupRecord next);
   [[nodiscard]] std::string path_of(const std::string& group) const;
 
   World& world_;
   std::string directory_;
-  std::shared_ptr<void> lock_;
+  std::shared_ptr<void> directory_lock_;
   std::map<std::string, Group> groups_;
   std::map<LeaseId, Lease> leases_;
-  Signal free_;
-  bool busy_ = false;
+  Signal unlocked_;
+  bool is_locked_ = false;
 };
 
 }  // namespace godwit

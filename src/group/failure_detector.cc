@@ -32,6 +32,7 @@ asio::awaitable<void> FailureDetector::check(Context context, Member& store) {
     first_failure_ = begun;
   }
   last_result_ = std::move(result);
+  checked_.notify_all();
 }
 
 bool FailureDetector::is_lost() const {

@@ -4,6 +4,7 @@
 
 #include "godwit/types.h"
 #include "group/member.h"
+#include "world/condition.h"
 #include "world/signal.h"
 
 namespace godwit::group {
@@ -15,8 +16,9 @@ namespace godwit::group {
 /// Thread safety: engine executor only. Await `join` before destruction.
 class FailureDetector {
  public:
-  FailureDetector(World& world, const FailoverConfig& config)
-      : world_(world), config_(config), checks_(world.executor()) {}
+  /// Notifies `checked`, which must outlive this object, after each check that counts.
+  FailureDetector(World& world, const FailoverConfig& config, ConditionVariable& checked)
+      : world_(world), config_(config), checked_(checked), checks_(world.executor()) {}
 
   /// Call several times per `check_interval`. Starts a check on every call while the store is in
   /// use or failing, and otherwise once per interval. Passing a different store resets the state.
@@ -35,6 +37,7 @@ class FailureDetector {
 
   World& world_;
   FailoverConfig config_;
+  ConditionVariable& checked_;
   Member* store_ = nullptr;
   bool is_used_ = false;
   std::optional<Result<void>> last_result_;

@@ -158,7 +158,7 @@ Task<void> LeaderWatch::poll_etcd() {
   MonoTime until = MonoTime::min();
   if (state.session != 0) {
     const MonoTime asked = world_.mono_now();
-    const Result<etcd::Lease> lease = co_await sources_.etcd->look(context_, state.session);
+    const Result<etcd::Lease> lease = co_await sources_.etcd->time_to_live(context_, state.session);
     if (!lease && lease.error().code() != Code::not_found) co_return fail(Error(lease.error()));
     if (lease) until = asked + lease->left;
   }

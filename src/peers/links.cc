@@ -1,5 +1,7 @@
 #include "peers/links.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 namespace godwit::peers {
@@ -10,30 +12,28 @@ Links::Links(World& world, const Transports& transports, NodeInfo own,
   own_.process = std::to_string(world.random());
   const Context context = Context(world).with_cancel(stopped_.token()).with_request_id("peers");
   for (RemoteOptions& options : remote) {
-    options.node.from = own_.store + " " + own_.process;
+    options.node.from = fmt::format("{} {}", own_.store, own_.process);
     remote_.push_back(std::make_unique<RemotePeer>(world, transports.nodes, own_, options));
     nodes_.push_back(std::make_unique<RemoteNode>(transports, options, *remote_.back()));
     tasks_.spawn(remote_.back()->run(context));
   }
 }
 
-Links::~Links() = default;
-
 std::vector<replica::RemoteReplica*> Links::peers() const {
   std::vector<replica::RemoteReplica*> peers;
-  for (const auto& each : remote_) peers.push_back(each.get());
+  for (const auto& peer : remote_) peers.push_back(peer.get());
   return peers;
 }
 
 std::vector<primary::OtherNode*> Links::nodes() const {
   std::vector<primary::OtherNode*> nodes;
-  for (const auto& each : nodes_) nodes.push_back(each.get());
+  for (const auto& node : nodes_) nodes.push_back(node.get());
   return nodes;
 }
 
 KnownNodes Links::known_nodes() const {
   KnownNodes known{.own = own_};
-  for (const auto& each : remote_) known.others.push_back(each.get());
+  for (const auto& peer : remote_) known.others.push_back(peer.get());
   return known;
 }
 

@@ -15,7 +15,6 @@ class Links {
   Links(World& world, const Transports& transports, NodeInfo own,
         std::vector<RemoteOptions> remote);
   Links(Links&&) = delete;
-  ~Links();
 
   /// Returns the replicas on other nodes, which are valid for the lifetime of this object.
   [[nodiscard]] std::vector<replica::RemoteReplica*> peers() const;

@@ -1,6 +1,9 @@
 #include "peers/peer_server.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "http/calls.h"
@@ -10,20 +13,20 @@ namespace godwit::peers {
 namespace {
 
 /// Maximum duration of a `self` long poll.
-constexpr Duration kWait = std::chrono::seconds(15);
+constexpr Duration kLongPollTimeout = std::chrono::seconds(15);
 /// How often a long poll checks for changes outside the catalog, such as the store's health.
 constexpr Duration kPollInterval = std::chrono::milliseconds(250);
 /// Each other node may have hundreds of copies, acks and forwarded calls in flight.
 constexpr std::size_t kMaxConnections = 4096;
 
-Task<void> answer_get(const Context& context, http::Exchange& exchange, Store& store,
-                      const std::string& arguments) {
+Task<void> serve_get(const Context& context, http::Exchange& exchange, Store& store,
+                     const std::string& arguments) {
   std::string key;
   GetOptions options;
   GODWIT_CO_CHECK(decode_into(arguments, key, options));
-  GODWIT_CO_TRY(GetResult got, co_await store.get(context, key, options));
-  const std::string head = pack(RemoteObjectInfo{got.info, store.capabilities().etag_is_md5});
-  co_return co_await send_object(exchange, head, got, options);
+  GODWIT_CO_TRY(GetResult object, co_await store.get(context, key, options));
+  const std::string head = pack(RemoteObjectInfo{object.info, store.capabilities().etag_is_md5});
+  co_return co_await send_object(exchange, head, object, options);
 }
 
 /// Returns one page of the store's own listing, without consulting the catalog.
@@ -45,16 +48,16 @@ PeerServer::PeerServer(World& world, PeerServerOptions options, const Served& se
 Result<std::unique_ptr<PeerServer>> PeerServer::start(World& world, PeerServerOptions options,
                                                       const Served& served) {
   options.http.max_connections = kMaxConnections;
-  options.http.max_head = 2 * kLongestArguments;
+  options.http.max_head = 2 * kMaxArgumentsSize;
   auto server = std::make_unique<PeerServer>(world, std::move(options), served);
   auto handler = [self = server.get()](http::Exchange& exchange) { return self->answer(exchange); };
   GODWIT_TRY(server->server_, http::listen(world, server->options_.http, std::move(handler)));
   return server;
 }
 
-asio::awaitable<void> PeerServer::drain(const Context& context) const {
-  constexpr Duration kSoon = std::chrono::milliseconds(10);
-  for (Result<void> slept; slept && forwarded_ > 0;) slept = co_await context.sleep(kSoon);
+asio::awaitable<void> PeerServer::drain(const Context& context) {
+  std::ignore =
+      co_await forwarded_call_ended_.wait_until(context, [this] { return forwarded_ == 0; });
 }
 
 asio::awaitable<void> PeerServer::stop() { return server_->stop(std::chrono::seconds(1)); }
@@ -71,7 +74,7 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
     co_return co_await http::refuse_call(exchange, 401);
   }
   exchange.mark_authenticated();
-  const std::string own = "/" + served_.stores.options().group + "/";
+  const std::string own = fmt::format("/{}/", served_.stores.options().group);
   const std::size_t end = head.target.find('/', std::min(own.size(), head.target.size()));
   const bool is_call = head.target.starts_with(own) && end != std::string::npos;
   const std::string store = is_call ? head.target.substr(own.size(), end - own.size()) : "";
@@ -79,33 +82,34 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
   if (!member) co_return co_await http::refuse_call(exchange, 404);
   const Context context = Context(world_).with_cancel(exchange.stopping());
   const std::string call = head.target.substr(end + 1);
-  const auto recognized = co_await recognize(context, head, call);
+  const auto recognized = co_await verify_caller(context, head, call);
   if (!recognized) co_return co_await http::refuse_call(exchange, recognized.error());
-  constexpr std::string_view kOfPrimary = "primary/";
-  if (call.starts_with(kOfPrimary) && served_.with_primary != nullptr) {
-    const std::string name = call.substr(kOfPrimary.size());
+  constexpr std::string_view kPrimaryPrefix = "primary/";
+  if (call.starts_with(kPrimaryPrefix) && served_.with_primary != nullptr) {
+    const std::string name = call.substr(kPrimaryPrefix.size());
     ++forwarded_;
-    co_await answer_primary_call(context, exchange, *served_.with_primary, name);
+    co_await serve_primary_call(context, exchange, *served_.with_primary, name);
     --forwarded_;
+    forwarded_call_ended_.notify_all();
     co_return;
   }
   replica::Replica& replica = *(*member)->replica;
-  const auto arguments = co_await exchange.read_body(kLongestArguments);
+  const auto arguments = co_await exchange.read_body(kMaxArgumentsSize);
   if (!arguments) co_return co_await http::refuse_call(exchange, 400);
   if (call != "get") {
-    auto work = carry_out(context, replica, call, *arguments);
-    co_return co_await http::serve_call(world_, exchange, std::move(work));
+    auto response = execute(context, replica, call, *arguments);
+    co_return co_await http::serve_call(world_, exchange, std::move(response));
   }
-  const auto sent = co_await answer_get(context, exchange, replica.store(), *arguments);
+  const auto sent = co_await serve_get(context, exchange, replica.store(), *arguments);
   if (!sent && !exchange.answered()) co_await http::refuse_call(exchange, sent.error());
 }
 
 /// Verifies the calling process. A follower's poll fails only for a proven duplicate, but calls
 /// that affect correctness require a successful check.
-Task<void> PeerServer::recognize(const Context& context, const http::RequestHead& head,
-                                 const std::string& call) const {
-  const bool is_counted_on = call == "take" || call == "read" || call == "primary/heartbeat";
-  if (!is_counted_on && call != "self") co_return Result<void>();
+Task<void> PeerServer::verify_caller(const Context& context, const http::RequestHead& head,
+                                     const std::string& call) const {
+  const bool affects_correctness = call == "take" || call == "read" || call == "primary/heartbeat";
+  if (!affects_correctness && call != "self") co_return Result<void>();
   const std::string from(head.headers.find(http::kFromHeader).value_or(""));
   const std::size_t space = from.find(' ');
   const auto& others = options_.known.others;
@@ -116,64 +120,54 @@ Task<void> PeerServer::recognize(const Context& context, const http::RequestHead
     if (served_.with_primary == nullptr) co_return Result<void>();
     co_return fail(
         Error(Code::invalid_argument,
-              "the remote node's config does not list '" + from.substr(0, space) + "'")
+              fmt::format("the remote node's config does not list '{}'", from.substr(0, space)))
             .with_hint("add the store to `targets` on all nodes, and restart the nodes"));
   }
   // A node with different settings must change nothing here. It learns of the mismatch from `self`.
   const auto& refusal = (*caller)->refusal();
-  if (is_counted_on && refusal && refusal->code() == Code::invalid_argument) {
+  if (affects_correctness && refusal && refusal->code() == Code::invalid_argument) {
     co_return fail(Code::unavailable, "the nodes have different settings");
   }
   auto recognized = co_await (*caller)->recognize(context, from.substr(space + 1));
   const bool is_duplicate = !recognized && recognized.error().code() == Code::precondition_failed;
-  if (is_duplicate || is_counted_on) co_return recognized;
+  if (is_duplicate || affects_correctness) co_return recognized;
   co_return Result<void>();
 }
 
-Known PeerServer::known_of(const replica::Replica& replica) const {
+ReplicaReport PeerServer::current_report(const replica::Replica& replica) const {
   const catalog::ReplicaState& self = replica.self();
-  Known known{.id = self.id,
-              .last = self.last,
-              .is_paused = self.is_paused,
-              .is_complete = self.is_complete,
-              .may_vote = self.may_vote,
-              .uncommitted_writes = replica.uncommitted_writes(),
-              .clock = self.clock,
-              .node = options_.known.own,
-              .report = served_.stores.report_of(replica.name())};
-  for (const RemotePeer* const each : options_.known.others) {
-    if (each->has_duplicate()) known.duplicates.insert(each->name());
+  ReplicaReport report{.id = self.id,
+                       .last = self.last,
+                       .is_paused = self.is_paused,
+                       .is_complete = self.is_complete,
+                       .may_vote = self.may_vote,
+                       .uncommitted_writes = replica.uncommitted_writes(),
+                       .clock = self.clock,
+                       .node = options_.known.own,
+                       .report = served_.stores.report_of(replica.name())};
+  for (const RemotePeer* const peer : options_.known.others) {
+    if (peer->has_duplicate()) report.duplicates.insert(peer->name());
   }
-  return known;
+  return report;
 }
 
-Task<std::string> PeerServer::carry_out(const Context& context, replica::Replica& replica,
-                                        const std::string& call,
-                                        const std::string& arguments) const {
+Task<std::string> PeerServer::execute(const Context& context, replica::Replica& replica,
+                                      const std::string& call, const std::string& arguments) const {
   if (call == "who") co_return pack(options_.known.own.process);
-  if (call == "self") co_return packed(co_await wait_for_news(context, replica, arguments));
+  if (call == "self") co_return packed(co_await wait_for_change(context, replica, arguments));
   if (call == "list") co_return packed(co_await list_page(context, replica, arguments));
   if (call == "feed" || call == "read") {
     std::uint64_t first = 0;
     std::uint64_t second = 0;
     GODWIT_CO_CHECK(decode_into(arguments, first, second));
     if (call == "read") co_return packed(co_await replica.note_read(context, first, second));
-    const std::size_t most = std::clamp<std::uint64_t>(second, 1, kMaxRows);
-    co_return packed(co_await replica.read_feed(context, first, most));
+    const std::size_t max_rows = std::clamp<std::uint64_t>(second, 1, kMaxRows);
+    co_return packed(co_await replica.read_feed(context, first, max_rows));
   }
-  if (call == "take") {
-    std::string from;
-    catalog::FeedEntry known;
-    GODWIT_CO_CHECK(decode_into(arguments, from, known));
-    GODWIT_CO_CHECK(co_await served_.stores.apply_pushed(context, replica.name(), from, known));
-    // Check after applying: the next primary gets every write that this node had when it learned of
-    // the failover.
-    co_return served_.with_primary != nullptr ? packed(served_.with_primary->check_writer(from))
-                                              : "";
-  }
+  if (call == "take") co_return packed(co_await apply_push(context, replica.name(), arguments));
   if (call == "last") {
-    GODWIT_CO_TRY(const auto of, decode<catalog::ReplicaId>(arguments));
-    co_return pack(replica.self().seen_in_records.of(of));
+    GODWIT_CO_TRY(const auto writer, decode<catalog::ReplicaId>(arguments));
+    co_return pack(replica.self().seen_in_records.of(writer));
   }
   GODWIT_CO_TRY(const auto key, decode<std::string>(arguments));
   if (call == "key") co_return packed(co_await replica.read_key(context, key));
@@ -182,21 +176,35 @@ Task<std::string> PeerServer::carry_out(const Context& context, replica::Replica
     GODWIT_CO_TRY(const ObjectInfo info, co_await replica.store().head(context, key));
     co_return pack(RemoteObjectInfo{info, replica.store().capabilities().etag_is_md5});
   }
-  if (call != "recheck") co_return fail(Code::unsupported, "unknown peer call '" + call + "'");
+  if (call != "recheck")
+    co_return fail(Code::unsupported, fmt::format("unknown peer call '{}'", call));
   replica.recheck(key);
   co_return "";
 }
 
-/// Long poll: waits until the replica's state differs from the caller's, or until kWait has passed.
-Task<Known> PeerServer::wait_for_news(const Context& context, replica::Replica& replica,
-                                      const std::string& arguments) const {
-  GODWIT_CO_TRY(const Known known, decode_known(arguments));
-  const MonoTime until = world_.mono_now() + kWait;
-  while (known_of(replica) == known && context.check() && world_.mono_now() < until) {
+/// Applies a write that another node pushes to the local `store`. Success acknowledges the write.
+Task<void> PeerServer::apply_push(const Context& context, const std::string& store,
+                                  const std::string& arguments) const {
+  std::string from;
+  catalog::FeedEntry entry;
+  GODWIT_CO_CHECK(decode_into(arguments, from, entry));
+  GODWIT_CO_CHECK(co_await served_.stores.apply_pushed(context, store, from, entry));
+  if (served_.with_primary == nullptr) co_return Result<void>();
+  // Check after applying: the next primary gets every write that this node had when it learned of
+  // the failover.
+  co_return served_.with_primary->check_writer(from);
+}
+
+/// Long poll: waits until the replica's report differs from the caller's, or the poll times out.
+Task<ReplicaReport> PeerServer::wait_for_change(const Context& context, replica::Replica& replica,
+                                                const std::string& arguments) const {
+  GODWIT_CO_TRY(const ReplicaReport previous, decode_report(arguments));
+  const MonoTime until = world_.mono_now() + kLongPollTimeout;
+  while (current_report(replica) == previous && context.check() && world_.mono_now() < until) {
     const CancelScope until_changed(context, replica.catalog().next_change());
-    (void)co_await until_changed.context().sleep(kPollInterval);
+    std::ignore = co_await until_changed.context().sleep(kPollInterval);
   }
-  co_return known_of(replica);
+  co_return current_report(replica);
 }
 
 }  // namespace godwit::peers

@@ -42,31 +42,35 @@ class PeerServer {
                                                                  PeerServerOptions options,
                                                                  const Served& served);
   PeerServer(PeerServer&&) = delete;
-  ~PeerServer() = default;
 
   [[nodiscard]] http::Endpoint endpoint() const { return server_->endpoint(); }
   /// Requires `token` from now on, and reloads the certificate, if any.
   /// Errors: as for http::Server::renew_certificate. Nothing changes on error.
   [[nodiscard]] Result<void> renew(const http::TlsOptions& own, std::string token);
+  /// Handles one request from another node.
   [[nodiscard]] asio::awaitable<void> answer(http::Exchange& exchange);
   /// Waits until no forwarded call is in flight, or until `context` ends.
-  [[nodiscard]] asio::awaitable<void> drain(const Context& context) const;
+  [[nodiscard]] asio::awaitable<void> drain(const Context& context);
   [[nodiscard]] asio::awaitable<void> stop();
 
  private:
-  [[nodiscard]] Task<void> recognize(const Context& context, const http::RequestHead& head,
-                                     const std::string& call) const;
-  [[nodiscard]] Known known_of(const replica::Replica& replica) const;
-  [[nodiscard]] Task<std::string> carry_out(const Context& context, replica::Replica& replica,
-                                            const std::string& call,
-                                            const std::string& arguments) const;
-  [[nodiscard]] Task<Known> wait_for_news(const Context& context, replica::Replica& replica,
+  [[nodiscard]] Task<void> verify_caller(const Context& context, const http::RequestHead& head,
+                                         const std::string& call) const;
+  [[nodiscard]] ReplicaReport current_report(const replica::Replica& replica) const;
+  [[nodiscard]] Task<std::string> execute(const Context& context, replica::Replica& replica,
+                                          const std::string& call,
                                           const std::string& arguments) const;
+  [[nodiscard]] Task<void> apply_push(const Context& context, const std::string& store,
+                                      const std::string& arguments) const;
+  [[nodiscard]] Task<ReplicaReport> wait_for_change(const Context& context,
+                                                    replica::Replica& replica,
+                                                    const std::string& arguments) const;
 
   World& world_;
   PeerServerOptions options_;
   Served served_;
   std::size_t forwarded_ = 0;  ///< forwarded calls in flight
+  ConditionVariable forwarded_call_ended_;
   std::unique_ptr<http::Server> server_;
 };
 

@@ -1,5 +1,7 @@
 #include "peers/primary_calls.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "base/checksum.h"
@@ -21,110 +23,111 @@ struct ForwardedBody final : Body {
   Task<std::size_t> read(MutableByteSpan into) override {
     if (!is_reading) co_return 0;
     GODWIT_CO_TRY(const std::size_t count, co_await exchange.read(into));
-    so_far += count;
-    is_reading = count > 0 && so_far != exchange.body_size();
+    bytes_read += count;
+    is_reading = count > 0 && bytes_read != exchange.body_size();
     co_return count;
   }
 
   http::Exchange& exchange;
   bool is_reading;
-  Bytes so_far = 0;
+  Bytes bytes_read = 0;
 };
 
 /// Maximum size of a packed Uploaded, enough for 10,000 parts.
-constexpr Bytes kLongestUploaded = 2 * kMiB;
+constexpr Bytes kMaxUploadedSize = 2 * kMiB;
 
-Task<Receipt> write_forwarded(const Context& context, PrimaryReplica& group,
-                              const std::string& name, const Forwarded& call,
-                              ForwardedBody& bytes) {
+Task<Receipt> execute_write(const Context& context, PrimaryReplica& group, const std::string& name,
+                            const Forwarded& call, ForwardedBody& bytes) {
   group::ClientWrite write{
       .key = call.key, .body = nullptr, .options = call.write, .replaced = call.replaced};
-  if (name == "remove") co_return co_await group.write(context, write);
+  if (name == "remove") co_return co_await group.write_forwarded(context, write);
   transfer::Incoming incoming{&bytes, bytes.exchange.body_size(), call.s3_etag, call.etag};
   transfer::Uploaded uploaded;
   if (name == "complete") {
-    GODWIT_CO_TRY(const std::string text, co_await read_all(bytes, kLongestUploaded));
+    GODWIT_CO_TRY(const std::string text, co_await read_all(bytes, kMaxUploadedSize));
     GODWIT_CO_CHECK(decode_into(text, uploaded));
     incoming = {.size = uploaded.size(), .uploaded = &uploaded};
   }
   GODWIT_CO_TRY(transfer::BegunBody body, co_await transfer::begin_body(incoming));
   write.body = &body;
-  co_return co_await group.write(context, write);
+  co_return co_await group.write_forwarded(context, write);
 }
 
-Task<std::string> answer_write(const Context& context, PrimaryReplica& group,
-                               const std::string& name, Forwarded& call, ForwardedBody& bytes) {
+Task<std::string> serve_write(const Context& context, PrimaryReplica& group,
+                              const std::string& name, Forwarded& call, ForwardedBody& bytes) {
   WriteResult result;
   call.write.receipt = &result.receipt;
-  const auto written = co_await write_forwarded(context, group, name, call, bytes);
+  const auto written = co_await execute_write(context, group, name, call, bytes);
   if (!written) result.error = written.error();
   co_return pack(result);
 }
 
-Task<std::string> answer_question(const Context& context, PrimaryReplica& group,
-                                  const std::string& name, const Forwarded& call) {
+Task<std::string> serve_query(const Context& context, PrimaryReplica& group,
+                              const std::string& name, const Forwarded& call) {
   if (name == "head") co_return packed(co_await group.head(context, call.key, call.read));
   if (name == "newest") co_return packed(co_await group.newest(context, call.key));
   if (name == "move") co_return packed(co_await group.move_primary(context, call.move));
-  if (name != "list") co_return fail(Code::unsupported, "unknown peer call '" + name + "'");
+  if (name != "list")
+    co_return fail(Code::unsupported, fmt::format("unknown peer call '{}'", name));
   const std::unique_ptr<Listing> listing = group.list(call.list, call.read);
   co_return packed(co_await listing->next(context));
 }
 
-Task<std::string> answer_heartbeat(http::Exchange& exchange, PrimaryReplica& group) {
-  GODWIT_CO_TRY(const std::string arguments, co_await exchange.read_body(kLongestArguments));
+Task<std::string> serve_heartbeat(http::Exchange& exchange, PrimaryReplica& group) {
+  GODWIT_CO_TRY(const std::string arguments, co_await exchange.read_body(kMaxArgumentsSize));
   GODWIT_CO_TRY(const auto heartbeat, decode<primary::Heartbeat>(arguments));
   co_return pack(group.receive(heartbeat));
 }
 
-Task<void> answer_forwarded(const Context& context, http::Exchange& exchange, PrimaryReplica& group,
-                            const std::string& name) {
+Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, PrimaryReplica& group,
+                           const std::string& name) {
   const bool is_write = name == "put" || name == "complete" || name == "remove";
   std::string arguments =
       from_base64(exchange.head().headers.find(http::kArgumentsHeader).value_or("")).value_or("");
-  constexpr std::string_view kOfUploads = "uploads/";
-  if (name.starts_with(kOfUploads)) {
+  constexpr std::string_view kUploadsPrefix = "uploads/";
+  if (name.starts_with(kUploadsPrefix)) {
     ForwardedBody bytes(exchange);
-    auto work = answer_upload_call(context, group, name.substr(kOfUploads.size()), arguments,
-                                   {&bytes, exchange.body_size().value_or(0)});
-    co_await http::serve_call(context.world(), exchange, std::move(work), &bytes.is_reading);
+    auto response = serve_upload_call(context, group, name.substr(kUploadsPrefix.size()), arguments,
+                                      {&bytes, exchange.body_size().value_or(0)});
+    co_await http::serve_call(context.world(), exchange, std::move(response), &bytes.is_reading);
     co_return Result<void>();
   }
   if (!is_write) {
-    GODWIT_CO_TRY(arguments, co_await exchange.read_body(kLongestArguments));
+    GODWIT_CO_TRY(arguments, co_await exchange.read_body(kMaxArgumentsSize));
   }
   GODWIT_CO_TRY(Forwarded call, decode<Forwarded>(arguments));
   call.read.preference = ReadPreference::primary;
   GODWIT_CO_CHECK(group.learn(call.state));
-  const Context patient = call.timeout > Duration() ? context.with_timeout(call.timeout) : context;
+  const Context limited = call.timeout > Duration() ? context.with_timeout(call.timeout) : context;
   if (name == "get") {
-    GODWIT_CO_TRY(group::ReadResult got, co_await group.get(patient, call.key, call.read));
-    const std::string head = pack(Head{got.object.info, got.version, got.from});
+    GODWIT_CO_TRY(group::ReadResult result, co_await group.get(limited, call.key, call.read));
+    const std::string head = pack(Head{result.object.info, result.version, result.from});
     const GetOptions part{.range = call.read.range};
-    co_return co_await send_object(exchange, head, got.object, part);
+    co_return co_await send_object(exchange, head, result.object, part);
   }
   if (is_write) {
     ForwardedBody bytes(exchange);
-    auto work = answer_write(patient, group, name, call, bytes);
-    co_await http::serve_call(context.world(), exchange, std::move(work), &bytes.is_reading);
+    auto response = serve_write(limited, group, name, call, bytes);
+    co_await http::serve_call(context.world(), exchange, std::move(response), &bytes.is_reading);
   } else {
-    auto work = answer_question(patient, group, name, call);
-    co_await http::serve_call(context.world(), exchange, std::move(work));
+    auto response = serve_query(limited, group, name, call);
+    co_await http::serve_call(context.world(), exchange, std::move(response));
   }
   co_return Result<void>();
 }
 
 }  // namespace
 
-asio::awaitable<void> answer_primary_call(const Context& context, http::Exchange& exchange,
-                                          PrimaryReplica& group, const std::string& call) {
+asio::awaitable<void> serve_primary_call(const Context& context, http::Exchange& exchange,
+                                         PrimaryReplica& group, const std::string& call) {
   if (call == "heartbeat") {
     constexpr bool kIsReading = true;  // the response follows the read immediately
-    auto work = answer_heartbeat(exchange, group);
-    co_return co_await http::serve_call(context.world(), exchange, std::move(work), &kIsReading);
+    auto response = serve_heartbeat(exchange, group);
+    co_return co_await http::serve_call(context.world(), exchange, std::move(response),
+                                        &kIsReading);
   }
-  const auto answered = co_await answer_forwarded(context, exchange, group, call);
-  if (!answered && !exchange.answered()) co_await http::refuse_call(exchange, answered.error());
+  const auto served = co_await serve_forwarded(context, exchange, group, call);
+  if (!served && !exchange.answered()) co_await http::refuse_call(exchange, served.error());
 }
 
 }  // namespace godwit::peers

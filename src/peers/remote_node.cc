@@ -10,10 +10,10 @@ namespace {
 
 /// Packs `call` with a shortened timeout, so that the primary's response arrives in time.
 std::string with_timeout(const Context& context, Forwarded call) {
-  constexpr Duration kWayBack = std::chrono::milliseconds(500);
+  constexpr Duration kResponseAllowance = std::chrono::milliseconds(500);
   if (context.deadline() != kNoDeadline) {
-    const Duration left = context.deadline() - context.world().mono_now();
-    call.timeout = std::max(left - std::min(left / 4, kWayBack), Duration(1));
+    const Duration remaining = context.deadline() - context.world().mono_now();
+    call.timeout = std::max(remaining - std::min(remaining / 4, kResponseAllowance), Duration(1));
   }
   return pack(call);
 }
@@ -23,23 +23,23 @@ Task<std::string> send_write(const Context& context, const http::RpcClient& node
                              transfer::BegunBody* body) {
   std::string name = body == nullptr ? "remove" : "put";
   std::string uploaded;
-  std::string_view held;
+  std::string_view buffered;
   if (body != nullptr) {
     call.s3_etag = body->rest.s3_etag;
     call.etag = body->rest.etag;
-    held = body->begun;
+    buffered = body->begun;
   }
   const std::string arguments = with_timeout(context, std::move(call));
   if (body != nullptr && body->rest.uploaded != nullptr) {
     name = "complete";
-    held = uploaded = pack(*body->rest.uploaded);
+    buffered = uploaded = pack(*body->rest.uploaded);
   } else if (body != nullptr && !body->is_whole) {
     transfer::ChainedBody bytes(*body);
     const Bytes size = body->rest.size.value_or(http::kUnknownSize);
     co_return co_await node.send(context, name, arguments, bytes, size);
   }
-  ViewBody bytes(as_bytes(held));
-  co_return co_await node.send(context, name, arguments, bytes, held.size());
+  ViewBody bytes(as_bytes(buffered));
+  co_return co_await node.send(context, name, arguments, bytes, buffered.size());
 }
 
 }  // namespace
@@ -60,18 +60,18 @@ Task<primary::Heartbeat> RemoteNode::exchange(const Context& context,
                                               const primary::Heartbeat& own) {
   refuses_ = false;
   if (peer_.refusal()) co_return fail(Error(*peer_.refusal()));
-  auto answer = co_await ask<primary::Heartbeat>(context, heartbeats_, "heartbeat", pack(own));
-  refuses_ = !answer && answer.error().hint() == http::kConnectionRefused;
-  if (!answer) peer_.note_refusal(answer.error());
-  co_return answer;
+  auto response = co_await ask<primary::Heartbeat>(context, heartbeats_, "heartbeat", pack(own));
+  refuses_ = !response && response.error().hint() == http::kConnectionRefused;
+  if (!response) peer_.note_refusal(response.error());
+  co_return response;
 }
 
 Task<Receipt> RemoteNode::write(const Context& context, const GroupState& state,
                                 const group::ClientWrite& write) {
   const Forwarded call{
       .state = state, .key = write.key, .write = write.options, .replaced = write.replaced};
-  GODWIT_CO_TRY(const std::string answer, co_await send_write(context, calls_, call, write.body));
-  Result<WriteResult> result = decode<WriteResult>(answer);
+  GODWIT_CO_TRY(const std::string response, co_await send_write(context, calls_, call, write.body));
+  Result<WriteResult> result = decode<WriteResult>(response);
   if (!result) co_return fail(std::move(result).error().with(Outcome::unknown));
   const bool is_applied = !result->error || result->error->outcome() == Outcome::applied;
   if (is_applied && write.options.receipt != nullptr) *write.options.receipt = result->receipt;
@@ -83,9 +83,9 @@ Task<group::ReadResult> RemoteNode::get(const Context& context, const GroupState
                                         const std::string& key, const ReadOptions& options) {
   const std::string arguments =
       with_timeout(context, {.state = state, .key = key, .read = options});
-  GODWIT_CO_TRY(http::Response answer, co_await calls_.begin(context, "get", arguments));
-  GODWIT_CO_TRY(Head head, decode<Head>(object_head(answer)));
-  GetResult object{.info = std::move(head.info), .body = std::move(answer.body)};
+  GODWIT_CO_TRY(http::Response response, co_await calls_.begin(context, "get", arguments));
+  GODWIT_CO_TRY(Head head, decode<Head>(object_head(response)));
+  GetResult object{.info = std::move(head.info), .body = std::move(response.body)};
   co_return group::ReadResult{std::move(object), std::move(head.version), std::move(head.from)};
 }
 

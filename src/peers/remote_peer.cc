@@ -1,16 +1,19 @@
 #include "peers/remote_peer.h"
 
+#include <fmt/format.h>
+
+#include <tuple>
 #include <utility>
 
 namespace godwit::peers {
 namespace {
 
 /// Delay after a failed poll.
-constexpr Duration kPause = std::chrono::seconds(1);
+constexpr Duration kPollRetryDelay = std::chrono::seconds(1);
 /// Timeout of the `who` call.
-constexpr Duration kTimeout = std::chrono::seconds(2);
+constexpr Duration kWhoTimeout = std::chrono::seconds(2);
 /// How long a duplicate process stays reported. A running duplicate calls every second.
-constexpr Duration kDuplicated = std::chrono::seconds(30);
+constexpr Duration kDuplicateRetention = std::chrono::seconds(30);
 
 }  // namespace
 
@@ -18,8 +21,8 @@ RemotePeer::RemotePeer(World& world, http::Transport& transport, const NodeInfo&
                        RemoteOptions options)
     : own_(own),
       options_(std::move(options)),
-      caller_(transport, options_.node, options_.calls()),
-      store_(make_remote_store(caller_, is_unresponsive_)),
+      client_(transport, options_.node, options_.calls()),
+      store_(make_remote_store(client_, is_unresponsive_)),
       world_(world),
       changed_(world.executor()),
       tasks_(world.executor()) {}
@@ -27,15 +30,16 @@ RemotePeer::RemotePeer(World& world, http::Transport& transport, const NodeInfo&
 asio::awaitable<void> RemotePeer::run(Context context) {
   while (context.check()) {
     // After a failure, send an empty state so that the node responds immediately.
-    const std::string asked = pack(trouble_.empty() ? known_ : Known());
-    const auto answer = co_await caller_.ask(context, "self", asked);
-    Result<Known> known = check(answer ? decode_known(*answer) : std::unexpected(answer.error()));
-    trouble_ = known ? "" : known.error().to_string();
-    is_unresponsive_ = !answer && answer.error().code() == Code::timed_out;
-    if (known) {
-      hear(*std::move(known));
+    const std::string request = pack(last_error_.empty() ? last_report_ : ReplicaReport());
+    const auto response = co_await client_.ask(context, "self", request);
+    Result<ReplicaReport> report =
+        validate(response ? decode_report(*response) : std::unexpected(response.error()));
+    last_error_ = report ? "" : report.error().to_string();
+    is_unresponsive_ = !response && response.error().code() == Code::timed_out;
+    if (report) {
+      record_report(*std::move(report));
     } else {
-      (void)co_await context.sleep(kPause);
+      std::ignore = co_await context.sleep(kPollRetryDelay);
     }
   }
   stopped_.cancel();
@@ -43,17 +47,17 @@ asio::awaitable<void> RemotePeer::run(Context context) {
 }
 
 /// Validates a poll response, and records a rejection by either side until the next valid response.
-Result<Known> RemotePeer::check(Result<Known> heard) {
-  if (!heard) {
-    note_refusal(heard.error());
-    return heard;
+Result<ReplicaReport> RemotePeer::validate(Result<ReplicaReport> response) {
+  if (!response) {
+    note_refusal(response.error());
+    return response;
   }
   refusal_.reset();
-  process_ = heard->node.process;
-  const std::string differs = difference(own_.settings, heard->node.settings);
-  if (differs.empty()) return heard;
+  process_ = response->node.process;
+  const std::string difference = describe_difference(own_.settings, response->node.settings);
+  if (difference.empty()) return response;
   refusal_ =
-      Error(Code::invalid_argument, differs)
+      Error(Code::invalid_argument, difference)
           .with_hint("these settings must match on all nodes of a group: correct the config");
   return fail(Error(*refusal_));
 }
@@ -62,68 +66,70 @@ Task<void> RemotePeer::recognize(const Context& context, const std::string& proc
   is_unresponsive_ = false;
   if (process == process_) co_return Result<void>();
   // The node may have restarted since the last poll.
-  const Context patient = context.with_timeout(kTimeout);
-  GODWIT_CO_TRY(process_, co_await ask<std::string>(patient, caller_, "who", ""));
+  const Context limited = context.with_timeout(kWhoTimeout);
+  GODWIT_CO_TRY(process_, co_await ask<std::string>(limited, client_, "who", ""));
   if (process == process_) co_return Result<void>();
   duplicate_seen_ = world_.mono_now();
   const std::string url = options_.node.endpoint.to_string();
   co_return fail(
-      Error(Code::precondition_failed, "another process serves '" + name() + "', at " + url +
-                                           ": this process may be running on a cloned machine")
+      Error(Code::precondition_failed,
+            fmt::format("another process serves '{}', at {}: this process may be running on a "
+                        "cloned machine",
+                        name(), url))
           .with_hint(
               "stop this process, or restart it with an empty data_dir, an empty store and a new "
               "name"));
 }
 
 bool RemotePeer::has_duplicate() const {
-  return duplicate_seen_ && world_.mono_now() < *duplicate_seen_ + kDuplicated;
+  return duplicate_seen_ && world_.mono_now() < *duplicate_seen_ + kDuplicateRetention;
 }
 
 bool RemotePeer::has_met_duplicate() const {
-  return trouble_.empty() && known_.duplicates.contains(own_.store);
+  return last_error_.empty() && last_report_.duplicates.contains(own_.store);
 }
 
 /// Makes a call, unless the node has different settings or rejects this process as a duplicate.
 template <class T>
 Task<T> RemotePeer::call(const Context& context, std::string name, std::string arguments) const {
   if (refusal_) co_return fail(Error(*refusal_));
-  auto answer = co_await ask<T>(context, caller_, std::move(name), std::move(arguments));
-  if (answer) co_return answer;
+  auto response = co_await ask<T>(context, client_, std::move(name), std::move(arguments));
+  if (response) co_return response;
   // The caller may be in the middle of a write, which this failed call has not applied.
-  co_return fail(std::move(answer).error().with(Outcome::not_applied));
+  co_return fail(std::move(response).error().with(Outcome::not_applied));
 }
 
 void RemotePeer::recheck(const std::string& key) {
-  const bool is_new = !stopped_.token().cancelled() && rechecked_.insert(key).second;
+  const bool is_new = !stopped_.token().cancelled() && rechecking_.insert(key).second;
   if (is_new) tasks_.spawn(ask_to_recheck(key));
 }
 
 asio::awaitable<void> RemotePeer::ask_to_recheck(std::string key) {
   const Context context = Context(world_).with_cancel(stopped_.token());
   // A lost request is harmless: the next failed copy of the key sends another.
-  (void)co_await ask<void>(context, caller_, "recheck", pack(key));
-  rechecked_.erase(key);
+  std::ignore = co_await ask<void>(context, client_, "recheck", pack(key));
+  rechecking_.erase(key);
 }
 
-void RemotePeer::hear(Known known) {
-  self_.id = known.id;
-  self_.last = known.last;
-  self_.is_paused = known.is_paused;
-  self_.is_complete = known.is_complete;
-  self_.may_vote = known.may_vote;
-  self_.clock = known.clock;
-  known_ = std::move(known);
+void RemotePeer::record_report(ReplicaReport report) {
+  self_.id = report.id;
+  self_.last = report.last;
+  self_.is_paused = report.is_paused;
+  self_.is_complete = report.is_complete;
+  self_.may_vote = report.may_vote;
+  self_.clock = report.clock;
+  last_report_ = std::move(report);
   changed_.notify_all();
 }
 
 Task<catalog::Page> RemotePeer::read_feed(const Context& context, catalog::FeedPosition after,
-                                          std::size_t most) {
-  return call<catalog::Page>(context, "feed", pack(after, most));
+                                          std::size_t max_rows) {
+  return call<catalog::Page>(context, "feed", pack(after, max_rows));
 }
 
 Task<catalog::FeedEntry> RemotePeer::read_key(const Context& context, const std::string& key) {
   // Fail fast, because the caller may hold the key's lock and so block writes of the key.
-  if (is_unresponsive_) co_return fail(Code::unavailable, caller_.url() + " is not responding");
+  if (is_unresponsive_) co_return fail(Code::unavailable, client_.url() + " is not responding");
   co_return co_await call<catalog::FeedEntry>(context, "key", pack(key));
 }
 
@@ -132,8 +138,8 @@ Task<replica::Vote> RemotePeer::state_of(const Context& context, const std::stri
 }
 
 Task<void> RemotePeer::take(const Context& context, const std::string& from,
-                            const catalog::FeedEntry& known) {
-  return call<void>(context, "take", pack(from, known));
+                            const catalog::FeedEntry& entry) {
+  return call<void>(context, "take", pack(from, entry));
 }
 
 Task<std::uint64_t> RemotePeer::last_of(const Context& context, catalog::ReplicaId replica) {

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <fmt/format.h>
+
 #include <memory>
 #include <set>
 #include <string>
@@ -19,7 +21,7 @@ struct RemoteOptions {
   std::string region;
 
   /// Returns the URL path to which a call's name is appended.
-  [[nodiscard]] std::string calls() const { return path + "/" + group + "/" + name + "/"; }
+  [[nodiscard]] std::string calls() const { return fmt::format("{}/{}/{}/", path, group, name); }
 };
 
 /// The HTTP client for a replica on another node. `run` long-polls the node for changes.
@@ -32,26 +34,26 @@ class RemotePeer final : public replica::RemoteReplica {
   /// Polls the node until `context` is cancelled.
   [[nodiscard]] asio::awaitable<void> run(Context context);
 
-  void set_token(const std::string& token) { caller_.set_token(token); }
+  void set_token(const std::string& token) { client_.set_token(token); }
 
   [[nodiscard]] const std::string& name() const override { return options_.name; }
   [[nodiscard]] const std::string& region() const override { return options_.region; }
   [[nodiscard]] const catalog::ReplicaState& self() const override { return self_; }
   [[nodiscard]] std::size_t uncommitted_writes() const override {
-    return known_.uncommitted_writes;
+    return last_report_.uncommitted_writes;
   }
-  [[nodiscard]] const std::string& trouble() const override { return trouble_; }
-  [[nodiscard]] const replica::SelfReport& report() const override { return known_.report; }
+  [[nodiscard]] const std::string& trouble() const override { return last_error_; }
+  [[nodiscard]] const replica::SelfReport& report() const override { return last_report_.report; }
   [[nodiscard]] asio::awaitable<void> changed() override { return changed_.wait(); }
   void wake() override { changed_.notify_all(); }
   [[nodiscard]] Task<catalog::Page> read_feed(const Context& context, catalog::FeedPosition after,
-                                              std::size_t most) override;
+                                              std::size_t max_rows) override;
   [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,
                                                   const std::string& key) override;
   [[nodiscard]] Task<replica::Vote> state_of(const Context& context,
                                              const std::string& key) override;
   [[nodiscard]] Task<void> take(const Context& context, const std::string& from,
-                                const catalog::FeedEntry& known) override;
+                                const catalog::FeedEntry& entry) override;
   [[nodiscard]] Task<std::uint64_t> last_of(const Context& context,
                                             catalog::ReplicaId replica) override;
   [[nodiscard]] Task<void> note_read(const Context& context, catalog::ReplicaId reader,
@@ -74,27 +76,27 @@ class RemotePeer final : public replica::RemoteReplica {
   }
 
  private:
-  [[nodiscard]] Result<Known> check(Result<Known> heard);
+  [[nodiscard]] Result<ReplicaReport> validate(Result<ReplicaReport> response);
   template <class T>
   [[nodiscard]] Task<T> call(const Context& context, std::string name, std::string arguments) const;
-  void hear(Known known);
+  void record_report(ReplicaReport report);
   [[nodiscard]] asio::awaitable<void> ask_to_recheck(std::string key);
 
   const NodeInfo& own_;
   const RemoteOptions options_;
-  http::RpcClient caller_;
+  http::RpcClient client_;
   bool is_unresponsive_ = false;  ///< the last poll timed out, and the node has not called since
   std::unique_ptr<Store> store_;
   World& world_;
-  Known known_;
+  ReplicaReport last_report_;
   catalog::ReplicaState self_;
-  std::string trouble_ = "the node has not responded yet";
+  std::string last_error_ = "the node has not responded yet";
   std::optional<Error> refusal_;
   std::string process_;  ///< the ID of the process at the node's URL
   std::optional<MonoTime> duplicate_seen_;
   Signal changed_;
-  std::set<std::string> rechecked_;  ///< keys with a `recheck` request in flight
-  CancelSource stopped_;             ///< cancelled when `run` ends
+  std::set<std::string> rechecking_;  ///< keys with a `recheck` request in flight
+  CancelSource stopped_;              ///< cancelled when `run` ends
   TaskGroup tasks_;
 };
 

@@ -28,27 +28,27 @@ class RemoteBody final : public Body {
 
 class RemoteListing final : public Listing {
  public:
-  RemoteListing(const http::RpcClient& caller, ListOptions range)
-      : caller_(caller), range_(std::move(range)) {}
+  RemoteListing(const http::RpcClient& client, ListOptions range)
+      : client_(client), range_(std::move(range)) {}
   Task<std::vector<ListEntry>> next(const Context& context) override {
     GODWIT_CO_TRY(auto page,
-                  co_await ask<std::vector<ListEntry>>(context, caller_, "list", pack(range_)));
+                  co_await ask<std::vector<ListEntry>>(context, client_, "list", pack(range_)));
     if (!page.empty()) range_.start_after = page.back().key;
     co_return page;
   }
 
  private:
-  const http::RpcClient& caller_;
+  const http::RpcClient& client_;
   ListOptions range_;  ///< the part that remains to be listed
 };
 
 class RemoteStore final : public Store {
  public:
-  RemoteStore(const http::RpcClient& caller, const bool& is_silent)
-      : caller_(caller),
-        is_unresponsive_(is_silent),
+  RemoteStore(const http::RpcClient& client, const bool& is_unresponsive)
+      : client_(client),
+        is_unresponsive_(is_unresponsive),
         identity_{
-            .scheme = "node", .url = caller.url(), .service = caller.url(), .place = caller.url()} {
+            .scheme = "node", .url = client.url(), .service = client.url(), .place = client.url()} {
     capabilities_.user_metadata = true;
   }
 
@@ -56,20 +56,20 @@ class RemoteStore final : public Store {
   [[nodiscard]] const Capabilities& capabilities() const override { return capabilities_; }
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
-    if (is_unresponsive_) co_return fail(Code::unavailable, caller_.url() + " is not responding");
-    auto shown = co_await ask<RemoteObjectInfo>(context, caller_, "head", pack(key));
-    if (!shown) co_return failed(std::move(shown).error(), "head", key);
-    co_return learn(*std::move(shown));
+    if (is_unresponsive_) co_return fail(Code::unavailable, client_.url() + " is not responding");
+    auto remote = co_await ask<RemoteObjectInfo>(context, client_, "head", pack(key));
+    if (!remote) co_return read_error(std::move(remote).error(), "head", key);
+    co_return learn(*std::move(remote));
   }
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
-    if (is_unresponsive_) co_return fail(Code::unavailable, caller_.url() + " is not responding");
+    if (is_unresponsive_) co_return fail(Code::unavailable, client_.url() + " is not responding");
     const std::string arguments = pack(key, options);
-    auto answer = co_await caller_.begin(context, "get", arguments);
-    if (!answer) co_return failed(std::move(answer).error(), "get", key);
-    GODWIT_CO_TRY(RemoteObjectInfo shown, decode<RemoteObjectInfo>(object_head(*answer)));
-    co_return GetResult{.info = learn(std::move(shown)),
-                        .body = std::make_unique<RemoteBody>(std::move(answer->body))};
+    auto response = co_await client_.begin(context, "get", arguments);
+    if (!response) co_return read_error(std::move(response).error(), "get", key);
+    GODWIT_CO_TRY(RemoteObjectInfo remote, decode<RemoteObjectInfo>(object_head(*response)));
+    co_return GetResult{.info = learn(std::move(remote)),
+                        .body = std::make_unique<RemoteBody>(std::move(response->body))};
   }
   Task<PutResult> put(const Context& /*context*/, const std::string& /*key*/, Upload /*upload*/,
                       const PutOptions& /*options*/) override {
@@ -85,7 +85,7 @@ class RemoteStore final : public Store {
     co_return read_only();
   }
   std::unique_ptr<Listing> list(const ListOptions& options) override {
-    return std::make_unique<RemoteListing>(caller_, options);
+    return std::make_unique<RemoteListing>(client_, options);
   }
   Multipart* multipart() override { return nullptr; }
   Task<void> flush(const Context& /*context*/) override { co_return Result<void>(); }
@@ -93,16 +93,16 @@ class RemoteStore final : public Store {
 
  private:
   /// Records whether the remote store's ETags are MD5s, which copies use for verification.
-  [[nodiscard]] ObjectInfo learn(RemoteObjectInfo shown) {
-    capabilities_.etag_is_md5 = shown.etag_is_md5;
-    return std::move(shown.info);
+  [[nodiscard]] ObjectInfo learn(RemoteObjectInfo remote) {
+    capabilities_.etag_is_md5 = remote.etag_is_md5;
+    return std::move(remote.info);
   }
-  [[nodiscard]] std::unexpected<Error> failed(Error error, const char* operation,
-                                              const std::string& key) const {
+  [[nodiscard]] std::unexpected<Error> read_error(Error error, const char* operation,
+                                                  const std::string& key) const {
     return fail(std::move(error).with(Outcome::not_applied).at(location_of(*this, operation, key)));
   }
 
-  const http::RpcClient& caller_;
+  const http::RpcClient& client_;
   const bool& is_unresponsive_;
   StoreIdentity identity_;
   Capabilities capabilities_;
@@ -110,27 +110,28 @@ class RemoteStore final : public Store {
 
 }  // namespace
 
-std::unique_ptr<Store> make_remote_store(const http::RpcClient& caller, const bool& is_silent) {
-  return std::make_unique<RemoteStore>(caller, is_silent);
+std::unique_ptr<Store> make_remote_store(const http::RpcClient& client,
+                                         const bool& is_unresponsive) {
+  return std::make_unique<RemoteStore>(client, is_unresponsive);
 }
 
-std::string object_head(const http::Response& answer) {
-  return from_base64(answer.headers.find(kInfoHeader).value_or("")).value_or("");
+std::string object_head(const http::Response& response) {
+  return from_base64(response.headers.find(kInfoHeader).value_or("")).value_or("");
 }
 
-Task<void> send_object(http::Exchange& exchange, const std::string& head, GetResult& got,
+Task<void> send_object(http::Exchange& exchange, const std::string& head, GetResult& object,
                        const GetOptions& part) {
-  constexpr Bytes kPiece = 256 * kKiB;
-  http::Answer answer;
-  answer.headers.set(kInfoHeader, to_base64(as_bytes(head)));
-  GODWIT_CO_TRY(const ByteRange range, resolve_range(part, got.info.size));
+  constexpr Bytes kBufferSize = 256 * kKiB;
+  http::Answer response;
+  response.headers.set(kInfoHeader, to_base64(as_bytes(head)));
+  GODWIT_CO_TRY(const ByteRange range, resolve_range(part, object.info.size));
   const http::ResponseLength size{.bytes = range.size};
-  GODWIT_CO_CHECK(co_await exchange.begin(std::move(answer), size));
-  std::vector<std::byte> piece(std::min(kPiece, range.size + 1));
+  GODWIT_CO_CHECK(co_await exchange.begin(std::move(response), size));
+  std::vector<std::byte> buffer(std::min(kBufferSize, range.size + 1));
   while (true) {
-    GODWIT_CO_TRY(const std::size_t read, co_await got.body->read(piece));
+    GODWIT_CO_TRY(const std::size_t read, co_await object.body->read(buffer));
     if (read == 0) break;
-    const ByteSpan bytes(piece.data(), read);
+    const ByteSpan bytes(buffer.data(), read);
     GODWIT_CO_CHECK(co_await exchange.send(bytes));
   }
   co_return co_await exchange.end();

@@ -9,16 +9,17 @@
 
 namespace godwit::peers {
 
-/// Returns a read-only Store for the objects of a replica on another node. While `is_silent` is
-/// true, gets and heads fail immediately, because a copy holds its key's lock through all retries.
-[[nodiscard]] std::unique_ptr<Store> make_remote_store(const http::RpcClient& caller,
-                                                       const bool& is_silent);
+/// Returns a read-only Store for the objects of a replica on another node. While `is_unresponsive`
+/// is true, gets and heads fail immediately, because a copy holds its key's lock through all
+/// retries.
+[[nodiscard]] std::unique_ptr<Store> make_remote_store(const http::RpcClient& client,
+                                                       const bool& is_unresponsive);
 
 /// Returns the `head` that `send_object` sent, or an empty string if the response has none.
-[[nodiscard]] std::string object_head(const http::Response& answer);
-/// Responds to a get with the body of `got`, and with `head` in kInfoHeader. `part` is the
+[[nodiscard]] std::string object_head(const http::Response& response);
+/// Responds to a get with the body of `object`, and with `head` in kInfoHeader. `part` is the
 /// requested range. Errors: those of the body and of the connection.
 [[nodiscard]] Task<void> send_object(http::Exchange& exchange, const std::string& head,
-                                     GetResult& got, const GetOptions& part);
+                                     GetResult& object, const GetOptions& part);
 
 }  // namespace godwit::peers

@@ -1,5 +1,7 @@
 #include "peers/wire.h"
 
+#include <fmt/format.h>
+
 namespace godwit {
 
 void Packed<std::optional<Error>>::add(Packer& packer, const std::optional<Error>& error) {
@@ -18,19 +20,19 @@ bool Packed<std::optional<Error>>::read(Unpacker& packed, std::optional<Error>& 
 
 namespace peers {
 
-std::string difference(const Settings& here, const Settings& there) {
-  std::string text;
+std::string describe_difference(const Settings& here, const Settings& there) {
+  std::vector<std::string> differences;
   for (const auto& [name, value] : here) {
     const auto other = there.find(name);
     if (other == there.end() || other->second == value) continue;
-    text += (text.empty() ? "" : "; ") + name;
-    text += " is '" + value + "' here, and '" + other->second + "' there";
+    differences.push_back(
+        fmt::format("{} is '{}' here, and '{}' there", name, value, other->second));
   }
-  return text;
+  return fmt::to_string(fmt::join(differences, "; "));
 }
 
-Result<Known> decode_known(std::string_view text) {
-  if (Unpacker(text).number() == kProtocol) return decode<Known>(text);
+Result<ReplicaReport> decode_report(std::string_view text) {
+  if (Unpacker(text).number() == kProtocol) return decode<ReplicaReport>(text);
   return fail(Error(Code::unsupported, "the node uses a different protocol version")
                   .with_hint("run the same release of godwit on all nodes"));
 }

@@ -18,17 +18,17 @@
 /// value, except that `get` streams an object.
 ///
 ///   who      nothing                            -> NodeInfo::process
-///   self     the caller's last Known            -> Known, once it differs or after a timeout
-///   feed     a position and a row limit         -> Page
-///   key      a key                              -> Offer
+///   self     the caller's last report           -> ReplicaReport, once it differs or times out
+///   feed     a position and a row limit         -> a page of the feed
+///   key      a key                              -> FeedEntry
 ///   state    a key                              -> Vote: `Peer::state_of`
-///   take     the source store and an Offer      -> nothing: `RemoteReplica::take`
+///   take     the source store and a FeedEntry   -> nothing: `RemoteReplica::take`
 ///   last     a replica ID                       -> a counter: `RemoteReplica::last_of`
 ///   read     the reader's ID and a position     -> nothing: `Peer::note_read`
 ///   recheck  a key                              -> nothing: `Peer::recheck`
 ///   list     ListOptions                        -> a page of ListEntry
-///   head     a key                              -> Shown
-///   get      a key and GetOptions               -> the body, with Shown in kInfoHeader
+///   head     a key                              -> RemoteObjectInfo
+///   get      a key and GetOptions               -> the body, with RemoteObjectInfo in kInfoHeader
 ///
 /// A primary-replica group adds the calls of primary::OtherNode. Except for the heartbeat, their
 /// argument is a `Forwarded`:
@@ -58,7 +58,7 @@ namespace godwit::peers {
 /// The protocol version. Nodes with a different version are rejected.
 inline constexpr std::uint64_t kProtocol = 5;
 /// Maximum size of a call's arguments, excluding object data.
-inline constexpr Bytes kLongestArguments = 64 * kKiB;
+inline constexpr Bytes kMaxArgumentsSize = 64 * kKiB;
 /// Maximum number of feed rows per response.
 inline constexpr std::uint64_t kMaxRows = 1000;
 /// The header that carries an object's packed attributes, in base64, when the body is the object.
@@ -68,7 +68,7 @@ inline constexpr const char* kInfoHeader = "X-Godwit-Object";
 using Settings = std::map<std::string, std::string>;
 
 /// Describes how two nodes' settings differ. Returns an empty string if they are equal.
-[[nodiscard]] std::string difference(const Settings& here, const Settings& there);
+[[nodiscard]] std::string describe_difference(const Settings& here, const Settings& there);
 
 /// A node's description of itself.
 struct NodeInfo {
@@ -79,7 +79,7 @@ struct NodeInfo {
 };
 
 /// The state of a replica and its node, as reported to followers by the `self` call.
-struct Known {
+struct ReplicaReport {
   std::uint64_t protocol = kProtocol;
   catalog::ReplicaId id = 0;
   catalog::FeedPosition last = 0;
@@ -92,7 +92,7 @@ struct Known {
   /// The nodes, each named by a store, for which the sender has recently seen two processes.
   std::set<std::string> duplicates = {};
   replica::SelfReport report = {};
-  bool operator==(const Known&) const = default;
+  bool operator==(const ReplicaReport&) const = default;
 };
 
 /// The attributes of an object in a replica's store.
@@ -137,12 +137,13 @@ template <class T>
   return "";
 }
 
-/// The following four functions fail with corrupted if the data cannot be decoded.
+/// Unpacks `text` into `values`. Errors: corrupted.
 template <class... T>
 [[nodiscard]] Result<void> decode_into(std::string_view text, T&... values) {
   if (unpack(text, values...)) return {};
   return fail(Code::corrupted, "cannot decode a message from another node");
 }
+/// Unpacks `text` as one value. Errors: corrupted.
 template <class T>
 [[nodiscard]] Result<T> decode(std::string_view text) {
   if constexpr (std::is_void_v<T>) {
@@ -153,18 +154,18 @@ template <class T>
     return value;
   }
 }
-/// Makes a call and decodes its response. Additional errors: those of the call.
+/// Makes a call and decodes its response. Errors: corrupted; those of the call.
 template <class T>
 [[nodiscard]] Task<T> ask(const Context& context, const http::RpcClient& node, std::string call,
                           std::string arguments) {
-  GODWIT_CO_TRY(const std::string answer, co_await node.ask(context, call, arguments));
-  co_return decode<T>(answer);
+  GODWIT_CO_TRY(const std::string response, co_await node.ask(context, call, arguments));
+  co_return decode<T>(response);
 }
-/// Additional errors: unsupported if the protocol version differs.
-[[nodiscard]] Result<Known> decode_known(std::string_view text);
+/// Decodes a ReplicaReport. Errors: corrupted; unsupported if the protocol version differs.
+[[nodiscard]] Result<ReplicaReport> decode_report(std::string_view text);
 
 BOOST_DESCRIBE_STRUCT(NodeInfo, (), (store, process, settings))
-BOOST_DESCRIBE_STRUCT(Known, (),
+BOOST_DESCRIBE_STRUCT(ReplicaReport, (),
                       (protocol, id, last, is_paused, is_complete, may_vote, uncommitted_writes,
                        clock, node, duplicates, report))
 BOOST_DESCRIBE_STRUCT(Forwarded, (),

@@ -11,11 +11,11 @@ TEST(Wire, unpacks_what_was_packed) {
   const catalog::Version version{.dot = {.replica = 7, .counter = 3}, .time = {5}};
   page.offers.push_back(
       {.key = "k", .record = {.versions = {version}}, .position = 9, .stored = {4, "e"}});
-  const auto told = decode<catalog::Page>(pack(page));
-  ASSERT_TRUE(told) << told.error().to_string();
-  EXPECT_EQ(told->clock, page.clock);
-  EXPECT_EQ(told->offers.at(0).record.versions, page.offers.at(0).record.versions);
-  EXPECT_EQ(told->offers.at(0).stored, page.offers.at(0).stored);
+  const auto decoded = decode<catalog::Page>(pack(page));
+  ASSERT_TRUE(decoded) << decoded.error().to_string();
+  EXPECT_EQ(decoded->clock, page.clock);
+  EXPECT_EQ(decoded->offers.at(0).record.versions, page.offers.at(0).record.versions);
+  EXPECT_EQ(decoded->offers.at(0).stored, page.offers.at(0).stored);
   ObjectInfo info{.key = "k", .size = 5, .etag = "e", .parts = 2};
   info.metadata.user["a"] = "b";
   info.metadata.content_type = "text/plain";
@@ -31,10 +31,10 @@ TEST(Wire, rejects_truncated_trailing_and_out_of_range_data) {
   const WriteResult result{.error = Error(Code::timed_out, "late").with(Outcome::applied),
                            .receipt = {.etag = "e", .targets = {{"nyc3", Ack::excluded}}}};
   std::string text = pack(result);
-  const auto whole = decode<WriteResult>(text);
-  ASSERT_TRUE(whole);
-  EXPECT_EQ(whole->error->outcome(), Outcome::applied);
-  EXPECT_EQ(whole->receipt.targets.at(0).ack, Ack::excluded);
+  const auto complete = decode<WriteResult>(text);
+  ASSERT_TRUE(complete);
+  EXPECT_EQ(complete->error->outcome(), Outcome::applied);
+  EXPECT_EQ(complete->receipt.targets.at(0).ack, Ack::excluded);
   for (std::size_t size = 0; size < text.size(); ++size) {
     EXPECT_FALSE(decode<WriteResult>(text.substr(0, size))) << size;
   }
@@ -44,21 +44,22 @@ TEST(Wire, rejects_truncated_trailing_and_out_of_range_data) {
   EXPECT_FALSE(decode<std::uint32_t>(pack(std::uint64_t{1} << 32U)));
   EXPECT_FALSE(decode<std::vector<ListEntry>>(pack(~std::uint64_t{0})))
       << "a huge count must not allocate memory";
-  EXPECT_EQ(decode_known(pack(Known{.protocol = 3})).error().code(), Code::unsupported);
+  EXPECT_EQ(decode_report(pack(ReplicaReport{.protocol = 3})).error().code(), Code::unsupported);
 }
 
 TEST(Wire, node_settings_are_transmitted_and_compared) {
-  Known known{.id = 7, .last = 9, .is_complete = true, .may_vote = true, .uncommitted_writes = 2};
-  known.node = {.store = "sgp1", .process = "42", .settings = {{"topology", "leaderless"}}};
-  known.duplicates = {"nyc3"};
-  const auto told = decode_known(pack(known));
-  ASSERT_TRUE(told) << told.error().to_string();
-  EXPECT_EQ(*told, known);
+  ReplicaReport report{
+      .id = 7, .last = 9, .is_complete = true, .may_vote = true, .uncommitted_writes = 2};
+  report.node = {.store = "sgp1", .process = "42", .settings = {{"topology", "leaderless"}}};
+  report.duplicates = {"nyc3"};
+  const auto decoded = decode_report(pack(report));
+  ASSERT_TRUE(decoded) << decoded.error().to_string();
+  EXPECT_EQ(*decoded, report);
   const Settings here = {{"topology", "leaderless"}, {"read_quorum", "2"}};
-  EXPECT_EQ(difference(here, here), "");
-  EXPECT_EQ(difference(here, {{"topology", "multi_primary"}}),
+  EXPECT_EQ(describe_difference(here, here), "");
+  EXPECT_EQ(describe_difference(here, {{"topology", "multi_primary"}}),
             "topology is 'leaderless' here, and 'multi_primary' there");
-  EXPECT_EQ(difference(here, {{"topology", "leaderless"}, {"read_quorum", "1"}}),
+  EXPECT_EQ(describe_difference(here, {{"topology", "leaderless"}, {"read_quorum", "1"}}),
             "read_quorum is '2' here, and '1' there");
 }
 

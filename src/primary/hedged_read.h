@@ -3,30 +3,30 @@
 #include <algorithm>
 #include <deque>
 #include <optional>
+#include <tuple>
 #include <utility>
 #include <vector>
 
-#include "group/follower.h"
+#include "group/member.h"
+#include "world/signal.h"
 
-namespace godwit::group {}
 namespace godwit::primary {
-using namespace group;  // TEMPORARY
 
 /// Counts the reads that were also sent to another store because the first was slow.
-struct Hedges {
-  std::uint64_t begun = 0;
+struct HedgeCounts {
+  std::uint64_t started = 0;
   std::uint64_t won = 0;  ///< reads to which the later store responded first
 };
 
-/// Returns true if `got` is a result that another store would return too.
+/// Returns true if another store would return the same `result`.
 template <class T>
-[[nodiscard]] bool is_final(const Result<T>& got) {
-  return got || got.error().code() == Code::not_found ||
-         got.error().code() == Code::invalid_argument;
+[[nodiscard]] bool is_final(const Result<T>& result) {
+  return result || result.error().code() == Code::not_found ||
+         result.error().code() == Code::invalid_argument;
 }
 
 /// A read that may query several stores. Starts a request to the next store when a store fails or
-/// has not responded within `patience`. The first final result wins, and the other requests are
+/// has not responded within `delay`. The first final result wins, and the other requests are
 /// cancelled. `Read` has the signature Task<T>(const Context&, Member&).
 ///
 /// Source: Dean, Barroso: "The Tail at Scale", CACM 2013. Thread safety: engine executor only.
@@ -34,52 +34,53 @@ template <class T, class Read>
 class HedgedRead {
  public:
   /// All arguments must outlive this object.
-  HedgedRead(const Context& context, const std::vector<Member*>& order, const Read& read)
+  HedgedRead(const Context& context, const std::vector<group::Member*>& order, const Read& read)
       : context_(context), order_(order), read_(read), tasks_(context.world().executor()) {}
 
   /// Performs the read; call only once. If every store fails, returns the error that arrived last.
-  [[nodiscard]] Task<T> run(Duration patience, Hedges& hedges) {
+  [[nodiscard]] Task<T> run(Duration delay, HedgeCounts& hedges) {
     World& world = context_.world();
     std::size_t first_hedge = order_.size();
     while (!winner_ && requests_.size() < order_.size()) {
       if (tasks_.running() > 0 && requests_.size() < first_hedge) first_hedge = requests_.size();
-      heard_ = CancelSource(context_.cancel());
+      responded_ = CancelSource(context_.cancel());
       requests_.emplace_back(context_.cancel());
-      tasks_.spawn(ask(requests_.size() - 1));
+      tasks_.spawn(request(requests_.size() - 1));
       if (requests_.size() == order_.size()) break;
-      (void)co_await world.sleep_until(world.mono_now() + patience, heard_.token());
+      std::ignore = co_await world.sleep_until(world.mono_now() + delay, responded_.token());
     }
     co_await tasks_.join();
-    hedges.begun += first_hedge < order_.size() ? 1 : 0;
+    hedges.started += first_hedge < order_.size() ? 1 : 0;
     hedges.won += winner_.value_or(0) >= first_hedge ? 1 : 0;
-    co_return *std::move(got_);
+    co_return *std::move(result_);
   }
 
  private:
-  [[nodiscard]] asio::awaitable<void> ask(std::size_t rank) {
+  /// Reads from `order_[rank]`, and cancels the other requests if the result is final.
+  [[nodiscard]] asio::awaitable<void> request(std::size_t rank) {
     const Context own = context_.with_cancel(requests_[rank].token());
-    const MonoTime begun = own.world().mono_now();
-    Result<T> got = co_await read_(own, *order_[rank]);
+    const MonoTime start = own.world().mono_now();
+    Result<T> result = co_await read_(own, *order_[rank]);
     // For a cancelled request, the elapsed time is a lower bound of the store's latency.
-    MovingAverage& usual = order_[rank]->read_time;
-    const Duration taken = own.world().mono_now() - begun;
-    if (!winner_ || taken > usual.value) usual.add(taken);
+    MovingAverage& average = order_[rank]->read_time;
+    const Duration elapsed = own.world().mono_now() - start;
+    if (!winner_ || elapsed > average.value) average.add(elapsed);
     if (winner_) co_return;
-    if (is_final(got)) winner_ = rank;
-    got_.emplace(std::move(got));
+    if (is_final(result)) winner_ = rank;
+    result_.emplace(std::move(result));
     for (std::size_t other = 0; winner_ && other < requests_.size(); ++other) {
       if (other != rank) requests_[other].cancel();
     }
-    heard_.cancel();
+    responded_.cancel();
   }
 
   const Context& context_;
-  const std::vector<Member*>& order_;
+  const std::vector<group::Member*>& order_;
   const Read& read_;
   std::deque<CancelSource> requests_;
-  CancelSource heard_;  ///< cancelled when any request finishes; reset for each new request
+  CancelSource responded_;  ///< cancelled when any request finishes; reset for each new request
   std::optional<std::size_t> winner_;
-  std::optional<Result<T>> got_;
+  std::optional<Result<T>> result_;
   TaskGroup tasks_;
 };
 

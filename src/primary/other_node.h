@@ -7,9 +7,7 @@
 #include "group/group_interface.h"
 #include "replica/peer.h"
 
-namespace godwit::group {}
 namespace godwit::primary {
-using namespace group;  // TEMPORARY
 
 /// The message that the nodes of a primary-replica group exchange several times per second.
 struct Heartbeat {
@@ -37,7 +35,9 @@ class OtherNode {
  public:
   virtual ~OtherNode() = default;
 
+  /// Returns the replica that the node serves.
   [[nodiscard]] virtual replica::RemoteReplica& replica() = 0;
+  /// Sends this node's heartbeat and returns the response.
   [[nodiscard]] virtual Task<Heartbeat> exchange(const Context& context, const Heartbeat& own) = 0;
   /// Returns true if the last exchange was refused: the machine is up, but no process is listening.
   [[nodiscard]] virtual bool refuses_connections() const = 0;
@@ -46,10 +46,10 @@ class OtherNode {
   // `state` first, so it forwards a call again only to a newer primary, and calls cannot loop.
 
   [[nodiscard]] virtual Task<Receipt> write(const Context& context, const GroupState& state,
-                                            const ClientWrite& write) = 0;
-  [[nodiscard]] virtual Task<ReadResult> get(const Context& context, const GroupState& state,
-                                             const std::string& key,
-                                             const ReadOptions& options) = 0;
+                                            const group::ClientWrite& write) = 0;
+  [[nodiscard]] virtual Task<group::ReadResult> get(const Context& context, const GroupState& state,
+                                                    const std::string& key,
+                                                    const ReadOptions& options) = 0;
   [[nodiscard]] virtual Task<Head> head(const Context& context, const GroupState& state,
                                         const std::string& key, const ReadOptions& options) = 0;
   [[nodiscard]] virtual Task<NewestRecord> newest(const Context& context, const GroupState& state,

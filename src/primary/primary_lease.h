@@ -1,19 +1,130 @@
 #pragma once
 
+#include <functional>
+#include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
+#include "group/failure_detector.h"
 #include "group/group.h"
 #include "primary/other_node.h"
 #include "primary/primary_role.h"
 
-namespace godwit::group {}
 namespace godwit::primary {
-using namespace group;  // TEMPORARY
 
-/// Decides, in a group with one node per store, whether the primary's node may serve and when the
-/// other nodes may replace it. The two rules are mutually exclusive:
+using group::Member;
+using group::ReplicaSet;
+using StoreNames = std::set<std::string>;
+
+/// Where the primary is served. Exactly one field is set.
+struct PrimaryLocation {
+  Member* local = nullptr;
+  OtherNode* remote = nullptr;
+
+  [[nodiscard]] replica::Peer& peer() const {
+    if (local != nullptr) return *local->replica;
+    return remote->replica();
+  }
+};
+
+/// This node's view of the node that serves a store. The defaults describe this node itself.
+struct NodeView {
+  OtherNode* remote = nullptr;
+  bool is_reachable = true;  ///< has responded within the last lease period, and is not dead
+  bool knows_epoch = true;   ///< reported the current epoch in response to the last heartbeat
+  bool can_use_coordinator = true;
+  bool is_stopping = false;
+};
+
+/// Decides which node may serve the primary, when the primary is lost, and when it may be replaced.
+/// The factories below describe the two protocols. Their `node` must outlive the lease.
+/// Thread safety: engine executor only.
+class PrimaryLease {
+ public:
+  virtual ~PrimaryLease() = default;
+
+  /// Keeps this node's right to serve, until `context` ends.
+  [[nodiscard]] virtual asio::awaitable<void> run(Context context) = 0;
+
+  // Who serves.
+
+  [[nodiscard]] virtual PrimaryLocation locate_primary() const = 0;
+  [[nodiscard]] virtual NodeView node_of(const std::string& store) const = 0;
+  /// Updates `node_of(store)` now, without waiting for the next heartbeat.
+  [[nodiscard]] virtual asio::awaitable<void> refresh(const Context& context,
+                                                      const std::string& store) = 0;
+  /// Handles a heartbeat from another node and returns the response.
+  [[nodiscard]] virtual Heartbeat receive(const Heartbeat& heartbeat) = 0;
+  /// Checks that the primary's node accepts calls, as far as this node knows. Errors: unavailable.
+  [[nodiscard]] virtual Result<void> check_serving() const = 0;
+  /// Returns true if the primary is local and may be read without waiting for a role change.
+  [[nodiscard]] virtual bool may_read_primary() const = 0;
+  /// Returns the error of the last etcd operation, or nullopt if it succeeded or there is no etcd.
+  [[nodiscard]] virtual std::optional<Error> etcd_error() const = 0;
+
+  // Failure detection.
+
+  /// Returns whether the primary works, or nullopt if it is too early to tell. Call after each tick
+  /// of the failure detector.
+  [[nodiscard]] virtual std::optional<Result<void>> assess_primary() = 0;
+  /// Returns the health to report for the primary until `assess_primary` has given a result.
+  [[nodiscard]] virtual Health provisional_health() const = 0;
+  [[nodiscard]] virtual bool is_primary_lost() const = 0;
+
+  // Changing the primary.
+
+  /// Checks that the group is able to fail over without an operator. Errors: precondition_failed.
+  [[nodiscard]] virtual Result<void> check_automatic_failover() const = 0;
+  /// Returns the targets whose store or node does not respond. May omit irrelevant targets.
+  [[nodiscard]] virtual asio::awaitable<StoreNames> unreachable_targets(
+      const Context& context, const MoveOptions& options) = 0;
+  /// Checks that an automatic failover cannot hide writes that only the `unreachable` targets have
+  /// acknowledged. Errors: unavailable.
+  [[nodiscard]] virtual Result<void> check_quorum(const StoreNames& unreachable) const = 0;
+  /// Returns when a failover that starts to query the targets' catalogs now must stop querying.
+  [[nodiscard]] virtual MonoTime query_deadline() const = 0;
+  /// Makes `to` the primary. Errors: coordinator errors; precondition_failed if a remote primary is
+  /// alive, with Retry::later while its lease may be about to expire.
+  [[nodiscard]] virtual Task<void> promote(const Context& context, const std::string& to,
+                                           const MoveOptions& options) = 0;
+  /// Checks that targets can be added and removed while the group runs. Errors: unsupported.
+  [[nodiscard]] virtual Result<void> check_targets_may_change() const = 0;
+  /// Prepares a planned shutdown. Calls `switch_over` if another node should take over the primary.
+  [[nodiscard]] virtual asio::awaitable<void> leave(
+      const Context& context, std::function<asio::awaitable<void>()> switch_over) = 0;
+};
+
+/// The stores and the state of this node, which the lease and the other parts share.
+struct LocalNode {
+  World& world;
+  group::Group& group;
+  PrimaryRole& role;
+  /// Checks the primary's store if it is local, and otherwise this node's own store.
+  group::FailureDetector& detector;
+  const FailoverConfig& failover;
+
+  /// Pings the local targets, or just the target `only`, and returns those that do not respond.
+  [[nodiscard]] asio::awaitable<StoreNames> ping_targets(const Context& context,
+                                                         std::string only = {}) const;
+  /// Returns whether the local `primary` works, or nullopt before the detector's first check.
+  [[nodiscard]] std::optional<Result<void>> assess(const Member& primary) const;
+};
+
+/// The rest of a group with one node per store. The referenced objects must outlive the lease.
+struct Cluster {
+  std::vector<OtherNode*> nodes;
+  Coordinator& coordinator;
+  bool has_etcd = false;  ///< false: `coordinator` is local to this node
+};
+
+/// Creates the lease for a node that serves all stores. The node may always serve, because no other
+/// node can be promoted. It pings every store, so that a second process can detect that the stores
+/// are in use (group::is_served).
+[[nodiscard]] std::unique_ptr<PrimaryLease> make_single_node_lease(const LocalNode& node);
+
+/// Creates the lease for a group with one node per store. Its two rules are mutually exclusive:
 ///
 /// 1. The primary serves while it holds a lease, or while every other node has acknowledged one of
 ///    its heartbeats within the last lease period. It therefore survives an etcd outage.
@@ -34,92 +145,8 @@ using namespace group;  // TEMPORARY
 /// stopped or frozen still contacts the other nodes before it serves again.
 ///
 /// Source: Gray, Cheriton: "Leases", SOSP 1989. The second half of rule 1 is Patroni's failsafe
-/// mode. Thread safety: engine executor only.
-class PrimaryLease {
- public:
-  struct Options {
-    std::vector<OtherNode*> others;  ///< must outlive this object
-    std::chrono::seconds ttl{};
-    Duration timeout{};  ///< per heartbeat
-  };
-  /// REQUIRES: `stores` has exactly one local member. All references outlive this object.
-  PrimaryLease(World& world, Coordinator& coordinator, PrimaryRole& role, const Group& stores,
-               const Options& options);
-
-  /// Sends heartbeats, and renews the lease while this node is the primary, until `context` ends.
-  [[nodiscard]] asio::awaitable<void> run(Context context);
-  /// Handles a heartbeat from another node and returns the response.
-  [[nodiscard]] Heartbeat receive(const Heartbeat& heartbeat);
-  /// Exchange heartbeats now, with the node of `store` or with all nodes that are not fenced.
-  [[nodiscard]] asio::awaitable<void> exchange(const Context& context, const std::string& store);
-  [[nodiscard]] asio::awaitable<void> exchange_all(const Context& context);
-  void set_store_reachable(bool answers) { store_is_reachable_ = answers; }
-  void set_stopping() { is_stopping_ = true; }
-
-  /// This node's view of another node.
-  struct Neighbour {
-    OtherNode* node = nullptr;
-    Heartbeat heard = {};  ///< the last heartbeat response
-    /// The error of the last exchange, if it failed.
-    std::optional<Error> failure = Error(Code::unavailable, "the node has not responded yet");
-    MonoTime answers_until{};  ///< the node counts as reachable until this time
-    MonoTime follows_until{};  ///< end of its promise not to fail over, in the epoch of `heard`
-    int refusals = 0;          ///< consecutive refused connections
-  };
-  /// Returns the node that serves `store`, or null for this node's store.
-  [[nodiscard]] const Neighbour* find(const std::string& store) const;
-  /// Returns the error of the last coordinator operation, or nullopt if it succeeded.
-  [[nodiscard]] const std::optional<Error>& trouble() const { return trouble_; }
-
-  /// Returns true if this node is the primary and may serve under rule 1.
-  [[nodiscard]] bool may_serve() const;
-  /// Stops serving until a new lease is acquired. Call before handing over the primary role,
-  /// because the change may take effect even if its response is lost.
-  void step_down() { replaced_ = role_.state(); }
-
-  /// Returns true if the remote primary is evidently dead or has been silent for one lease period.
-  [[nodiscard]] bool is_primary_lost() const;
-  /// Promotes `to` in place of the remote primary, under rule 2. A manual failover (`automatic` is
-  /// false) revokes the lease instead of waiting for it.
-  /// Errors: coordinator errors; precondition_failed if the primary is alive, with Retry::later
-  /// while its lease may be about to expire.
-  [[nodiscard]] Task<void> replace_primary(const Context& context, const std::string& to,
-                                           const MoveOptions& options);
-
- private:
-  [[nodiscard]] asio::awaitable<void> send_heartbeats(Context context, Neighbour& other);
-  [[nodiscard]] asio::awaitable<void> exchange(Context context, Neighbour& other);
-  [[nodiscard]] Heartbeat own_heartbeat() const;
-  [[nodiscard]] Task<void> keep(const Context& context);
-  [[nodiscard]] Task<void> acquire(const Context& context);
-  [[nodiscard]] bool is_primary() const { return role_.epoch() > 0 && role_.primary() == own_; }
-  [[nodiscard]] bool has_lease() const {
-    return lease_ != 0 && lease_ == role_.state().lease && !is_replaced();
-  }
-  [[nodiscard]] bool is_replaced() const;
-  [[nodiscard]] Duration silence() const;
-  [[nodiscard]] bool finds_primary_dead() const;
-  [[nodiscard]] bool is_primary_dead() const;
-  [[nodiscard]] MonoTime end_of_lease(MonoTime asked) const {
-    return asked + Duration(ttl_) * 9 / 10;
-  }
-
-  World& world_;
-  Coordinator& coordinator_;
-  PrimaryRole& role_;
-  const Group& stores_;
-  const std::string own_;  ///< the name of this node's store
-  const std::chrono::seconds ttl_;
-  const Duration timeout_;
-  std::vector<Neighbour> others_;
-  LeaseId lease_ = 0;
-  MonoTime lease_until_{};
-  MonoTime primary_heard_{};  ///< when the primary's last heartbeat arrived
-  /// The state whose primary this node has tried to replace or has given up.
-  std::optional<GroupState> replaced_;
-  std::optional<Error> trouble_;
-  bool store_is_reachable_ = false;
-  bool is_stopping_ = false;
-};
+/// mode. REQUIRES: the node has exactly one store.
+[[nodiscard]] std::unique_ptr<PrimaryLease> make_multi_node_lease(const LocalNode& node,
+                                                                  const Cluster& cluster);
 
 }  // namespace godwit::primary

@@ -1,21 +1,13 @@
 #pragma once
 
 #include <memory>
-#include <set>
 #include <string>
 #include <vector>
 
-#include "group/failure_detector.h"
-#include "group/group.h"
-#include "group/ping.h"
-#include "primary/hedged_read.h"
-#include "primary/primary_lease.h"
-#include "primary/primary_role.h"
-#include "primary/takeover.h"
+#include "primary/read_router.h"
+#include "primary/write_router.h"
 
-namespace godwit::group {}
 namespace godwit::primary {
-using namespace group;  // TEMPORARY
 
 struct PrimaryReplicaOptions {
   std::string first;  ///< the initial primary of a new group
@@ -27,7 +19,8 @@ struct PrimaryReplicaOptions {
 };
 
 /// The primary-replica topology: one store accepts writes and the others follow it. Built on a
-/// Group, in which every store could accept writes; this class routes all clients to one.
+/// Group, in which every store could accept writes; this class routes all clients to one. It is a
+/// facade over the parts that README.md lists.
 ///
 /// Any target can therefore be promoted at any time. Writes that only the former primary holds stay
 /// there. When it returns as a target, those writes are resolved like concurrent multi-primary
@@ -36,13 +29,13 @@ struct PrimaryReplicaOptions {
 ///
 /// Either one node serves all stores, or each store has its own node. Any node accepts any call,
 /// and forwards the call to the primary's node if it cannot serve it.
-class PrimaryReplica final : public GroupInterface {
+class PrimaryReplica final : public group::GroupInterface {
  public:
-  /// `coordinator` must outlive the group. Fails if a local coordinator does, but not if etcd does.
-  [[nodiscard]] static Task<std::unique_ptr<PrimaryReplica>> open(const Context& context,
-                                                                  Coordinator& coordinator,
-                                                                  PrimaryReplicaOptions options,
-                                                                  std::unique_ptr<Group> stores);
+  /// Starts the primary role on top of `stores`. `coordinator` must outlive the group.
+  /// Errors: those of a local coordinator. An unreachable etcd is not an error.
+  [[nodiscard]] static Task<std::unique_ptr<PrimaryReplica>> open(
+      const Context& context, Coordinator& coordinator, PrimaryReplicaOptions options,
+      std::unique_ptr<group::Group> stores);
   PrimaryReplica(PrimaryReplica&&) = delete;
 
   [[nodiscard]] Task<Receipt> put(const Context& context, const std::string& key,
@@ -50,123 +43,81 @@ class PrimaryReplica final : public GroupInterface {
                                   const WriteOptions& options) override;
   [[nodiscard]] Task<Receipt> remove(const Context& context, const std::string& key,
                                      const WriteOptions& options) override;
-  [[nodiscard]] Task<ReadResult> get(const Context& context, const std::string& key,
-                                     const ReadOptions& options) override;
+  [[nodiscard]] Task<group::ReadResult> get(const Context& context, const std::string& key,
+                                            const ReadOptions& options) override {
+    return reads_.get(context, key, options);
+  }
   [[nodiscard]] Task<Head> head(const Context& context, const std::string& key,
-                                const ReadOptions& options) override;
+                                const ReadOptions& options) override {
+    return reads_.head(context, key, options);
+  }
   [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& range,
-                                              const ReadOptions& options) override;
-  [[nodiscard]] Task<UploadStore> uploads(const Context& context,
-                                          const std::string& store) override;
+                                              const ReadOptions& options) override {
+    return reads_.list(range, options);
+  }
+  [[nodiscard]] Task<group::UploadStore> uploads(const Context& context,
+                                                 const std::string& store) override {
+    return writes_.uploads(context, store);
+  }
   [[nodiscard]] GroupStatus status() const override;
   [[nodiscard]] ReplicationMetrics metrics() const override;
-  [[nodiscard]] Events& events() override { return stores_->events(); }
+  [[nodiscard]] Events& events() override { return group_->events(); }
   [[nodiscard]] asio::awaitable<std::vector<StoreProbe>> probe(const Context& context) override;
   [[nodiscard]] Task<void> close() override;
 
   /// See ReplicatedStore::move_primary.
-  [[nodiscard]] Task<MoveReport> move_primary(const Context& context, const MoveOptions& options);
+  [[nodiscard]] Task<MoveReport> move_primary(const Context& context, const MoveOptions& options) {
+    return mover_.move(context, options);
+  }
+  /// Pauses or resumes automatic failover on all nodes. Errors: coordinator errors.
   [[nodiscard]] Task<void> pause_failover(const Context& context, bool is_paused);
   /// See ReplicatedStore::add_target and `remove_target`.
-  [[nodiscard]] Task<void> add_target(const Context& context, ReplicaStore store,
-                                      const TargetRole& role);
+  [[nodiscard]] Task<void> add_target(const Context& context, group::ReplicaStore store,
+                                      const group::TargetRole& role);
   [[nodiscard]] Task<void> remove_target(const std::string& target);
   /// Prepares a planned shutdown: if this node is the primary, switches over to another node. Emits
   /// an event if no switchover succeeds before `context` ends.
   [[nodiscard]] asio::awaitable<void> hand_over(const Context& context);
 
   /// Returns the underlying stores, for operations that do not depend on the primary.
-  [[nodiscard]] Group& stores() { return *stores_; }
+  [[nodiscard]] group::Group& stores() { return *group_; }
   [[nodiscard]] const std::string& primary() const { return role_.primary(); }
 
   // Calls from other nodes (other_node.h).
 
   [[nodiscard]] Heartbeat receive(const Heartbeat& heartbeat) { return lease_->receive(heartbeat); }
+  /// Adopts the sender's state before a forwarded call. See PrimaryRole::learn.
   [[nodiscard]] Result<void> learn(const GroupState& state) { return role_.learn(state); }
-  /// Writes to the primary. If the primary fails during the call, retries at the next primary.
-  [[nodiscard]] Task<Receipt> write(const Context& context, ClientWrite& write);
+  /// Executes a write that another node has forwarded. No local client uses this call.
+  [[nodiscard]] Task<Receipt> write_forwarded(const Context& context, group::ClientWrite& write) {
+    return writes_.write(context, write);
+  }
   /// Returns the primary's record of `key` from its catalog, without contacting a store.
-  [[nodiscard]] Task<NewestRecord> newest(const Context& context, const std::string& key);
-  /// Fails with unavailable if `store` is fenced, so that its writes are not acknowledged.
+  [[nodiscard]] Task<NewestRecord> newest(const Context& context, const std::string& key) {
+    return reads_.newest(context, key);
+  }
+  /// Checks that a write pushed by `store` may be acknowledged. Errors: unavailable if it is
+  /// fenced.
   [[nodiscard]] Result<void> check_writer(const std::string& store) const;
 
  private:
-  class Pages;
-  /// The location of the primary: a local member or another node. Exactly one field is set.
-  struct Primary {
-    Member* here = nullptr;
-    OtherNode* there = nullptr;
-  };
-
   PrimaryReplica(World& world, Coordinator& coordinator, PrimaryReplicaOptions options,
-                 std::unique_ptr<Group> stores);
+                 std::unique_ptr<group::Group> stores);
+  [[nodiscard]] asio::awaitable<void> switch_over_to_stop(const Context& context);
+  [[nodiscard]] Result<void> check_targets_may_change() const;
 
-  // primary_replica.cc
-  [[nodiscard]] Primary locate() const;
-  [[nodiscard]] replica::Peer& primary_peer() const;
-  [[nodiscard]] Result<void> check_serving() const;
-  [[nodiscard]] Task<Primary> until_serving(const Context& context);
-  [[nodiscard]] Task<Receipt> write_at(const Context& context, Primary primary, ClientWrite& write);
-  [[nodiscard]] Task<Receipt> write_here(const Context& context, Member& primary,
-                                         ClientWrite& write);
-  [[nodiscard]] asio::awaitable<bool> is_worth_retrying(const Context& context, const Error& error,
-                                                        std::uint32_t epoch);
-
-  // primary_reads.cc
-  template <class T, class Here, class There>
-  [[nodiscard]] Task<T> at_primary(const Context& context, const Here& here, const There& there);
-  template <class T, class Here, class There>
-  [[nodiscard]] Task<T> at_leaseholder(const Context& context, const Here& here,
-                                       const There& there);
-  template <class T, class From, class There>
-  [[nodiscard]] Task<T> read(const Context& context, const std::string& key,
-                             const ReadOptions& options, const From& from, const There& there);
-  [[nodiscard]] Result<std::vector<Member*>> named(const std::string& store) const;
-  [[nodiscard]] std::vector<Member*> in_order(const ReadOptions& options);
-  [[nodiscard]] bool may_be_read(const Member& target) const;
-
-  // primary_moves.cc
-  [[nodiscard]] Result<void> check_may_change() const;
-  [[nodiscard]] asio::awaitable<std::set<std::string>> unreachable_targets(const Context& context);
-  [[nodiscard]] std::string why_not(const replica::Peer& target,
-                                    const std::set<std::string>& silent) const;
-  [[nodiscard]] Result<replica::Peer*> candidate(const std::string& wanted,
-                                                 const std::set<std::string>& silent) const;
-  [[nodiscard]] Result<void> check_enough_reachable(const std::set<std::string>& silent) const;
-  [[nodiscard]] Task<MoveReport> move_from_here(const Context& context, const MoveOptions& options);
-  [[nodiscard]] Task<void> drain_to(const Context& context, const MoveOptions& options,
-                                    const replica::Peer& to);
-  [[nodiscard]] Task<void> find_at_risk(const Context& context, replica::Peer& to,
-                                        const std::set<std::string>& silent,
-                                        MoveReport& report) const;
-
-  // primary_watch.cc
-  [[nodiscard]] asio::awaitable<void> watch(Context context);
-  [[nodiscard]] asio::awaitable<void> ping_targets(Context context);
-  void note_move(const std::string& story);
-  void note_health();
-  void note_etcd();
-  [[nodiscard]] Result<void> may_fail_over() const;
-  [[nodiscard]] asio::awaitable<void> replace_lost(const Context& context);
-
-  World& world_;
-  PrimaryReplicaOptions options_;
-  std::unique_ptr<Group> stores_;
+  const PrimaryReplicaOptions options_;
+  const std::unique_ptr<group::Group> group_;
   PrimaryRole role_;
-  std::unique_ptr<PrimaryLease> lease_;  ///< null if this node serves all stores
+  group::FailureDetector detector_;
+  const LocalNode node_;
+  const std::unique_ptr<PrimaryLease> lease_;
   Takeover takeover_;
-  FailureDetector check_;  ///< checks the primary; with several nodes, this node's store
-  GroupState watched_;     ///< the next four fields describe `watched_.primary`
-  HealthTracker health_;
-  bool is_lost_ = false;
-  std::optional<FailoverHold> hold_;  ///< why a failed primary is not being replaced
-  std::optional<Refusal> refusal_;    ///< set if the last put was rejected
-  std::uint64_t failovers_ = 0;
-  Hedges hedges_;
-  std::size_t turn_ = 0;     ///< round-robin counter for reads
-  std::size_t uploads_ = 0;  ///< local writes whose bodies are still streaming in
-  bool is_moving_ = false;
-  HealthTracker etcd_health_;
+  PrimaryMonitor monitor_;
+  PrimaryMover mover_;
+  PrimaryLocator locator_;
+  WriteRouter writes_;
+  ReadRouter reads_;
   CancelSource stopped_;
   TaskGroup tasks_;
 };

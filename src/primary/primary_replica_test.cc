@@ -3,6 +3,8 @@
 namespace godwit::primary {
 namespace {
 
+using namespace group;  // the fixture
+
 TEST_F(PrimaryReplicaTest, the_primary_accepts_writes_and_replicates_to_the_targets) {
   open();
   const auto receipt = put("k", "1");

@@ -1,5 +1,7 @@
 #include "primary/primary_role.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <chrono>
 #include <tuple>
@@ -7,7 +9,7 @@
 namespace godwit::primary {
 namespace {
 
-void count(FailoverCount& failovers, WallTime now) {
+void count_failover(FailoverCount& failovers, WallTime now) {
   const auto today = WallTime(std::chrono::floor<std::chrono::days>(now.time_since_epoch()));
   if (failovers.day != today) failovers = {.day = today};
   failovers.last = now;
@@ -26,50 +28,51 @@ PrimaryRole::PrimaryRole(World& world, Coordinator& coordinator, Options options
     : world_(world),
       coordinator_(coordinator),
       options_(std::move(options)),
-      state_{.primary = options_.first},
+      state_{.primary = options_.initial_primary},
       since_(world.mono_now()) {}
 
-Result<void> PrimaryRole::learn(const GroupState& heard) {
-  if (heard.epoch == 0 || rank_of(heard) <= rank_of(state_)) return {};
-  if (!options_.stores.contains(heard.primary)) {
+Result<void> PrimaryRole::learn(const GroupState& state) {
+  if (state.epoch == 0 || rank_of(state) <= rank_of(state_)) return {};
+  if (!options_.stores.contains(state.primary)) {
     return fail(
-        Error(Code::not_found, "the primary '" + heard.primary + "' is not in the config")
+        Error(Code::not_found, fmt::format("the primary '{}' is not in the config", state.primary))
             .with_hint("add the store to the config; switch over before you remove a primary"));
   }
-  const GroupState before = std::exchange(state_, heard);
+  const GroupState before = std::exchange(state_, state);
   // Two nodes without etcd promoted different stores. Start a new epoch for the winner.
   if (state_.epoch == before.epoch && state_.primary != before.primary) ++state_.epoch;
   if (state_.epoch != before.epoch || state_.lease != before.lease) since_ = world_.mono_now();
   if (options_.on_change) options_.on_change(state_);
-  if (state_.fenced.contains(before.primary)) give_up();
-  wake();
+  if (state_.fenced.contains(before.primary)) abandon_primary();
+  changed_.notify_all();
+  availability_.notify_all();
   return {};
 }
 
 Task<void> PrimaryRole::sync(const Context& context) {
-  const Edit begin = [](GroupState& state) -> Result<void> {
+  const Edit start_first_epoch = [](GroupState& state) -> Result<void> {
     state.epoch = std::max(state.epoch, 1U);
     return {};
   };
-  co_return co_await change(context, begin);
+  co_return co_await change(context, start_first_epoch);
 }
 
 Task<void> PrimaryRole::change(const Context& context, const Edit& edit) {
   constexpr int kMaxAttempts = 5;
-  for (int tries = 1;; ++tries) {
-    GODWIT_CO_TRY(const GroupSnapshot there, co_await coordinator_.read(context, options_.group));
-    GODWIT_CO_CHECK(learn(there.state));
-    GroupSnapshot next{.state = state_, .revision = there.revision};
+  for (int attempt = 1;; ++attempt) {
+    GODWIT_CO_TRY(const GroupSnapshot stored, co_await coordinator_.read(context, options_.group));
+    GODWIT_CO_CHECK(learn(stored.state));
+    GroupSnapshot next{.state = state_, .revision = stored.revision};
     GODWIT_CO_CHECK(edit(next.state));
-    if (next.state == there.state) co_return Result<void>();
+    if (next.state == stored.state) co_return Result<void>();
     if (next.state != state_) ++next.state.changes;
     auto swapped = co_await coordinator_.compare_and_swap(context, options_.group, next);
     if (swapped) co_return learn(next.state);
     // If the response was lost, the next read shows whether the change was applied.
     const Error& error = swapped.error();
-    const bool is_open =
+    const bool is_retryable =
         error.code() == Code::precondition_failed || error.outcome() == Outcome::unknown;
-    if (!is_open || tries == kMaxAttempts) co_return std::unexpected(error);
+    if (!is_retryable || attempt == kMaxAttempts) co_return std::unexpected(error);
   }
 }
 
@@ -78,11 +81,10 @@ Task<void> PrimaryRole::move(const Context& context, GroupState from, const std:
   const Edit move = [&](GroupState& state) -> Result<void> {
     if (state.epoch == from.epoch + 1 && state.primary == to) return {};
     if (state.epoch != from.epoch || state.lease != from.lease) {
-      return fail(Code::precondition_failed,
-                  "'" + state.primary + "' has become primary in the meantime");
+      return already_promoted(state.primary);
     }
     if (kind == MoveKind::failover) {
-      count(state.failovers, world_.wall_now());
+      count_failover(state.failovers, world_.wall_now());
       state.fenced = {state.primary};
     }
     state.fenced.erase(to);
@@ -94,22 +96,42 @@ Task<void> PrimaryRole::move(const Context& context, GroupState from, const std:
   co_return co_await change(context, move);
 }
 
-Task<void> PrimaryRole::until_changed(const Context& context, Duration longest) const {
-  const CancelScope either(context, news_.token());
-  const MonoTime until = std::min(context.deadline(), world_.mono_now() + longest);
-  (void)co_await world_.sleep_until(until, either.context().cancel());
-  co_return context.check();
+asio::awaitable<void> PrimaryRole::sleep(const Context& context, Duration interval) {
+  // The caller's loop tests `context`.
+  std::ignore = co_await changed_.wait(context, world_.mono_now() + interval);
+}
+
+void PrimaryRole::end_reconfiguration() {
+  is_reconfiguring_ = false;
+  if (std::exchange(blocks_writes_, false)) changed_.notify_all();
+  availability_.notify_all();
+}
+
+PrimaryRole::WriteInFlight::WriteInFlight(PrimaryRole& role, const group::ClientWrite& write)
+    : role_(role), is_large_(write.is_large()) {
+  ++role_.writes_;
+  if (is_large_) ++role_.large_writes_;
+}
+
+PrimaryRole::WriteInFlight::~WriteInFlight() {
+  --role_.writes_;
+  if (is_large_) --role_.large_writes_;
+  if (role_.is_reconfiguring_) role_.availability_.notify_all();
+}
+
+Task<void> PrimaryRole::drain_large_writes(const Context& context) {
+  return availability_.wait_until(context, [this] { return large_writes_ == 0; });
 }
 
 Task<void> PrimaryRole::block_writes(const Context& context) {
-  is_held_ = true;
-  while (writes_ > 0) GODWIT_CO_CHECK(co_await until_changed(context, std::chrono::seconds(1)));
-  co_return Result<void>();
+  blocks_writes_ = true;
+  availability_.notify_all();
+  return availability_.wait_until(context, [this] { return writes_ == 0; });
 }
 
-void PrimaryRole::release_writes() {
-  is_held_ = false;
-  wake();
+std::unexpected<Error> already_promoted(const std::string& winner) {
+  return fail(Code::precondition_failed,
+              fmt::format("'{}' has become primary in the meantime", winner));
 }
 
 }  // namespace godwit::primary

@@ -1,18 +1,15 @@
 #pragma once
 
 #include <functional>
-#include <optional>
 #include <set>
 #include <string>
 #include <utility>
 
 #include "coordination/coordinator.h"
-#include "godwit/types.h"
-#include "world/context.h"
+#include "group/group_interface.h"
+#include "world/condition.h"
 
-namespace godwit::group {}
 namespace godwit::primary {
-using namespace group;  // TEMPORARY
 
 /// Tracks which store of a group is the primary, and blocks writes while the role changes.
 ///
@@ -24,8 +21,8 @@ class PrimaryRole {
  public:
   struct Options {
     std::string group;
-    std::string first;  ///< the initial primary of a new group
-    std::set<std::string> stores = {};
+    std::string initial_primary;        ///< the primary of a new group
+    std::set<std::string> stores = {};  ///< the stores that may become the primary
     std::function<void(const GroupState&)> on_change = {};  ///< runs before waiters are woken
   };
   /// The epoch is 0 until `sync` or `learn`. `coordinator` must outlive this object.
@@ -41,45 +38,55 @@ class PrimaryRole {
   /// Adds a store that may become the primary.
   void add_store(const std::string& store) { options_.stores.insert(store); }
 
-  /// Adopts `heard` if it is newer. Errors: not_found if its primary is not in this node's config.
-  Result<void> learn(const GroupState& heard);
+  /// Adopts `state` if it is newer. Errors: not_found if its primary is not in this node's config.
+  Result<void> learn(const GroupState& state);
   /// Brings this node and the coordinator to the newer of their two states.
   [[nodiscard]] Task<void> sync(const Context& context);
-  /// `change` syncs, and then applies `edit` to the state with compare-and-swap, retrying after a
-  /// concurrent change. Additional errors: the error of `edit`.
   using Edit = std::function<Result<void>(GroupState&)>;
+  /// Syncs, and then applies `edit` to the state with compare-and-swap, retrying after a concurrent
+  /// change. Additional errors: the error of `edit`.
   [[nodiscard]] Task<void> change(const Context& context, const Edit& edit);
   /// Makes `to` the primary in the next epoch.
   /// Additional errors: precondition_failed if the epoch or the lease differs from that in `from`.
   [[nodiscard]] Task<void> move(const Context& context, GroupState from, const std::string& to,
                                 MoveKind kind);
 
-  /// Waits until the state changes, `wake` is called, or `longest` has passed.
-  /// Errors: cancelled, timed_out.
-  [[nodiscard]] Task<void> until_changed(const Context& context, Duration longest) const;
-  void wake() { std::exchange(news_, CancelSource()).cancel(); }
+  /// Paces a background loop: sleeps for `interval`, but returns early when the state changes,
+  /// writes are unblocked or `context` ends.
+  [[nodiscard]] asio::awaitable<void> sleep(const Context& context, Duration interval);
+  /// Returns the condition on which calls wait for the primary. It is notified when this object
+  /// changes, after each heartbeat, lease renewal and store check, and when a failover is held.
+  [[nodiscard]] ConditionVariable& availability() { return availability_; }
 
-  /// Counts a local write as in flight during its lifetime. Do not create one while `is_held`.
-  class Write {
+  /// Starts a switchover, a failover or a change of targets. These exclude each other, and delay
+  /// new large writes. REQUIRES: `is_reconfiguring` is false.
+  void begin_reconfiguration() { is_reconfiguring_ = true; }
+  /// Ends the reconfiguration, and unblocks writes.
+  void end_reconfiguration();
+  [[nodiscard]] bool is_reconfiguring() const { return is_reconfiguring_; }
+
+  /// Counts a local write as in flight during its lifetime. REQUIRES: writes are not blocked.
+  class WriteInFlight {
    public:
-    explicit Write(PrimaryRole& role) : role_(role) { ++role.writes_; }
-    Write(Write&&) = delete;
-    ~Write() {
-      if (--role_.writes_ == 0 && role_.is_held_) role_.wake();
-    }
+    WriteInFlight(PrimaryRole& role, const group::ClientWrite& write);
+    WriteInFlight(WriteInFlight&&) = delete;
+    ~WriteInFlight();
 
    private:
     PrimaryRole& role_;
+    const bool is_large_;
   };
-  /// Blocks new writes until `release_writes`, and waits for the writes in flight.
-  /// Errors: cancelled, timed_out.
-  [[nodiscard]] Task<void> block_writes(const Context& context);
-  void release_writes();
   [[nodiscard]] bool has_writes() const { return writes_ > 0; }
-  [[nodiscard]] bool is_held() const { return is_held_; }
-  /// Returns a token that `give_up` and failovers cancel, to abandon requests to the old primary.
-  [[nodiscard]] const CancelToken& given_up() const { return given_up_.token(); }
-  void give_up() { std::exchange(given_up_, CancelSource()).cancel(); }
+  // The next two calls require a reconfiguration. Errors: cancelled, timed_out.
+  /// Waits until no write with a streamed body is in flight.
+  [[nodiscard]] Task<void> drain_large_writes(const Context& context);
+  /// Blocks new writes until `end_reconfiguration`, and waits for the writes in flight.
+  [[nodiscard]] Task<void> block_writes(const Context& context);
+  [[nodiscard]] bool blocks_writes() const { return blocks_writes_; }
+
+  /// Returns a token for requests to the primary, which `abandon_primary` and failovers cancel.
+  [[nodiscard]] const CancelToken& abandoned() const { return abandoned_.token(); }
+  void abandon_primary() { std::exchange(abandoned_, CancelSource()).cancel(); }
 
  private:
   World& world_;
@@ -87,10 +94,16 @@ class PrimaryRole {
   Options options_;
   GroupState state_;
   MonoTime since_;
-  std::size_t writes_ = 0;
-  bool is_held_ = false;
-  CancelSource given_up_;
-  CancelSource news_;
+  std::size_t writes_ = 0;        ///< local writes in flight
+  std::size_t large_writes_ = 0;  ///< the subset of `writes_` with a streamed body
+  bool is_reconfiguring_ = false;
+  bool blocks_writes_ = false;
+  CancelSource abandoned_;
+  ConditionVariable changed_;  ///< ends `sleep`
+  ConditionVariable availability_;
 };
+
+/// Returns the error for a change of the primary that lost a race in which `winner` was promoted.
+[[nodiscard]] std::unexpected<Error> already_promoted(const std::string& winner);
 
 }  // namespace godwit::primary

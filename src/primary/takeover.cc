@@ -1,13 +1,15 @@
 #include "primary/takeover.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 namespace godwit::primary {
 namespace {
 
 constexpr Duration kSourceTimeout = std::chrono::seconds(1);
-constexpr Duration kBetweenQuestions = std::chrono::milliseconds(20);
+/// Minimum interval between two requests to a source that is not ready.
+constexpr Duration kPollInterval = std::chrono::milliseconds(20);
 
 }  // namespace
 
@@ -15,156 +17,160 @@ constexpr Duration kBetweenQuestions = std::chrono::milliseconds(20);
 /// source, because it has acknowledged nothing.
 std::deque<Takeover::Source>& Takeover::sources() {
   if (std::exchange(epoch_, role_.epoch()) == role_.epoch()) return sources_;
-  const bool is_elsewhere = lease_ != nullptr && lease_->find(role_.primary()) != nullptr;
-  for (replica::Peer* const peer : stores_.replicas().peers()) {
+  const bool is_primary_remote = lease_.locate_primary().remote != nullptr;
+  for (replica::Peer* const peer : replicas_.peers()) {
     if (std::ranges::count(sources_, peer, &Source::peer) > 0) continue;
-    sources_.push_back(
-        {.peer = peer, .member = stores_.replicas().find(peer->name()).value_or(nullptr)});
+    sources_.push_back({.peer = peer, .member = replicas_.find(peer->name()).value_or(nullptr)});
   }
-  for (Source& each : sources_) {
-    const bool is_read = is_elsewhere || each.peer->name() == role_.primary();
-    each = {.peer = each.peer, .member = each.member, .is_read = is_read};
+  for (Source& source : sources_) {
+    const bool is_caught_up = is_primary_remote || source.peer->name() == role_.primary();
+    source = {.peer = source.peer, .member = source.member, .is_caught_up = is_caught_up};
   }
   return sources_;
 }
 
-bool Takeover::counts(const Source& source) const {
+/// Returns true if the source may have acknowledged a write that the primary lacks.
+bool Takeover::is_pending(const Source& source) const {
   const bool is_removed = source.member != nullptr && source.member->is_removed;
-  return !source.is_read && !is_removed && !role_.state().fenced.contains(source.peer->name());
+  return !source.is_caught_up && !is_removed && !role_.state().fenced.contains(source.peer->name());
 }
 
-bool Takeover::is_asked(const Source& source) const {
-  if (!counts(source)) return false;
-  return lease_ == nullptr || world_.mono_now() < lease_->find(source.peer->name())->answers_until;
+bool Takeover::is_queried(const Source& source) const {
+  return is_pending(source) && lease_.node_of(source.peer->name()).is_reachable;
 }
 
 bool Takeover::is_done() {
-  return std::ranges::none_of(sources(), [this](const Source& each) {
+  return std::ranges::none_of(sources(), [this](const Source& source) {
     // A node that has never responded has delivered no feed entries either.
-    return is_asked(each) || (counts(each) && each.peer->self().id != 0);
+    return is_queried(source) || (is_pending(source) && source.peer->self().id != 0);
   });
 }
 
-bool Takeover::is_rebuilding() {
-  return std::ranges::any_of(sources(), [this](const Source& each) {
-    const Member* const member = each.member;
-    return counts(each) && member != nullptr && member->replica->verifier().is_renewed() &&
+Task<void> Takeover::prepare_listing(const Context& context, const Member& primary) {
+  constexpr Duration kMaxCatchUpTime = std::chrono::seconds(5);
+  const Context limited = context.with_deadline(role_.since() + kMaxCatchUpTime);
+  while (!is_done() && limited.check()) std::ignore = co_await advanced_.wait(limited);
+  GODWIT_CO_CHECK(co_await primary.replica->verifier().until_open(context));
+  const auto is_rebuilding = [this](const Source& source) {
+    const Member* const member = source.member;
+    return is_pending(source) && member != nullptr && member->replica->verifier().is_renewed() &&
            member->health.health() != Health::unhealthy;
-  });
+  };
+  if (std::ranges::none_of(sources(), is_rebuilding)) co_return Result<void>();
+  co_return fail(Code::unavailable, "data_dir was lost, and the stores are still being compared");
 }
 
 /// Reconciles `key` at a source whose catalog was lost, and so does not know the key yet.
-Task<void> Takeover::until_compared(const Context& context, const Member& primary,
-                                    const Source& source, const std::string& key) const {
+Task<void> Takeover::reconcile_if_renewed(const Context& context, const Member& primary,
+                                          const Source& source, const std::string& key) const {
   const Member* const member = source.member;
-  if (!counts(source) || member == nullptr) co_return Result<void>();
+  if (!is_pending(source) || member == nullptr) co_return Result<void>();
   // All local catalogs are renewed before any store opens, so wait for the primary to open.
   GODWIT_CO_CHECK(co_await primary.replica->verifier().until_open(context));
   replica::StoreTrust& verifier = member->replica->verifier();
   if (!verifier.is_renewed() || member->health.health() != Health::unknown)
     co_return Result<void>();
-  auto known = co_await member->replica->reconciler().reconcile(context, key);
+  auto reconciled = co_await member->replica->reconciler().reconcile(context, key);
   // Skip a store that turned out to be unreachable.
   if (member->health.health() != Health::unknown) co_return Result<void>();
-  co_return known;
+  co_return reconciled;
 }
 
 /// Returns the source's state of `key`. Returns nullopt if the source is not needed, or if it is
 /// unreachable and its feed has delivered no unapplied change of the key.
-Task<std::optional<catalog::FeedEntry>> Takeover::ask(const Context& context, const Member& primary,
-                                                      const Source& source,
-                                                      const std::string& key) const {
-  GODWIT_CO_CHECK(co_await until_compared(context, primary, source, key));
-  while (is_asked(source)) {
+Task<std::optional<catalog::FeedEntry>> Takeover::query(const Context& context,
+                                                        const Member& primary, const Source& source,
+                                                        const std::string& key) const {
+  GODWIT_CO_CHECK(co_await reconcile_if_renewed(context, primary, source, key));
+  while (is_queried(source)) {
     const MonoTime begun = world_.mono_now();
-    const Context patient = context.with_timeout(kSourceTimeout);
-    auto known = co_await source.peer->read_key(patient, key);
-    if (known) co_return *std::move(known);
-    (void)co_await world_.sleep_until(begun + kBetweenQuestions, context.cancel());
-    if (known.error().retry() == Retry::later && context.check()) continue;
-    co_return fail(std::move(known).error().with(Outcome::not_applied));
+    const Context limited = context.with_timeout(kSourceTimeout);
+    auto entry = co_await source.peer->read_key(limited, key);
+    if (entry) co_return *std::move(entry);
+    std::ignore = co_await world_.sleep_until(begun + kPollInterval, context.cancel());
+    if (entry.error().retry() == Retry::later && context.check()) continue;
+    co_return fail(std::move(entry).error().with(Outcome::not_applied));
   }
-  const catalog::FeedEntry* const offer =
-      counts(source) ? stores_.replicas().follower(primary, *source.peer).queue().find(key)
-                     : nullptr;
-  if (offer == nullptr) co_return std::nullopt;
-  co_return *offer;
+  const catalog::FeedEntry* const queued =
+      is_pending(source) ? replicas_.follower(primary, *source.peer).queue().find(key) : nullptr;
+  if (queued == nullptr) co_return std::nullopt;
+  co_return *queued;
 }
 
 Task<void> Takeover::fetch(const Context& context, const Member& primary, const std::string& key) {
-  const std::deque<Source> others = sources();
-  for (const Source& source : others) {
-    GODWIT_CO_TRY(const auto known, co_await ask(context, primary, source, key));
-    if (!known) continue;
+  const std::deque<Source> snapshot = sources();
+  for (const Source& source : snapshot) {
+    GODWIT_CO_TRY(const auto entry, co_await query(context, primary, source, key));
+    if (!entry) continue;
     GODWIT_CO_TRY(const auto own,
                   co_await primary.replica->record_of(key, replica::Pending::left_out));
     // Apply a delete even if the primary has no version: the deleted version may be in flight.
-    const bool is_removal = known->position != 0 && known->record.versions.empty();
-    if (!is_removal && !is_news(known->record, own)) continue;
+    const bool is_removal = entry->position != 0 && entry->record.versions.empty();
+    if (!is_removal && !is_news(entry->record, own)) continue;
     world_.mark("a new primary fetches a key ahead of the feed");
     auto fetched =
-        co_await stores_.replicas().follower(primary, *source.peer).replicate_now(context, *known);
+        co_await replicas_.follower(primary, *source.peer).replicate_now(context, *entry);
     if (!fetched) co_return fail(std::move(fetched).error().with(Outcome::not_applied));
   }
   co_return Result<void>();
 }
 
-Task<catalog::Clock> Takeover::known_of(const Context& context, const Member& primary,
-                                        const std::string& key) {
-  catalog::Clock all;
-  const std::deque<Source> others = sources();
-  for (const Source& source : others) {
-    GODWIT_CO_TRY(const auto known, co_await ask(context, primary, source, key));
-    if (!known) continue;
-    all.join(known->record.context);
-    for (const catalog::Version& each : known->record.versions) {
-      (void)stores_.replicas().clock().observe(each.time, world_.wall_now());
+Task<catalog::Clock> Takeover::versions_of(const Context& context, const Member& primary,
+                                           const std::string& key) {
+  catalog::Clock versions;
+  const std::deque<Source> snapshot = sources();
+  for (const Source& source : snapshot) {
+    GODWIT_CO_TRY(const auto entry, co_await query(context, primary, source, key));
+    if (!entry) continue;
+    versions.join(entry->record.context);
+    for (const catalog::Version& version : entry->record.versions) {
+      std::ignore = replicas_.clock().observe(version.time, world_.wall_now());
     }
   }
-  co_return all;
+  co_return versions;
 }
 
 asio::awaitable<void> Takeover::run(Context context) {
   while (context.check()) {
-    for (std::size_t i = 0; i < sources().size(); ++i) (void)co_await advance(context, sources_[i]);
+    for (std::size_t i = 0; i < sources().size(); ++i) {
+      std::ignore = co_await advance(context, sources_[i]);  // the next round retries
+      advanced_.notify_all();
+    }
     const bool is_busy =
-        std::ranges::any_of(sources(), [this](const Source& each) { return is_asked(each); });
-    (void)co_await role_.until_changed(context, is_busy ? kBetweenQuestions : kSourceTimeout);
+        std::ranges::any_of(sources(), [this](const Source& source) { return is_queried(source); });
+    co_await role_.sleep(context, is_busy ? kPollInterval : kSourceTimeout);
   }
 }
 
+/// Marks the source as caught up, and lifts its fence, if the primary has applied its feed.
 Task<void> Takeover::advance(const Context& context, Source& source) {
   const std::uint32_t epoch = role_.epoch();
   replica::Peer& peer = *source.peer;
   const catalog::ReplicaId feed = peer.self().id;
-  if (epoch_ != epoch || source.is_read || feed == 0) co_return Result<void>();
+  if (epoch_ != epoch || source.is_caught_up || feed == 0) co_return Result<void>();
   // A store's feed reflects the store's contents only after its first check.
   const Member* const member = source.member;
-  const bool waits =
+  const bool is_unusable =
       member != nullptr && (member->health.health() == Health::unknown || member->is_removed);
-  if (waits) co_return Result<void>();
-  const Context patient = context.with_timeout(kSourceTimeout);
+  if (is_unusable) co_return Result<void>();
+  const Context limited = context.with_timeout(kSourceTimeout);
   if (source.feed != feed) {
     // Until a node learns of this epoch, it may still acknowledge writes of the former primary.
-    const auto* const node = lease_ == nullptr ? nullptr : lease_->find(peer.name());
-    if (node != nullptr && (node->failure || node->heard.state.epoch != epoch))
-      co_return Result<void>();
-    GODWIT_CO_TRY(const catalog::Page end,
-                  co_await peer.read_feed(patient, catalog::kEndOfFeed, 1));
+    if (!lease_.node_of(peer.name()).knows_epoch) co_return Result<void>();
+    GODWIT_CO_TRY(const auto end, co_await peer.read_feed(limited, catalog::kEndOfFeed, 1));
     if (epoch != role_.epoch()) co_return Result<void>();
     source = {.peer = &peer, .member = member, .feed = feed, .end = end.end};
   }
-  GODWIT_CO_TRY(const Member* const primary, stores_.replicas().find(role_.primary()));
-  if (!stores_.replicas().follower(*primary, peer).has_all_up_to(source.end))
-    co_return Result<void>();
+  GODWIT_CO_TRY(const Member* const primary, replicas_.find(role_.primary()));
+  if (!replicas_.follower(*primary, peer).has_all_up_to(source.end)) co_return Result<void>();
   const PrimaryRole::Edit rejoin = [&](GroupState& state) -> Result<void> {
     if (state.epoch == epoch) state.fenced.erase(peer.name());
     return {};
   };
   if (role_.state().fenced.contains(peer.name())) {
-    GODWIT_CO_CHECK(co_await role_.change(patient, rejoin));
+    GODWIT_CO_CHECK(co_await role_.change(limited, rejoin));
   }
-  if (epoch == role_.epoch()) source.is_read = true;
+  if (epoch == role_.epoch()) source.is_caught_up = true;
   co_return Result<void>();
 }
 

@@ -7,9 +7,7 @@
 
 #include "primary/primary_lease.h"
 
-namespace godwit::group {}
 namespace godwit::primary {
-using namespace group;  // TEMPORARY
 
 /// Keeps a newly promoted primary consistent. The new primary may lack writes that other stores
 /// have acknowledged. Instead of waiting for them, it queries each other store for every key that
@@ -25,49 +23,52 @@ using namespace group;  // TEMPORARY
 /// Errors of all calls: those of the queried stores. Thread safety: engine executor only.
 class Takeover {
  public:
-  /// `lease` is null if one node serves all stores. All arguments must outlive this object.
-  Takeover(World& world, Group& stores, PrimaryRole& role, const PrimaryLease* lease)
-      : world_(world), stores_(stores), role_(role), lease_(lease) {}
+  /// All arguments must outlive this object.
+  Takeover(World& world, ReplicaSet& replicas, PrimaryRole& role, const PrimaryLease& lease)
+      : world_(world), replicas_(replicas), role_(role), lease_(lease) {}
 
   /// Tracks which feeds the primary has caught up with, until `context` ends.
   [[nodiscard]] asio::awaitable<void> run(Context context);
   /// Returns true if no other store can have a write that the primary lacks.
   [[nodiscard]] bool is_done();
-  /// Returns true if the primary has not caught up with a local store whose catalog was lost. The
-  /// primary may then lack any number of objects.
-  [[nodiscard]] bool is_rebuilding();
+  /// Gives a new primary a few seconds to catch up, because a listing cannot query every key.
+  /// Additional errors: unavailable if the primary has not caught up with a local store whose
+  /// catalog was lost, and so may lack any number of objects.
+  [[nodiscard]] Task<void> prepare_listing(const Context& context, const Member& primary);
   /// Copies newer versions of `key` from the other stores to the primary. Call before a read.
   [[nodiscard]] Task<void> fetch(const Context& context, const Member& primary,
                                  const std::string& key);
   /// Returns the versions of `key` in the other stores, for the next write to replace.
-  [[nodiscard]] Task<catalog::Clock> known_of(const Context& context, const Member& primary,
-                                              const std::string& key);
+  [[nodiscard]] Task<catalog::Clock> versions_of(const Context& context, const Member& primary,
+                                                 const std::string& key);
 
  private:
+  /// Another store, whose feed the primary must apply up to `end`.
   struct Source {
     replica::Peer* peer = nullptr;
     const Member* member = nullptr;  ///< null for a store on another node
     catalog::ReplicaId feed = 0;     ///< the ID of the feed that `end` refers to; 0: not known yet
     catalog::FeedPosition end = 0;
-    bool is_read = false;
+    bool is_caught_up = false;
   };
   [[nodiscard]] std::deque<Source>& sources();
-  [[nodiscard]] Task<void> until_compared(const Context& context, const Member& primary,
-                                          const Source& source, const std::string& key) const;
-  [[nodiscard]] bool counts(const Source& source) const;
-  [[nodiscard]] bool is_asked(const Source& source) const;
-  [[nodiscard]] Task<std::optional<catalog::FeedEntry>> ask(const Context& context,
-                                                            const Member& primary,
-                                                            const Source& source,
-                                                            const std::string& key) const;
+  [[nodiscard]] Task<void> reconcile_if_renewed(const Context& context, const Member& primary,
+                                                const Source& source, const std::string& key) const;
+  [[nodiscard]] bool is_pending(const Source& source) const;
+  [[nodiscard]] bool is_queried(const Source& source) const;
+  [[nodiscard]] Task<std::optional<catalog::FeedEntry>> query(const Context& context,
+                                                              const Member& primary,
+                                                              const Source& source,
+                                                              const std::string& key) const;
   [[nodiscard]] Task<void> advance(const Context& context, Source& source);
 
   World& world_;
-  Group& stores_;
+  ReplicaSet& replicas_;
   PrimaryRole& role_;
-  const PrimaryLease* lease_;
+  const PrimaryLease& lease_;
   std::optional<std::uint32_t> epoch_;  ///< the epoch that `sources_` describes
   std::deque<Source> sources_;          ///< one per store ever seen; addresses are stable
+  ConditionVariable advanced_;          ///< notified after each step of `run`
 };
 
 }  // namespace godwit::primary

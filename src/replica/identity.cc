@@ -50,7 +50,7 @@ Task<void> check_marker(const Context& context, Store& store, const std::string&
 Identity::Identity(Store& store, LastMarkers& markers, std::string group, std::string name)
     : store_(store), markers_(markers), group_(std::move(group)), name_(std::move(name)) {
   const auto latest = markers_.of(name_);
-  if (store_.mount_point() != nullptr && latest) store_.mount_point()->bind(latest->place);
+  if (store_.mount_point() != nullptr && latest) store_.mount_point()->bind(latest->location);
 }
 
 Task<Continuity> Identity::check(const Context& context) {
@@ -59,7 +59,7 @@ Task<Continuity> Identity::check(const Context& context) {
   if (markers_.is_copy() && !is_marked_) co_return Continuity::ahead;
   const auto number = number_ > 0 ? std::optional(number_) : std::nullopt;
   const auto latest = markers_.of(name_);
-  const Continuity continuity = has_moved ? Continuity::rolled_back : judge(latest, number);
+  const Continuity continuity = has_moved ? Continuity::rolled_back : continuity_of(latest, number);
   if (continuity == Continuity::rolled_back) copy_ = RestoredStore{.made = restored_until_};
   if (has_moved) co_return continuity;
   // A marker with a lower number may be a late write of a previous process.
@@ -79,7 +79,7 @@ Task<bool> Identity::is_intact(const Context& context) const {
   GODWIT_CO_TRY(const std::string text, co_await read_all(*got->body, kMaxMarkerSize));
   const Json json = Json::parse(text, nullptr, false);
   co_return latest&& json.is_object() && !json.contains("copy") &&
-      json.value("number", std::uint64_t{1}) >= latest->shown;
+      json.value("number", std::uint64_t{1}) >= latest->confirmed;
 }
 
 /// Returns true if the path now leads to a different directory that has this store's marker, that
@@ -89,9 +89,9 @@ Task<bool> Identity::is_intact(const Context& context) const {
 Task<bool> Identity::has_moved(const Context& context) {
   MountPoint* const mount = store_.mount_point();
   const auto latest = markers_.of(name_);
-  if (mount == nullptr || !latest || latest->place.empty()) co_return false;
+  if (mount == nullptr || !latest || latest->location.empty()) co_return false;
   const auto current = co_await mount->name(context);
-  if (current && *current == latest->place) co_return false;
+  if (current && *current == latest->location) co_return false;
   if (!current && current.error().code() != Code::unavailable) {
     co_return std::unexpected(current.error());
   }
@@ -99,7 +99,7 @@ Task<bool> Identity::has_moved(const Context& context) {
     mount->bind(*current);
     const auto number = co_await read(context);
     if (number && *number > 0) co_return true;
-    mount->bind(latest->place);
+    mount->bind(latest->location);
   }
   const std::string url = store_.identity().url;
   co_return fail(

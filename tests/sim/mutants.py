@@ -22,8 +22,8 @@ IDENTITY, FETCHER = "src/replica/identity.cc", "src/replica/fetcher.cc"
 STARTUP, WRITES = "src/group/startup_check.cc", "src/group/write_path.cc"
 VERSIONS = "src/replica/version_keeper.cc"
 QUORUM, VERIFIER = "src/group/quorum.cc", "src/replica/store_trust.cc"
-LEASE, TAKEOVER, ROLE, PRIMARY, READS, MOVES = OF_PRIMARY = [f"src/topology/{name}.cc" for name in (
-    "primary_lease", "takeover", "primary_role", "primary_replica", "primary_reads", "primary_moves")]
+LEASE, TAKEOVER, ROLE, LOCATOR, WRITE_ROUTER, READS, MOVES = OF_PRIMARY = [f"src/primary/{name}.cc" for name in (
+    "multi_node_lease", "takeover", "primary_role", "primary_locator", "write_router", "read_router", "primary_mover")]
 TREE, UPLOADS, LISTING, RECORDS, UNFLUSHED, FILES = [f"src/store/file/file_{name}.cc" for name in (
     "tree", "uploads", "listing", "records", "unflushed", "store")]
 EXTRAS, GC, PARTS, VERIFY = [f"src/transfer/{name}.cc" for name in ("extras", "gc", "parts_copy", "verify")]
@@ -69,8 +69,8 @@ MUTANTS = [
      "is_end = pending_end_ && (BUG || reader.second >= pending_end_->position);"),
     ("feed_waits_for_large_objects", FOLLOWER, "return queue_.wants_more(",
      "return !(BUG && !queue_.empty()) && queue_.wants_more("),
-    ("set_back_trusted", IDENTITY, "judge(latest, number);",
-     "BUG ? Continuity::same : judge(latest, number);"),
+    ("set_back_trusted", IDENTITY, "continuity_of(latest, number);",
+     "BUG ? Continuity::same : continuity_of(latest, number);"),
     ("outdated_id_kept", VERIFIER, "return continuity == Continuity::ahead || is_copy;",
      "return !BUG && (continuity == Continuity::ahead || is_copy);"),
     ("others_not_asked_what_is_replaced", WRITES, "if (write_quorum == 1 || ", "if (BUG || write_quorum == 1 || "),
@@ -99,34 +99,34 @@ MUTANTS = [
      "return !BUG && std::ranges::all_of(others_"),
     ("lease_not_awaited", LEASE, "if (held && !is_certain)",
      "if (!BUG && held && !is_certain)"),
-    ("heartbeats_unheard", LEASE, "if (is_from_primary) primary_heard_",
-     "if (!BUG && is_from_primary) primary_heard_"),
+    ("heartbeats_unheard", LEASE, "if (is_from_primary) last_primary_heartbeat_",
+     "if (!BUG && is_from_primary) last_primary_heartbeat_"),
     ("silence_proves_death", LEASE, "other.node->refuses_connections() ?",
-     "(BUG && !answer) || other.node->refuses_connections() ?"),
+     "(BUG && !response) || other.node->refuses_connections() ?"),
     ("death_never_proven", LEASE, "return primary != nullptr &&",
      "return !BUG && primary != nullptr &&"),
-    ("others_not_asked_at_start", LEASE, "co_await exchange_all(context);",
-     "if (!BUG) co_await exchange_all(context);"),
-    ("new_primary_reads_alone", READS, "if (!takeover.is_done())",
-     "if (!BUG && !takeover.is_done())"),
+    ("others_not_asked_at_start", LEASE, "duplicate.\n    co_await exchange_all(context);",
+     "duplicate.\n    if (!BUG) co_await exchange_all(context);"),
+    ("new_primary_reads_alone", READS, "if (!takeover_.is_done())",
+     "if (!BUG && !takeover_.is_done())"),
     ("feeds_taken_for_read", TAKEOVER, ".end = end.end",
      ".end = BUG ? 0 : end.end"),
     ("any_target_is_fresh", READS, "if (!is_news(*wanted, own))",
      "if (BUG || !is_news(*wanted, own))"),
-    ("older_state_believed", ROLE, "rank_of(heard) <= rank_of(state_)",
-     "(BUG ? heard == state_ : rank_of(heard) <= rank_of(state_))"),
-    ("unknown_called_refused", PRIMARY, "so_far = Outcome::unknown;",
-     "if (!BUG) so_far = Outcome::unknown;"),
-    ("writes_pass_the_gate", PRIMARY, "if (!role_.is_held()) {",
-     "if (BUG || !role_.is_held()) {"),
-    ("new_primary_replaces_too_little", PRIMARY, "write.replaced.join(known);",
-     "if (!BUG) write.replaced.join(known);"),
+    ("older_state_believed", ROLE, "rank_of(state) <= rank_of(state_)",
+     "(BUG ? state == state_ : rank_of(state) <= rank_of(state_))"),
+    ("unknown_called_refused", WRITE_ROUTER, "outcome = Outcome::unknown;",
+     "if (!BUG) outcome = Outcome::unknown;"),
+    ("writes_pass_the_gate", LOCATOR, "if (!role_.blocks_writes()) {",
+     "if (BUG || !role_.blocks_writes()) {"),
+    ("new_primary_replaces_too_little", WRITE_ROUTER, "write.replaced.join(versions);",
+     "if (!BUG) write.replaced.join(versions);"),
     ("at_risk_not_named", MOVES, "report.at_risk.push_back(",
      "if (!BUG) report.at_risk.push_back("),
     ("lost_node_called_exact", MOVES, "report.exact = false;",
      "report.exact = BUG;"),
-    ("stops_without_handing_over", MOVES, "if (is_wanted &&",
-     "if (!BUG && is_wanted &&"),
+    ("stops_without_handing_over", LEASE, "if (may_switch &&",
+     "if (!BUG && may_switch &&"),
 
     # Of the mover and its stores.
     ("attribute_error_ignored", TREE, "if (!attribute && attribute.error()", "if (!BUG && !attribute && attribute.error()"),

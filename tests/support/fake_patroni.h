@@ -85,7 +85,7 @@ class FakeEtcd final : public etcd::Client {
   Task<void> replace(const Context&, const etcd::KeyValue&) override { std::abort(); }
   Task<std::int64_t> grant(const Context&, std::chrono::seconds) override { std::abort(); }
   Task<void> renew(const Context&, std::int64_t) override { std::abort(); }
-  Task<etcd::Lease> look(const Context& context, std::int64_t lease) override {
+  Task<etcd::Lease> time_to_live(const Context& context, std::int64_t lease) override {
     GODWIT_CO_CHECK(co_await answer(context));
     const auto found = ends_.find(lease);
     if (found == ends_.end()) co_return fail(Code::not_found, "the session has ended");

@@ -1,0 +1,411 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "primary/primary_lease.h"
+
+namespace godwit::primary {
+namespace {
+
+constexpr Duration kHeartbeatInterval = std::chrono::milliseconds(250);
+constexpr Duration kRenewalInterval = std::chrono::milliseconds(500);
+/// etcd takes up to two seconds to elect a new leader, and the lease must survive that.
+constexpr std::chrono::seconds kMinTtl(3);
+/// The number of consecutive refused connections after which a node counts as dead.
+constexpr int kRefusalsUntilDead = 2;
+/// How long a failover waits for other nodes to report which keys they hold.
+constexpr Duration kQueryTimeout = std::chrono::milliseconds(500);
+
+/// What the heartbeats have revealed about another node.
+struct Neighbour {
+  OtherNode* node = nullptr;
+  Heartbeat response = {};  ///< the last response that arrived
+  /// The error of the last exchange, if it failed.
+  std::optional<Error> failure = Error(Code::unavailable, "the node has not responded yet");
+  MonoTime reachable_until{};
+  MonoTime follows_until{};  ///< end of its promise not to fail over, in the epoch of `response`
+  int refusals = 0;          ///< consecutive refused connections
+
+  [[nodiscard]] const std::string& store() const { return node->replica().name(); }
+};
+
+/// See `make_multi_node_lease` for the protocol, and for rules 1 and 2.
+class MultiNodeLease final : public PrimaryLease {
+ public:
+  MultiNodeLease(const LocalNode& node, const Cluster& cluster)
+      : world_(node.world),
+        node_(node),
+        role_(node.role),
+        replicas_(node.group.replicas()),
+        own_(*replicas_.members().front()),
+        coordinator_(cluster.coordinator),
+        has_etcd_(cluster.has_etcd),
+        ttl_(std::max(kMinTtl,
+                      std::chrono::ceil<std::chrono::seconds>(node.failover.detection_window))) {
+    for (OtherNode* const other : cluster.nodes) others_.push_back({.node = other});
+  }
+
+  /// Sends heartbeats, and renews the lease while this node is the primary.
+  asio::awaitable<void> run(Context context) override {
+    TaskGroup heartbeats(world_.executor());
+    for (Neighbour& other : others_) heartbeats.spawn(send_heartbeats(context, other));
+    while (context.check()) {
+      const std::uint32_t epoch = role_.epoch();
+      const Result<void> renewed = co_await renew(context);
+      coordinator_error_ = renewed ? std::nullopt : std::optional(renewed.error());
+      role_.availability().notify_all();
+      if (epoch == role_.epoch()) co_await role_.sleep(context, kRenewalInterval);
+    }
+    co_await heartbeats.join();
+  }
+
+  // Who serves.
+
+  PrimaryLocation locate_primary() const override {
+    if (const Neighbour* const other = find(role_.primary())) return {.remote = other->node};
+    return {.local = &own_};
+  }
+
+  NodeView node_of(const std::string& store) const override {
+    const Neighbour* const other = find(store);
+    if (other == nullptr) return {};
+    return {.remote = other->node,
+            .is_reachable = world_.mono_now() < other->reachable_until,
+            .knows_epoch = !other->failure && other->response.state.epoch == role_.epoch(),
+            .can_use_coordinator = other->response.coordinator_is_reachable,
+            .is_stopping = other->response.is_stopping};
+  }
+
+  asio::awaitable<void> refresh(const Context& context, const std::string& store) override {
+    const auto other = std::ranges::find(others_, store, &Neighbour::store);
+    if (other != others_.end()) co_await exchange(context, *other);
+  }
+
+  Heartbeat receive(const Heartbeat& heartbeat) override {
+    learn(heartbeat);
+    const bool is_from_primary = heartbeat.store == role_.primary();
+    if (is_from_primary) last_primary_heartbeat_ = world_.mono_now();
+    Heartbeat response = own_heartbeat();
+    response.follows = is_from_primary && !is_replaced();
+    return response;
+  }
+
+  Result<void> check_serving() const override {
+    if (may_serve()) return {};
+    const Neighbour* const other = find(role_.primary());
+    std::string reason;
+    if (role_.epoch() == 0) {
+      reason = "no node knows yet which store is the primary";
+    } else if (other == nullptr) {
+      reason = fmt::format("the primary {} has no lease and cannot reach all other nodes",
+                           role_.primary());
+    } else if (other->failure) {
+      reason = fmt::format("the primary {} is unreachable: {}", role_.primary(),
+                           other->failure->message());
+    } else {
+      return {};
+    }
+    if (coordinator_error_) reason += "; etcd: " + coordinator_error_->message();
+    return fail(Code::unavailable, std::move(reason));
+  }
+
+  bool may_read_primary() const override {
+    return may_serve() && !role_.blocks_writes() && replicas_.check_membership();
+  }
+
+  std::optional<Error> etcd_error() const override {
+    return has_etcd_ ? coordinator_error_ : std::nullopt;
+  }
+
+  // Failure detection. The primary's node watches its store, and the other nodes watch that node.
+
+  std::optional<Result<void>> assess_primary() override {
+    const std::optional<Result<void>>& checked = node_.detector.last_result();
+    const Health health = own_.health.health();
+    store_is_reachable_ =
+        checked && *checked && (health == Health::healthy || health == Health::degraded);
+    std::optional<Result<void>> result = check_primary();
+    // Ignore failures at first, because nodes need a moment to connect.
+    const bool is_early = world_.mono_now() < role_.since() + node_.failover.check_timeout;
+    if (is_early && result && !*result) result.reset();
+    return result;
+  }
+
+  Health provisional_health() const override { return Health::unknown; }
+
+  bool is_primary_lost() const override {
+    if (find(role_.primary()) == nullptr) return node_.detector.is_lost();
+    return is_primary_dead() || silence() >= ttl_;
+  }
+
+  // Changing the primary.
+
+  Result<void> check_automatic_failover() const override {
+    if (!has_etcd_) return fail(Code::precondition_failed, "the group has no etcd");
+    // The nodes of a new group start one by one, so the primary may simply not be up yet.
+    if (role_.epoch() > 1 || role_.state().lease != 0) return {};
+    return fail(Code::precondition_failed, "the group has not finished its first start");
+  }
+
+  asio::awaitable<StoreNames> unreachable_targets(const Context& context,
+                                                  const MoveOptions& /*options*/) override {
+    StoreNames unreachable = co_await node_.ping_targets(context);
+    for (const Neighbour& other : others_) {
+      if (other.failure || !other.response.store_is_reachable) unreachable.insert(other.store());
+    }
+    unreachable.erase(role_.primary());
+    co_return unreachable;
+  }
+
+  /// An unreachable node cannot report to the new primary which writes it has acknowledged.
+  Result<void> check_quorum(const StoreNames& unreachable) const override {
+    const group::GroupOptions& options = replicas_.options();
+    const bool may_hide_writes =
+        options.mode == Mode::semi_sync && unreachable.size() >= options.min_sync_replicas;
+    if (2 * unreachable.size() < others_.size() && !may_hide_writes) return {};
+    return fail(
+        Code::unavailable,
+        *unreachable.begin() + " is also unreachable and may hold writes that no other store has");
+  }
+
+  MonoTime query_deadline() const override { return world_.mono_now() + kQueryTimeout; }
+
+  Task<void> promote(const Context& context, const std::string& to,
+                     const MoveOptions& options) override {
+    if (find(role_.primary()) != nullptr) return replace_remote_primary(context, to, options);
+    // Stop serving first, because the change may take effect even if its response is lost.
+    replaced_ = role_.state();
+    return role_.move(context, role_.state(), to, options.kind);
+  }
+
+  Result<void> check_targets_may_change() const override {
+    return fail(Error(Code::unsupported, "each store of this group is served by its own daemon")
+                    .with_hint("to add or remove a target, change all configs and restart"));
+  }
+
+  asio::awaitable<void> leave(const Context& context,
+                              std::function<asio::awaitable<void>()> switch_over) override {
+    is_stopping_ = true;
+    const bool may_switch = node_.failover.automatic && !role_.state().failover_is_paused;
+    // Refresh the view of the other nodes, which may be stopping too.
+    co_await exchange_all(context);
+    if (may_switch && locate_primary().local != nullptr) {
+      co_await switch_over();
+      co_await exchange_all(context);
+      // Requests that other nodes forwarded before they learned of the change are still in flight.
+      std::ignore = co_await context.sleep(node_.failover.check_timeout / 2);
+    }
+    co_await node_.group.finish_copies(context);
+  }
+
+ private:
+  /// Returns the node that serves `store`, or null for this node's store.
+  const Neighbour* find(const std::string& store) const {
+    const auto other = std::ranges::find(others_, store, &Neighbour::store);
+    return other == others_.end() ? nullptr : &*other;
+  }
+
+  // Heartbeats.
+
+  asio::awaitable<void> send_heartbeats(Context context, Neighbour& other) {
+    while (context.check()) {
+      co_await exchange(context, other);
+      co_await role_.sleep(context, kHeartbeatInterval);
+    }
+  }
+
+  /// Exchanges heartbeats with all nodes that are not fenced.
+  asio::awaitable<void> exchange_all(const Context& context) {
+    TaskGroup exchanges(world_.executor());
+    for (Neighbour& other : others_) {
+      if (!role_.state().fenced.contains(other.store())) exchanges.spawn(exchange(context, other));
+    }
+    co_await exchanges.join();
+  }
+
+  asio::awaitable<void> exchange(Context context, Neighbour& other) {
+    const MonoTime sent = world_.mono_now();
+    const Heartbeat own = own_heartbeat();
+    const Context limited = context.with_timeout(node_.failover.check_timeout);
+    Result<Heartbeat> response = co_await other.node->exchange(limited, own);
+    if (!context.check()) co_return;
+    other.refusals = other.node->refuses_connections() ? other.refusals + 1 : 0;
+    if (response) {
+      other.failure.reset();
+      other.response = *std::move(response);
+      other.reachable_until = world_.mono_now() + ttl_;
+      other.follows_until = other.response.follows ? end_of_lease(sent) : MonoTime();
+      learn(other.response);
+    } else {
+      other.failure = response.error();
+      if (other.refusals >= kRefusalsUntilDead) other.reachable_until = {};
+    }
+    role_.availability().notify_all();
+  }
+
+  Heartbeat own_heartbeat() const {
+    return {.store = own_.name(),
+            .state = role_.state(),
+            .store_is_reachable = store_is_reachable_,
+            .coordinator_is_reachable = !coordinator_error_,
+            .is_serving = may_serve(),
+            .finds_primary_dead = finds_primary_dead(),
+            .is_stopping = is_stopping_};
+  }
+
+  /// Adopts the sender's state. If its primary is not in the config, `renew` reports the error.
+  void learn(const Heartbeat& heartbeat) { std::ignore = role_.learn(heartbeat.state); }
+
+  // Rule 1: the primary's side.
+
+  bool is_primary() const { return role_.epoch() > 0 && role_.primary() == own_.name(); }
+  bool has_lease() const { return lease_ != 0 && lease_ == role_.state().lease && !is_replaced(); }
+  bool is_replaced() const {
+    return replaced_ && replaced_->epoch == role_.epoch() &&
+           replaced_->lease == role_.state().lease;
+  }
+  MonoTime end_of_lease(MonoTime requested) const { return requested + Duration(ttl_) * 9 / 10; }
+
+  bool may_serve() const {
+    if (!is_primary() || is_replaced()) return false;
+    const MonoTime now = world_.mono_now();
+    if (has_lease() && now < lease_until_) return true;
+    return std::ranges::all_of(others_, [&](const Neighbour& other) {
+      return other.response.state.epoch == role_.epoch() && now < other.follows_until;
+    });
+  }
+
+  /// Syncs with the coordinator. On the primary's node, also renews or acquires the lease.
+  Task<void> renew(const Context& context) {
+    const Context limited = context.with_timeout(ttl_);
+    GODWIT_CO_CHECK(co_await role_.sync(limited));
+    // A node that the other nodes reject lets its lease expire.
+    if (!is_primary() || !replicas_.check_membership()) co_return Result<void>();
+    if (has_lease()) {
+      const MonoTime requested = world_.mono_now();
+      const Result<void> renewed = co_await coordinator_.renew_lease(limited, lease_);
+      if (renewed) lease_until_ = end_of_lease(requested);
+      if (renewed || renewed.error().code() != Code::not_found) co_return renewed;
+      lease_ = 0;
+    }
+    co_return co_await acquire(context);
+  }
+
+  /// Acquires a lease. The lease ID is part of the group state, so the compare-and-swap makes
+  /// acquiring a lease and replacing the primary mutually exclusive.
+  Task<void> acquire(const Context& context) {
+    // The other nodes may know of a newer primary, or reject this process as a duplicate.
+    co_await exchange_all(context);
+    const auto is_wanted = [this] {
+      return is_primary() && !role_.blocks_writes() && replicas_.check_membership();
+    };
+    if (!is_wanted()) co_return Result<void>();
+    const Context limited = context.with_timeout(ttl_);
+    const MonoTime requested = world_.mono_now();
+    GODWIT_CO_TRY(const LeaseId lease, co_await coordinator_.grant_lease(limited, ttl_));
+    const PrimaryRole::Edit record_lease = [&](GroupState& state) -> Result<void> {
+      if (is_wanted()) state.lease = lease;
+      return {};
+    };
+    GODWIT_CO_CHECK(co_await role_.change(limited, record_lease));
+    lease_ = lease;
+    lease_until_ = end_of_lease(requested);
+    co_return Result<void>();
+  }
+
+  // Rule 2: the targets' side.
+
+  /// Returns whether the primary's node and store work, or nullopt before the store's first check.
+  std::optional<Result<void>> check_primary() const {
+    Result<void> serving = replicas_.check_membership();
+    if (serving) serving = check_serving();
+    if (!serving) return serving;
+    const Neighbour* const primary = find(role_.primary());
+    if (primary == nullptr) return node_.assess(own_);
+    const Heartbeat& reported = primary->response;
+    if (reported.is_serving && reported.store_is_reachable) return Result<void>();
+    return Result<void>(fail(Code::unavailable, reported.is_serving
+                                                    ? "the primary's store is not healthy"
+                                                    : "the primary has no lease"));
+  }
+
+  /// Returns for how long the current primary has sent no heartbeat.
+  Duration silence() const {
+    return world_.mono_now() - std::max(last_primary_heartbeat_, role_.since());
+  }
+
+  /// Returns true if the primary refuses this node's connections and is also silent. Refusals alone
+  /// prove nothing: a live primary behind a firewall may refuse only new connections.
+  bool finds_primary_dead() const {
+    const Neighbour* const primary = find(role_.primary());
+    return primary != nullptr && primary->refusals >= kRefusalsUntilDead &&
+           silence() >= 3 * kHeartbeatInterval;
+  }
+
+  /// Returns true if a majority of the targets' nodes, including this node, find the primary dead.
+  bool is_primary_dead() const {
+    const auto agrees = [this](const Neighbour& other) {
+      return !other.failure && other.response.state == role_.state() &&
+             other.response.finds_primary_dead;
+    };
+    // The number of non-primary nodes, including this one, equals the size of `others_`.
+    return finds_primary_dead() &&
+           2 * (1 + std::ranges::count_if(others_, agrees)) > std::ssize(others_);
+  }
+
+  /// Promotes `to` under rule 2. A manual failover revokes the lease instead of waiting for it.
+  Task<void> replace_remote_primary(const Context& context, const std::string& to,
+                                    const MoveOptions& options) {
+    const Context limited = context.with_timeout(ttl_);
+    const GroupState from = role_.state();
+    if (from.lease != 0) {
+      const bool is_certain = !options.automatic || is_primary_dead();
+      Result<void> held;
+      if (is_certain) held = co_await coordinator_.revoke_lease(limited, from.lease);
+      if (!is_certain) held = co_await coordinator_.check_lease(limited, from.lease);
+      if (!held && held.error().code() != Code::not_found) co_return held;
+      if (held && !is_certain) {
+        co_return fail(
+            Error(Code::precondition_failed,
+                  "the primary still holds its lease: this node is partitioned from the primary")
+                .with(silence() < 2 * ttl_ ? Retry::later : Retry::never));
+      }
+      world_.mark(is_certain ? "the lease of a primary is revoked"
+                             : "the lease of a primary runs out");
+    }
+    if (options.automatic && !is_primary_dead() && silence() < ttl_) {
+      co_return fail(
+          Error(Code::precondition_failed, "the primary is reachable again").with(Retry::later));
+    }
+    replaced_ = from;
+    co_return co_await role_.move(limited, from, to, MoveKind::failover);
+  }
+
+  World& world_;
+  const LocalNode& node_;
+  PrimaryRole& role_;
+  const ReplicaSet& replicas_;
+  Member& own_;  ///< this node's store
+  Coordinator& coordinator_;
+  const bool has_etcd_;
+  const std::chrono::seconds ttl_;  ///< the lease period
+  std::vector<Neighbour> others_;
+  LeaseId lease_ = 0;
+  MonoTime lease_until_{};
+  MonoTime last_primary_heartbeat_{};
+  /// The state whose primary this node has tried to replace, or from which it has stepped down.
+  std::optional<GroupState> replaced_;
+  std::optional<Error> coordinator_error_;  ///< the error of the last `renew`, if it failed
+  bool store_is_reachable_ = false;
+  bool is_stopping_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<PrimaryLease> make_multi_node_lease(const LocalNode& node, const Cluster& cluster) {
+  return std::make_unique<MultiNodeLease>(node, cluster);
+}
+
+}  // namespace godwit::primary

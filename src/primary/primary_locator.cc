@@ -1,0 +1,50 @@
+#include "primary/primary_locator.h"
+
+#include "group/ping.h"
+
+namespace godwit::primary {
+
+Task<PrimaryLocation> PrimaryLocator::until_serving(const Context& context) {
+  constexpr Duration kMaxFailoverTime = std::chrono::seconds(8);
+  const MonoTime limit =
+      node_.world.mono_now() + node_.failover.detection_window + kMaxFailoverTime;
+  while (true) {
+    GODWIT_CO_CHECK(node_.group.replicas().check_membership());
+    Result<void> serving;
+    if (!role_.blocks_writes()) {
+      serving = lease_.check_serving();
+      if (serving) co_return lease_.locate_primary();
+      const bool gives_up = monitor_.is_failover_held() || node_.world.mono_now() >= limit;
+      if (gives_up) co_return std::unexpected(serving.error());
+    }
+    // The limit does not apply while writes are blocked: a role change has its own timeouts.
+    const MonoTime latest = serving ? kNoDeadline : limit;
+    const Result<void> waited = co_await role_.availability().wait(context, latest);
+    if (!waited) co_return std::unexpected(serving ? waited.error() : serving.error());
+  }
+}
+
+asio::awaitable<bool> PrimaryLocator::should_retry(const Context& context, const Error& error,
+                                                   std::uint32_t epoch) {
+  const bool is_retryable = group::may_succeed_elsewhere(error) || error.code() == Code::cancelled;
+  if (!is_retryable || !context.check()) co_return false;
+  const auto is_moving = [&] { return role_.epoch() != epoch || role_.blocks_writes(); };
+  if (is_moving()) co_return true;
+  const CancelScope until_abandoned(context, role_.abandoned());
+  Member* const primary = lease_.locate_primary().local;
+  if (primary == nullptr) {
+    co_await lease_.refresh(until_abandoned.context(), role_.primary());
+    co_return is_moving() || !lease_.check_serving();
+  }
+  primary->replica->note_failure();
+  const Duration timeout = node_.failover.check_timeout;
+  if (co_await group::ping(until_abandoned.context(), *primary, timeout)) co_return is_moving();
+  const MonoTime failed = node_.world.mono_now();
+  while (!is_moving() && node_.detector.last_success() < failed) {
+    if (monitor_.is_failover_held() || !node_.failover.automatic) co_return false;
+    if (!co_await role_.availability().wait(context)) co_return false;
+  }
+  co_return true;
+}
+
+}  // namespace godwit::primary

@@ -1,0 +1,175 @@
+#include "primary/primary_monitor.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "base/timestamp.h"
+
+namespace godwit::primary {
+namespace {
+
+/// Iterations of the monitor's loop per `check_interval`.
+constexpr int kTicksPerInterval = 4;
+
+/// Describes a role change for operators, including the writes that may be lost.
+std::string describe_move(const MoveReport& move) {
+  constexpr std::size_t kMaxNamedKeys = 20;
+  const std::size_t count = move.at_risk.size();
+  if (count == 0 && move.exact) return "from " + move.from;
+  if (count == 0) {
+    return fmt::format(
+        "from {}; writes that no target acknowledged are at risk until the old primary returns",
+        move.from);
+  }
+  std::vector<std::string> keys;
+  for (std::size_t i = 0; i < std::min(count, kMaxNamedKeys); ++i) {
+    keys.push_back(move.at_risk[i].key);
+  }
+  return fmt::format("from {}; at risk until the old primary returns: {} to '{}'{}", move.from,
+                     count == 1 ? "a write" : fmt::format("{} writes,", count),
+                     fmt::join(keys, "', '"), count > kMaxNamedKeys ? " and others" : "");
+}
+
+/// Returns the error for a failover that policy forbids, for the duration `wait` if that is known.
+std::unexpected<Error> failover_forbidden(std::string reason, Duration wait = Duration::zero()) {
+  Error error = Error(Code::precondition_failed, std::move(reason))
+                    .with_hint("run `godwit failover` to fail over manually");
+  if (wait == Duration::zero()) return fail(std::move(error));
+  const auto rounded = std::chrono::ceil<std::chrono::milliseconds>(wait);
+  return fail(std::move(error).with_retry_after(rounded));
+}
+
+}  // namespace
+
+asio::awaitable<void> PrimaryMonitor::run(Context context, PrimaryMover& mover) {
+  while (context.check()) {
+    const MonoTime next =
+        node_.world.mono_now() + node_.failover.check_interval / kTicksPerInterval;
+    // A change that another node made has no report.
+    if (!role_.is_reconfiguring()) record_move({.from = monitored_.primary, .exact = true});
+    check_primary(context);
+    if (!is_lost_) hold_.reset();
+    if (is_lost_ && !role_.is_reconfiguring()) co_await fail_over(context, mover);
+    if (!co_await node_.world.sleep_until(next, context.cancel())) break;
+  }
+  co_await node_.detector.join();
+}
+
+void PrimaryMonitor::record_move(const MoveReport& move) {
+  if (is_current()) return;
+  const GroupState before = std::exchange(monitored_, role_.state());
+  health_ = {};
+  is_lost_ = false;
+  refusal_.reset();
+  hold_.reset();
+  if (before.epoch == 0) return;
+  health_.record({});  // the new primary was healthy when it was chosen
+  if (before.failovers != monitored_.failovers) {
+    ++failovers_;
+    emit(EventType::failover_triggered, before.primary, "to " + monitored_.primary);
+  }
+  emit(EventType::primary_moved, monitored_.primary, describe_move(move));
+}
+
+void PrimaryMonitor::record_put(const Member& primary, const Result<Receipt>& result) {
+  if (result) return refusal_.reset();
+  const Error& error = result.error();
+  if (error.code() != Code::no_space && error.code() != Code::permission_denied) return;
+  const bool is_from_store = error.where().store == primary.replica->store().identity().url;
+  refusal_ = {.since = refusal_ ? refusal_->since : node_.world.wall_now(),
+              .store = is_from_store ? primary.name() : "",
+              .why = error.to_string()};
+}
+
+void PrimaryMonitor::add_to(GroupStatus& status) const {
+  if (is_current()) {
+    status.primary_health = health_.health();
+    status.primary_error = health_.last_error();
+    status.failover_hold = hold_;
+  }
+  if (status.primary_health == Health::unknown) status.primary_health = lease_.provisional_health();
+  status.refusal = refusal_;
+  const WallTime last_failover = role_.state().failovers.last;
+  if (last_failover != WallTime()) status.last_failover = last_failover;
+  status.failover_is_paused = role_.state().failover_is_paused;
+  if (const auto error = lease_.etcd_error()) status.etcd_error = error->to_string();
+}
+
+/// Updates the health of the primary and of etcd, and decides whether the primary is lost.
+void PrimaryMonitor::check_primary(const Context& context) {
+  Member* const local = lease_.locate_primary().local;
+  if (role_.has_writes()) node_.detector.record_use();  // a hung write may be the only sign of use
+  node_.detector.tick(context,
+                      local != nullptr ? *local : *node_.group.replicas().members().front());
+  if (const auto result = lease_.assess_primary()) health_.record(*result);
+  check_etcd();
+  // A full or read-only disk passes the detector's checks, but rejects the marker write.
+  const bool rejects_writes =
+      local != nullptr && refusal_ && local->health.health() == Health::unhealthy;
+  const bool is_lost = lease_.is_primary_lost() || rejects_writes;
+  if (std::exchange(is_lost_, is_lost) == is_lost) return;
+  emit(is_lost ? EventType::primary_unhealthy : EventType::primary_healthy, role_.primary(),
+       is_lost ? health_.last_error() : "");
+}
+
+void PrimaryMonitor::check_etcd() {
+  const bool was_failing = etcd_health_.health() == Health::unhealthy;
+  const std::optional<Error> error = lease_.etcd_error();
+  etcd_health_.record(error ? std::unexpected(*error) : Result<void>());
+  if (was_failing || etcd_health_.health() != Health::unhealthy) return;
+  emit(EventType::failover_failed, role_.primary(),
+       "no failover is possible while etcd is failing: " + etcd_health_.last_error());
+}
+
+/// Checks that automatic failover is enabled and within its rate limits.
+Result<void> PrimaryMonitor::check_failover_policy() const {
+  using std::chrono::days;
+  const GroupState& state = role_.state();
+  if (!node_.failover.automatic) return failover_forbidden("automatic failover is off");
+  if (state.failover_is_paused) return failover_forbidden("an operator has paused failovers");
+  const Result<void> possible = lease_.check_automatic_failover();
+  if (!possible) return failover_forbidden(possible.error().message());
+  const FailoverCount& count = state.failovers;
+  const WallTime now = node_.world.wall_now();
+  const days today = std::chrono::floor<days>(now.time_since_epoch());
+  const bool is_same_day = today == std::chrono::floor<days>(count.day.time_since_epoch());
+  if (is_same_day && count.that_day >= node_.failover.most_per_day) {
+    return failover_forbidden(fmt::format("there were {} failovers today", count.that_day),
+                              WallTime(today + days(1)) - now);
+  }
+  // Ignore the cooldown if the clock went back, or it could block failover for a long time.
+  if (now < count.last || now - count.last >= node_.failover.cooldown) return {};
+  return failover_forbidden("the last failover was at " + timestamp(count.last),
+                            count.last + node_.failover.cooldown - now);
+}
+
+/// Replaces the lost primary, or records in `hold_` why that is not possible.
+asio::awaitable<void> PrimaryMonitor::fail_over(const Context& context, PrimaryMover& mover) {
+  const std::uint32_t epoch = role_.epoch();
+  Result<void> allowed = check_failover_policy();
+  if (allowed) {
+    const MoveOptions options{.kind = MoveKind::failover, .automatic = true};
+    const auto moved = co_await mover.move(context, options);
+    if (moved || epoch != role_.epoch() || !context.check()) co_return;
+    const Error& error = moved.error();
+    // The lease may be about to expire. See PrimaryLease::promote.
+    if (error.code() == Code::precondition_failed && error.retry() == Retry::later) co_return;
+    allowed = std::unexpected(error);
+  }
+  const Error& obstacle = allowed.error();
+  if (!hold_ || hold_->why != obstacle.message()) {
+    emit(EventType::failover_failed, role_.primary(), obstacle.to_string());
+  }
+  hold_ = {.why = obstacle.message(), .until = {}};
+  if (const auto wait = obstacle.retry_after()) hold_->until = node_.world.wall_now() + *wait;
+  role_.availability().notify_all();
+}
+
+void PrimaryMonitor::emit(EventType type, const std::string& store, std::string message) {
+  node_.group.events().emit({.type = type, .target = store, .message = std::move(message)});
+}
+
+}  // namespace godwit::primary

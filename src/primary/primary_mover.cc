@@ -1,0 +1,242 @@
+#include "primary/primary_mover.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <tuple>
+#include <utility>
+
+namespace godwit::primary {
+namespace {
+
+/// Maximum number of keys per feed page.
+constexpr std::size_t kFeedPageSize = 1000;
+/// How long a failover waits for the cancelled writes to the old primary to end.
+constexpr Duration kAbandonTimeout = std::chrono::milliseconds(500);
+/// Maximum wait for a catalog commit. An in-doubt write can be resolved, and a target can report
+/// its ID, without a commit.
+constexpr Duration kRecheckInterval = std::chrono::milliseconds(50);
+
+/// Waits until `target` has applied everything that the primary has now.
+Task<void> until_caught_up(const Context& context, const Member& primary,
+                           const replica::Peer& target) {
+  replica::Replica& source = *primary.replica;
+  GODWIT_CO_TRY(const auto feed, co_await source.read_feed(context, catalog::kEndOfFeed, 1));
+  while (catalog::position_of(source.self().read_by, target.self().id) < feed.end) {
+    const Result<void> waited = co_await group::wait_for_commit(context, primary, kRecheckInterval);
+    if (waited) continue;
+    co_return fail(
+        Error(waited.error().code(),
+              fmt::format("'{}' has not caught up ({} writes): nothing was changed", target.name(),
+                          target.self().clock.lacks_of(source.self().clock)))
+            .with_hint("try again when the target's lag is small, or allow more time"));
+  }
+  co_return Result<void>();
+}
+
+/// Returns the keys that `target` has not yet read from the primary's feed, and the keys being
+/// written, each with the time of its change.
+Task<std::map<std::string, HybridTime>> unread_by(const Context& context, replica::Replica& primary,
+                                                  const replica::Peer& target, HybridTime now) {
+  std::map<std::string, HybridTime> keys;
+  for (const auto& [key, write] : primary.status().pending) keys[key] = now;
+  catalog::Page page{.end = catalog::position_of(primary.self().read_by, target.self().id)};
+  while (!page.is_last) {
+    GODWIT_CO_TRY(page, co_await primary.read_feed(context, page.end, kFeedPageSize));
+    for (const auto& entry : page.offers) keys[entry.key] = HybridTime{entry.position};
+  }
+  co_return keys;
+}
+
+/// Returns true if `store` responds and has applied `record`.
+asio::awaitable<bool> has_applied(const Context& context, replica::Peer& store,
+                                  const std::string& key, const catalog::Record& record) {
+  const auto entry = co_await store.read_key(context, key);
+  co_return entry && !is_news(record, entry->record);
+}
+
+}  // namespace
+
+Task<MoveReport> PrimaryMover::move(const Context& context, const MoveOptions& options) {
+  GODWIT_CO_CHECK(replicas_.check_membership());
+  const bool is_switchover = options.kind == MoveKind::switchover;
+  const bool asks_primary = is_switchover || !options.automatic;
+  if (asks_primary) co_await lease_.refresh(context, role_.primary());
+  if (OtherNode* const node = lease_.locate_primary().remote; node != nullptr && asks_primary) {
+    Result<void> usable = check_remote_primary();
+    if (usable) {
+      auto moved = co_await node->move_primary(context, role_.state(), options);
+      co_await lease_.refresh(context, node->replica().name());
+      co_return moved;
+    }
+    if (is_switchover) {
+      co_return fail(std::move(usable).error().with_hint(
+          "`godwit failover` does not need the current primary"));
+    }
+  }
+  if (options.dry_run) co_return co_await move_locally(context, options);
+  if (const auto error = lease_.etcd_error()) {
+    co_return fail(Code::unavailable, "etcd is unreachable: " + error->to_string());
+  }
+  if (role_.is_reconfiguring()) {
+    co_return fail(Code::precondition_failed, "another switchover or failover is in progress");
+  }
+  role_.begin_reconfiguration();
+  auto moved = co_await move_locally(context, options);
+  if (moved) on_moved_(*moved);
+  role_.end_reconfiguration();
+  co_return moved;
+}
+
+/// Checks that the primary's node is able to perform the change itself.
+Result<void> PrimaryMover::check_remote_primary() const {
+  GODWIT_CHECK(lease_.check_serving());
+  if (lease_.node_of(role_.primary()).can_use_coordinator) return {};
+  return fail(Code::unavailable, fmt::format("the primary {} cannot use etcd", role_.primary()));
+}
+
+/// Changes the primary. A switchover runs on the primary's node, and a failover on any node.
+/// Leaves writes blocked.
+Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOptions& options) {
+  const bool is_failover = options.kind == MoveKind::failover;
+  MoveReport report{.from = role_.primary(),
+                    .epoch = role_.epoch() + 1,
+                    .kind = options.kind,
+                    .automatic = options.automatic};
+  const StoreNames unreachable = co_await lease_.unreachable_targets(context, options);
+  if (role_.epoch() + 1 != report.epoch) co_return already_promoted(role_.primary());
+  if (options.automatic) {
+    if (unreachable.size() == replicas_.peers().size() - 1) {
+      co_return fail(Code::unavailable, "no target is reachable either");
+    }
+    GODWIT_CO_CHECK(lease_.check_quorum(unreachable));
+  }
+  GODWIT_CO_TRY(replica::Peer* const to, choose_candidate(options.to, unreachable));
+  report.to = to->name();
+  if (options.dry_run) {
+    GODWIT_CO_CHECK(co_await find_at_risk(context, *to, unreachable, report));
+    // A switchover would wait for the missing writes, so none are at risk.
+    if (!is_failover) report.at_risk.clear();
+    co_return report;
+  }
+  if (is_failover && lease_.locate_primary().local != nullptr) {
+    role_.abandon_primary();
+    // A write that is blocked on its client may not end in time. Its key is reported as at risk.
+    std::ignore = co_await role_.block_writes(context.with_timeout(kAbandonTimeout));
+  }
+  if (is_failover) GODWIT_CO_CHECK(co_await find_at_risk(context, *to, unreachable, report));
+  if (!is_failover) GODWIT_CO_CHECK(co_await drain_to(context, options, *to));
+  if (role_.epoch() + 1 != report.epoch) co_return already_promoted(role_.primary());
+  GODWIT_CO_CHECK(co_await lease_.promote(context, report.to, options));
+  co_return report;
+}
+
+/// Returns `wanted`, or if it is empty the most up-to-date eligible target, then by priority.
+Result<replica::Peer*> PrimaryMover::choose_candidate(const std::string& wanted,
+                                                      const StoreNames& unreachable) const {
+  std::vector<replica::Peer*> stores = replicas_.peers();
+  if (!wanted.empty()) {
+    const auto found = std::ranges::find(stores, wanted, &replica::Peer::name);
+    if (found == stores.end()) return std::unexpected(replicas_.find(wanted).error());
+    const std::string objection = objection_to(**found, unreachable);
+    if (objection.empty()) return *found;
+    return fail(Error(Code::precondition_failed, fmt::format("'{}' {}", wanted, objection))
+                    .with_hint("`godwit status` shows each store"));
+  }
+  catalog::Clock all_writes;
+  for (const replica::Peer* const store : stores) all_writes.join(store->self().clock);
+  std::ranges::sort(stores, {}, [&](const replica::Peer* store) {
+    return std::tuple(store->self().clock.lacks_of(all_writes),
+                      replicas_.role_of(store->name()).priority, store->name());
+  });
+  std::vector<std::string> objections;
+  for (replica::Peer* const store : stores) {
+    if (store->name() == role_.primary()) continue;
+    const std::string objection = objection_to(*store, unreachable);
+    if (objection.empty()) return store;
+    objections.push_back(fmt::format("{} {}", store->name(), objection));
+  }
+  return fail(Code::unavailable,
+              fmt::format("no target can become primary: {}", fmt::join(objections, "; ")));
+}
+
+/// Returns why `target` cannot become the primary, or an empty string if it can.
+std::string PrimaryMover::objection_to(const replica::Peer& target,
+                                       const StoreNames& unreachable) const {
+  if (target.name() == role_.primary()) return "is the primary already";
+  if (replicas_.role_of(target.name()).is_read_replica) return "is a read replica";
+  if (target.self().is_paused) return "is paused";
+  if (unreachable.contains(target.name())) return "is unreachable";
+  const auto member = replicas_.find(target.name());
+  if (member && (*member)->health.health() == Health::unhealthy) return "is not healthy";
+  const NodeView node = lease_.node_of(target.name());
+  if (!node.can_use_coordinator) return "cannot use etcd";
+  return node.is_stopping ? "is stopping" : "";
+}
+
+/// Blocks writes once `to` has nearly caught up, and returns when it has all writes.
+/// REQUIRES: the primary is local.
+Task<void> PrimaryMover::drain_to(const Context& context, const MoveOptions& options,
+                                  const replica::Peer& to) {
+  const Member& primary = *lease_.locate_primary().local;
+  const auto still_in_flight = [](const Error& error) {
+    return fail(Error(error.code(), "a write is still in flight: nothing was changed")
+                    .with_hint("try again, or allow more time"));
+  };
+  // Large uploads and the backlog can take a long time, so do not block other calls yet.
+  Context limited = context.with_timeout(options.patience);
+  Result<void> drained = co_await role_.drain_large_writes(limited);
+  if (!drained) co_return still_in_flight(drained.error());
+  GODWIT_CO_CHECK(co_await until_caught_up(limited, primary, to));
+
+  limited = context.with_timeout(options.patience);
+  drained = co_await role_.block_writes(limited);
+  while (drained && primary.replica->uncommitted_writes() > 0) {
+    drained = co_await group::wait_for_commit(limited, primary, kRecheckInterval);
+  }
+  if (!drained) co_return still_in_flight(drained.error());
+  co_return co_await until_caught_up(limited, primary, to);
+}
+
+/// Adds to `report` the writes that `to` lacks and that no reachable target can supply.
+Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
+                                      const StoreNames& unreachable, MoveReport& report) const {
+  const PrimaryLocation location = lease_.locate_primary();
+  if (location.remote != nullptr) {
+    // The keys are known only to the catalog of the failed node.
+    report.lacking = to.self().clock.lacks_of(location.peer().self().clock);
+    report.exact = false;
+    co_return Result<void>();
+  }
+  replica::Replica& primary = *location.local->replica;
+  std::vector<replica::Peer*> others = replicas_.peers();
+  std::erase_if(others, [&](const replica::Peer* peer) {
+    return peer == &primary || peer == &to || unreachable.contains(peer->name());
+  });
+  const HybridTime now = replicas_.clock().last();
+  GODWIT_CO_TRY(const auto unread, co_await unread_by(context, primary, to, now));
+  const Context limited = context.with_deadline(lease_.query_deadline());
+  for (const auto& [key, changed] : unread) {
+    if (key.starts_with(kOwnKeys)) continue;
+    GODWIT_CO_TRY(const auto record, co_await primary.record_of(key, replica::Pending::included));
+    bool is_safe = co_await has_applied(limited, to, key, record);
+    if (is_safe) continue;
+    ++report.lacking;
+    for (replica::Peer* const other : others) {
+      if (!is_safe) is_safe = co_await has_applied(limited, *other, key, record);
+    }
+    if (is_safe) continue;
+    const auto* const last = chosen(ConflictPolicy::last_write_wins, record.versions);
+    const catalog::Version removal{.dot = {}, .time = changed};
+    const catalog::Version& version = last == nullptr ? removal : *last;
+    report.at_risk.push_back({.key = key,
+                              .version = replica::public_version(version, primary.region()),
+                              .removal = last == nullptr});
+  }
+  report.backfilled = report.lacking - report.at_risk.size();
+  report.exact = report.at_risk.empty() || limited.check().has_value();
+  co_return Result<void>();
+}
+
+}  // namespace godwit::primary

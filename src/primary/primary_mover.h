@@ -1,0 +1,41 @@
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "primary/primary_lease.h"
+
+namespace godwit::primary {
+
+/// Performs switchovers and failovers: chooses the new primary, lets it catch up or finds the
+/// writes at risk, and promotes it. Thread safety: engine executor only.
+class PrimaryMover {
+ public:
+  /// Runs after this node has promoted a store, before writes are unblocked.
+  using OnMoved = std::function<void(const MoveReport&)>;
+  /// All references must outlive this object.
+  PrimaryMover(ReplicaSet& replicas, PrimaryRole& role, PrimaryLease& lease, OnMoved on_moved)
+      : replicas_(replicas), role_(role), lease_(lease), on_moved_(std::move(on_moved)) {}
+
+  /// See ReplicatedStore::move_primary. Forwards the call to the primary's node if it is reachable.
+  [[nodiscard]] Task<MoveReport> move(const Context& context, const MoveOptions& options);
+
+ private:
+  [[nodiscard]] Result<void> check_remote_primary() const;
+  [[nodiscard]] Task<MoveReport> move_locally(const Context& context, const MoveOptions& options);
+  [[nodiscard]] Result<replica::Peer*> choose_candidate(const std::string& wanted,
+                                                        const StoreNames& unreachable) const;
+  [[nodiscard]] std::string objection_to(const replica::Peer& target,
+                                         const StoreNames& unreachable) const;
+  [[nodiscard]] Task<void> drain_to(const Context& context, const MoveOptions& options,
+                                    const replica::Peer& to);
+  [[nodiscard]] Task<void> find_at_risk(const Context& context, replica::Peer& to,
+                                        const StoreNames& unreachable, MoveReport& report) const;
+
+  ReplicaSet& replicas_;
+  PrimaryRole& role_;
+  PrimaryLease& lease_;
+  OnMoved on_moved_;
+};
+
+}  // namespace godwit::primary

@@ -1,0 +1,248 @@
+#include "primary/read_router.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace godwit::primary {
+namespace {
+
+std::unexpected<Error> no_target() {
+  return fail(Error(Code::unavailable, "no target can serve the read now").with(Retry::later));
+}
+
+/// Returns how long to wait for one store before also querying the next.
+Duration hedge_delay(ReadPreference preference, const std::vector<Member*>& order) {
+  constexpr Duration kUnresponsive = std::chrono::seconds(1);
+  constexpr Duration kMaxDelay = std::chrono::milliseconds(100);
+  constexpr Duration kMinDelay = std::chrono::milliseconds(2);
+  if (preference != ReadPreference::any) return kUnresponsive;
+  Duration fastest = kMaxDelay;
+  for (const Member* const store : order) {
+    const Duration average = store->read_time.value;
+    if (average > Duration::zero()) fastest = std::min(fastest, average);
+  }
+  return std::clamp(3 * fastest, kMinDelay, kMaxDelay);
+}
+
+/// Returns the primary's record of `key`, or nullopt if its catalog may not describe the object.
+Task<NewestRecord> resolved_record(const replica::Replica& primary, const std::string& key) {
+  const bool is_recorded = primary.self().is_complete && !primary.status().pending.contains(key);
+  if (!is_recorded) co_return std::nullopt;
+  co_return co_await primary.record_of(key, replica::Pending::left_out);
+}
+
+/// Returns the subset of `stores` that have applied the record `wanted`.
+Task<std::vector<Member*>> fresh_stores(const std::vector<Member*>& stores, const std::string& key,
+                                        const NewestRecord& wanted) {
+  std::vector<Member*> fresh;
+  if (!wanted) co_return fresh;
+  for (Member* const store : stores) {
+    GODWIT_CO_TRY(const auto own,
+                  co_await store->replica->record_of(key, replica::Pending::left_out));
+    if (!is_news(*wanted, own)) fresh.push_back(store);
+  }
+  co_return fresh;
+}
+
+template <class T, class Local>
+Task<T> after_fetch(const Context& context, Takeover& takeover, Member& primary,
+                    const std::string& key, const Local& local) {
+  GODWIT_CO_CHECK(co_await takeover.fetch(context, primary, key));
+  co_return co_await local(context, primary);
+}
+
+}  // namespace
+
+/// Calls `local` with a local primary, or `remote` with its node, retrying after a failover.
+template <class T, class Local, class Remote>
+Task<T> ReadRouter::at_primary(const Context& context, const Local& local, const Remote& remote) {
+  if (lease_.may_read_primary()) co_return co_await local(context, *lease_.locate_primary().local);
+  while (true) {
+    GODWIT_CO_TRY(const PrimaryLocation primary, co_await locator_.until_serving(context));
+    if (primary.local != nullptr) co_return co_await local(context, *primary.local);
+    const std::uint32_t epoch = node_.role.epoch();
+    const CancelScope until_abandoned(context, node_.role.abandoned());
+    Result<T> result = co_await remote(until_abandoned.context(), *primary.remote);
+    if (is_final(result)) co_return result;
+    if (!co_await locator_.should_retry(context, result.error(), epoch)) {
+      co_return fail(std::move(result).error().with(Outcome::not_applied));
+    }
+  }
+}
+
+/// Reads `key` at the primary, once the primary has every version that other stores acknowledged.
+template <class T, class Local, class Remote>
+Task<T> ReadRouter::read_primary(const Context& context, const std::string& key, const Local& local,
+                                 const Remote& remote) {
+  const auto when_fresh = [&](const Context& call, Member& primary) {
+    if (!takeover_.is_done()) return after_fetch<T>(call, takeover_, primary, key, local);
+    return local(call, primary);
+  };
+  co_return co_await at_primary<T>(context, when_fresh, remote);
+}
+
+/// Routes a get or a head by ReadOptions::from and the read preference.
+template <class T, class Local, class Remote>
+Task<T> ReadRouter::read(const Context& context, const std::string& key, const ReadOptions& options,
+                         const Local& local, const Remote& remote) {
+  if (!options.from.empty()) {
+    OtherNode* const node = lease_.node_of(options.from).remote;
+    if (node == nullptr) {
+      GODWIT_CO_TRY(const std::vector<Member*> named, named_store(options.from));
+      co_return co_await local(context, *named.front());
+    }
+    if (options.from != node_.role.primary()) co_return co_await remote(context, *node);
+    co_return co_await read_primary<T>(context, key, local, remote);
+  }
+  const ReadPreference preference = options.preference.value_or(default_preference_);
+  const bool avoids_primary = preference == ReadPreference::secondary_only;
+  std::vector<Member*> order = preferred_stores(options);
+  NewestRecord wanted;
+  if (!order.empty()) {
+    GODWIT_CO_TRY(wanted, co_await newest(context, key));
+    GODWIT_CO_TRY(order, co_await fresh_stores(order, key, wanted));
+  }
+  if (!order.empty()) {
+    Member* const primary = lease_.locate_primary().local;
+    const bool lacks_primary = primary != nullptr && std::ranges::count(order, primary) == 0;
+    if (lacks_primary && !avoids_primary) order.push_back(primary);
+    HedgedRead<T, Local> hedged(context, order, local);
+    Result<T> result = co_await hedged.run(hedge_delay(preference, order), hedges_);
+    // A target with no record of the key may just have received a version that was since deleted.
+    const bool is_removed = result && wanted->versions.empty();
+    if (!is_removed && (is_final(result) || avoids_primary)) co_return result;
+  }
+  if (avoids_primary) co_return no_target();
+  co_return co_await read_primary<T>(context, key, local, remote);
+}
+
+Task<group::ReadResult> ReadRouter::get(const Context& context, const std::string& key,
+                                        const ReadOptions& options) {
+  const auto local = [&](const Context& call, Member& store) {
+    return node_.group.reads().get_from(call, {&store}, key, options);
+  };
+  const auto remote = [&](const Context& call, OtherNode& node) {
+    return node.get(call, node_.role.state(), key, options);
+  };
+  co_return co_await read<group::ReadResult>(context, key, options, local, remote);
+}
+
+Task<Head> ReadRouter::head(const Context& context, const std::string& key,
+                            const ReadOptions& options) {
+  const auto local = [&](const Context& call, Member& store) {
+    return node_.group.reads().head_from(call, {&store}, key, options);
+  };
+  const auto remote = [&](const Context& call, OtherNode& node) {
+    return node.head(call, node_.role.state(), key, options);
+  };
+  co_return co_await read<Head>(context, key, options, local, remote);
+}
+
+Task<NewestRecord> ReadRouter::newest(const Context& context, const std::string& key) {
+  const auto local = [&](const Context& /*call*/, Member& primary) {
+    return resolved_record(*primary.replica, key);
+  };
+  const auto remote = [&](const Context& call, OtherNode& node) {
+    return node.newest(call, node_.role.state(), key);
+  };
+  co_return co_await read_primary<NewestRecord>(context, key, local, remote);
+}
+
+/// Returns the local store that ReadOptions::from names, as a list of one.
+Result<std::vector<Member*>> ReadRouter::named_store(const std::string& store) const {
+  const auto member = node_.group.replicas().find(store);
+  if (!member) {
+    return fail(
+        Error(Code::invalid_argument, member.error().message()).with_hint(member.error().hint()));
+  }
+  if (!(*member)->is_paused()) return std::vector{*member};
+  return fail(Error(Code::precondition_failed, fmt::format("'{}' is paused", store))
+                  .with_hint("resume the store first"));
+}
+
+/// Returns the local stores that the read preference allows, in order of preference. Returns an
+/// empty list if only the primary may serve the read.
+std::vector<Member*> ReadRouter::preferred_stores(const ReadOptions& options) {
+  const ReadPreference preference = options.preference.value_or(default_preference_);
+  if (preference == ReadPreference::primary) return {};
+  const PrimaryLocation primary = lease_.locate_primary();
+  std::vector<Member*> order;
+  for (Member* const store : node_.group.replicas().members()) {
+    if (store != primary.local && is_readable(*store, primary.peer())) order.push_back(store);
+  }
+  if (order.empty()) return order;
+  const auto first = static_cast<std::ptrdiff_t>(round_robin_++ % order.size());
+  std::ranges::rotate(order, order.begin() + first);
+  if (preference == ReadPreference::nearest || preference == ReadPreference::any) {
+    if (primary.local != nullptr) order.push_back(primary.local);
+    std::ranges::stable_sort(order, {}, [&](const Member* store) {
+      return std::pair(store->replica->region() != options.region, store->round_trip.value);
+    });
+  }
+  return order;
+}
+
+/// Returns true if `target` works, is not paused, and lags by at most `max_replication_lag`.
+bool ReadRouter::is_readable(const Member& target, const replica::Peer& primary) const {
+  const Health health = target.health.health();
+  const bool works = health == Health::healthy || health == Health::degraded;
+  const Duration lag = node_.group.replicas().follower(target, primary).lag(node_.world.wall_now());
+  return works && !target.is_paused() && lag <= node_.group.options().max_replication_lag;
+}
+
+/// A listing. It is served by the primary's node, which alone knows which stores are caught up.
+class ReadRouter::RoutedListing final : public Listing {
+ public:
+  using Entries = std::vector<ListEntry>;
+
+  RoutedListing(ReadRouter& router, ListOptions range, ReadOptions options)
+      : router_(router), range_(std::move(range)), options_(std::move(options)) {}
+
+  Task<Entries> next(const Context& context) override {
+    if (local_) co_return co_await local_->next(context);
+    const auto local = [&](const Context& call, Member& primary) { return start(call, primary); };
+    const auto remote = [&](const Context& call, OtherNode& node) {
+      return node.list(call, router_.node_.role.state(), range_);
+    };
+    GODWIT_CO_TRY(Entries page, co_await router_.at_primary<Entries>(context, local, remote));
+    if (!page.empty()) range_.start_after = page.back().key;
+    co_return page;
+  }
+
+ private:
+  /// Chooses the local stores that serve the rest of the listing, and returns the next page.
+  Task<Entries> start(const Context& context, Member& primary) {
+    GODWIT_CO_CHECK(co_await router_.takeover_.prepare_listing(context, primary));
+    replica::Replica& source = *primary.replica;
+    if (!source.verifier().incomplete().empty()) options_.preference = ReadPreference::secondary;
+    std::vector<Member*> order = router_.preferred_stores(options_);
+    std::erase_if(order, [&](const Member* store) {
+      if (store == &primary) return false;
+      return source.uncommitted_writes() > 0 || !source.verifier().is_known() ||
+             !router_.node_.group.replicas().follower(*store, source).has_all();
+    });
+    // Targets on other nodes cannot serve the listing, so the primary stands in for them.
+    const bool has_remote_targets = !router_.node_.group.options().remote.empty();
+    const auto preference = options_.preference.value_or(router_.default_preference_);
+    if (preference != ReadPreference::secondary_only || has_remote_targets) {
+      order.push_back(&primary);
+    }
+    if (order.empty()) co_return no_target();
+    local_ = group::list_from(std::move(order), range_);
+    co_return co_await local_->next(context);
+  }
+
+  ReadRouter& router_;
+  ListOptions range_;  ///< the part that remains to be listed
+  ReadOptions options_;
+  std::unique_ptr<Listing> local_;  ///< set once a store of this node serves the listing
+};
+
+std::unique_ptr<Listing> ReadRouter::list(const ListOptions& range, const ReadOptions& options) {
+  if (!options.from.empty()) return group::list_from(named_store(options.from), range);
+  return std::make_unique<RoutedListing>(*this, range, options);
+}
+
+}  // namespace godwit::primary

@@ -1,0 +1,62 @@
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "primary/hedged_read.h"
+#include "primary/primary_locator.h"
+#include "primary/takeover.h"
+
+namespace godwit::primary {
+
+/// Chooses the store that serves each read or listing. A target serves a key only if it has the
+/// primary's record of the key, so every read that names no store passes through `read_primary`.
+/// The public calls are those of PrimaryReplica. Thread safety: engine executor only.
+class ReadRouter {
+ public:
+  /// `preference` applies to reads that specify none. All references must outlive this object.
+  ReadRouter(const LocalNode& node, const PrimaryLease& lease, PrimaryLocator& locator,
+             Takeover& takeover, ReadPreference preference)
+      : node_(node),
+        lease_(lease),
+        locator_(locator),
+        takeover_(takeover),
+        default_preference_(preference) {}
+
+  [[nodiscard]] Task<group::ReadResult> get(const Context& context, const std::string& key,
+                                            const ReadOptions& options);
+  [[nodiscard]] Task<Head> head(const Context& context, const std::string& key,
+                                const ReadOptions& options);
+  [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& range, const ReadOptions& options);
+  [[nodiscard]] Task<NewestRecord> newest(const Context& context, const std::string& key);
+  [[nodiscard]] const HedgeCounts& hedges() const { return hedges_; }
+
+ private:
+  class RoutedListing;
+
+  // `Local` is called as Task<T>(const Context&, Member&), `Remote` as Task<T>(const Context&,
+  // OtherNode&).
+  template <class T, class Local, class Remote>
+  [[nodiscard]] Task<T> read(const Context& context, const std::string& key,
+                             const ReadOptions& options, const Local& local, const Remote& remote);
+  template <class T, class Local, class Remote>
+  [[nodiscard]] Task<T> read_primary(const Context& context, const std::string& key,
+                                     const Local& local, const Remote& remote);
+  template <class T, class Local, class Remote>
+  [[nodiscard]] Task<T> at_primary(const Context& context, const Local& local,
+                                   const Remote& remote);
+  [[nodiscard]] Result<std::vector<Member*>> named_store(const std::string& store) const;
+  [[nodiscard]] std::vector<Member*> preferred_stores(const ReadOptions& options);
+  [[nodiscard]] bool is_readable(const Member& target, const replica::Peer& primary) const;
+
+  const LocalNode& node_;
+  const PrimaryLease& lease_;
+  PrimaryLocator& locator_;
+  Takeover& takeover_;
+  const ReadPreference default_preference_;
+  HedgeCounts hedges_;
+  std::size_t round_robin_ = 0;
+};
+
+}  // namespace godwit::primary

@@ -1,0 +1,81 @@
+#include "primary/primary_lease.h"
+
+namespace godwit::primary {
+namespace {
+
+/// See `make_single_node_lease`.
+class SingleNodeLease final : public PrimaryLease {
+ public:
+  explicit SingleNodeLease(const LocalNode& node) : node_(node) {}
+
+  /// Pings the targets, which may be the only stores that a second process reaches. The failure
+  /// detector pings the primary.
+  asio::awaitable<void> run(Context context) override {
+    while (context.check()) {
+      const MonoTime next = node_.world.mono_now() + 2 * node_.failover.check_interval;
+      co_await node_.ping_targets(context);
+      if (!co_await node_.world.sleep_until(next, context.cancel())) break;
+    }
+  }
+
+  PrimaryLocation locate_primary() const override { return {.local = &primary()}; }
+  NodeView node_of(const std::string& /*store*/) const override { return {}; }
+  asio::awaitable<void> refresh(const Context& /*context*/, const std::string& /*store*/) override {
+    co_return;
+  }
+  Heartbeat receive(const Heartbeat& /*heartbeat*/) override { return {}; }
+  Result<void> check_serving() const override { return {}; }
+  bool may_read_primary() const override { return true; }
+  std::optional<Error> etcd_error() const override { return std::nullopt; }
+
+  std::optional<Result<void>> assess_primary() override { return node_.assess(primary()); }
+  Health provisional_health() const override {
+    return node_.detector.last_success() == MonoTime() ? Health::unknown : Health::healthy;
+  }
+  bool is_primary_lost() const override { return node_.detector.is_lost(); }
+
+  Result<void> check_automatic_failover() const override { return {}; }
+  asio::awaitable<StoreNames> unreachable_targets(const Context& context,
+                                                  const MoveOptions& options) override {
+    // A switchover to a named store does not depend on the other targets.
+    const std::string named = options.kind == MoveKind::switchover ? options.to : "";
+    StoreNames unreachable = co_await node_.ping_targets(context, named);
+    if (named.empty() || !unreachable.empty()) co_return unreachable;
+    const auto member = node_.group.replicas().find(named);
+    if (member) co_await until_recovered(context, **member);
+    co_return unreachable;
+  }
+  // The catalog of an unreachable store is local, so it hides no write and responds quickly.
+  Result<void> check_quorum(const StoreNames& /*unreachable*/) const override { return {}; }
+  MonoTime query_deadline() const override { return kNoDeadline; }
+  Task<void> promote(const Context& context, const std::string& to,
+                     const MoveOptions& options) override {
+    return node_.role.move(context, node_.role.state(), to, options.kind);
+  }
+  Result<void> check_targets_may_change() const override { return {}; }
+  asio::awaitable<void> leave(const Context& /*context*/,
+                              std::function<asio::awaitable<void>()> /*switch_over*/) override {
+    co_return;
+  }
+
+ private:
+  Member& primary() const { return **node_.group.replicas().find(node_.role.primary()); }
+
+  /// Waits for a store that responds again, which stays unhealthy until it passes two checks.
+  static asio::awaitable<void> until_recovered(const Context& context, const Member& store) {
+    const Context limited = context.with_timeout(std::chrono::seconds(5));
+    while (store.health.health() == Health::unhealthy) {
+      if (!co_await limited.sleep(std::chrono::milliseconds(5))) break;
+    }
+  }
+
+  const LocalNode& node_;
+};
+
+}  // namespace
+
+std::unique_ptr<PrimaryLease> make_single_node_lease(const LocalNode& node) {
+  return std::make_unique<SingleNodeLease>(node);
+}
+
+}  // namespace godwit::primary
