@@ -84,7 +84,7 @@ Task<int> run_drill(Session& session, const PatroniArguments& a) {
   print_result(session, drill_json(report), drill_view(report));
   const patroni::Drill drill{.when = session.world().wall_now(),
                              .timeline = report.timeline,
-                             .silence = report.silence,
+                             .outage = report.outage,
                              .lost = report.lost};
   const nlohmann::json changes = patroni::with_drill(patroni::settings_of(cluster.state), drill);
   auto recorded = co_await api.configure(session.context(), cluster.state, changes);

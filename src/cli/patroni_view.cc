@@ -56,7 +56,7 @@ ServiceJson history_json(const patroni::State& state, const std::vector<patroni:
     const auto drill = std::ranges::find(drills, timeline, &patroni::Drill::timeline);
     const bool is_drill = drill != drills.end();
     ServiceJson seconds;
-    if (is_drill) seconds = seconds_of(drill->silence);
+    if (is_drill) seconds = seconds_of(drill->outage);
     const std::string why = each.why == kOrdinaryPromotion ? "promotion" : each.why;
     history.push_back({{"timeline", timeline},
                        {"time", each.when},
@@ -79,16 +79,16 @@ std::string history_view(const ServiceJson& history) {
 
 ServiceJson drill_json(const postgres::DrillReport& report) {
   return {{"before", report.before},     {"after", report.after},
-          {"timeline", report.timeline}, {"seconds", seconds_of(report.silence)},
+          {"timeline", report.timeline}, {"seconds", seconds_of(report.outage)},
           {"commits", report.commits},   {"lost_commits", report.lost}};
 }
 
 std::string drill_view(const postgres::DrillReport& report) {
-  const std::string silence = format_duration(report.silence);
+  const std::string outage = format_duration(report.outage);
   const std::string recovery =
       report.after == report.before
-          ? fmt::format("It recovered after {} without a failover", silence)
-          : fmt::format("{} accepted the next commit after {}", report.after, silence);
+          ? fmt::format("It recovered after {} without a failover", outage)
+          : fmt::format("{} accepted the next commit after {}", report.after, outage);
   return fmt::format("{} was crashed. {}.\n{} of {} acknowledged commits were lost.\n",
                      report.before, recovery, report.lost, report.commits);
 }

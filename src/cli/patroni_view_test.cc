@@ -39,7 +39,7 @@ TEST(PatroniView, distinguishes_drills_from_other_promotions) {
                     .when = "2026-02-01T05:00:00+00:00",
                     .leader = "a"}};
   const std::vector<patroni::Drill> drills{
-      {.when = {}, .timeline = 3, .silence = std::chrono::milliseconds(612), .lost = 0}};
+      {.when = {}, .timeline = 3, .outage = std::chrono::milliseconds(612), .lost = 0}};
   const std::string text = history_view(history_json(state, drills));
   EXPECT_THAT(text, HasSubstr("2         2026-01-31T05:00:00  b       promotion  -\n"));
   EXPECT_THAT(text, HasSubstr("3         2026-02-01T05:00:00  a       drill      0.612\n"));
@@ -47,7 +47,7 @@ TEST(PatroniView, distinguishes_drills_from_other_promotions) {
 
 TEST(PatroniView, drill_result_depends_on_lost_commits) {
   postgres::DrillReport report{.before = "a:5432", .after = "b:5432", .commits = 300};
-  report.silence = std::chrono::milliseconds(612);
+  report.outage = std::chrono::milliseconds(612);
   EXPECT_EQ(exit_code_of(report), kDone);
   EXPECT_THAT(drill_view(report), HasSubstr("b:5432 accepted the next commit after 612ms.\n"
                                             "0 of 300 acknowledged commits were lost.\n"));

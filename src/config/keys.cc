@@ -561,20 +561,20 @@ Keys<ReplicaDraft> replica_keys() {
 Keys<patroni::ClusterConfig> cluster_keys() {
   using T = patroni::ClusterConfig;
   Keys<T> keys = make_connection_keys();
-  append(
-      keys,
-      {key("read_write", GODWIT_FIELD(proxy.read_write),
-           "ADDRESS:PORT of the proxy to the leader (default: disabled)"),
-       key("read_only", GODWIT_FIELD(proxy.read_only),
-           "ADDRESS:PORT of the round-robin proxy to the standbys"),
-       key("patience", GODWIT_FIELD(proxy.patience), "how long a new session waits for a leader"),
-       key("max_sessions", GODWIT_FIELD(proxy.max_sessions),
-           "maximum sessions on both ports combined; further sessions are rejected"),
-       key("fence_command", GODWIT_FIELD(fence_command),
-           "run with the leader's name and host as arguments when its machine is unreachable; "
-           "exit code 0 confirms that the machine is off (default: wait for Patroni's lease)"),
-       key("fence_timeout", GODWIT_FIELD(fence_timeout),
-           "timeout of `fence_command`; a timeout confirms nothing")});
+  append(keys,
+         {key("read_write", GODWIT_FIELD(proxy.read_write),
+              "ADDRESS:PORT of the proxy to the leader (default: disabled)"),
+          key("read_only", GODWIT_FIELD(proxy.read_only),
+              "ADDRESS:PORT of the round-robin proxy to the standbys"),
+          key("patience", GODWIT_FIELD(proxy.server_timeout),
+              "how long a new session waits for a leader"),
+          key("max_sessions", GODWIT_FIELD(proxy.max_sessions),
+              "maximum sessions on both ports combined; further sessions are rejected"),
+          key("fence_command", GODWIT_FIELD(fence_command),
+              "run with the leader's name and host as arguments when its machine is unreachable; "
+              "exit code 0 confirms that the machine is off (default: wait for Patroni's lease)"),
+          key("fence_timeout", GODWIT_FIELD(fence_timeout),
+              "timeout of `fence_command`; a timeout confirms nothing")});
   return keys;
 }
 

@@ -42,8 +42,8 @@ std::vector<ClusterFacts> clusters_named(PostgresClusters& clusters, const std::
     if (!only.empty() && only != name) continue;
     const auto open = clusters.find(name);
     patroni::Status status =
-        open ? (*open)->cluster->status() : patroni::Status{.trouble = open.error().message()};
-    all.push_back({name, std::move(status.state), std::move(status.trouble)});
+        open ? (*open)->cluster->status() : patroni::Status{.last_error = open.error().message()};
+    all.push_back({name, std::move(status.state), std::move(status.last_error)});
   }
   return all;
 }

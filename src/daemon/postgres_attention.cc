@@ -25,10 +25,10 @@ std::vector<Attention> attention_of(const std::string& name, const patroni::Stat
          .message = "no server accepts writes",
          .todo = "Patroni promotes a standby within its ttl; otherwise run patronictl list"});
   }
-  if (!status.trouble.empty()) {
+  if (!status.last_error.empty()) {
     problems.push_back(
         {.kind = "etcd",
-         .message = status.trouble,
+         .message = status.last_error,
          .todo = has_leader ? "clients are unaffected; a failover takes as long as Patroni's ttl"
                             : ""});
   }

@@ -30,7 +30,7 @@ TEST(PostgresAttention, reports_current_and_imminent_problems) {
   status.servers.servers[1].health = Health::unhealthy;
   EXPECT_EQ(kinds(status), "failover_paused away ");
   status.leader.clear();
-  status.trouble = "etcd does not answer";
+  status.last_error = "etcd does not answer";
   EXPECT_EQ(kinds(status), "no_leader etcd failover_paused away ");
 }
 

@@ -16,8 +16,8 @@ constexpr Duration kResponseTimeout = std::chrono::seconds(2);
 
 /// Returns the WAL position written by a leader or received by a standby.
 std::optional<std::uint64_t> position_of(const MemberReport& report) {
-  const auto wal = report.told.find("xlog");
-  if (wal == report.told.end() || !wal->is_object()) return std::nullopt;
+  const auto wal = report.body.find("xlog");
+  if (wal == report.body.end() || !wal->is_object()) return std::nullopt;
   const std::int64_t position =
       std::max(number_of(*wal, "location"), number_of(*wal, "received_location"));
   if (position <= 0) return std::nullopt;
@@ -26,7 +26,7 @@ std::optional<std::uint64_t> position_of(const MemberReport& report) {
 
 /// Returns the timeline, or 0 if not reported. Needed because a former leader briefly reports its
 /// own diverged position before it is rewound.
-std::int64_t timeline_of(const MemberReport& report) { return number_of(report.told, "timeline"); }
+std::int64_t timeline_of(const MemberReport& report) { return number_of(report.body, "timeline"); }
 
 /// Returns why a standby may not be promoted, or "" if it may.
 std::string obstacle_of(const State& state, const Candidate& candidate,
@@ -87,7 +87,7 @@ Task<std::vector<Candidate>> query_candidates(const Context& context, const Memb
   Reports reports;
   for (const Member& member : members) {
     const Context brief = context.with_timeout(kResponseTimeout);
-    const Result<MemberReport> report = co_await api.look(brief, member);
+    const Result<MemberReport> report = co_await api.fetch_report(brief, member);
     if (report) reports.emplace(member.name, *report);
   }
   co_return candidates_of(state, reports);

@@ -9,7 +9,7 @@ namespace {
 using testing::HasSubstr;
 
 MemberReport report(const char* position, std::uint64_t value) {
-  return {.state = "running", .told = {{"xlog", {{position, value}}}}};
+  return {.state = "running", .body = {{"xlog", {{position, value}}}}};
 }
 
 class CandidatesTest : public testing::Test {
@@ -59,11 +59,11 @@ TEST_F(CandidatesTest, must_be_reachable_and_running) {
 }
 
 TEST_F(CandidatesTest, follow_on_the_timeline_of_the_leader) {
-  reports["a"].told["timeline"] = 2;
-  reports["b"].told["timeline"] = 1;
+  reports["a"].body["timeline"] = 2;
+  reports["b"].body["timeline"] = 1;
   EXPECT_THAT(check("b").error().message(),
               HasSubstr("b lags by an unknown amount: not streaming from the leader yet"));
-  reports["b"].told["timeline"] = 2;
+  reports["b"].body["timeline"] = 2;
   EXPECT_TRUE(check("b"));
 }
 

@@ -20,12 +20,6 @@ using Findings = std::vector<Finding>;
 /// Warn if the last drill is older than this.
 constexpr auto kDrillAge = std::chrono::days(31);
 
-/// Adds `finding` if `is_wrong`, otherwise a pass with the same ID.
-void add(Findings& findings, bool is_wrong, Finding finding) {
-  if (!is_wrong) finding = {.id = finding.id};
-  findings.push_back(std::move(finding));
-}
-
 /// A setting that `godwit pg setup` recommends, and the consequence of not having it.
 struct Recommendation {
   const char* path;  ///< JSON pointer into the dynamic configuration
@@ -65,34 +59,35 @@ void check_settings(const State& state, const json& settings, Findings& findings
     const json wanted = good[nlohmann::ordered_json::json_pointer(path)];
     const std::string name = dotted(path);
     const std::string value = wanted.is_string() ? wanted.get<std::string>() : wanted.dump();
-    add(findings, now != wanted,
-        {.id = "setting",
-         .severity = recommendation.severity,
-         .what = fmt::format("{} is {}, not {}", name, now.dump(), wanted.dump()),
-         .why = recommendation.why,
-         .todo = fmt::format("patronictl edit-config --set {}={}", name, value)});
+    add_check(findings, now != wanted,
+              {.id = "setting",
+               .severity = recommendation.severity,
+               .what = fmt::format("{} is {}, not {}", name, now.dump(), wanted.dump()),
+               .why = recommendation.why,
+               .todo = fmt::format("patronictl edit-config --set {}={}", name, value)});
   }
 }
 
 void check_leader(const State& state, Findings& findings) {
-  add(findings, state.leader.empty(),
-      {.id = "leader",
-       .severity = Severity::problem,
-       .what = "the cluster has no leader",
-       .why = "no server accepts writes",
-       .todo = "see Patroni's log on each server"});
-  add(findings, state.is_paused,
-      {.id = "pause",
-       .severity = Severity::warning,
-       .what = "Patroni is paused",
-       .why = "if the leader fails, no standby takes over",
-       .todo = "godwit pg resume, when the work is done"});
+  add_check(findings, state.leader.empty(),
+            {.id = "leader",
+             .severity = Severity::problem,
+             .what = "the cluster has no leader",
+             .why = "no server accepts writes",
+             .todo = "see Patroni's log on each server"});
+  add_check(findings, state.is_paused,
+            {.id = "pause",
+             .severity = Severity::warning,
+             .what = "Patroni is paused",
+             .why = "if the leader fails, no standby takes over",
+             .todo = "godwit pg resume, when the work is done"});
 }
 
 void check_loss(const State& state, Findings& findings) {
   const std::string loss = possible_loss(state);
   const bool is_asynchronous = state.synchronous == Synchronous::off;
-  add(findings, !loss.empty(),
+  add_check(
+      findings, !loss.empty(),
       {.id = "loss",
        .severity = Severity::warning,
        .what = "a failover may lose " + loss,
@@ -107,14 +102,14 @@ void check_loss(const State& state, Findings& findings) {
 void check_drill(const json& settings, WallTime now, Findings& findings) {
   const std::vector<Drill> drills = drills_of(settings);
   const bool is_old = drills.empty() || now - drills.back().when > kDrillAge;
-  add(findings, is_old,
-      {.id = "drill",
-       .severity = Severity::warning,
-       .what = drills.empty() ? "no failover drill has been run yet"
-                              : fmt::format("the last failover drill was {} ago",
-                                            format_duration(now - drills.back().when)),
-       .why = "an untested failover may fail when it is needed",
-       .todo = "godwit pg drill, at a quiet hour"});
+  add_check(findings, is_old,
+            {.id = "drill",
+             .severity = Severity::warning,
+             .what = drills.empty() ? "no failover drill has been run yet"
+                                    : fmt::format("the last failover drill was {} ago",
+                                                  format_duration(now - drills.back().when)),
+             .why = "an untested failover may fail when it is needed",
+             .todo = "godwit pg drill, at a quiet hour"});
 }
 
 }  // namespace

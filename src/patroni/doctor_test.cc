@@ -86,7 +86,7 @@ TEST_F(PatroniDoctorTest, a_cluster_without_a_leader_is_a_problem) {
 TEST(Drills, are_stored_without_overwriting_other_settings) {
   json settings{{"ttl", 30}};
   for (std::uint32_t i = 1; i <= 30; ++i) {
-    const Drill drill{.when = kNow, .timeline = i, .silence = std::chrono::milliseconds(600)};
+    const Drill drill{.when = kNow, .timeline = i, .outage = std::chrono::milliseconds(600)};
     const json changes = with_drill(settings, drill);
     EXPECT_FALSE(changes.contains("ttl"));
     settings.update(changes);
@@ -95,7 +95,7 @@ TEST(Drills, are_stored_without_overwriting_other_settings) {
   ASSERT_EQ(drills.size(), 20U);
   EXPECT_EQ(drills.back().timeline, 30U);
   EXPECT_EQ(drills.back().when, kNow);
-  EXPECT_EQ(drills.back().silence, std::chrono::milliseconds(600));
+  EXPECT_EQ(drills.back().outage, std::chrono::milliseconds(600));
   EXPECT_TRUE(drills_of({{"godwit", "no"}}).empty());
 }
 

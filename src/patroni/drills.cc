@@ -33,7 +33,7 @@ std::vector<Drill> drills_of(const json& settings) {
     if (!each.is_object()) continue;
     drills.push_back({.when = wall_time(std::chrono::seconds(number_of(each, "time")), {}),
                       .timeline = static_cast<std::uint32_t>(number_of(each, "timeline")),
-                      .silence = std::chrono::milliseconds(number_of(each, "silence_ms")),
+                      .outage = std::chrono::milliseconds(number_of(each, "silence_ms")),
                       .lost = static_cast<std::uint64_t>(number_of(each, "lost_commits"))});
   }
   return drills;
@@ -45,7 +45,7 @@ json with_drill(const json& settings, const Drill& drill) {
   drills.push_back(
       {{"time", duration_cast<std::chrono::seconds>(drill.when.time_since_epoch()).count()},
        {"timeline", drill.timeline},
-       {"silence_ms", duration_cast<std::chrono::milliseconds>(drill.silence).count()},
+       {"silence_ms", duration_cast<std::chrono::milliseconds>(drill.outage).count()},
        {"lost_commits", drill.lost}});
   while (drills.size() > kMaxDrills) drills.erase(drills.begin());
   return {{"godwit", {{"drills", std::move(drills)}}}};

@@ -13,7 +13,7 @@ namespace godwit::patroni {
 struct Drill {
   WallTime when{};
   std::uint32_t timeline = 0;  ///< the timeline that the failover started
-  Duration silence{};          ///< how long commits were interrupted
+  Duration outage{};           ///< how long commits were interrupted
   std::uint64_t lost = 0;      ///< acknowledged commits that were lost
 };
 

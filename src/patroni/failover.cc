@@ -46,12 +46,12 @@ bool reports_stopped(const MemberReport& report, Synchronous synchronous) {
 
 /// Returns a standby's WAL streaming status, which Patroni reports since version 3.1.
 WalStream stream_of(const MemberReport& report) {
-  const auto patroni = report.told.find("patroni");
-  const std::string version = patroni == report.told.end() ? "" : text_of(*patroni, "version");
+  const auto patroni = report.body.find("patroni");
+  const std::string version = patroni == report.body.end() ? "" : text_of(*patroni, "version");
   const bool is_reported = !version.empty() && !version.starts_with("3.0.") && version[0] >= '3';
   if (!is_reported || report.state != "running" || report.role != "replica")
     return WalStream::unknown;
-  const bool streams = text_of(report.told, "replication_state") == "streaming";
+  const bool streams = text_of(report.body, "replication_state") == "streaming";
   return streams ? WalStream::streaming : WalStream::ended;
 }
 
@@ -95,14 +95,14 @@ bool Failover::is_in_cooldown(const Leader& leader) const {
 std::optional<Failover::Leader> Failover::current() const {
   const std::optional<State>& state = watch_.state();
   const Member* leading = state ? state->leading() : nullptr;
-  if (leading == nullptr || state->session == 0) return std::nullopt;
-  return Leader{.member = *leading, .session = state->session};
+  if (leading == nullptr || state->lease == 0) return std::nullopt;
+  return Leader{.member = *leading, .lease = state->lease};
 }
 
 asio::awaitable<void> Failover::run() {
   while (!stop_.token().cancelled()) {
     const std::optional<Leader> leader = current();
-    guarded_ = leader ? leader->session : 0;
+    guarded_ = leader ? leader->lease : 0;
     if (!leader) {
       co_await watch_.changed(stop_.token());
       continue;
@@ -118,14 +118,13 @@ asio::awaitable<void> Failover::follow() {
     co_await watch_.changed(stop_.token());
     report_next_leader();
     const std::optional<Leader> leader = current();
-    if (guarded_ != (leader ? leader->session : 0)) leader_changed_.cancel();
+    if (guarded_ != (leader ? leader->lease : 0)) leader_changed_.cancel();
   }
 }
 
 void Failover::report_next_leader() {
   const ServerAddress* leader = watch_.leader();
-  const bool is_next =
-      revoked_ && leader != nullptr && watch_.state()->session != revoked_->session;
+  const bool is_next = revoked_ && leader != nullptr && watch_.state()->lease != revoked_->lease;
   if (!is_next) return;
   const std::string former = std::exchange(revoked_, std::nullopt)->member.name;
   const Duration took = world_.mono_now() - proven_;
@@ -164,13 +163,13 @@ asio::awaitable<bool> Failover::hold_connection(const Context& context, const Le
   if (postgres.port != Port::open) co_return false;
   // Hold the idle connection only if the server is running. A shutdown in progress would wait for
   // the connection, whereas a shutdown that starts later closes it.
-  const Result<MemberReport> report = co_await api_.look(limited, leader.member);
+  const Result<MemberReport> report = co_await api_.fetch_report(limited, leader.member);
   if (report && report->state == "stopping") watch_.doubt_leader();
   if (!report || report->state != "running") co_return true;
   CancelSource silence(context.cancel());
   const Context held = context.with_cancel(silence.token());
   TaskGroup meanwhile(world_.executor());
-  meanwhile.spawn(check_permission(held, leader.session));
+  meanwhile.spawn(check_permission(held, leader.lease));
   if (options_.has_fence_command) meanwhile.spawn(ping(held, leader.member, silence));
   const MonoTime replaced = world_.mono_now() + kIdleConnectionLifetime;
   co_await machines_.wait_for_close(held.with_timeout(kIdleConnectionLifetime),
@@ -178,25 +177,25 @@ asio::awaitable<bool> Failover::hold_connection(const Context& context, const Le
   const bool has_fallen_silent = silence.token().cancelled();
   // Trust an early close only if the last connection survived `authentication_timeout`.
   const bool has_lasted = world_.mono_now() >= replaced;
-  if (!has_lasted && !has_fallen_silent && stable_lease_ == leader.session) watch_.doubt_leader();
-  stable_lease_ = has_lasted ? leader.session : 0;
+  if (!has_lasted && !has_fallen_silent && stable_lease_ == leader.lease) watch_.doubt_leader();
+  stable_lease_ = has_lasted ? leader.lease : 0;
   silence.cancel();
   co_await meanwhile.join();
   co_return !has_fallen_silent;
 }
 
-asio::awaitable<void> Failover::check_permission(Context context, std::int64_t session) {
+asio::awaitable<void> Failover::check_permission(Context context, std::int64_t lease) {
   if (world_.mono_now() < next_check_) co_return;
-  const Result<void> may_revoke = co_await etcd_.check_revoke(context, session);
+  const Result<void> may_revoke = co_await etcd_.check_revoke(context, lease);
   const bool is_refused = !may_revoke && may_revoke.error().code() == Code::permission_denied;
   if (!may_revoke && !is_refused) co_return;
   next_check_ = world_.mono_now() + kBetweenChecks;
-  const std::string trouble =
+  const std::string last_error =
       is_refused ? "cannot revoke etcd leases, so a failover waits for lease expiry: " +
                        may_revoke.error().to_string()
                  : "";
-  if (std::exchange(counts_.trouble, trouble) == trouble || trouble.empty()) co_return;
-  emit_event(EventType::failover_failed, "", trouble);
+  if (std::exchange(counts_.last_error, last_error) == last_error || last_error.empty()) co_return;
+  emit_event(EventType::failover_failed, "", last_error);
 }
 
 asio::awaitable<void> Failover::ping(Context context, Member leader, CancelSource& silence) {
@@ -240,7 +239,7 @@ asio::awaitable<void> Failover::examine(const Context& context, const Leader& le
     proofs = doubt.empty() ? proofs + 1 : 0;
     bool is_dead = proofs >= kProofs;
     silences = evidence && is_silent(*evidence) ? silences + 1 : 0;
-    const bool may_fence = options_.has_fence_command && fenced_ != leader.session;
+    const bool may_fence = options_.has_fence_command && fenced_ != leader.lease;
     if (may_fence && silences >= kProofs) is_dead = co_await fence(context, leader);
     if (is_dead) co_await revoke_lease(leader);
     const bool may_revoke = doubt.empty() && !is_in_cooldown(leader);
@@ -254,7 +253,7 @@ Task<Evidence> Failover::gather_evidence(const Context& context, const Leader& l
   Result<etcd::Snapshot> snapshot = co_await etcd_.list(limited, options_.prefix);
   if (!snapshot) co_return fail(std::move(snapshot).error().with_context("etcd is unreachable"));
   GODWIT_CO_TRY(const State state, parse_state(*snapshot, options_.prefix));
-  if (state.session != leader.session)
+  if (state.lease != leader.lease)
     co_return fail(Code::precondition_failed, "the leader lost the leader key");
   Evidence evidence{.is_paused = state.is_paused};
   TaskGroup probes(world_.executor());
@@ -284,7 +283,7 @@ asio::awaitable<void> Failover::probe_patroni(const Context& context, const Memb
   const http::Endpoint& patroni = url->endpoint;
   evidence.patroni = (co_await machines_.connect(limited, patroni.host, patroni.port)).port;
   if (evidence.patroni != Port::open) co_return;
-  const Result<MemberReport> report = co_await api_.look(context, leader);
+  const Result<MemberReport> report = co_await api_.fetch_report(context, leader);
   evidence.patroni_reports_stopped = report && reports_stopped(*report, synchronous);
 }
 
@@ -293,7 +292,7 @@ asio::awaitable<void> Failover::query_standby(const Context& context, const Memb
   Wal wal = co_await machines_.query_standby(context, standby);
   if (wal.stream == WalStream::unknown) {
     // We may be unable to log in, so ask the standby's Patroni.
-    const Result<MemberReport> report = co_await api_.look(context, standby);
+    const Result<MemberReport> report = co_await api_.fetch_report(context, standby);
     if (report) wal.stream = stream_of(*report);
   }
   if (wal.stream == WalStream::unknown) co_return;
@@ -309,7 +308,7 @@ asio::awaitable<void> Failover::query_standby(const Context& context, const Memb
 }
 
 asio::awaitable<bool> Failover::fence(const Context& context, const Leader& leader) {
-  fenced_ = leader.session;
+  fenced_ = leader.lease;
   const Context limited = context.with_timeout(options_.fence_timeout);
   const Result<void> fenced = co_await machines_.fence(limited, leader.member);
   if (fenced) co_return true;
@@ -326,7 +325,7 @@ asio::awaitable<void> Failover::revoke_lease(const Leader& leader) {
   if (is_in_cooldown(leader)) co_return;
   cooldown_member_ = leader.member.name;
   // Use `context_`: the leader may change, cancelling the caller's context, before etcd responds.
-  const Result<void> ended = co_await etcd_.revoke(context_, leader.session);
+  const Result<void> ended = co_await etcd_.revoke(context_, leader.lease);
   if (ended) {
     ++counts_.sessions_ended;
     revoked_ = leader;

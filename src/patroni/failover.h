@@ -11,8 +11,8 @@
 
 namespace godwit::patroni {
 
-/// Speeds up failover by revoking the etcd lease ("session") of a leader that is proven dead, so
-/// that Patroni need not wait for the lease to expire.
+/// Speeds up failover by revoking the etcd lease of a leader that is proven dead, so that Patroni
+/// need not wait for the lease to expire.
 ///
 /// An idle connection to the leader's PostgreSQL detects failures. When it closes, new clients wait
 /// until Patroni reports PostgreSQL as running (`LeaderWatch::doubt_leader`). If reconnecting
@@ -36,7 +36,7 @@ class Failover {
   struct Counts {
     std::uint64_t sessions_ended = 0;
     std::optional<Duration> last_failover;  ///< time from proof of death to the next leader
-    std::string trouble;                    ///< why leases cannot be revoked; empty if they can
+    std::string last_error;                 ///< why leases cannot be revoked; empty if they can
   };
 
   /// The referenced objects must outlive this object.
@@ -52,7 +52,7 @@ class Failover {
   /// A member and the etcd lease with which it holds the leader key.
   struct Leader {
     Member member;
-    std::int64_t session = 0;
+    std::int64_t lease = 0;
   };
   [[nodiscard]] std::optional<Leader> current() const;
   [[nodiscard]] bool is_in_cooldown(const Leader& leader) const;
@@ -65,7 +65,7 @@ class Failover {
   /// connection failed or the machine became unreachable.
   [[nodiscard]] asio::awaitable<bool> hold_connection(const Context& context, const Leader& leader);
   /// Warns in advance if etcd would not let us revoke the lease. Checks at most every 30 seconds.
-  [[nodiscard]] asio::awaitable<void> check_permission(Context context, std::int64_t session);
+  [[nodiscard]] asio::awaitable<void> check_permission(Context context, std::int64_t lease);
   /// Probes the leader's machine and cancels `silence` if it stops responding.
   [[nodiscard]] asio::awaitable<void> ping(Context context, Member leader, CancelSource& silence);
   /// Probes the leader until it recovers or is replaced. Revokes the lease of a dead leader.

@@ -47,10 +47,10 @@ std::vector<ServerAddress> followers(const State& state) {
 Member updated_member(Member member, const MemberReport& report) {
   member.role = report.role;
   member.state = report.state;
-  if (is_on(report.told, "sync_standby")) member.role = "sync_standby";
-  if (is_on(report.told, "quorum_standby")) member.role = "quorum_standby";
-  const auto patroni = report.told.find("patroni");
-  if (patroni == report.told.end()) return member;
+  if (is_on(report.body, "sync_standby")) member.role = "sync_standby";
+  if (is_on(report.body, "quorum_standby")) member.role = "quorum_standby";
+  const auto patroni = report.body.find("patroni");
+  if (patroni == report.body.end()) return member;
   // Patroni before version 4 does not report its name.
   if (std::string name = text_of(*patroni, "name"); !name.empty()) member.name = std::move(name);
   return member;
@@ -102,8 +102,8 @@ void LeaderWatch::doubt_leader() {
   poll_due_.notify_all();
 }
 
-bool LeaderWatch::has_outlived_session() const {
-  return leader() != nullptr && world_.mono_now() >= session_end_;
+bool LeaderWatch::has_outlived_lease() const {
+  return leader() != nullptr && world_.mono_now() >= lease_end_;
 }
 
 bool LeaderWatch::is_missing(const State& state) const {
@@ -127,13 +127,13 @@ asio::awaitable<void> LeaderWatch::follow_etcd() {
 asio::awaitable<bool> LeaderWatch::is_promoted(const State& state) {
   const Member* leader = state.leading();
   if (leader == nullptr) co_return false;
-  const bool has_led = takes_writes(leader->role) || promoted_ == state.session;
+  const bool has_led = takes_writes(leader->role) || promoted_ == state.lease;
   if (has_led && !is_doubted()) co_return true;
   const Context context = context_.with_timeout(kPatroniInterval);
-  const Result<MemberReport> report = co_await sources_.api->look(context, *leader);
+  const Result<MemberReport> report = co_await sources_.api->fetch_report(context, *leader);
   if (!report || !takes_writes(report->role)) co_return false;
   if (is_doubted() && report->state != "running") co_return false;
-  promoted_ = state.session;
+  promoted_ = state.lease;
   doubted_until_ = MonoTime::min();
   co_return true;
 }
@@ -144,7 +144,7 @@ Task<void> LeaderWatch::poll_etcd() {
   GODWIT_CO_TRY(const etcd::Snapshot snapshot,
                 co_await sources_.etcd->list(context_, sources_.prefix));
   GODWIT_CO_TRY(State state, parse_state(snapshot, sources_.prefix));
-  if (has_outlived_session()) {
+  if (has_outlived_lease()) {
     if (is_missing(state)) {
       state_->revision = state.revision;  // resume the watch from this revision
       changed_.notify_all();
@@ -156,13 +156,13 @@ Task<void> LeaderWatch::poll_etcd() {
     }
   }
   MonoTime until = MonoTime::min();
-  if (state.session != 0) {
+  if (state.lease != 0) {
     const MonoTime asked = world_.mono_now();
-    const Result<etcd::Lease> lease = co_await sources_.etcd->time_to_live(context_, state.session);
+    const Result<etcd::Lease> lease = co_await sources_.etcd->time_to_live(context_, state.lease);
     if (!lease && lease.error().code() != Code::not_found) co_return fail(Error(lease.error()));
     if (lease) until = asked + lease->left;
   }
-  session_end_ = until;
+  lease_end_ = until;
   const bool is_writable = co_await is_promoted(state);
   awaits_promotion_ = state.leading() != nullptr && !is_writable;
   if (!is_writable) until = MonoTime::min();
@@ -186,7 +186,7 @@ void LeaderWatch::accept(State state, MonoTime until) {
   std::vector<ServerAddress> others = followers(state);
   if (sources_.is_fit) std::erase_if(others, std::not_fn(sources_.is_fit));
   const bool is_same = !is_forgotten_ && before == (leader() != nullptr ? leader_ : std::nullopt) &&
-                       others == standbys_ && state_ && state_->session == state.session;
+                       others == standbys_ && state_ && state_->lease == state.lease;
   standbys_ = std::move(others);
   state_ = std::move(state);
   is_forgotten_ = false;
@@ -202,7 +202,7 @@ asio::awaitable<void> LeaderWatch::watch_key() {
       seen = co_await sources_.etcd->wait(context, sources_.prefix + "leader", revision);
     if (seen) {
       // An already expired lease explains the change, so keep the leader until the next poll.
-      if (has_outlived_session()) {
+      if (has_outlived_lease()) {
         ++changes_;
       } else {
         forget_leader();
@@ -258,7 +258,7 @@ asio::awaitable<void> LeaderWatch::poll_members() {
   const auto lead = [&](const std::string& name) {
     if (name == state.leader) return;
     state.leader = name;
-    state.session = 0;
+    state.lease = 0;
     until = MonoTime::min();
   };
   const auto held = std::ranges::find(keys, Key::held);
@@ -276,7 +276,7 @@ asio::awaitable<void> LeaderWatch::poll_members() {
 }
 
 asio::awaitable<void> LeaderWatch::poll_member(const Context& context, Member& member, Key& key) {
-  const Result<MemberReport> report = co_await sources_.api->look(context, member);
+  const Result<MemberReport> report = co_await sources_.api->fetch_report(context, member);
   if (!report) co_return;
   key = report->has_leader_key && takes_writes(report->role) ? Key::held : Key::not_held;
   member = updated_member(std::move(member), *report);

@@ -53,7 +53,7 @@ class LeaderWatch final : public Leadership {
   /// Returns the latest state from etcd, or from Patroni if etcd is unavailable. Initially absent.
   [[nodiscard]] const std::optional<State>& state() const { return state_; }
   /// Returns why etcd (without etcd: Patroni) is unreachable, or "".
-  [[nodiscard]] const std::string& trouble() const { return last_error_; }
+  [[nodiscard]] const std::string& last_error() const { return last_error_; }
 
  private:
   /// Whether a member holds the leader key, according to its Patroni.
@@ -71,7 +71,7 @@ class LeaderWatch final : public Leadership {
   /// Installs a poll result. Its leader is certain until the time `until`.
   void accept(State state, MonoTime until);
   /// Returns true if only Patroni vouches for the leader, whose lease may have expired.
-  [[nodiscard]] bool has_outlived_session() const;
+  [[nodiscard]] bool has_outlived_lease() const;
   /// Returns true if etcd names neither a known leader nor a rival to the current leader.
   [[nodiscard]] bool is_missing(const State& state) const;
   /// Clears the leader until etcd or Patroni reports one again.
@@ -86,8 +86,8 @@ class LeaderWatch final : public Leadership {
   std::string last_error_ = "etcd has not responded yet";
   std::optional<ServerAddress> leader_;
   MonoTime certain_until_ = MonoTime::min();
-  MonoTime session_end_ = MonoTime::min();  ///< earliest expiry of the leader's lease
-  std::int64_t promoted_ = 0;  ///< lease of the last leader that confirmed its promotion
+  MonoTime lease_end_ = MonoTime::min();  ///< earliest expiry of the leader's lease
+  std::int64_t promoted_ = 0;             ///< lease of the last leader that confirmed its promotion
   bool awaits_promotion_ = false;
   MonoTime doubted_until_ = MonoTime::min();
   bool is_forgotten_ = false;  ///< forget_leader() was called since the last state update

@@ -112,7 +112,7 @@ class OpenCluster final : public ManagedCluster {
 
   Status status() const override {
     Status status{.state = watch_.state(),
-                  .trouble = watch_.trouble(),
+                  .last_error = watch_.last_error(),
                   .servers = components_.servers->health(),
                   .proxy = proxy_ ? proxy_->counts() : ProxyCounts()};
     if (const ServerAddress* leader = watch_.leader()) status.leader = leader->name;
@@ -120,7 +120,7 @@ class OpenCluster final : public ManagedCluster {
     if (!failover_) return status;
     status.sessions_ended = failover_->counts().sessions_ended;
     status.last_failover = failover_->counts().last_failover;
-    if (status.trouble.empty()) status.trouble = failover_->counts().trouble;
+    if (status.last_error.empty()) status.last_error = failover_->counts().last_error;
     return status;
   }
 

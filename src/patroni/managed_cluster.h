@@ -15,7 +15,7 @@ namespace godwit::patroni {
 /// A cluster's status, for display and metrics.
 struct Status {
   std::optional<State> state;  ///< absent until the first successful poll
-  std::string trouble;         ///< etcd is unreachable or denies lease revocation; otherwise empty
+  std::string last_error;      ///< etcd is unreachable or denies lease revocation; otherwise empty
   postgres::ClusterStatus servers;
   std::string leader;  ///< receives new read-write sessions; empty if none or unknown
   std::vector<std::string> standbys;  ///< receive new read-only sessions

@@ -33,12 +33,12 @@ Error error_of(const Member& member, unsigned status, std::string message) {
 
 }  // namespace
 
-Task<MemberApi::Answer> MemberApi::ask(const Context& context, const Member& member,
-                                       const Question& question) const {
-  GODWIT_CO_TRY(const http::Url url, http::parse_url(member.api + question.path));
-  const std::string text = question.body.is_null() ? "" : question.body.dump();
+Task<MemberApi::Reply> MemberApi::send(const Context& context, const Member& member,
+                                       const Call& call) const {
+  GODWIT_CO_TRY(const http::Url url, http::parse_url(member.api + call.path));
+  const std::string text = call.body.is_null() ? "" : call.body.dump();
   ViewBody body(as_bytes(text));
-  http::Request request{.method = question.method,
+  http::Request request{.method = call.method,
                         .endpoint = url.endpoint,
                         .target = url.target,
                         .tls = &login_.tls,
@@ -53,23 +53,23 @@ Task<MemberApi::Answer> MemberApi::ask(const Context& context, const Member& mem
     request.headers.set("Authorization", "Basic " + to_base64(as_bytes(credentials)));
   }
   GODWIT_CO_TRY(const http::Response response, co_await transport_.send(context, request));
-  GODWIT_CO_TRY(std::string told, co_await read_all(*response.body, kMiB));
-  co_return Answer{.status = response.status, .told = std::move(told)};
+  GODWIT_CO_TRY(std::string received, co_await read_all(*response.body, kMiB));
+  co_return Reply{.status = response.status, .body = std::move(received)};
 }
 
-Task<MemberReport> MemberApi::look(const Context& context, const Member& member) const {
+Task<MemberReport> MemberApi::fetch_report(const Context& context, const Member& member) const {
   // `GET /leader` responds immediately, whereas `GET /patroni` waits a second for a dead server.
-  const Question question{.method = "GET", .path = "/leader", .body = nullptr};
-  GODWIT_CO_TRY(const Answer answer, co_await ask(context, member, question));
-  json told = json::parse(answer.told, nullptr, false);
-  if (!told.is_object() || (answer.status != 200 && answer.status != kServiceUnavailable)) {
-    co_return fail(error_of(member, answer.status, answer.told));
+  const Call call{.method = "GET", .path = "/leader", .body = nullptr};
+  GODWIT_CO_TRY(const Reply reply, co_await send(context, member, call));
+  json parsed = json::parse(reply.body, nullptr, false);
+  if (!parsed.is_object() || (reply.status != 200 && reply.status != kServiceUnavailable)) {
+    co_return fail(error_of(member, reply.status, reply.body));
   }
   MemberReport report;
-  report.role = role_of(text_of(told, "role"));
-  report.state = text_of(told, "state");
-  report.has_leader_key = answer.status == 200;
-  report.told = std::move(told);
+  report.role = role_of(text_of(parsed, "role"));
+  report.state = text_of(parsed, "state");
+  report.has_leader_key = reply.status == 200;
+  report.body = std::move(parsed);
   co_return report;
 }
 
@@ -77,22 +77,22 @@ Task<void> MemberApi::switch_over(const Context& context, const State& state,
                                   const std::string& to) const {
   const Member* leader = state.leading();
   if (leader == nullptr) co_return fail(Code::precondition_failed, "the cluster has no leader");
-  Question question{.method = "POST", .path = "/switchover", .body = {{"leader", leader->name}}};
-  if (!to.empty()) question.body["candidate"] = to;
-  GODWIT_CO_TRY(const Answer answer, co_await ask(context, *leader, question));
-  if (answer.status != 200) co_return fail(error_of(*leader, answer.status, answer.told));
+  Call call{.method = "POST", .path = "/switchover", .body = {{"leader", leader->name}}};
+  if (!to.empty()) call.body["candidate"] = to;
+  GODWIT_CO_TRY(const Reply reply, co_await send(context, *leader, call));
+  if (reply.status != 200) co_return fail(error_of(*leader, reply.status, reply.body));
   co_return Result<void>();
 }
 
 Task<void> MemberApi::configure(const Context& context, const State& state,
                                 const json& changes) const {
   std::optional<Error> error;
-  const Question question{.method = "PATCH", .path = "/config", .body = changes};
+  const Call call{.method = "PATCH", .path = "/config", .body = changes};
   for (const Member& member : state.members) {
-    const Result<Answer> answer = co_await ask(context, member, question);
-    if (answer && answer->status == 200) co_return Result<void>();
-    if (answer) co_return fail(error_of(member, answer->status, answer->told));
-    error = answer.error();
+    const Result<Reply> reply = co_await send(context, member, call);
+    if (reply && reply->status == 200) co_return Result<void>();
+    if (reply) co_return fail(error_of(member, reply->status, reply->body));
+    error = reply.error();
   }
   if (error) co_return fail(*std::move(error));
   co_return fail(Code::precondition_failed, "the cluster has no members");

@@ -19,7 +19,7 @@ struct MemberReport {
   std::string role;   ///< see `Member::role`
   std::string state;  ///< "running", "stopped", "crashed"
   bool has_leader_key = false;
-  nlohmann::json told;  ///< the complete response
+  nlohmann::json body;  ///< the complete response
 };
 
 /// Client for Patroni's REST API: https://patroni.readthedocs.io/en/latest/rest_api.html
@@ -31,7 +31,8 @@ class MemberApi {
   MemberApi(http::Transport& transport, Login login)
       : transport_(transport), login_(std::move(login)) {}
 
-  [[nodiscard]] Task<MemberReport> look(const Context& context, const Member& member) const;
+  /// Asks a member's Patroni for the role and state of its server.
+  [[nodiscard]] Task<MemberReport> fetch_report(const Context& context, const Member& member) const;
   /// Performs a switchover and waits until it completes. An empty `to` lets Patroni choose.
   [[nodiscard]] Task<void> switch_over(const Context& context, const State& state,
                                        const std::string& to) const;
@@ -40,17 +41,17 @@ class MemberApi {
                                      const nlohmann::json& changes) const;
 
  private:
-  struct Question {
+  struct Call {
     std::string method;
     std::string path;
     nlohmann::json body;  ///< null for no body
   };
-  struct Answer {
+  struct Reply {
     unsigned status = 0;
-    std::string told;
+    std::string body;
   };
-  [[nodiscard]] Task<Answer> ask(const Context& context, const Member& member,
-                                 const Question& question) const;
+  [[nodiscard]] Task<Reply> send(const Context& context, const Member& member,
+                                 const Call& call) const;
 
   http::Transport& transport_;
   Login login_;

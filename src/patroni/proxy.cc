@@ -184,9 +184,9 @@ Task<void> PostgresProxy::begin(Socket& client, Access access) {
   co_return Result<void>();
 }
 
-/// Connects to a suitable server, retrying for up to `options_.patience`.
+/// Connects to a suitable server, retrying for up to `options_.server_timeout`.
 Task<ServerConnection> PostgresProxy::find_server(Access access) {
-  const Context context = until_closed().with_timeout(options_.patience);
+  const Context context = until_closed().with_timeout(options_.server_timeout);
   Result<ServerConnection> found = co_await connect_to_any(context, access);
   if (found) co_return std::move(found);
   ++counts_.waiting;

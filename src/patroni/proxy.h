@@ -10,7 +10,7 @@ namespace godwit::patroni {
 struct ProxyOptions {
   std::string read_write;  ///< "HOST:PORT" that routes to the leader; empty disables it
   std::string read_only;   ///< "HOST:PORT" that routes to the standbys, or else the leader
-  Duration patience = std::chrono::seconds(10);  ///< How long a new session waits for a server.
+  Duration server_timeout = std::chrono::seconds(10);  ///< a new session's wait for a server
   /// Limit for both ports together. Lowered so that sessions (two file descriptors each) use at
   /// most half of the process's descriptors.
   std::size_t max_sessions = 10'000;

@@ -257,7 +257,7 @@ TEST_F(ProxyTest, discards_unsent_data_for_a_former_leader) {
 }
 
 TEST_F(ProxyTest, holds_a_new_session_until_there_is_a_leader) {
-  start({.patience = test::kNever});
+  start({.server_timeout = test::kNever});
   const Peer client = Peer::connect(read_write_);
   client.send(kStart);
   ASSERT_TRUE(
@@ -268,7 +268,7 @@ TEST_F(ProxyTest, holds_a_new_session_until_there_is_a_leader) {
 }
 
 TEST_F(ProxyTest, says_why_it_refuses_a_session_in_the_clients_protocol) {
-  start({.patience = 10ms});
+  start({.server_timeout = 10ms});
   const Peer client = Peer::connect(read_write_);
   client.send(kAskForTls);
   EXPECT_EQ(client.read(1), "N");

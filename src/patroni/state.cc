@@ -43,9 +43,7 @@ void read_address(std::string_view url, Member& member) {
 Member read_member(std::string name, const json& value) {
   Member member{.name = std::move(name),
                 .role = role_of(text_of(value, "role")),
-                .state = text_of(value, "state"),
-                .timeline = static_cast<std::uint32_t>(number_of(value, "timeline")),
-                .position = static_cast<std::uint64_t>(number_of(value, "xlog_location"))};
+                .state = text_of(value, "state")};
   read_address(text_of(value, "conn_url"), member);
   const std::string api = text_of(value, "api_url");
   const std::size_t host = api.find("://");
@@ -57,7 +55,6 @@ Member read_member(std::string name, const json& value) {
 }
 
 void read_config(const json& value, State& state) {
-  if (value.contains("ttl")) state.ttl = std::chrono::seconds(number_of(value, "ttl"));
   if (value.contains("loop_wait")) {
     state.loop_wait = std::chrono::seconds(number_of(value, "loop_wait"));
   }
@@ -65,7 +62,6 @@ void read_config(const json& value, State& state) {
     state.max_lag_on_failover = static_cast<Bytes>(number_of(value, "maximum_lag_on_failover"));
   }
   state.is_paused = is_on(value, "pause");
-  state.has_failsafe_mode = is_on(value, "failsafe_mode");
   if (is_on(value, "synchronous_mode")) state.synchronous = Synchronous::on;
   if (text_of(value, "synchronous_mode") == "quorum") state.synchronous = Synchronous::quorum;
 }
@@ -140,7 +136,7 @@ Result<State> parse_state(const etcd::Snapshot& snapshot, const std::string& pre
     const std::string name = each.key.substr(prefix.size());
     if (name == "leader") {
       state.leader = each.value;
-      state.session = each.lease;
+      state.lease = each.lease;
     } else if (name.starts_with(kMembers)) {
       GODWIT_TRY(const json value, parse(each));
       state.members.push_back(read_member(name.substr(kMembers.size()), value));

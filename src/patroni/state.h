@@ -18,17 +18,15 @@ struct Member {
   std::string api;    ///< Patroni's REST API: "http://10.0.0.1:8008"
   std::string role;   ///< "primary", "replica", "sync_standby", "quorum_standby", "standby_leader"
   std::string state;  ///< "running", "streaming", "stopped", "starting"
-  std::uint32_t timeline = 0;
-  std::uint64_t position = 0;  ///< WAL position at the last update in etcd
 };
 
 /// One entry of Patroni's timeline history.
 struct Promotion {
   std::uint32_t timeline = 0;  ///< the timeline that ended
   std::uint64_t position = 0;  ///< WAL position at which it ended
-  std::string why;
-  std::string when;    ///< ISO 8601
-  std::string leader;  ///< leader of the next timeline; empty before Patroni 3
+  std::string why;             ///< PostgreSQL's reason for ending recovery
+  std::string when;            ///< ISO 8601
+  std::string leader;          ///< leader of the next timeline; empty before Patroni 3
 };
 
 enum class Synchronous : std::uint8_t { off, on, quorum };
@@ -37,19 +35,17 @@ enum class Synchronous : std::uint8_t { off, on, quorum };
 
 /// A cluster's state, as Patroni stores it in etcd.
 struct State {
-  std::int64_t revision = 0;
-  std::string leader;        ///< holder of the leader key; empty if none
-  std::int64_t session = 0;  ///< etcd lease ID of the leader key; 0 if none
+  std::int64_t revision = 0;  ///< etcd revision at which the state was read
+  std::string leader;         ///< holder of the leader key; empty if none
+  std::int64_t lease = 0;     ///< etcd lease ID of the leader key; 0 if none
   std::vector<Member> members;
   std::vector<std::string> synchronous_standbys;  ///< the members eligible for promotion
   std::vector<Promotion> history;                 ///< oldest first
 
   std::string settings;  ///< dynamic configuration as JSON; empty if none
   // Parsed from `settings`:
-  Duration ttl = std::chrono::seconds(30);
   Duration loop_wait = std::chrono::seconds(10);
   bool is_paused = false;
-  bool has_failsafe_mode = false;
   Synchronous synchronous = Synchronous::off;
   Bytes max_lag_on_failover = Bytes{1} << 20;
 

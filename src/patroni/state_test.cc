@@ -32,12 +32,11 @@ TEST(PatroniState, is_read_as_patroni_4_writes_it) {
                 "state":"running","replication_state":"streaming"})"},
            {.key = "sync", .value = R"({"leader":"a","sync_standby":"b,c","quorum":1})"}})
           .value();
-  EXPECT_EQ(state.session, 7);
+  EXPECT_EQ(state.lease, 7);
   ASSERT_NE(state.leading(), nullptr);
   EXPECT_EQ(state.leading()->host, "10.0.0.1");
   EXPECT_EQ(state.leading()->port, 5433);
   EXPECT_EQ(state.leading()->api, "http://10.0.0.1:8008");
-  EXPECT_EQ(state.leading()->position, 67108864U);
   const Member& b = *state.find("b");
   EXPECT_EQ(b.host, "fd00::2");
   EXPECT_EQ(b.port, 5432);
@@ -45,9 +44,7 @@ TEST(PatroniState, is_read_as_patroni_4_writes_it) {
   EXPECT_EQ(b.state, "streaming");
   EXPECT_EQ(state.synchronous_standbys, (std::vector<std::string>{"b", "c"}));
   EXPECT_EQ(state.history.at(0).leader, "b");
-  EXPECT_EQ(state.ttl, std::chrono::seconds(20));
   EXPECT_TRUE(state.is_paused);
-  EXPECT_TRUE(state.has_failsafe_mode);
   EXPECT_EQ(state.max_lag_on_failover, 7U);
 }
 

@@ -26,11 +26,6 @@ std::optional<IpAddress> parse_ip(const std::string& text) {
   return std::nullopt;
 }
 
-std::string text_of(const Json& rule, const char* name) {
-  const auto found = rule.find(name);
-  return found != rule.end() && found->is_string() ? found->get<std::string>() : "";
-}
-
 /// Returns true if `rule` may match `from`. Rules without a netmask (`all`, `samehost`, `samenet`,
 /// host names) count as matches: only the server can evaluate them, and they often match a proxy.
 bool matches(const Json& rule, const std::string& from) {

@@ -51,9 +51,7 @@ select coalesce(json_agg(json_build_object('line', line_number, 'type', type, 'd
   order by line_number), '[]') from pg_hba_file_rules where error is null and type <> 'local')";
 
 std::string setting(const ServerFacts& server, const char* name) {
-  const Json& settings = server.told["settings"];
-  const auto found = settings.find(name);
-  return found == settings.end() || !found->is_string() ? "" : found->get<std::string>();
+  return text_of(server.values["settings"], name);
 }
 
 long number(const ServerFacts& server, const char* name) {
@@ -61,15 +59,7 @@ long number(const ServerFacts& server, const char* name) {
   return text.empty() ? 0 : std::stol(text);
 }
 
-bool is_standby(const ServerFacts& server) { return server.told.value("is_standby", false); }
-
-/// Adds `finding` if `is_wrong`, otherwise a pass with the same ID.
-void add(Findings& findings, bool is_wrong, Finding finding) {
-  if (!is_wrong) {
-    finding = {.id = finding.id, .about = finding.about};
-  }
-  findings.push_back(std::move(finding));
-}
+bool is_standby(const ServerFacts& server) { return server.values.value("is_standby", false); }
 
 void check_servers(const ClusterStatus& status, Findings& findings) {
   for (const std::string& alarm : status.alarms) {
@@ -81,13 +71,13 @@ void check_servers(const ClusterStatus& status, Findings& findings) {
          .todo = "stop the server that should not be primary, and run pg_rewind on it"});
   }
   for (const ServerStatus& server : status.servers) {
-    add(findings, server.health != Health::healthy,
-        {.id = "server",
-         .severity = Severity::problem,
-         .about = server.name,
-         .what = server.why.empty() ? "no response received" : server.why,
-         .why = "the server serves no reads and cannot take over",
-         .todo = "check the server's log"});
+    add_check(findings, server.health != Health::healthy,
+              {.id = "server",
+               .severity = Severity::problem,
+               .about = server.name,
+               .what = server.why.empty() ? "no response received" : server.why,
+               .why = "the server serves no reads and cannot take over",
+               .todo = "check the server's log"});
   }
 }
 
@@ -95,34 +85,34 @@ void check_copies(const ClusterStatus& status, const std::vector<ServerFacts>& s
                   Findings& findings) {
   constexpr std::size_t kRecommendedCopies = 3;
   const std::size_t copies = status.servers.size();
-  add(findings, copies < kRecommendedCopies,
-      {.id = "copies",
-       .severity = copies < 2 ? Severity::problem : Severity::warning,
-       .what = copies == 1 ? "there is one copy of the data"
-                           : fmt::format("there are {} copies of the data", copies),
-       .why = "a second failure while a server is being repaired can lose the data",
-       .todo = "godwit pg add-replica"});
+  add_check(findings, copies < kRecommendedCopies,
+            {.id = "copies",
+             .severity = copies < 2 ? Severity::problem : Severity::warning,
+             .what = copies == 1 ? "there is one copy of the data"
+                                 : fmt::format("there are {} copies of the data", copies),
+             .why = "a second failure while a server is being repaired can lose the data",
+             .todo = "godwit pg add-replica"});
   std::set<std::string> addresses;
   std::set<std::string> networks;
   for (const ServerFacts& server : servers) {
-    const Json& told = server.told["address"];
-    const std::string address = told.is_string() ? told.get<std::string>() : "";
+    const std::string address = text_of(server.values, "address");
     addresses.insert(address);
     networks.insert(address.substr(0, address.find_last_of(".:")));
   }
   const bool one_machine = addresses.size() == 1;
-  add(findings, servers.size() > 1 && networks.size() == 1,
-      {.id = "zone",
-       .severity = one_machine ? Severity::warning : Severity::advice,
-       .what = one_machine ? "all servers are on one machine"
-                           : "all servers are in one network, which often means one zone",
-       .why = "an outage of one site affects all copies",
-       .todo = "put each copy in a different zone"});
+  add_check(findings, servers.size() > 1 && networks.size() == 1,
+            {.id = "zone",
+             .severity = one_machine ? Severity::warning : Severity::advice,
+             .what = one_machine ? "all servers are on one machine"
+                                 : "all servers are in one network, which often means one zone",
+             .why = "an outage of one site affects all copies",
+             .todo = "put each copy in a different zone"});
 }
 
 void check_slots(const ServerFacts& server, Findings& findings) {
   if (is_standby(server)) {
-    add(findings, setting(server, "primary_slot_name").empty(),
+    add_check(
+        findings, setting(server, "primary_slot_name").empty(),
         {.id = "own_slot",
          .severity = Severity::warning,
          .about = server.name,
@@ -132,14 +122,14 @@ void check_slots(const ServerFacts& server, Findings& findings) {
                  "primary_slot_name"});
     return;
   }
-  add(findings, number(server, "max_slot_wal_keep_size") < 0,
-      {.id = "slot_limit",
-       .severity = Severity::warning,
-       .about = server.name,
-       .what = "max_slot_wal_keep_size is not set",
-       .why = "the primary retains WAL for an unreachable standby until the disk is full",
-       .todo = "alter system set max_slot_wal_keep_size = '10GB'; select pg_reload_conf()"});
-  for (const Json& slot : server.told["slots"]) {
+  add_check(findings, number(server, "max_slot_wal_keep_size") < 0,
+            {.id = "slot_limit",
+             .severity = Severity::warning,
+             .about = server.name,
+             .what = "max_slot_wal_keep_size is not set",
+             .why = "the primary retains WAL for an unreachable standby until the disk is full",
+             .todo = "alter system set max_slot_wal_keep_size = '10GB'; select pg_reload_conf()"});
+  for (const Json& slot : server.values["slots"]) {
     const std::string name = slot.value("name", "");
     const bool is_lost = slot["status"] == "lost";
     const auto kept = slot["kept"].is_number() ? slot["kept"].get<std::uint64_t>() : 0;
@@ -155,40 +145,40 @@ void check_slots(const ServerFacts& server, Findings& findings) {
       finding.why = "the standby was unreachable for too long and can no longer catch up";
       finding.todo = "drop the slot, and recreate the standby: godwit pg add-replica";
     }
-    add(findings, is_lost || !slot.value("is_active", false), std::move(finding));
+    add_check(findings, is_lost || !slot.value("is_active", false), std::move(finding));
   }
 }
 
 void check_durability(const ServerFacts& server, Findings& findings) {
   const bool is_unsafe =
       setting(server, "fsync") == "off" || setting(server, "full_page_writes") == "off";
-  add(findings, is_unsafe,
-      {.id = "fsync",
-       .severity = Severity::problem,
-       .about = server.name,
-       .what = "fsync or full_page_writes is off",
-       .why = "a power failure can corrupt the database, and standbys may copy the damage",
-       .todo = "turn both on"});
-  add(findings,
-      setting(server, "wal_log_hints") == "off" && setting(server, "data_checksums") == "off",
-      {.id = "rewind",
-       .severity = Severity::warning,
-       .about = server.name,
-       .what = "wal_log_hints and data checksums are off",
-       .why = "pg_rewind cannot run after a failover, so the server needs a full copy",
-       .todo = "set wal_log_hints = on, and restart the server"});
+  add_check(findings, is_unsafe,
+            {.id = "fsync",
+             .severity = Severity::problem,
+             .about = server.name,
+             .what = "fsync or full_page_writes is off",
+             .why = "a power failure can corrupt the database, and standbys may copy the damage",
+             .todo = "turn both on"});
+  add_check(findings,
+            setting(server, "wal_log_hints") == "off" && setting(server, "data_checksums") == "off",
+            {.id = "rewind",
+             .severity = Severity::warning,
+             .about = server.name,
+             .what = "wal_log_hints and data checksums are off",
+             .why = "pg_rewind cannot run after a failover, so the server needs a full copy",
+             .todo = "set wal_log_hints = on, and restart the server"});
 }
 
 void check_commits(const ServerFacts& server, Findings& findings) {
-  const auto lowered = server.told["lowered"].get<std::vector<std::string>>();
+  const auto lowered = server.values["lowered"].get<std::vector<std::string>>();
   const bool is_sync = !setting(server, "synchronous_standby_names").empty();
-  add(findings, !lowered.empty(),
-      {.id = "synchronous_commit",
-       .severity = is_sync ? Severity::warning : Severity::advice,
-       .about = server.name,
-       .what = fmt::format("synchronous_commit is lowered: {}", fmt::join(lowered, "; ")),
-       .why = "these commits can be lost in a failover, even with synchronous replication",
-       .todo = "alter role ... reset synchronous_commit, unless the setting is intended"});
+  add_check(findings, !lowered.empty(),
+            {.id = "synchronous_commit",
+             .severity = is_sync ? Severity::warning : Severity::advice,
+             .about = server.name,
+             .what = fmt::format("synchronous_commit is lowered: {}", fmt::join(lowered, "; ")),
+             .why = "these commits can be lost in a failover, even with synchronous replication",
+             .todo = "alter role ... reset synchronous_commit, unless the setting is intended"});
 }
 
 void check_readers(const ServerFacts& server, Findings& findings) {
@@ -196,7 +186,8 @@ void check_readers(const ServerFacts& server, Findings& findings) {
   const long delay = number(server, "max_standby_streaming_delay");
   const std::string how_long =
       delay < 0 ? "indefinitely" : "for " + format_duration(std::chrono::milliseconds(delay));
-  add(findings, delay < 0 || delay > kMaxDelayMs,
+  add_check(
+      findings, delay < 0 || delay > kMaxDelayMs,
       {.id = "readers",
        .severity = delay < 0 ? Severity::warning : Severity::advice,
        .about = server.name,
@@ -207,23 +198,23 @@ void check_readers(const ServerFacts& server, Findings& findings) {
 
 void check_manager(const std::vector<ServerFacts>& servers, Findings& findings) {
   const bool is_managed = std::ranges::any_of(
-      servers, [](const ServerFacts& server) { return !server.told["managers"].empty(); });
-  add(findings, !is_managed,
-      {.id = "manager",
-       .severity = Severity::warning,
-       .what = "no failover manager was detected",
-       .why = "if the primary fails, an operator must promote a standby manually",
-       .todo = "run Patroni, and test a failover each month"});
+      servers, [](const ServerFacts& server) { return !server.values["managers"].empty(); });
+  add_check(findings, !is_managed,
+            {.id = "manager",
+             .severity = Severity::warning,
+             .what = "no failover manager was detected",
+             .why = "if the primary fails, an operator must promote a standby manually",
+             .todo = "run Patroni, and test a failover each month"});
   const auto unprivileged = std::ranges::find_if(
-      servers, [](const ServerFacts& server) { return !server.told.value("sees_all", false); });
-  add(findings, unprivileged != servers.end(),
-      {.id = "monitor",
-       .severity = Severity::advice,
-       .about = unprivileged == servers.end() ? "" : unprivileged->name,
-       .what = "this role is not a member of pg_monitor",
-       .why = "for minutes after a failover, the standbys' timelines are unknown, so "
-              "the primary serves all reads",
-       .todo = "grant pg_monitor to the role that the application uses"});
+      servers, [](const ServerFacts& server) { return !server.values.value("sees_all", false); });
+  add_check(findings, unprivileged != servers.end(),
+            {.id = "monitor",
+             .severity = Severity::advice,
+             .about = unprivileged == servers.end() ? "" : unprivileged->name,
+             .what = "this role is not a member of pg_monitor",
+             .why = "for minutes after a failover, the standbys' timelines are unknown, so "
+                    "the primary serves all reads",
+             .todo = "grant pg_monitor to the role that the application uses"});
 }
 
 /// Returns the likely source addresses of proxies: the servers' own and this machine's. The proxy
@@ -232,9 +223,8 @@ std::vector<std::string> proxy_addresses(const std::vector<ServerFacts>& servers
   std::set<std::string> addresses;
   for (const ServerFacts& server : servers) {
     for (const char* const name : {"address", "client"}) {
-      const auto told = server.told.find(name);
-      if (told == server.told.end() || !told->is_string()) continue;
-      if (!is_loopback(told->get<std::string>())) addresses.insert(told->get<std::string>());
+      const std::string address = text_of(server.values, name);
+      if (!address.empty() && !is_loopback(address)) addresses.insert(address);
     }
   }
   return {addresses.begin(), addresses.end()};
@@ -242,8 +232,8 @@ std::vector<std::string> proxy_addresses(const std::vector<ServerFacts>& servers
 
 void check_access(const std::vector<ServerFacts>& servers, Findings& findings) {
   for (const ServerFacts& server : servers) {
-    const auto rules = server.told.find("access");
-    if (rules == server.told.end() || rules->is_null()) {
+    const auto rules = server.values.find("access");
+    if (rules == server.values.end() || rules->is_null()) {
       findings.push_back({.id = "trust",
                           .severity = Severity::advice,
                           .about = server.name,
@@ -254,14 +244,14 @@ void check_access(const std::vector<ServerFacts>& servers, Findings& findings) {
       continue;
     }
     const std::vector<std::string> lines = trusting_lines(*rules, proxy_addresses(servers));
-    add(findings, !lines.empty(),
-        {.id = "trust",
-         .severity = Severity::warning,
-         .about = server.name,
-         .what = fmt::format("pg_hba.conf admits a proxy without a password: {}",
-                             fmt::join(lines, "; ")),
-         .why = "anyone who can connect to the proxy can log in",
-         .todo = "replace trust with scram-sha-256, then select pg_reload_conf()"});
+    add_check(findings, !lines.empty(),
+              {.id = "trust",
+               .severity = Severity::warning,
+               .about = server.name,
+               .what = fmt::format("pg_hba.conf admits a proxy without a password: {}",
+                                   fmt::join(lines, "; ")),
+               .why = "anyone who can connect to the proxy can log in",
+               .todo = "replace trust with scram-sha-256, then select pg_reload_conf()"});
   }
 }
 
@@ -286,6 +276,11 @@ std::string_view to_string(Severity severity) {
     case Severity::warning: return "warning";
     default: return "problem";
   }
+}
+
+void add_check(Findings& findings, bool is_wrong, Finding finding) {
+  if (!is_wrong) finding = {.id = finding.id, .about = finding.about};
+  findings.push_back(std::move(finding));
 }
 
 std::vector<Finding> judge(const ClusterStatus& status, const std::vector<ServerFacts>& servers) {
@@ -316,7 +311,7 @@ Result<std::vector<Finding>> examine(const ClusterOptions& options) {
   for (const Address& address : addresses) {
     Result<Json> facts = facts_of(address, options.connect_timeout);
     if (facts) {
-      servers.push_back({.name = address.name, .told = *std::move(facts)});
+      servers.push_back({.name = address.name, .values = *std::move(facts)});
     } else {
       last = std::move(facts).error();
     }

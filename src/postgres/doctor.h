@@ -26,13 +26,16 @@ struct Finding {
   std::string about;  ///< server name; empty for the whole cluster
   std::string what;   ///< the finding
   std::string why;    ///< why the finding matters; empty if the check passed
-  std::string todo;
+  std::string todo;   ///< the remedy; empty if the check passed
 };
+
+/// Appends `finding` if `is_wrong`, otherwise a passed check with the same ID and subject.
+void add_check(std::vector<Finding>& findings, bool is_wrong, Finding finding);
 
 /// A server's settings, slots and roles, as returned by the `kFacts` query in doctor.cc.
 struct ServerFacts {
   std::string name;
-  nlohmann::json told;
+  nlohmann::json values;
 };
 
 /// Runs all checks. Returns the results, including passes, most severe first. Does no I/O.

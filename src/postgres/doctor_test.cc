@@ -35,7 +35,7 @@ class DoctorTest : public testing::Test {
                           {"access", Json::array()},
                           {"managers", {"Patroni"}}}});
     }
-    servers[0].told["slots"].push_back(
+    servers[0].values["slots"].push_back(
         {{"name", "b"}, {"is_active", true}, {"status", "reserved"}, {"kept", 100}});
   }
 
@@ -48,7 +48,7 @@ class DoctorTest : public testing::Test {
     return Severity::ok;
   }
   Json& setting(std::size_t server, const char* name) {
-    return servers[server].told["settings"][name];
+    return servers[server].values["settings"][name];
   }
 
   ClusterStatus status;
@@ -69,16 +69,16 @@ TEST_F(DoctorTest, fewer_than_three_copies_are_too_few) {
 }
 
 TEST_F(DoctorTest, copies_in_one_zone_are_lost_together) {
-  for (std::size_t i = 0; i < 3; ++i) servers[i].told["address"] = "10.0.0." + std::to_string(i);
+  for (std::size_t i = 0; i < 3; ++i) servers[i].values["address"] = "10.0.0." + std::to_string(i);
   EXPECT_EQ(of("zone"), Severity::advice);
-  for (ServerFacts& server : servers) server.told["address"] = "127.0.0.1";
+  for (ServerFacts& server : servers) server.values["address"] = "127.0.0.1";
   EXPECT_EQ(of("zone"), Severity::warning);
 }
 
 TEST_F(DoctorTest, reports_an_inactive_slot) {
-  servers[0].told["slots"][0]["is_active"] = false;
+  servers[0].values["slots"][0]["is_active"] = false;
   EXPECT_EQ(of("slot"), Severity::warning);
-  servers[0].told["slots"][0]["status"] = "lost";
+  servers[0].values["slots"][0]["status"] = "lost";
   EXPECT_EQ(of("slot"), Severity::problem);
   setting(0, "max_slot_wal_keep_size") = "-1";
   EXPECT_EQ(of("slot_limit"), Severity::warning);
@@ -87,7 +87,7 @@ TEST_F(DoctorTest, reports_an_inactive_slot) {
 }
 
 TEST_F(DoctorTest, reports_a_lowered_synchronous_commit) {
-  servers[0].told["lowered"].push_back("role app: synchronous_commit=off");
+  servers[0].values["lowered"].push_back("role app: synchronous_commit=off");
   EXPECT_EQ(of("synchronous_commit"), Severity::advice);
   setting(0, "synchronous_standby_names") = "ANY 1 (b, c)";
   EXPECT_EQ(of("synchronous_commit"), Severity::warning);
@@ -101,7 +101,7 @@ TEST_F(DoctorTest, readers_must_not_hold_up_a_failover) {
 }
 
 TEST_F(DoctorTest, a_proxy_must_not_get_in_without_a_password) {
-  Json& access = servers[0].told["access"];
+  Json& access = servers[0].values["access"];
   access.push_back({{"line", 3},
                     {"type", "host"},
                     {"databases", {"all"}},
@@ -113,17 +113,17 @@ TEST_F(DoctorTest, a_proxy_must_not_get_in_without_a_password) {
   access[0]["address"] = "10.0.9.0";
   EXPECT_EQ(of("trust"), Severity::ok);
   // The machine that runs the doctor may also run a proxy.
-  servers[1].told["client"] = "10.0.9.9";
+  servers[1].values["client"] = "10.0.9.9";
   EXPECT_EQ(of("trust"), Severity::warning);
   access = nullptr;
-  servers[1].told["client"] = "127.0.0.1";
+  servers[1].values["client"] = "127.0.0.1";
   EXPECT_EQ(of("trust"), Severity::advice);
 }
 
 TEST_F(DoctorTest, reports_a_missing_failover_manager) {
-  for (ServerFacts& server : servers) server.told["managers"] = Json::array();
+  for (ServerFacts& server : servers) server.values["managers"] = Json::array();
   EXPECT_EQ(of("manager"), Severity::warning);
-  servers[2].told["sees_all"] = false;
+  servers[2].values["sees_all"] = false;
   EXPECT_EQ(of("monitor"), Severity::advice);
 }
 

@@ -151,7 +151,7 @@ Result<DrillReport> drill(const DrillOptions& options) {
   // Keep writing: if the failover is not complete yet, a longer pause appears here.
   for (std::uint64_t i = 0; i < kCommits; ++i) (void)commits.add();
 
-  report.silence = commits.longest_pause();
+  report.outage = commits.longest_pause();
   report.commits = commits.count();
   GODWIT_TRY(report.lost, commits.lost());
   GODWIT_CHECK(cluster->write("drop table godwit_drill"));

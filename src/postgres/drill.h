@@ -19,7 +19,7 @@ struct DrillReport {
   std::string before;  ///< "HOST:PORT" of the crashed primary
   std::string after;   ///< the primary after recovery; may be the same server
   std::uint32_t timeline = 0;
-  Duration silence{};         ///< longest gap between two acknowledged commits
+  Duration outage{};          ///< longest gap between two acknowledged commits
   std::uint64_t commits = 0;  ///< number of acknowledged commits
   std::uint64_t lost = 0;     ///< acknowledged commits that are now missing
 };
