@@ -196,14 +196,9 @@ asio::awaitable<void> Catalog::work() {
   }
 }
 
-CancelToken Catalog::next_change() {
-  if (!next_change_) next_change_.emplace();
-  return next_change_->token();
-}
-
 void Catalog::wake() {
   changed_.notify_all();
-  if (auto waited_for = std::exchange(next_change_, std::nullopt)) waited_for->cancel();
+  committed_.notify_all();
 }
 
 void Catalog::publish(Batch& batch) {

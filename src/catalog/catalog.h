@@ -11,6 +11,7 @@
 
 #include "catalog/tables.h"
 #include "kv/database.h"
+#include "world/condition.h"
 #include "world/signal.h"
 #include "world/world.h"
 
@@ -93,9 +94,12 @@ class Catalog {
   [[nodiscard]] const ReplicaState& self() const { return self_; }
   /// Waits for the next commit.
   [[nodiscard]] asio::awaitable<void> changed() { co_await changed_.wait(); }
-  /// Returns a token that is cancelled at the next commit, for use in a wait with a timeout.
-  [[nodiscard]] CancelToken next_change();
-  /// Wakes all waiters of `changed` and `next_change`.
+  /// Waits for the next commit, for at most `max_wait`. Errors: cancelled or timed_out if `context`
+  /// has ended.
+  [[nodiscard]] Task<void> wait_for_commit(const Context& context, Duration max_wait) {
+    return committed_.wait(context, world_.mono_now() + max_wait);
+  }
+  /// Wakes all waiters of `changed` and `wait_for_commit`.
   void wake();
   /// Commits queued work and stops the background task. No call may follow.
   [[nodiscard]] Task<void> close();
@@ -122,7 +126,7 @@ class Catalog {
   std::shared_ptr<Batch> next_;
   Signal wake_;
   Signal changed_;
-  std::optional<CancelSource> next_change_;
+  ConditionVariable committed_;
   bool is_closing_ = false;
   TaskGroup tasks_;
 };

@@ -69,7 +69,7 @@ asio::awaitable<void> Group::finish_copies(const Context& context) {
   while (waited) {
     const auto busy = std::ranges::find_if(members, is_writing);
     if (busy == members.end()) co_return;
-    waited = co_await wait_for_commit(bounded, **busy, kGrace);
+    waited = co_await (*busy)->replica->catalog().wait_for_commit(bounded, kGrace);
   }
 }
 

@@ -6,13 +6,6 @@
 
 namespace godwit::group {
 
-Task<void> wait_for_commit(const Context& context, const Member& member, Duration max_wait) {
-  const CancelScope until_commit(context, member.replica->catalog().next_change());
-  const MonoTime latest = std::min(context.deadline(), context.world().mono_now() + max_wait);
-  (void)co_await context.world().sleep_until(latest, until_commit.context().cancel());
-  co_return context.check();
-}
-
 Task<bool> is_rejected_object(const Context& context, const Member& member,
                               const std::string& name) {
   const std::string key = name.substr(name.find('/') + 1);

@@ -37,11 +37,6 @@ struct Member {
   [[nodiscard]] bool is_paused() const { return replica->self().is_paused; }
 };
 
-/// Waits for the next commit of the member's catalog, but for no longer than `max_wait`.
-/// Errors: cancelled or timed_out if `context` has ended.
-[[nodiscard]] Task<void> wait_for_commit(const Context& context, const Member& member,
-                                         Duration max_wait);
-
 /// Returns true if the archive entry `name` is an object that the member's store rejected, rather
 /// than the loser of a conflict. Errors: catalog errors.
 [[nodiscard]] Task<bool> is_rejected_object(const Context& context, const Member& member,

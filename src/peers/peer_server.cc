@@ -201,8 +201,7 @@ Task<ReplicaReport> PeerServer::wait_for_change(const Context& context, replica:
   GODWIT_CO_TRY(const ReplicaReport previous, decode_report(arguments));
   const MonoTime until = world_.mono_now() + kLongPollTimeout;
   while (current_report(replica) == previous && context.check() && world_.mono_now() < until) {
-    const CancelScope until_changed(context, replica.catalog().next_change());
-    std::ignore = co_await until_changed.context().sleep(kPollInterval);
+    std::ignore = co_await replica.catalog().wait_for_commit(context, kPollInterval);
   }
   co_return current_report(replica);
 }

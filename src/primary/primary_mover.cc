@@ -24,7 +24,8 @@ Task<void> until_caught_up(const Context& context, const Member& primary,
   replica::Replica& source = *primary.replica;
   GODWIT_CO_TRY(const auto feed, co_await source.read_feed(context, catalog::kEndOfFeed, 1));
   while (catalog::position_of(source.self().read_by, target.self().id) < feed.end) {
-    const Result<void> waited = co_await group::wait_for_commit(context, primary, kRecheckInterval);
+    const Result<void> waited =
+        co_await primary.replica->catalog().wait_for_commit(context, kRecheckInterval);
     if (waited) continue;
     co_return fail(
         Error(waited.error().code(),
@@ -193,7 +194,7 @@ Task<void> PrimaryMover::drain_to(const Context& context, const MoveOptions& opt
   limited = context.with_timeout(options.patience);
   drained = co_await role_.block_writes(limited);
   while (drained && primary.replica->uncommitted_writes() > 0) {
-    drained = co_await group::wait_for_commit(limited, primary, kRecheckInterval);
+    drained = co_await primary.replica->catalog().wait_for_commit(limited, kRecheckInterval);
   }
   if (!drained) co_return still_in_flight(drained.error());
   co_return co_await until_caught_up(limited, primary, to);

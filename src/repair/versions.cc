@@ -69,7 +69,8 @@ Task<void> until_exchanged(const Context& context, Group& stores, replica::Peer&
   const Member& home = stores.replicas().home();
   const catalog::FeedPosition own_end = home.replica->self().last;
   while (catalog::position_of(home.replica->self().read_by, peer.self().id) < own_end) {
-    GODWIT_CO_CHECK(co_await wait_for_commit(context, home, stores.options().health_check_timeout));
+    GODWIT_CO_CHECK(co_await home.replica->catalog().wait_for_commit(
+        context, stores.options().health_check_timeout));
   }
   GODWIT_CO_TRY(const auto feed, co_await peer.read_feed(context, catalog::kEndOfFeed, 1));
   group::Follower& follower = stores.replicas().follower(home, peer);
