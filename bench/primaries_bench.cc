@@ -23,7 +23,7 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 using catalog::CatalogTables;
-using catalog::Changes;
+using catalog::RowBatch;
 using test::cpu_seconds;
 using test::must;
 using test::seconds_since;
@@ -75,7 +75,7 @@ using Database = std::unique_ptr<kv::Database>;
 template <class F>
 void for_all(kv::Database& database, CatalogTables& state, std::uint64_t count, F step) {
   for (std::uint64_t done = 0; done < count; done += kBatch) {
-    Changes changes(database);
+    RowBatch changes(database);
     for (std::uint64_t i = done; i < std::min(done + kBatch, count); ++i) step(changes, i);
     (void)state.take_pending();
     state.save(changes);
@@ -86,7 +86,7 @@ void for_all(kv::Database& database, CatalogTables& state, std::uint64_t count, 
 /// Records `count` completed local writes.
 void write_all(kv::Database& database, std::uint64_t count) {
   CatalogTables state = must(CatalogTables::load(database, 1));
-  for_all(database, state, count, [&](Changes& changes, std::uint64_t number) {
+  for_all(database, state, count, [&](RowBatch& changes, std::uint64_t number) {
     const std::string key = key_of(number);
     const HybridTime now{(std::uint64_t{1} << 40) + number};
     (void)must(state.begin(changes, key, now, std::nullopt));
@@ -110,7 +110,7 @@ void measure_catalog(const std::string& directory, std::uint64_t count) {
   constexpr std::uint64_t kLooks = 200'000;
   const Stretch looking;
   for (std::uint64_t i = 0; i < kLooks; ++i) {
-    const Changes none(*database);
+    const RowBatch none(*database);
     (void)must(CatalogTables::find(none, key_of(i * 104'729 % count)));
   }
   looking.print("random lookups", kLooks);
@@ -141,7 +141,7 @@ class Commits final : public Work {
       : world_(world), catalog_(catalog), finishing_(world.executor()) {}
 
   asio::awaitable<void> write(std::string key) override {
-    auto step = [&](CatalogTables& state, Changes& changes) {
+    auto step = [&](CatalogTables& state, RowBatch& changes) {
       return state.begin(changes, key, HybridTime::at(world_.wall_now()), std::nullopt);
     };
     (void)must(co_await catalog_.write(step, kv::Durability::now));
@@ -151,7 +151,7 @@ class Commits final : public Work {
 
  private:
   asio::awaitable<void> finish(std::string key) {
-    auto step = [&](CatalogTables& state, Changes& changes) {
+    auto step = [&](CatalogTables& state, RowBatch& changes) {
       return state.finish(changes, key, shown_of(key.size()));
     };
     must(co_await catalog_.write(step, kv::Durability::later));
@@ -267,13 +267,13 @@ asio::awaitable<void> measure_puts(World& world, std::string directory) {
 /// Copies a peer's feed into a catalog, without touching any store.
 void follow(kv::Database& database, const CatalogTables& peer) {
   CatalogTables state = must(CatalogTables::load(database, 1));
-  catalog::Page page;
+  catalog::FeedPage page;
   page.end = state.self().read_from.contains(peer.self().id)
                  ? state.self().read_from.at(peer.self().id)
                  : 0;
   while (!page.is_last) {
     page = must(peer.page(page.end, kBatch));
-    Changes changes(database);
+    RowBatch changes(database);
     for (catalog::FeedEntry& offer : page.offers) {
       offer.record.context = seen(offer.record, page.clock);
       must(state.take(changes, offer.key, offer.record));
@@ -287,7 +287,7 @@ void follow(kv::Database& database, const CatalogTables& peer) {
 /// Advances a catalog to the end of a peer's feed, as if the feed held no new changes.
 void note_equal(kv::Database& database, const CatalogTables& peer) {
   CatalogTables state = must(CatalogTables::load(database, 1));
-  Changes changes(database);
+  RowBatch changes(database);
   state.advance(peer.self().id, peer.self().last, &peer.self().clock);
   state.save(changes);
   must(database.write(changes.take_batch(), kv::Durability::later));

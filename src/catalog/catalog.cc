@@ -45,7 +45,9 @@ Task<std::unique_ptr<Catalog>> Catalog::open(World& world, kv::Engine& engine,
   auto catalog = std::unique_ptr<Catalog>(new Catalog(world, std::move(database)));
   catalog->tasks_.spawn(catalog->work());
   // Make a new replica's ID durable before any peer can see it.
-  Step nothing = [](CatalogTables& /*tables*/, Changes& /*changes*/) -> Result<void> { return {}; };
+  Step nothing = [](CatalogTables& /*tables*/, RowBatch& /*changes*/) -> Result<void> {
+    return {};
+  };
   auto opened = co_await catalog->commit(std::move(nothing), kv::Durability::now);
   if (!opened) {
     (void)co_await catalog->close();
@@ -62,7 +64,7 @@ Task<void> Catalog::commit(Step step, kv::Durability durability) {
 }
 
 Task<void> Catalog::set(CatalogTables::Flag flag, bool value, kv::Durability durability) {
-  Step step = [flag, value](CatalogTables& tables, Changes& /*changes*/) {
+  Step step = [flag, value](CatalogTables& tables, RowBatch& /*changes*/) {
     tables.set(flag, value);
     return Result<void>();
   };
@@ -87,8 +89,8 @@ Task<void> Catalog::commit(Read read) {
   co_return co_await wait_for(*batch);
 }
 
-Task<Page> Catalog::read_feed(FeedPosition after, std::size_t limit) {
-  Page page;
+Task<FeedPage> Catalog::read_feed(FeedPosition after, std::size_t limit) {
+  FeedPage page;
   Read read = [&page, after, limit](const CatalogTables& tables) -> Result<void> {
     GODWIT_TRY(page, tables.page(after, limit));
     return {};
@@ -100,7 +102,7 @@ Task<Page> Catalog::read_feed(FeedPosition after, std::size_t limit) {
 Task<FeedEntry> Catalog::read_key(const std::string& key) {
   FeedEntry offer;
   Read read = [this, &offer, &key](const CatalogTables& tables) -> Result<void> {
-    GODWIT_TRY(Entry entry, CatalogTables::find(Changes(*database_), key));
+    GODWIT_TRY(Entry entry, CatalogTables::find(RowBatch(*database_), key));
     entry.record.context.join(tables.self().clock);
     offer = {key, std::move(entry.record), entry.position, std::move(entry.stored)};
     return {};
@@ -109,12 +111,12 @@ Task<FeedEntry> Catalog::read_key(const std::string& key) {
   co_return offer;
 }
 
-Task<Known> Catalog::find(const std::string& key) const {
+Task<KeyState> Catalog::find(const std::string& key) const {
   // Read the intent first: if it ends concurrently, the record read below includes its result.
   const auto pending = pending_.find(key);
-  Known state;
+  KeyState state;
   if (pending != pending_.end()) {
-    state.pending = pending->second.shows;
+    state.pending = pending->second.stored_dot;
     state.change = pending->second.change;
     state.expected_object = pending->second.expected_object;
   }
@@ -135,7 +137,7 @@ Task<Known> Catalog::find(const std::string& key) const {
 }
 
 Task<Entry> Catalog::find_latest(const std::string& key) {
-  auto step = [&key](CatalogTables& /*tables*/, Changes& changes) {
+  auto step = [&key](CatalogTables& /*tables*/, RowBatch& changes) {
     return CatalogTables::find(changes, key);
   };
   co_return co_await write(step, kv::Durability::later);
@@ -150,11 +152,12 @@ Task<std::optional<LastComparison>> Catalog::last_comparison() const {
   co_return co_await run_blocking(world_, std::move(work));
 }
 
-Task<std::vector<Row>> Catalog::rows(const std::string& prefix, const std::string& after) const {
-  auto work = [&]() -> Result<std::vector<Row>> {
+Task<std::vector<CatalogRow>> Catalog::rows(const std::string& prefix,
+                                            const std::string& after) const {
+  auto work = [&]() -> Result<std::vector<CatalogRow>> {
     const kv::Range range = rows_below(record_key(prefix), record_key(after));
     GODWIT_TRY(const auto found, database_->scan(range));
-    std::vector<Row> rows;
+    std::vector<CatalogRow> rows;
     for (const kv::Row& row : found) {
       GODWIT_TRY(Entry entry, decode_entry(row.value));
       rows.push_back({row.key.substr(1), std::move(entry)});
@@ -164,15 +167,16 @@ Task<std::vector<Row>> Catalog::rows(const std::string& prefix, const std::strin
   co_return co_await run_blocking(world_, std::move(work));
 }
 
-Task<std::vector<Row>> Catalog::gaps(Gap gap, const std::string& after, std::size_t limit) const {
-  auto work = [&]() -> Result<std::vector<Row>> {
+Task<std::vector<CatalogRow>> Catalog::gaps(Gap gap, const std::string& after,
+                                            std::size_t limit) const {
+  auto work = [&]() -> Result<std::vector<CatalogRow>> {
     kv::Range range = rows_below(gap_key(gap, ""), gap_key(gap, after));
     range.most = limit;
     GODWIT_TRY(const auto found, database_->scan(range));
-    std::vector<Row> rows;
+    std::vector<CatalogRow> rows;
     for (const kv::Row& row : found) {
       std::string key = row.key.substr(1);
-      GODWIT_TRY(Entry entry, CatalogTables::find(Changes(*database_), key));
+      GODWIT_TRY(Entry entry, CatalogTables::find(RowBatch(*database_), key));
       const HybridTime since{Unpacker(row.value).number()};
       rows.push_back({std::move(key), std::move(entry), since});
     }
@@ -205,7 +209,7 @@ void Catalog::publish(Batch& batch) {
   self_ = std::move(batch.self);
   if (batch.is_loaded) pending_.clear();
   for (PendingWrite& write : batch.pending) {
-    if (write.shows) {
+    if (write.stored_dot) {
       const std::string key = write.key;
       pending_[key] = std::move(write);
     } else {
@@ -224,7 +228,7 @@ Result<void> Catalog::execute(Batch& batch) {
   if (!batch.reads.empty() && !is_synced_) batch.durability = kv::Durability::now;
   if (!batch.steps.empty() || batch.durability == kv::Durability::now) {
     tables->set_time(HybridTime::at(world_.wall_now()));
-    Changes changes(*database_);
+    RowBatch changes(*database_);
     for (Step& step : batch.steps) GODWIT_CHECK(step(*tables, changes));
     tables->save(changes);
     GODWIT_CHECK(database_->write(changes.take_batch(), batch.durability));

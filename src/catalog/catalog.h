@@ -21,7 +21,7 @@ namespace godwit::catalog {
 [[nodiscard]] ReplicaId random_id(World& world);
 
 /// The catalog's state for one key, including any write in flight.
-struct Known {
+struct KeyState {
   Record record;
   StoredObject stored;
   std::optional<Dot> pending;         ///< the version that an unfinished write is storing, if any
@@ -29,7 +29,7 @@ struct Known {
   StoredObject expected_object = {};  ///< see PendingWrite
 };
 /// A key and its catalog entry.
-struct Row {
+struct CatalogRow {
   std::string key;
   Entry entry;
   HybridTime gap_since = {};  ///< when the gap arose; set only by Catalog::gaps
@@ -49,12 +49,12 @@ class Catalog {
   ~Catalog();
 
   /// `write` runs `step` on the blocking pool after all earlier steps, and returns its result once
-  /// the changes are committed. `step` has the signature Result<T>(CatalogTables&, Changes&).
-  using Step = std::move_only_function<Result<void>(CatalogTables&, Changes&)>;
-  template <class F, class R = std::invoke_result_t<F&, CatalogTables&, Changes&>>
+  /// the changes are committed. `step` has the signature Result<T>(CatalogTables&, RowBatch&).
+  using Step = std::move_only_function<Result<void>(CatalogTables&, RowBatch&)>;
+  template <class F, class R = std::invoke_result_t<F&, CatalogTables&, RowBatch&>>
   [[nodiscard]] asio::awaitable<R> write(F step, kv::Durability durability) {
     std::optional<R> result;
-    Step run = [&](CatalogTables& tables, Changes& changes) -> Result<void> {
+    Step run = [&](CatalogTables& tables, RowBatch& changes) -> Result<void> {
       result.emplace(step(tables, changes));
       if (!*result) return std::unexpected(result->error());
       return {};
@@ -69,22 +69,22 @@ class Catalog {
   using OnCommit = std::move_only_function<void(const Result<void>&)>;
   void write_behind(Step step, OnCommit on_commit);
   /// Returns up to `limit` feed rows after `after`. Syncs first, so peers see only durable state.
-  [[nodiscard]] Task<Page> read_feed(FeedPosition after, std::size_t limit);
+  [[nodiscard]] Task<FeedPage> read_feed(FeedPosition after, std::size_t limit);
   /// Like `read_feed`, for a single key.
   [[nodiscard]] Task<FeedEntry> read_key(const std::string& key);
   /// Returns the committed state of `key` without waiting for queued writes.
-  [[nodiscard]] Task<Known> find(const std::string& key) const;
+  [[nodiscard]] Task<KeyState> find(const std::string& key) const;
 
   /// Returns the entry of `key` after all queued writes, including those from `write_behind`.
   [[nodiscard]] Task<Entry> find_latest(const std::string& key);
 
   /// Returns the next batch of rows whose keys start with `prefix` and sort after `after`, in key
   /// order. An empty result marks the end.
-  [[nodiscard]] Task<std::vector<Row>> rows(const std::string& prefix,
-                                            const std::string& after) const;
+  [[nodiscard]] Task<std::vector<CatalogRow>> rows(const std::string& prefix,
+                                                   const std::string& after) const;
   /// Returns up to `limit` rows after `after` that have `gap`, which is Gap::refused or Gap::held.
-  [[nodiscard]] Task<std::vector<Row>> gaps(Gap gap, const std::string& after,
-                                            std::size_t limit) const;
+  [[nodiscard]] Task<std::vector<CatalogRow>> gaps(Gap gap, const std::string& after,
+                                                   std::size_t limit) const;
   [[nodiscard]] Task<std::optional<LastComparison>> last_comparison() const;
   /// Returns the unfinished intents by key. After a restart, these are the in-doubt writes.
   [[nodiscard]] const std::unordered_map<std::string, PendingWrite>& pending() const {

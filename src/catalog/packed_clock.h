@@ -11,9 +11,11 @@ BOOST_DESCRIBE_STRUCT(Dot, (), (replica, counter))
 }
 
 template <>
-struct Packed<catalog::Clock> {
-  static void add(Packer& packer, const catalog::Clock& clock) { pack_into(packer, clock.dots()); }
-  [[nodiscard]] static bool read(Unpacker& packed, catalog::Clock& clock) {
+struct Packed<catalog::VersionVector> {
+  static void add(Packer& packer, const catalog::VersionVector& clock) {
+    pack_into(packer, clock.dots());
+  }
+  [[nodiscard]] static bool read(Unpacker& packed, catalog::VersionVector& clock) {
     catalog::Dot dot;
     for (auto left = packed.number(); left > 0 && unpack_from(packed, dot); --left)
       clock.raise(dot);

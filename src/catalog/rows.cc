@@ -79,13 +79,13 @@ std::string encode(const Entry& entry) {
   Packer packer;
   add_versions(packer, record.versions);
   pack_into(packer, beyond, entry.position, entry.stored.size, entry.stored.etag);
-  const bool is_plain = entry.stored.gap == Gap::none && entry.stored.cuts.empty();
+  const bool is_plain = entry.stored.gap == Gap::none && entry.stored.part_sizes.empty();
   const bool is_new = entry.exists_since == entry.position;
   if (is_plain && !has_epochs(record.versions) && is_new) return packer.take();
   pack_into(packer, entry.stored.refusal, entry.stored.gap);
   add_epochs(packer, record.versions);
   pack_into(packer, entry.exists_since);
-  if (!entry.stored.cuts.empty()) pack_into(packer, entry.stored.cuts);
+  if (!entry.stored.part_sizes.empty()) pack_into(packer, entry.stored.part_sizes);
   return packer.take();
 }
 
@@ -93,12 +93,12 @@ std::string encode(const Intent& intent) {
   Packer packer;
   pack_into(packer, intent.key, intent.number, intent.own.value_or(Dot{}));
   add_versions(packer, intent.change.versions);
-  pack_into(packer, intent.change.context, intent.shows);
+  pack_into(packer, intent.change.context, intent.stored_dot);
   const StoredObject& expected_object = intent.expected_object;
   const bool has_expected_object = expected_object != StoredObject();
   if (has_expected_object || has_epochs(intent.change.versions))
     add_epochs(packer, intent.change.versions);
-  if (has_expected_object) pack_into(packer, expected_object.etag, expected_object.cuts);
+  if (has_expected_object) pack_into(packer, expected_object.etag, expected_object.part_sizes);
   return packer.take();
 }
 
@@ -133,7 +133,7 @@ Result<Entry> decode_entry(std::string_view text) {
   }
   read_epochs(row, record.versions);
   entry.exists_since = has_more(row) ? row.number() : entry.position;
-  const bool has_rest = !has_more(row) || unpack_from(row, entry.stored.cuts);
+  const bool has_rest = !has_more(row) || unpack_from(row, entry.stored.part_sizes);
   return if_valid(is_read && has_rest && row.whole(), std::move(entry));
 }
 
@@ -143,11 +143,11 @@ Result<Intent> decode_intent(std::string_view text) {
   Dot own;
   const bool is_read = unpack_from(row, intent.key, intent.number, own) &&
                        read_versions(row, intent.change.versions) &&
-                       unpack_from(row, intent.change.context, intent.shows);
+                       unpack_from(row, intent.change.context, intent.stored_dot);
   if (own.counter > 0) intent.own = own;
   read_epochs(row, intent.change.versions);
-  const bool has_rest =
-      !has_more(row) || unpack_from(row, intent.expected_object.etag, intent.expected_object.cuts);
+  const bool has_rest = !has_more(row) || unpack_from(row, intent.expected_object.etag,
+                                                      intent.expected_object.part_sizes);
   return if_valid(is_read && has_rest && row.whole(), std::move(intent));
 }
 
@@ -177,7 +177,7 @@ std::uint64_t number_of(std::string_view row_key) {
   return number;
 }
 
-Result<std::optional<std::string>> Changes::get(const std::string& key) const {
+Result<std::optional<std::string>> RowBatch::get(const std::string& key) const {
   const auto cached = rows_.find(key);
   if (cached != rows_.end()) return cached->second.value;
   GODWIT_TRY(auto value, database_.get(key));
@@ -185,7 +185,7 @@ Result<std::optional<std::string>> Changes::get(const std::string& key) const {
   return value;
 }
 
-void Changes::single_delete(const std::string& key) {
+void RowBatch::single_delete(const std::string& key) {
   const auto cached = rows_.find(key);
   const bool is_new = cached != rows_.end() && cached->second.is_changed;
   if (is_new) {
@@ -195,7 +195,7 @@ void Changes::single_delete(const std::string& key) {
   }
 }
 
-kv::Batch Changes::take_batch() {
+kv::Batch RowBatch::take_batch() {
   kv::Batch batch;
   for (auto& [key, row] : rows_) {
     if (!row.is_changed) continue;

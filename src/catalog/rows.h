@@ -43,9 +43,9 @@ inline constexpr FeedPosition kEndOfFeed = ~FeedPosition{0} - 1;
 struct ReplicaState {
   ReplicaId id = 0;
   std::uint64_t counter = 0;  ///< counter of the last local write that was begun
-  Clock clock;
-  Clock seen_in_records;  ///< covers the dots of all records, and so may be ahead of `clock`
-  FeedPosition last = 0;  ///< the newest feed position
+  VersionVector clock;
+  VersionVector seen_in_records;  ///< covers the dots of all records; may be ahead of `clock`
+  FeedPosition last = 0;          ///< the newest feed position
   std::map<ReplicaId, FeedPosition> read_from;  ///< how far this replica has read each peer's feed
   std::map<ReplicaId, FeedPosition> read_by;    ///< how far each peer has read this replica's feed
   bool is_paused = false;                       ///< accepts local writes, but does not replicate
@@ -75,7 +75,7 @@ struct StoredObject {
   std::string refusal = {};  ///< for Gap::refused: the store's error message
   /// The part sizes of the client's multipart upload (transfer::part_sizes_of), or empty if
   /// unknown. Copies use the same sizes, so that they get the same ETag.
-  std::vector<Bytes> cuts = {};
+  std::vector<Bytes> part_sizes = {};
   [[nodiscard]] bool is_removed() const { return gap == Gap::kept || gap == Gap::held; }
   bool operator==(const StoredObject&) const = default;
 };
@@ -96,7 +96,7 @@ struct Intent {
   std::optional<Dot> own;
   /// A local write's new version (if any) and replaced context, or for a copy the peer's record.
   Record change;
-  Dot shows;  ///< the version in the store after the write; counter 0 means no object
+  Dot stored_dot;  ///< the version in the store after the write; counter 0 means no object
   /// The expected part sizes of an S3 client's object. For a multipart upload also the expected
   /// ETag, because S3 stores that object without version metadata.
   StoredObject expected_object = {};
@@ -128,9 +128,9 @@ inline const std::string kComparisonKey = "c";
 [[nodiscard]] std::uint64_t number_of(std::string_view row_key);
 
 /// An atomic write batch that can read its own writes. Reads block, so use the blocking pool.
-class Changes {
+class RowBatch {
  public:
-  explicit Changes(kv::Database& database) : database_(database) {}
+  explicit RowBatch(kv::Database& database) : database_(database) {}
 
   [[nodiscard]] Result<std::optional<std::string>> get(const std::string& key) const;
   void put(const std::string& key, std::string value) { rows_[key] = {std::move(value), true}; }

@@ -5,22 +5,22 @@
 
 namespace godwit::catalog {
 
-std::uint64_t Clock::of(ReplicaId replica) const {
+std::uint64_t VersionVector::of(ReplicaId replica) const {
   const auto found = std::ranges::find(dots_, replica, &Dot::replica);
   return found == dots_.end() ? 0 : found->counter;
 }
 
-bool Clock::covers(const Clock& other) const {
+bool VersionVector::covers(const VersionVector& other) const {
   return std::ranges::all_of(other.dots_, [this](const Dot& dot) { return covers(dot); });
 }
 
-std::uint64_t Clock::lacks_of(const Clock& other) const {
+std::uint64_t VersionVector::lacks_of(const VersionVector& other) const {
   std::uint64_t lacks = 0;
   for (const Dot& dot : other.dots_) lacks += dot.counter - std::min(dot.counter, of(dot.replica));
   return lacks;
 }
 
-void Clock::raise(const Dot& dot) {
+void VersionVector::raise(const Dot& dot) {
   if (covers(dot)) return;
   const auto position = std::ranges::lower_bound(dots_, dot.replica, {}, &Dot::replica);
   if (position != dots_.end() && position->replica == dot.replica) {
@@ -30,7 +30,7 @@ void Clock::raise(const Dot& dot) {
   }
 }
 
-void Clock::join(const Clock& other) {
+void VersionVector::join(const VersionVector& other) {
   for (const Dot& dot : other.dots_) raise(dot);
 }
 
@@ -38,14 +38,14 @@ bool holds(std::span<const Version> versions, const Dot& dot) {
   return std::ranges::find(versions, dot, &Version::dot) != versions.end();
 }
 
-Clock seen(const Record& record, const Clock& clock) {
-  Clock all = clock;
+VersionVector seen(const Record& record, const VersionVector& clock) {
+  VersionVector all = clock;
   all.join(record.context);
   return all;
 }
 
 Record after_write(const Record& old, const Dot& dot, std::optional<HybridTime> time,
-                   const Clock& context, std::uint32_t epoch) {
+                   const VersionVector& context, std::uint32_t epoch) {
   Record next = old;
   std::erase_if(next.versions, [&](const Version& version) { return context.covers(version.dot); });
   if (time) {
@@ -57,7 +57,7 @@ Record after_write(const Record& old, const Dot& dot, std::optional<HybridTime> 
   return next;
 }
 
-Merged merge(const Record& old, const Clock& known, const Record& offer) {
+Merged merge(const Record& old, const VersionVector& known, const Record& offer) {
   Merged merged;
   for (const Version& version : old.versions) {
     const bool is_replaced =

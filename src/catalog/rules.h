@@ -14,7 +14,7 @@
 /// docs/concepts/how-it-works.md explains them with a timeline.
 ///
 /// Each write has a unique ID, its Dot. A replica's catalog durably stores one Record per key and
-/// one Clock, a version vector. The invariant: if the clock covers a dot, the replica holds that
+/// one VersionVector, its clock. The invariant: if the clock covers a dot, the replica holds that
 /// write or a write that replaced it.
 /// Source: Goncalves, Almeida, Baquero, Fonte: "DottedDB: Anti-Entropy without Merkle Trees,
 /// Deletes without Tombstones", SRDS 2017.
@@ -31,20 +31,20 @@ struct Dot {
 };
 
 /// A version vector. For each replica, it covers all dots up to one counter.
-class Clock {
+class VersionVector {
  public:
   [[nodiscard]] std::uint64_t of(ReplicaId replica) const;
   [[nodiscard]] bool covers(const Dot& dot) const { return dot.counter <= of(dot.replica); }
-  [[nodiscard]] bool covers(const Clock& other) const;
+  [[nodiscard]] bool covers(const VersionVector& other) const;
   /// Returns the number of dots that `other` covers and this clock does not.
-  [[nodiscard]] std::uint64_t lacks_of(const Clock& other) const;
+  [[nodiscard]] std::uint64_t lacks_of(const VersionVector& other) const;
   /// Extends the clock to cover `dot` and all earlier dots of the same replica.
   void raise(const Dot& dot);
-  void join(const Clock& other);
+  void join(const VersionVector& other);
   /// Returns the highest covered dot of each replica, sorted by replica.
   [[nodiscard]] std::span<const Dot> dots() const { return dots_; }
   [[nodiscard]] bool empty() const { return dots_.empty(); }
-  bool operator==(const Clock&) const = default;
+  bool operator==(const VersionVector&) const = default;
 
  private:
   std::vector<Dot> dots_;
@@ -62,7 +62,7 @@ struct Version {
 struct Record {
   std::vector<Version> versions;  ///< concurrent versions that no write has replaced, sorted by dot
   /// The causal context: current and replaced versions beyond the replica's clock.
-  Clock context;
+  VersionVector context;
   bool operator==(const Record&) const = default;
 };
 
@@ -70,12 +70,12 @@ struct Record {
 [[nodiscard]] bool holds(std::span<const Version> versions, const Dot& dot);
 
 /// Returns all dots of the key, current or replaced, that a replica with `clock` has seen.
-[[nodiscard]] Clock seen(const Record& record, const Clock& clock);
+[[nodiscard]] VersionVector seen(const Record& record, const VersionVector& clock);
 
 /// Returns the record after a write that replaces all versions covered by `context`. `time` is
 /// absent for a delete.
 [[nodiscard]] Record after_write(const Record& old, const Dot& dot, std::optional<HybridTime> time,
-                                 const Clock& context, std::uint32_t epoch = 1);
+                                 const VersionVector& context, std::uint32_t epoch = 1);
 
 struct Merged {
   std::vector<Version> versions;
@@ -84,7 +84,7 @@ struct Merged {
 };
 /// Returns the versions that survive merging a peer's `offer` into the local record `old`. `known`
 /// is `seen()` of the local record, and `offer.context` is `seen()` of the peer's record.
-[[nodiscard]] Merged merge(const Record& old, const Clock& known, const Record& offer);
+[[nodiscard]] Merged merge(const Record& old, const VersionVector& known, const Record& offer);
 
 /// Merges two replicas' records of a key. Each `context` must be complete, as from `seen()`.
 [[nodiscard]] Record join(const Record& ours, const Record& theirs);

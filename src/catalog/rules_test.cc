@@ -71,7 +71,7 @@ TEST_F(Rules, a_delete_removes_only_the_versions_it_observed) {
 TEST_F(Rules, the_version_vector_distinguishes_deleted_from_unseen_without_tombstones) {
   sgp.put(10);
   const Record no_row;
-  EXPECT_EQ(merge(no_row, Clock(), sgp.record).versions, sgp.record.versions);
+  EXPECT_EQ(merge(no_row, VersionVector(), sgp.record).versions, sgp.record.versions);
   const Merged removed = merge(no_row, sgp.record.context, sgp.record);
   EXPECT_THAT(removed.versions, IsEmpty());
   EXPECT_TRUE(removed.is_stale) << "the sender must learn of the delete";

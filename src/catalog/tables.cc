@@ -34,7 +34,7 @@ Result<void> count_gaps(kv::Database& database, Gap gap, std::uint64_t& count) {
 
 PendingWrite pending_of(const Intent& intent) {
   PendingWrite pending{.key = intent.key,
-                       .shows = intent.shows,
+                       .stored_dot = intent.stored_dot,
                        .change = intent.change,
                        .expected_object = intent.expected_object};
   if (intent.own) pending.change.context.raise(*intent.own);
@@ -67,9 +67,10 @@ Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fres
   return tables;
 }
 
-Result<Intent> CatalogTables::begin(Changes& changes, const std::string& key,
-                                    std::optional<HybridTime> time, std::optional<Clock> context,
-                                    std::uint32_t epoch, StoredObject expected_object) {
+Result<Intent> CatalogTables::begin(RowBatch& changes, const std::string& key,
+                                    std::optional<HybridTime> time,
+                                    std::optional<VersionVector> context, std::uint32_t epoch,
+                                    StoredObject expected_object) {
   GODWIT_TRY(Entry old, find(changes, key));
   for (const Version& version : old.record.versions) epoch = std::max(epoch, version.epoch);
   if (!context) context = seen(old.record, self_.clock);
@@ -80,19 +81,19 @@ Result<Intent> CatalogTables::begin(Changes& changes, const std::string& key,
                 .entry = std::move(old)};
   if (time) {
     intent.change.versions.push_back({.dot = dot, .time = *time, .epoch = epoch});
-    intent.shows = dot;
+    intent.stored_dot = dot;
   }
   in_flight_.insert(dot.counter);
   return open(changes, key, std::move(intent));
 }
 
-void CatalogTables::begin_copy(Changes& changes, const std::string& key, Record offer,
-                               const Dot& shows) {
-  Intent intent{.own = {}, .change = std::move(offer), .shows = shows};
+void CatalogTables::begin_copy(RowBatch& changes, const std::string& key, Record offer,
+                               const Dot& stored_dot) {
+  Intent intent{.own = {}, .change = std::move(offer), .stored_dot = stored_dot};
   (void)open(changes, key, std::move(intent));
 }
 
-const Intent& CatalogTables::open(Changes& changes, const std::string& key, Intent intent) {
+const Intent& CatalogTables::open(RowBatch& changes, const std::string& key, Intent intent) {
   intent.key = key;
   intent.number = ++last_intent_;
   changes.put(intent_key(intent.number), encode(intent));
@@ -100,7 +101,7 @@ const Intent& CatalogTables::open(Changes& changes, const std::string& key, Inte
   return intents_[key] = std::move(intent);
 }
 
-Result<void> CatalogTables::finish(Changes& changes, const std::string& key,
+Result<void> CatalogTables::finish(RowBatch& changes, const std::string& key,
                                    const std::optional<StoredObject>& stored) {
   auto ended = intents_.extract(key);
   if (ended.empty()) return {};
@@ -119,7 +120,7 @@ Result<void> CatalogTables::finish(Changes& changes, const std::string& key,
   return finish_applied(changes, intent, *stored);
 }
 
-Result<void> CatalogTables::finish_applied(Changes& changes, const Intent& intent,
+Result<void> CatalogTables::finish_applied(RowBatch& changes, const Intent& intent,
                                            const StoredObject& stored) {
   Entry old;
   if (intent.entry) {
@@ -135,7 +136,7 @@ Result<void> CatalogTables::finish_applied(Changes& changes, const Intent& inten
   return {};
 }
 
-Result<void> CatalogTables::set_stored(Changes& changes, const std::string& key,
+Result<void> CatalogTables::set_stored(RowBatch& changes, const std::string& key,
                                        const StoredObject& stored) {
   GODWIT_TRY(Entry entry, find(changes, key));
   if (entry.position == 0 || entry.stored == stored) return {};
@@ -145,7 +146,7 @@ Result<void> CatalogTables::set_stored(Changes& changes, const std::string& key,
   return {};
 }
 
-Result<void> CatalogTables::take(Changes& changes, const std::string& key, const Record& offer) {
+Result<void> CatalogTables::take(RowBatch& changes, const std::string& key, const Record& offer) {
   GODWIT_TRY(const Entry old, find(changes, key));
   Merged merged = merge(old.record, seen(old.record, self_.clock), offer);
   for (const Version& version : offer.versions) cover(version.dot);
@@ -158,7 +159,7 @@ Result<void> CatalogTables::take(Changes& changes, const std::string& key, const
   return {};
 }
 
-void CatalogTables::advance(ReplicaId peer, FeedPosition position, const Clock* clock) {
+void CatalogTables::advance(ReplicaId peer, FeedPosition position, const VersionVector* clock) {
   self_.read_from[peer] = position;
   if (clock != nullptr) self_.clock.join(*clock);
 }
@@ -193,7 +194,7 @@ void CatalogTables::forget(ReplicaId peer) {
   self_.missing.erase(peer);
 }
 
-Result<void> CatalogTables::collect(Changes& changes, const std::vector<ReplicaId>& peers) {
+Result<void> CatalogTables::collect(RowBatch& changes, const std::vector<ReplicaId>& peers) {
   FeedPosition read_by_all = self_.last;
   for (const ReplicaId peer : peers)
     read_by_all = std::min(read_by_all, position_of(self_.read_by, peer));
@@ -212,14 +213,14 @@ Result<void> CatalogTables::collect(Changes& changes, const std::vector<ReplicaI
   });
 }
 
-Result<Page> CatalogTables::page(FeedPosition after, std::size_t limit) const {
-  Page page{.end = after, .clock = self_.clock};
+Result<FeedPage> CatalogTables::page(FeedPosition after, std::size_t limit) const {
+  FeedPage page{.end = after, .clock = self_.clock};
   const kv::Range range{.first = feed_key(after + 1),
                         .end = end_of('f'),
                         .most = limit,
                         .most_bytes = limit * kMaxRowSize};
   GODWIT_TRY(const auto rows, database_->scan(range));
-  const Changes none(*database_);
+  const RowBatch none(*database_);
   for (const kv::Row& row : rows) {
     GODWIT_TRY(Entry entry, find(none, row.value));
     page.end = number_of(row.key);
@@ -230,7 +231,7 @@ Result<Page> CatalogTables::page(FeedPosition after, std::size_t limit) const {
   return page;
 }
 
-Result<Entry> CatalogTables::find(const Changes& changes, const std::string& key) {
+Result<Entry> CatalogTables::find(const RowBatch& changes, const std::string& key) {
   GODWIT_TRY(const auto row, changes.get(record_key(key)));
   return row ? decode_entry(*row) : Entry{};
 }
@@ -246,15 +247,15 @@ void CatalogTables::cover(const Dot& dot) {
   if (oldest > 1) self_.clock.raise({.replica = self_.id, .counter = oldest - 1});
 }
 
-Result<void> CatalogTables::keep(Changes& changes, const std::string& key, Record record) {
+Result<void> CatalogTables::keep(RowBatch& changes, const std::string& key, Record record) {
   GODWIT_TRY(const Entry old, find(changes, key));
   replace(changes, key, old, std::move(record), old.stored);
   return {};
 }
 
 /// Updates the rows and counts of the gaps that await review.
-void CatalogTables::update_gap(Changes& changes, const std::string& key, const StoredObject& before,
-                               const StoredObject& now) {
+void CatalogTables::update_gap(RowBatch& changes, const std::string& key,
+                               const StoredObject& before, const StoredObject& now) {
   if (before.gap == now.gap) return;
   for (const Gap gap : {Gap::refused, Gap::held}) {
     std::uint64_t& count = gap == Gap::refused ? self_.refused : self_.held;
@@ -270,7 +271,7 @@ void CatalogTables::update_gap(Changes& changes, const std::string& key, const S
   }
 }
 
-void CatalogTables::replace(Changes& changes, const std::string& key, const Entry& old,
+void CatalogTables::replace(RowBatch& changes, const std::string& key, const Entry& old,
                             Record record, const StoredObject& stored) {
   if (old.position != 0) {
     changes.single_delete(feed_key(old.position));
@@ -279,7 +280,7 @@ void CatalogTables::replace(Changes& changes, const std::string& key, const Entr
   update_gap(changes, key, old.stored, stored);
   self_.seen_in_records.join(record.context);
   // Omit the dots that the replica's clock already covers.
-  Clock beyond;
+  VersionVector beyond;
   for (const Dot& dot : record.context.dots()) {
     if (!self_.clock.covers(dot)) beyond.raise(dot);
   }

@@ -14,23 +14,24 @@ namespace godwit::catalog {
 /// One row of a change feed: a key and its state at the replica that offers it to peers.
 struct FeedEntry {
   std::string key;
-  Record record;  ///< `context` is complete, except in a Page, where it omits the page's `clock`
+  Record record;  ///< `context` is complete, except that a FeedPage omits its `clock` from it
   FeedPosition position = 0;
   StoredObject stored;
 };
 
 /// A page of a change feed, with the replica's clock at the time of the read.
-struct Page {
+struct FeedPage {
   std::vector<FeedEntry> offers;
   FeedPosition end = 0;  ///< the reader's feed position after applying all `offers`
   bool is_last = false;  ///< the feed ends here; only then may the reader join `clock`
-  Clock clock;
+  VersionVector clock;
 };
 
-/// A write sent to the store. `shows` is the resulting version, or absent once the intent ends.
+/// A write sent to the store. `stored_dot` is the resulting version, or absent once the intent
+/// ends.
 struct PendingWrite {
   std::string key;
-  std::optional<Dot> shows;
+  std::optional<Dot> stored_dot;
   Record change = {};  ///< the catalog change if the write is applied, in the form of an offer
   StoredObject expected_object = {};  ///< see Intent
 };
@@ -49,23 +50,24 @@ class CatalogTables {
   /// `time` is absent for a delete. `context` is what the writer has read, and defaults to
   /// everything that this replica has seen. `epoch` is raised to the highest epoch of the key's
   /// versions. REQUIRES: the key has no intent.
-  [[nodiscard]] Result<Intent> begin(Changes& changes, const std::string& key,
-                                     std::optional<HybridTime> time, std::optional<Clock> context,
-                                     std::uint32_t epoch = 1, StoredObject expected_object = {});
-  /// Creates the intent for copying version `shows` of a peer's `offer` to the store.
-  void begin_copy(Changes& changes, const std::string& key, Record offer, const Dot& shows);
+  [[nodiscard]] Result<Intent> begin(RowBatch& changes, const std::string& key,
+                                     std::optional<HybridTime> time,
+                                     std::optional<VersionVector> context, std::uint32_t epoch = 1,
+                                     StoredObject expected_object = {});
+  /// Creates the intent for copying version `stored_dot` of a peer's `offer` to the store.
+  void begin_copy(RowBatch& changes, const std::string& key, Record offer, const Dot& stored_dot);
   /// Ends the key's intent. `stored` describes the object that the store now holds, or is absent if
   /// the write was not applied and never will be.
-  [[nodiscard]] Result<void> finish(Changes& changes, const std::string& key,
+  [[nodiscard]] Result<void> finish(RowBatch& changes, const std::string& key,
                                     const std::optional<StoredObject>& stored);
   /// Merges a peer's record into the key's record.
   /// REQUIRES: the key has no intent, and `offer.context` is complete.
-  [[nodiscard]] Result<void> take(Changes& changes, const std::string& key, const Record& offer);
+  [[nodiscard]] Result<void> take(RowBatch& changes, const std::string& key, const Record& offer);
   /// Updates the stored attributes of the key without changing its version.
-  [[nodiscard]] Result<void> set_stored(Changes& changes, const std::string& key,
+  [[nodiscard]] Result<void> set_stored(RowBatch& changes, const std::string& key,
                                         const StoredObject& stored);
   /// Records the position read in `peer`'s feed. Pass `clock` only from the feed's last page.
-  void advance(ReplicaId peer, FeedPosition position, const Clock* clock);
+  void advance(ReplicaId peer, FeedPosition position, const VersionVector* clock);
   /// Records that `peer` has read this replica's feed up to `position`.
   [[nodiscard]] Result<void> set_read_by(ReplicaId peer, FeedPosition position);
   /// Gives the replica a new ID, because its catalog is outdated and would reuse counters. Peers
@@ -77,12 +79,12 @@ class CatalogTables {
   /// Forgets a peer that left the group. If the peer returns, its feed is read from the start.
   void forget(ReplicaId peer);
   /// Garbage-collects the tombstones that all `peers` have read.
-  [[nodiscard]] Result<void> collect(Changes& changes, const std::vector<ReplicaId>& peers);
+  [[nodiscard]] Result<void> collect(RowBatch& changes, const std::vector<ReplicaId>& peers);
 
   // The following readers see only committed rows, not uncommitted `changes`.
 
   /// Returns up to `limit` feed rows after position `after`.
-  [[nodiscard]] Result<Page> page(FeedPosition after, std::size_t limit) const;
+  [[nodiscard]] Result<FeedPage> page(FeedPosition after, std::size_t limit) const;
 
   [[nodiscard]] const ReplicaState& self() const { return self_; }
   [[nodiscard]] const std::map<std::string, Intent>& intents() const { return intents_; }
@@ -91,24 +93,24 @@ class CatalogTables {
   /// Sets the lower bound for new feed positions.
   void set_time(HybridTime now) { now_ = now; }
   /// Adds the row for `self`. Call this for every batch.
-  void save(Changes& changes) const { changes.put(kSelfKey, encode(self_)); }
+  void save(RowBatch& changes) const { changes.put(kSelfKey, encode(self_)); }
 
   /// Returns the entry of `key`, including uncommitted `changes`.
-  [[nodiscard]] static Result<Entry> find(const Changes& changes, const std::string& key);
+  [[nodiscard]] static Result<Entry> find(const RowBatch& changes, const std::string& key);
   /// Overwrites the record of `key` and moves the key to the end of the feed.
-  [[nodiscard]] Result<void> keep(Changes& changes, const std::string& key, Record record);
+  [[nodiscard]] Result<void> keep(RowBatch& changes, const std::string& key, Record record);
 
  private:
   CatalogTables(kv::Database& database, ReplicaState self)
       : database_(&database), self_(std::move(self)) {}
 
-  [[nodiscard]] Result<void> finish_applied(Changes& changes, const Intent& intent,
+  [[nodiscard]] Result<void> finish_applied(RowBatch& changes, const Intent& intent,
                                             const StoredObject& stored);
-  void replace(Changes& changes, const std::string& key, const Entry& old, Record record,
+  void replace(RowBatch& changes, const std::string& key, const Entry& old, Record record,
                const StoredObject& stored);
-  const Intent& open(Changes& changes, const std::string& key, Intent intent);
+  const Intent& open(RowBatch& changes, const std::string& key, Intent intent);
   [[nodiscard]] Result<void> find_first_unread(ReplicaId peer);
-  void update_gap(Changes& changes, const std::string& key, const StoredObject& before,
+  void update_gap(RowBatch& changes, const std::string& key, const StoredObject& before,
                   const StoredObject& now);
   void cover(const Dot& dot);
 

@@ -77,7 +77,7 @@ class LawChecker {
 
 }  // namespace
 
-AnnotatedMerger joiner_of(Merger merger) {
+AnnotatedMerger annotated(Merger merger) {
   return [merger = std::move(merger)](const MergeInput& input) -> Result<MergeSide> {
     GODWIT_TRY(std::string body, merger(input));
     return MergeSide{.body = std::move(body),
@@ -101,18 +101,18 @@ Result<MergeSide> call_merger(const AnnotatedMerger& merger, const MergeInput& i
 }
 
 Mergers::Mergers()
-    : mergers_{{"counter", joiner_of(merge_counters)},
-               {"join", joiner_of(merge_states)},
+    : mergers_{{"counter", annotated(merge_counters)},
+               {"join", annotated(merge_states)},
                {"json", merge_json},
-               {"max", joiner_of(merge_max)},
-               {"min", joiner_of(merge_min)},
-               {"set", joiner_of(merge_sets)}} {}
+               {"max", annotated(merge_max)},
+               {"min", annotated(merge_min)},
+               {"set", annotated(merge_sets)}} {}
 
 Result<void> Mergers::add(const std::string& name, Merger merger) {
   if (name.empty() || !merger) {
     return fail(Code::invalid_argument, "a merger needs a name and a function");
   }
-  if (mergers_.emplace(name, joiner_of(std::move(merger))).second) return {};
+  if (mergers_.emplace(name, annotated(std::move(merger))).second) return {};
   return fail(Code::precondition_failed,
               fmt::format("the merger '{}' is already registered", name));
 }
@@ -144,12 +144,12 @@ std::string_view to_string(MergeLaw law) {
 
 std::optional<BrokenLaw> check_merger(const Merger& merger, const std::vector<MergeSide>& samples,
                                       const std::string& content_type) {
-  return check_joiner(joiner_of(merger), samples, content_type);
+  return check_annotated_merger(annotated(merger), samples, content_type);
 }
 
-std::optional<BrokenLaw> check_joiner(const AnnotatedMerger& merger,
-                                      const std::vector<MergeSide>& samples,
-                                      const std::string& content_type) {
+std::optional<BrokenLaw> check_annotated_merger(const AnnotatedMerger& merger,
+                                                const std::vector<MergeSide>& samples,
+                                                const std::string& content_type) {
   const LawChecker checker(merger, content_type);
   const std::size_t count = std::min(samples.size(), kMaxMergeSamples);
   for (std::size_t i = 0; i < count; ++i) {

@@ -20,7 +20,7 @@ inline constexpr Bytes kLargestMergeBody = 4 * kMiB;
 /// A merger that also returns the newer version and a note, so its result can be merged again.
 using AnnotatedMerger = std::function<Result<MergeSide>(const MergeInput&)>;
 /// Adapts a plain merger. Its results have the newer input's version and no note.
-[[nodiscard]] AnnotatedMerger joiner_of(Merger merger);
+[[nodiscard]] AnnotatedMerger annotated(Merger merger);
 
 /// Invokes `merger` with size limits and exception handling. Every merge goes through here.
 /// Errors: the merger's error; invalid_argument if the merger throws; limit_exceeded if an input or
@@ -45,9 +45,9 @@ class Mergers {
 };
 
 /// Like `check_merger`, for an AnnotatedMerger. Also compares the notes of the results.
-[[nodiscard]] std::optional<BrokenLaw> check_joiner(const AnnotatedMerger& merger,
-                                                    const std::vector<MergeSide>& samples,
-                                                    const std::string& content_type);
+[[nodiscard]] std::optional<BrokenLaw> check_annotated_merger(const AnnotatedMerger& merger,
+                                                              const std::vector<MergeSide>& samples,
+                                                              const std::string& content_type);
 
 /// The user metadata key that holds a merged object's merge record. See `to_record`.
 inline constexpr const char* kMergedMetadata = "godwit-merged";

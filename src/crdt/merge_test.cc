@@ -118,7 +118,7 @@ class Bodies {
 void expect_lawful(const std::string& name, Bodies::Draw draw) {
   const AnnotatedMerger merger = Mergers().find(name).value();
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
-    const auto broken = check_joiner(merger, Bodies(seed).samples(merger, draw), "");
+    const auto broken = check_annotated_merger(merger, Bodies(seed).samples(merger, draw), "");
     if (!broken) continue;
     ADD_FAILURE() << name << " is not " << to_string(broken->law) << ", seed " << seed << ": "
                   << broken->one << " or " << broken->other;
@@ -250,7 +250,7 @@ TEST(Mergers, are_found_by_name_or_suggested) {
 }
 
 Result<MergeSide> called(Merger merger, const MergeInput& input) {
-  return call_merger(joiner_of(std::move(merger)), input);
+  return call_merger(annotated(std::move(merger)), input);
 }
 
 TEST(Mergers, exceptions_and_oversized_bodies_become_errors) {

@@ -135,13 +135,13 @@ asio::awaitable<Fault> Follower::classify(const Context& context,
   if (error.where().store != store.identity().url) {
     co_return is_transient ? Fault::store : Fault::permanent;
   }
-  if (!attempt.has_failed) member_.replica->note_failure();
+  if (!attempt.has_failed) member_.replica->report_failure();
   if (is_transient && member_.replica->status().in_doubt > 0) co_return Fault::store;
   // If the store responds to a HEAD of the key, the failure is specific to the key.
   const Context bounded = context.with_timeout(kFailurePause);
   const auto head = co_await look(bounded, store, attempt.offer.key);
-  if (!head) member_.replica->note_failure();
-  if (!head || !peer_.trouble().empty()) co_return Fault::store;
+  if (!head) member_.replica->report_failure();
+  if (!head || !peer_.last_error().empty()) co_return Fault::store;
   co_return is_transient ? Fault::key : Fault::permanent;
 }
 
@@ -262,7 +262,7 @@ Task<void> Follower::read_page(const Context& context) {
   }
   const catalog::ReplicaId peer = feed_id_;
   const MonoTime begun = world_.mono_now();
-  GODWIT_CO_TRY(catalog::Page page,
+  GODWIT_CO_TRY(catalog::FeedPage page,
                 co_await peer_.read_feed(context, read_position_, kFeedPageSize));
   if (page.is_last) next_page_ = begun + kMinPageInterval;
   for (catalog::FeedEntry& offer : page.offers)
@@ -288,14 +288,14 @@ Task<void> Follower::save(const Context& context) {
   const bool is_end = pending_end_ && reader.second >= pending_end_->position;
   next_save_ = world_.mono_now() + kSaveInterval;
   if (is_end || reader.second > saved_position()) {
-    const catalog::Clock* const clock = is_end ? &pending_end_->clock : nullptr;
+    const catalog::VersionVector* const clock = is_end ? &pending_end_->clock : nullptr;
     const replica::FeedProgress progress{
         .reader = reader.first, .feed = peer, .position = reader.second, .clock = clock};
     GODWIT_CO_CHECK(co_await member_.replica->applier().save_progress(progress));
     if (is_end) applied_end_ = std::exchange(pending_end_, std::nullopt)->position;
     progressed_.notify_all();
   }
-  GODWIT_CO_CHECK(co_await peer_.note_read(context, reader.first, reader.second));
+  GODWIT_CO_CHECK(co_await peer_.acknowledge_feed(context, reader.first, reader.second));
   acknowledged_position_ = reader;
   co_return Result<void>();
 }
@@ -333,7 +333,7 @@ Task<void> Follower::apply(const Context& context, const catalog::FeedEntry& off
   const auto applied = co_await member_.replica->applier().apply(bounded, peer_, offer);
   // Do not count retained versions, or keys that another follower has already copied.
   const bool is_client_key = !offer.key.starts_with(kOwnKeys);
-  const bool was_tried = !applied || applied->is_shown || !applied->refusal.empty();
+  const bool was_tried = !applied || applied->has_changed_store || !applied->refusal.empty();
   if (is_client_key && was_tried) ++member_.counts.attempts;
   if (!applied) co_return std::unexpected(applied.error());
   member_.dead_letters.erase(offer.key);
@@ -356,7 +356,7 @@ void Follower::count_applied(const catalog::FeedEntry& offer, const replica::App
                   .key = offer.key,
                   .message = "the store cannot hold the object: " + applied.refusal});
   }
-  if (!applied.is_shown) return;
+  if (!applied.has_changed_store) return;
   member_.counts.bytes += applied.bytes;
   ++member_.counts.replicated;
   const Duration age = world_.wall_now() - HybridTime{offer.position}.wall();

@@ -23,7 +23,7 @@ class Follower {
   /// Replicates until `context` is cancelled. After cancelling, call the peer's `wake`.
   [[nodiscard]] asio::awaitable<void> run(Context context);
   /// Applies `entry`, a result of Peer::read_key, immediately and ahead of the feed.
-  /// Errors: as for Replica::apply; limit_exceeded if 1000 such calls are in flight, in which case
+  /// Errors: as for Applier::apply; limit_exceeded if 1000 such calls are in flight, in which case
   /// the feed delivers the write later.
   [[nodiscard]] Task<void> replicate_now(const Context& context, const catalog::FeedEntry& entry);
   [[nodiscard]] const Member& member() const { return member_; }
@@ -63,7 +63,7 @@ class Follower {
   /// An end position of the feed, and the peer's clock at that time.
   struct FeedEnd {
     catalog::FeedPosition position = 0;
-    catalog::Clock clock;
+    catalog::VersionVector clock;
   };
   [[nodiscard]] asio::awaitable<void> listen(Context context);
   [[nodiscard]] asio::awaitable<void> wake_for_retry(Context context);

@@ -27,7 +27,7 @@ struct ClientWrite {
   transfer::BegunBody* body = nullptr;  ///< null for a delete
   const WriteOptions& options;
   /// Versions to replace in addition to the store's own, such as those of earlier attempts.
-  catalog::Clock replaced = {};
+  catalog::VersionVector replaced = {};
 
   /// Returns true if the body is streamed rather than buffered, and so can be sent only once.
   [[nodiscard]] bool is_large() const { return body != nullptr && !body->is_whole; }

@@ -37,7 +37,7 @@ struct GroupOptions {
   std::size_t min_sync_replicas = 1;  ///< acks that semi_sync needs in addition to the first store
   std::size_t read_quorum = 1;        ///< stores that must respond to a read
   ConflictPolicy policy = ConflictPolicy::last_write_wins;
-  AnnotatedMerger joiner = {};  ///< the merger for ConflictPolicy::merge
+  AnnotatedMerger merger = {};  ///< the merger for ConflictPolicy::merge
   Duration late_write_window = std::chrono::minutes(1);
   Duration max_clock_drift = std::chrono::minutes(1);
   Duration health_check_interval = std::chrono::seconds(30);

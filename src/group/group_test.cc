@@ -164,8 +164,8 @@ TEST_F(GroupTest, a_dead_letter_survives_a_change_of_its_peers_id) {
   (void)put("sgp1", "free", "1");
   wait(std::chrono::seconds(5));
   replica::Replica& renewed = *group_->replicas().members().front()->replica;
-  EXPECT_TRUE(test::run_task(world_, renewed.verifier().renew(replica::Outdated::maybe)));
-  renewed.note_failure();
+  EXPECT_TRUE(test::run_task(world_, renewed.trust().renew(replica::Outdated::maybe)));
+  renewed.report_failure();
   wait(std::chrono::seconds(5));
   locked_ = false;
   wait(std::chrono::seconds(5));

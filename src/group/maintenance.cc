@@ -53,7 +53,7 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
   MonoTime next_check = world_.mono_now();
   MonoTime next_scan = next_check + kScanInterval;
   replica::Replica& replica = *member.replica;
-  const replica::StoreTrust& verifier = replica.verifier();
+  const replica::StoreTrust& verifier = replica.trust();
   while (context_.check() && !member.is_removed) {
     const bool is_due = world_.mono_now() >= next_check || verifier.has_failed().cancelled();
     if (is_due) co_await check_health(member);
@@ -78,7 +78,7 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
 }
 
 asio::awaitable<void> Maintenance::check_health(Member& member) {
-  replica::StoreTrust& verifier = member.replica->verifier();
+  replica::StoreTrust& verifier = member.replica->trust();
   const catalog::ReplicaId id = member.replica->self().id;
   const bool was_ours = verifier.is_known() && !verifier.refusal();
   const Result<void> verified = co_await verifier.verify(context_);
@@ -101,7 +101,7 @@ asio::awaitable<void> Maintenance::watch_status() {
     // If this process was frozen, another may have replaced it. Check the markers.
     const MonoTime now = world_.mono_now();
     if (now - std::exchange(last, now) > 3 * kStatusInterval) {
-      for (Member* const member : replicas_.members()) member->replica->note_failure();
+      for (Member* const member : replicas_.members()) member->replica->report_failure();
     }
     reporter_.emit_changes();
   } while (co_await context_.sleep(kStatusInterval));

@@ -14,7 +14,7 @@ Task<bool> is_rejected_object(const Context& context, const Member& member,
   };
   // The object is archived before the rejection is recorded, so check the pending write too.
   const auto& pending = member.replica->status().pending;
-  if (pending.contains(key) && matches(*pending.at(key).shows)) co_return true;
+  if (pending.contains(key) && matches(*pending.at(key).stored_dot)) co_return true;
   if (member.replica->self().refused == 0) co_return false;
   GODWIT_CO_TRY(const catalog::FeedEntry entry, co_await member.replica->read_key(context, key));
   if (entry.stored.gap != catalog::Gap::refused) co_return false;

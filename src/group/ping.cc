@@ -35,7 +35,7 @@ Task<void> ping(const Context& context, Member& member, Duration timeout) {
   const MonoTime begun = context.world().mono_now();
   const auto candidate = co_await look(bounded, store, kChallengeKey);
   if (!candidate) {
-    member.replica->note_failure();
+    member.replica->report_failure();
     co_return std::unexpected(candidate.error());
   }
   member.round_trip.add(context.world().mono_now() - begun);

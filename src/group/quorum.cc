@@ -52,7 +52,7 @@ asio::awaitable<void> query_next(const Context& context, Tally& tally) {
       continue;
     }
     if (tally.decided.token().cancelled()) co_return;
-    peer.note_failure();
+    peer.report_failure();
     tally.error = std::move(vote).error().with_context(peer.name());
   }
 }

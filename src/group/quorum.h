@@ -80,7 +80,7 @@ struct NewestVersion {
   /// ConflictPolicy::merge a holder must have all concurrent versions, so the list can be empty.
   std::vector<replica::Peer*> holders = {};
   std::vector<replica::Peer*> responders = {};  ///< the replicas that responded, in query order
-  catalog::Clock context = {};                  ///< covers all current and replaced versions
+  catalog::VersionVector context = {};          ///< covers all current and replaced versions
 };
 
 /// Finds the winning version of a key by querying the first `quorum` replicas, and further replicas

@@ -65,12 +65,12 @@ class FallbackListing final : public Listing {
  private:
   /// Fails while the store is being refilled, as a partial listing would pass for a full one.
   Task<std::vector<ListEntry>> next_page(const Context& context, replica::Replica& replica) {
-    GODWIT_CO_CHECK(co_await replica.verifier().until_open(context));
+    GODWIT_CO_CHECK(co_await replica.trust().until_open(context));
     const std::string folder = range_.prefix.substr(0, range_.prefix.rfind('/') + 1);
     if (!can_hold(replica.store(), folder + "a")) co_return std::vector<ListEntry>();
     if (!listing_) listing_ = replica.store().list(range_);
     auto page = co_await listing_->next(context);
-    if (!replica.verifier().lacks_objects()) co_return page;
+    if (!replica.trust().lacks_objects()) co_return page;
     co_return fail(Code::unavailable,
                    replica.name() + " is in initial sync and cannot be listed yet");
   }
@@ -155,7 +155,7 @@ Task<ReadResult> ReadPath::get_from(const Context& context, std::vector<Member*>
   const MonoTime begun = context.world().mono_now();
   const GetOptions get_options{.range = options.range, .if_match = {}};
   const auto read = [&](Member& from) { return from.replica->get(context, key, get_options); };
-  GODWIT_CO_TRY(auto got, co_await read_first<replica::Got>(order, options, read));
+  GODWIT_CO_TRY(auto got, co_await read_first<replica::ReadResult>(order, options, read));
   counts_.read_time.add(context.world().mono_now() - begun);
   Metadata& metadata = got.first.object.info.metadata;
   metadata = replica::without_stamp(std::move(metadata));

@@ -73,12 +73,12 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
       .state_directory = options_.data_dir,
       .part_size = options_.part_size,
       .policy = options_.policy,
-      .joiner = options_.joiner,
+      .merger = options_.merger,
       .late_write_window = options_.late_write_window,
       .probe_timeout = options_.health_check_timeout,
       .detection = options_.detection,
       .keep_versions = options_.keep_versions};
-  const replica::Shared shared{engine_, *markers_, clock_, roles_};
+  const replica::NodeResources shared{engine_, *markers_, clock_, roles_};
   auto replica =
       co_await replica::Replica::open(world_, shared, std::move(store.store), std::move(options));
   if (!replica) co_return fail(std::move(replica).error().with_context(store.name));
@@ -127,7 +127,7 @@ Task<Member*> ReplicaSet::add(const Context& context, ReplicaStore store, Target
     }
   }
   // Reject a store whose marker names another group. An unreachable store is checked later.
-  const auto marker = co_await member->replica->verifier().is_outdated(context);
+  const auto marker = co_await member->replica->trust().is_outdated(context);
   if (!marker && marker.error().code() == Code::precondition_failed) {
     co_return std::unexpected(marker.error());
   }
@@ -137,7 +137,7 @@ Task<Member*> ReplicaSet::add(const Context& context, ReplicaStore store, Target
   member->limits = role.limits;
   member->health = {};
   member->is_removed = false;
-  member->replica->note_failure();
+  member->replica->report_failure();
   connect_members();
   co_return member;
 }
@@ -194,7 +194,7 @@ Task<void> ReplicaSet::forget_former_peers() {
   has_forgotten_ = true;
   const std::vector<Member*> members = members_;
   for (Member* const member : members) {
-    if (was_forgotten(*member)) GODWIT_CO_CHECK(co_await member->replica->verifier().stop_voting());
+    if (was_forgotten(*member)) GODWIT_CO_CHECK(co_await member->replica->trust().stop_voting());
     GODWIT_CO_CHECK(co_await member->replica->applier().forget_former_peers());
   }
   co_return Result<void>();
@@ -212,7 +212,7 @@ bool ReplicaSet::was_forgotten(const Member& member) const {
 asio::awaitable<void> ReplicaSet::renew_ids(replica::Outdated outdated, const Member* except) {
   const std::vector<Member*> members = members_;
   for (Member* const member : members) {
-    if (member != except) (void)co_await member->replica->verifier().renew(outdated);
+    if (member != except) (void)co_await member->replica->trust().renew(outdated);
   }
 }
 
@@ -237,7 +237,7 @@ std::vector<Member*> ReplicaSet::nearest(const std::string& region) const {
     const Health health = member.health.health();
     if (health == Health::unhealthy) return true;
     if (writes_stay_in_region) return false;
-    return health == Health::degraded || member.replica->verifier().has_failed().cancelled() ||
+    return health == Health::degraded || member.replica->trust().has_failed().cancelled() ||
            member.is_paused();
   };
   std::ranges::stable_sort(order, {}, [&](const Member* member) {
@@ -274,7 +274,7 @@ std::vector<replica::Peer*> ReplicaSet::peers() const {
 std::vector<replica::Peer*> ReplicaSet::remote_peers() const {
   std::vector<replica::Peer*> peers(options_.remote.begin(), options_.remote.end());
   std::ranges::stable_partition(
-      peers, [](const auto* peer) { return peer->trouble().empty() && peer->self().may_vote; });
+      peers, [](const auto* peer) { return peer->last_error().empty() && peer->self().may_vote; });
   return peers;
 }
 
@@ -308,7 +308,7 @@ Follower& ReplicaSet::follower(const Member& member, const replica::Peer& peer) 
 }
 
 bool ReplicaSet::is_unavailable(const replica::Peer& peer) const {
-  if (peer.self().is_paused || !peer.trouble().empty()) return true;
+  if (peer.self().is_paused || !peer.last_error().empty()) return true;
   const auto remote = std::ranges::find(options_.remote, &peer);
   Health health = Health::unhealthy;  // the default applies to a store that was just removed
   if (remote != options_.remote.end()) health = (*remote)->report().health;

@@ -8,7 +8,7 @@ namespace {
 
 asio::awaitable<void> add_if_outdated(const Context& context, Member& member,
                                       std::vector<Member*>& outdated) {
-  const auto is_outdated = co_await member.replica->verifier().is_outdated(context);
+  const auto is_outdated = co_await member.replica->trust().is_outdated(context);
   if (is_outdated.value_or(false)) outdated.push_back(&member);
 }
 
@@ -40,7 +40,7 @@ Task<void> StartupCheck::claim_stores(const Context& context) {
   }
   // If a claim fails, the store is marked after its comparison.
   const Context bounded = context.with_timeout(options.health_check_timeout);
-  for (Member* const member : *outdated_) (void)co_await member->replica->verifier().claim(bounded);
+  for (Member* const member : *outdated_) (void)co_await member->replica->trust().claim(bounded);
   co_return Result<void>();
 }
 

@@ -19,7 +19,7 @@ const std::string kDuplicate =
 }  // namespace
 
 TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const {
-  replica::StoreTrust& verifier = member.replica->verifier();
+  replica::StoreTrust& verifier = member.replica->trust();
   TargetStatus status{.name = member.name(),
                       .region = member.replica->region(),
                       .health = member.health.health(),
@@ -110,7 +110,7 @@ replica::SelfReport StatusReporter::report_of(const std::string& store) const {
 /// local feeds. If the node is unreachable, only that progress is known.
 TargetStatus StatusReporter::status_of(const replica::RemoteReplica& remote, WallTime now) const {
   const replica::SelfReport& report = remote.report();
-  const bool is_reachable = remote.trouble().empty();
+  const bool is_reachable = remote.last_error().empty();
   const bool is_known = remote.self().id != 0;
   const auto& refusal = remote.refusal();
   TargetStatus status{.name = remote.name(),
@@ -119,7 +119,7 @@ TargetStatus StatusReporter::status_of(const replica::RemoteReplica& remote, Wal
                       .is_known = is_known,
                       .health = is_reachable ? report.health : Health::unhealthy,
                       .state = remote.self().is_paused ? State::paused : State::active,
-                      .last_error = is_reachable ? report.last_error : remote.trouble(),
+                      .last_error = is_reachable ? report.last_error : remote.last_error(),
                       .counted_since = report.counted_since,
                       .tasks = is_reachable ? report.tasks : 0,
                       .in_doubt = report.in_doubt,

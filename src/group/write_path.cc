@@ -73,7 +73,7 @@ Task<UploadStore> WritePath::uploads(const Context& context, const std::string& 
   if (!store.empty()) std::erase_if(order, [&](Member* member) { return member->name() != store; });
   Result<void> opened = upload_elsewhere(store);
   for (Member* const member : order) {
-    opened = co_await member->replica->verifier().until_open(context);
+    opened = co_await member->replica->trust().until_open(context);
     if (opened) co_return UploadStore{member->name(), &member->replica->uploads()};
   }
   co_return std::unexpected(opened.error());
@@ -106,7 +106,8 @@ Task<Receipt> WritePath::write_to(const Context& context, const std::vector<Memb
   // Deletes and leaderless puts replace every known version. A merging put leaves other versions to
   // be merged on read, and a put at a primary keeps versions that only a former primary has.
   if (!is_put || (!options.merge && options_.topology == Topology::leaderless)) {
-    GODWIT_CO_TRY(const catalog::Clock versions, co_await versions_to_replace(context, key));
+    GODWIT_CO_TRY(const catalog::VersionVector versions,
+                  co_await versions_to_replace(context, key));
     write.replaced.join(versions);
   }
   const Duration timeout = attempt_timeout(options_.health_check_timeout, write);
@@ -124,12 +125,12 @@ Task<Receipt> WritePath::write_to(const Context& context, const std::vector<Memb
     const bool is_in_doubt = is_put && written.error().outcome() == Outcome::unknown;
     const auto& pending = replica.status().pending;
     if (is_in_doubt && !options.merge && pending.contains(key)) {
-      write.replaced.raise(*pending.at(key).shows);
+      write.replaced.raise(*pending.at(key).stored_dot);
     }
     if (is_last || !may_retry_elsewhere(context, written.error(), options)) {
       co_return std::unexpected(written.error());
     }
-    replica.note_failure();
+    replica.report_failure();
     if (is_in_doubt) world_.mark("a put that was not answered is made elsewhere");
   }
 }
@@ -148,7 +149,7 @@ Task<void> WritePath::restore_archived(const Context& context, Member& keeper,
                                               roles.primary)));
   }
   GODWIT_CO_TRY(KeyRwLocks::Held lock, co_await locks_.lock_shared(context, key));
-  GODWIT_CO_TRY(const catalog::Clock replaced, co_await versions_to_replace(context, key));
+  GODWIT_CO_TRY(const catalog::VersionVector replaced, co_await versions_to_replace(context, key));
   GODWIT_CO_TRY(auto written, co_await replica::restore_archived(context, archive, *writer->replica,
                                                                  name, replaced));
   lock.release();
@@ -169,9 +170,9 @@ Task<KeyRwLocks::Held> WritePath::lock_key(const Context& context, const ClientW
 /// Returns the versions of `key` that a write must replace in addition to those that its store
 /// knows. Leaderless writes, and deletes at a primary, replace everything that the group knows. A
 /// multi_primary write replaces only what its own region has seen.
-Task<catalog::Clock> WritePath::versions_to_replace(const Context& context,
-                                                    const std::string& key) const {
-  catalog::Clock versions;
+Task<catalog::VersionVector> WritePath::versions_to_replace(const Context& context,
+                                                            const std::string& key) const {
+  catalog::VersionVector versions;
   if (options_.topology == Topology::multi_primary) co_return versions;
   std::vector<replica::Peer*> others;  // the replicas that have not voted yet
   const std::vector<Member*> members = replicas_.members();
@@ -215,7 +216,7 @@ Task<replica::Written> WritePath::attempt(const Context& context, const Member& 
                                     .expected = options.expected,
                                     .time = options.time,
                                     .replaced = write.replaced,
-                                    .is_joined = options.merge};
+                                    .merges = options.merge};
   co_return co_await to.replica->put(context, write.key, request);
 }
 
@@ -314,7 +315,7 @@ Task<std::vector<AckCollector::Request>> WritePath::ack_requests(const Context& 
   }
   for (replica::RemoteReplica* const remote : options_.remote) {
     if (remote->self().is_paused) continue;
-    add(remote->name(), !remote->trouble().empty(),
+    add(remote->name(), !remote->last_error().empty(),
         [remote, from = writer.name(), entry](const Context& call) {
           return remote->take(call, from, entry);
         });

@@ -45,8 +45,8 @@ class WritePath {
  private:
   [[nodiscard]] Result<std::vector<Member*>> candidates(const WriteOptions& options) const;
   [[nodiscard]] Task<KeyRwLocks::Held> lock_key(const Context& context, const ClientWrite& write);
-  [[nodiscard]] Task<catalog::Clock> versions_to_replace(const Context& context,
-                                                         const std::string& key) const;
+  [[nodiscard]] Task<catalog::VersionVector> versions_to_replace(const Context& context,
+                                                                 const std::string& key) const;
   [[nodiscard]] Task<replica::Written> attempt(const Context& context, const Member& to,
                                                const ClientWrite& write);
   [[nodiscard]] Task<void> catch_up(const Context& context, const Member& to,

@@ -106,7 +106,7 @@ Result<group::GroupOptions> group_options_of(const ReplicationConfig& config, co
   if (config.conflict_resolution != ConflictPolicy::merge) return options;
   Mergers mergers;
   for (const auto& [name, merger] : config.mergers) GODWIT_CHECK(mergers.add(name, merger));
-  GODWIT_TRY(options.joiner, mergers.find(config.merger));
+  GODWIT_TRY(options.merger, mergers.find(config.merger));
   return options;
 }
 

@@ -33,7 +33,7 @@ Task<void> serve_get(const Context& context, http::Exchange& exchange, Store& st
 Task<std::vector<ListEntry>> list_page(const Context& context, replica::Replica& replica,
                                        const std::string& arguments) {
   GODWIT_CO_TRY(const ListOptions range, decode<ListOptions>(arguments));
-  if (replica.verifier().lacks_objects()) {
+  if (replica.trust().lacks_objects()) {
     co_return fail(Code::unavailable, replica.name() + " is still in initial sync");
   }
   const std::unique_ptr<Listing> listing = replica.store().list(range);
@@ -160,7 +160,7 @@ Task<std::string> PeerServer::execute(const Context& context, replica::Replica& 
     std::uint64_t first = 0;
     std::uint64_t second = 0;
     GODWIT_CO_CHECK(decode_into(arguments, first, second));
-    if (call == "read") co_return packed(co_await replica.note_read(context, first, second));
+    if (call == "read") co_return packed(co_await replica.acknowledge_feed(context, first, second));
     const std::size_t max_rows = std::clamp<std::uint64_t>(second, 1, kMaxRows);
     co_return packed(co_await replica.read_feed(context, first, max_rows));
   }

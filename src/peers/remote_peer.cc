@@ -122,9 +122,9 @@ void RemotePeer::record_report(ReplicaReport report) {
   changed_.notify_all();
 }
 
-Task<catalog::Page> RemotePeer::read_feed(const Context& context, catalog::FeedPosition after,
-                                          std::size_t max_rows) {
-  return call<catalog::Page>(context, "feed", pack(after, max_rows));
+Task<catalog::FeedPage> RemotePeer::read_feed(const Context& context, catalog::FeedPosition after,
+                                              std::size_t max_rows) {
+  return call<catalog::FeedPage>(context, "feed", pack(after, max_rows));
 }
 
 Task<catalog::FeedEntry> RemotePeer::read_key(const Context& context, const std::string& key) {
@@ -146,8 +146,8 @@ Task<std::uint64_t> RemotePeer::last_of(const Context& context, catalog::Replica
   return call<std::uint64_t>(context, "last", pack(replica));
 }
 
-Task<void> RemotePeer::note_read(const Context& context, catalog::ReplicaId reader,
-                                 catalog::FeedPosition position) {
+Task<void> RemotePeer::acknowledge_feed(const Context& context, catalog::ReplicaId reader,
+                                        catalog::FeedPosition position) {
   return call<void>(context, "read", pack(reader, position));
 }
 

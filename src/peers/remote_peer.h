@@ -42,12 +42,13 @@ class RemotePeer final : public replica::RemoteReplica {
   [[nodiscard]] std::size_t uncommitted_writes() const override {
     return last_report_.uncommitted_writes;
   }
-  [[nodiscard]] const std::string& trouble() const override { return last_error_; }
+  [[nodiscard]] const std::string& last_error() const override { return last_error_; }
   [[nodiscard]] const replica::SelfReport& report() const override { return last_report_.report; }
   [[nodiscard]] asio::awaitable<void> changed() override { return changed_.wait(); }
   void wake() override { changed_.notify_all(); }
-  [[nodiscard]] Task<catalog::Page> read_feed(const Context& context, catalog::FeedPosition after,
-                                              std::size_t max_rows) override;
+  [[nodiscard]] Task<catalog::FeedPage> read_feed(const Context& context,
+                                                  catalog::FeedPosition after,
+                                                  std::size_t max_rows) override;
   [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,
                                                   const std::string& key) override;
   [[nodiscard]] Task<replica::Vote> state_of(const Context& context,
@@ -56,10 +57,10 @@ class RemotePeer final : public replica::RemoteReplica {
                                 const catalog::FeedEntry& entry) override;
   [[nodiscard]] Task<std::uint64_t> last_of(const Context& context,
                                             catalog::ReplicaId replica) override;
-  [[nodiscard]] Task<void> note_read(const Context& context, catalog::ReplicaId reader,
-                                     catalog::FeedPosition position) override;
+  [[nodiscard]] Task<void> acknowledge_feed(const Context& context, catalog::ReplicaId reader,
+                                            catalog::FeedPosition position) override;
   [[nodiscard]] Store& store() override { return *store_; }
-  void note_failure() override {}  // `run` polls continuously anyway
+  void report_failure() override {}  // `run` polls continuously anyway
   void recheck(const std::string& key) override;
   [[nodiscard]] const std::optional<Error>& refusal() const override { return refusal_; }
   [[nodiscard]] bool has_duplicate() const override;

@@ -24,7 +24,7 @@
 ///   state    a key                              -> Vote: `Peer::state_of`
 ///   take     the source store and a FeedEntry   -> nothing: `RemoteReplica::take`
 ///   last     a replica ID                       -> a counter: `RemoteReplica::last_of`
-///   read     the reader's ID and a position     -> nothing: `Peer::note_read`
+///   read     the reader's ID and a position     -> nothing: `Peer::acknowledge_feed`
 ///   recheck  a key                              -> nothing: `Peer::recheck`
 ///   list     ListOptions                        -> a page of ListEntry
 ///   head     a key                              -> RemoteObjectInfo
@@ -87,7 +87,7 @@ struct ReplicaReport {
   bool is_complete = false;
   bool may_vote = false;
   std::size_t uncommitted_writes = 0;
-  catalog::Clock clock = {};
+  catalog::VersionVector clock = {};
   NodeInfo node = {};
   /// The nodes, each named by a store, for which the sender has recently seen two processes.
   std::set<std::string> duplicates = {};
@@ -107,7 +107,7 @@ struct Forwarded {
   Duration timeout{};  ///< 0: unlimited
   std::string key = {};
   WriteOptions write = {};
-  catalog::Clock replaced = {};
+  catalog::VersionVector replaced = {};
   ReadOptions read = {};
   ListOptions list = {};
   MoveOptions move = {};
@@ -179,9 +179,9 @@ BOOST_DESCRIBE_STRUCT(WriteResult, (), (error, receipt))
 namespace godwit::catalog {
 BOOST_DESCRIBE_STRUCT(Version, (), (dot, time, epoch))
 BOOST_DESCRIBE_STRUCT(Record, (), (versions, context))
-BOOST_DESCRIBE_STRUCT(StoredObject, (), (size, etag, cuts))
+BOOST_DESCRIBE_STRUCT(StoredObject, (), (size, etag, part_sizes))
 BOOST_DESCRIBE_STRUCT(FeedEntry, (), (key, record, position, stored))
-BOOST_DESCRIBE_STRUCT(Page, (), (offers, end, is_last, clock))
+BOOST_DESCRIBE_STRUCT(FeedPage, (), (offers, end, is_last, clock))
 }  // namespace godwit::catalog
 
 namespace godwit::replica {

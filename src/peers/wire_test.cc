@@ -6,12 +6,12 @@ namespace godwit::peers {
 namespace {
 
 TEST(Wire, unpacks_what_was_packed) {
-  catalog::Page page{.end = 9, .is_last = true};
+  catalog::FeedPage page{.end = 9, .is_last = true};
   page.clock.raise({.replica = 7, .counter = 3});
   const catalog::Version version{.dot = {.replica = 7, .counter = 3}, .time = {5}};
   page.offers.push_back(
       {.key = "k", .record = {.versions = {version}}, .position = 9, .stored = {4, "e"}});
-  const auto decoded = decode<catalog::Page>(pack(page));
+  const auto decoded = decode<catalog::FeedPage>(pack(page));
   ASSERT_TRUE(decoded) << decoded.error().to_string();
   EXPECT_EQ(decoded->clock, page.clock);
   EXPECT_EQ(decoded->offers.at(0).record.versions, page.offers.at(0).record.versions);
@@ -24,7 +24,7 @@ TEST(Wire, unpacks_what_was_packed) {
   ASSERT_TRUE(object);
   EXPECT_EQ(object->metadata, info.metadata);
   EXPECT_EQ(object->parts, info.parts);
-  EXPECT_EQ(decode<catalog::Page>("nonsense").error().code(), Code::corrupted);
+  EXPECT_EQ(decode<catalog::FeedPage>("nonsense").error().code(), Code::corrupted);
 }
 
 TEST(Wire, rejects_truncated_trailing_and_out_of_range_data) {

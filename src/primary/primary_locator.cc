@@ -36,7 +36,7 @@ asio::awaitable<bool> PrimaryLocator::should_retry(const Context& context, const
     co_await lease_.refresh(until_abandoned.context(), role_.primary());
     co_return is_moving() || !lease_.check_serving();
   }
-  primary->replica->note_failure();
+  primary->replica->report_failure();
   const Duration timeout = node_.failover.check_timeout;
   if (co_await group::ping(until_abandoned.context(), *primary, timeout)) co_return is_moving();
   const MonoTime failed = node_.world.mono_now();

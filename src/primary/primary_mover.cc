@@ -42,7 +42,7 @@ Task<std::map<std::string, HybridTime>> unread_by(const Context& context, replic
                                                   const replica::Peer& target, HybridTime now) {
   std::map<std::string, HybridTime> keys;
   for (const auto& [key, write] : primary.status().pending) keys[key] = now;
-  catalog::Page page{.end = catalog::position_of(primary.self().read_by, target.self().id)};
+  catalog::FeedPage page{.end = catalog::position_of(primary.self().read_by, target.self().id)};
   while (!page.is_last) {
     GODWIT_CO_TRY(page, co_await primary.read_feed(context, page.end, kFeedPageSize));
     for (const auto& entry : page.offers) keys[entry.key] = HybridTime{entry.position};
@@ -145,7 +145,7 @@ Result<replica::Peer*> PrimaryMover::choose_candidate(const std::string& wanted,
     return fail(Error(Code::precondition_failed, fmt::format("'{}' {}", wanted, objection))
                     .with_hint("`godwit status` shows each store"));
   }
-  catalog::Clock all_writes;
+  catalog::VersionVector all_writes;
   for (const replica::Peer* const store : stores) all_writes.join(store->self().clock);
   std::ranges::sort(stores, {}, [&](const replica::Peer* store) {
     return std::tuple(store->self().clock.lacks_of(all_writes),

@@ -216,11 +216,11 @@ class ReadRouter::RoutedListing final : public Listing {
   Task<Entries> start(const Context& context, Member& primary) {
     GODWIT_CO_CHECK(co_await router_.takeover_.prepare_listing(context, primary));
     replica::Replica& source = *primary.replica;
-    if (!source.verifier().incomplete().empty()) options_.preference = ReadPreference::secondary;
+    if (!source.trust().incomplete().empty()) options_.preference = ReadPreference::secondary;
     std::vector<Member*> order = router_.preferred_stores(options_);
     std::erase_if(order, [&](const Member* store) {
       if (store == &primary) return false;
-      return source.uncommitted_writes() > 0 || !source.verifier().is_known() ||
+      return source.uncommitted_writes() > 0 || !source.trust().is_known() ||
              !router_.node_.group.replicas().follower(*store, source).has_all();
     });
     // Targets on other nodes cannot serve the listing, so the primary stands in for them.

@@ -50,10 +50,10 @@ Task<void> Takeover::prepare_listing(const Context& context, const Member& prima
   constexpr Duration kMaxCatchUpTime = std::chrono::seconds(5);
   const Context limited = context.with_deadline(role_.since() + kMaxCatchUpTime);
   while (!is_done() && limited.check()) std::ignore = co_await advanced_.wait(limited);
-  GODWIT_CO_CHECK(co_await primary.replica->verifier().until_open(context));
+  GODWIT_CO_CHECK(co_await primary.replica->trust().until_open(context));
   const auto is_rebuilding = [this](const Source& source) {
     const Member* const member = source.member;
-    return is_pending(source) && member != nullptr && member->replica->verifier().is_renewed() &&
+    return is_pending(source) && member != nullptr && member->replica->trust().is_renewed() &&
            member->health.health() != Health::unhealthy;
   };
   if (std::ranges::none_of(sources(), is_rebuilding)) co_return Result<void>();
@@ -66,8 +66,8 @@ Task<void> Takeover::reconcile_if_renewed(const Context& context, const Member& 
   const Member* const member = source.member;
   if (!is_pending(source) || member == nullptr) co_return Result<void>();
   // All local catalogs are renewed before any store opens, so wait for the primary to open.
-  GODWIT_CO_CHECK(co_await primary.replica->verifier().until_open(context));
-  replica::StoreTrust& verifier = member->replica->verifier();
+  GODWIT_CO_CHECK(co_await primary.replica->trust().until_open(context));
+  replica::StoreTrust& verifier = member->replica->trust();
   if (!verifier.is_renewed() || member->health.health() != Health::unknown)
     co_return Result<void>();
   auto reconciled = co_await member->replica->reconciler().reconcile(context, key);
@@ -115,9 +115,9 @@ Task<void> Takeover::fetch(const Context& context, const Member& primary, const 
   co_return Result<void>();
 }
 
-Task<catalog::Clock> Takeover::versions_of(const Context& context, const Member& primary,
-                                           const std::string& key) {
-  catalog::Clock versions;
+Task<catalog::VersionVector> Takeover::versions_of(const Context& context, const Member& primary,
+                                                   const std::string& key) {
+  catalog::VersionVector versions;
   const std::deque<Source> snapshot = sources();
   for (const Source& source : snapshot) {
     GODWIT_CO_TRY(const auto entry, co_await query(context, primary, source, key));

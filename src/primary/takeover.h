@@ -39,8 +39,9 @@ class Takeover {
   [[nodiscard]] Task<void> fetch(const Context& context, const Member& primary,
                                  const std::string& key);
   /// Returns the versions of `key` in the other stores, for the next write to replace.
-  [[nodiscard]] Task<catalog::Clock> versions_of(const Context& context, const Member& primary,
-                                                 const std::string& key);
+  [[nodiscard]] Task<catalog::VersionVector> versions_of(const Context& context,
+                                                         const Member& primary,
+                                                         const std::string& key);
 
  private:
   /// Another store, whose feed the primary must apply up to `end`.

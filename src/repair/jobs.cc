@@ -90,7 +90,7 @@ Task<bool> Jobs::has_arrived(const Context& context, Delivery& delivery, std::ui
   if (std::ranges::count(stores, &delivery.target) == 0) {
     co_return fail(Code::not_found, "the target was removed");
   }
-  if (delivery.target.self().is_paused || !delivery.target.trouble().empty()) co_return false;
+  if (delivery.target.self().is_paused || !delivery.target.last_error().empty()) co_return false;
   const bool is_first =
       std::exchange(delivery.state.state, JobState::in_progress) == JobState::pending;
   update_state(delivery.job, world_.wall_now());

@@ -48,7 +48,7 @@ Task<void> add_gaps(const Member& member, ReviewKind kind, const ReviewQuery& qu
   const bool is_removal = kind == ReviewKind::removal;
   const catalog::Gap gap = is_removal ? catalog::Gap::held : catalog::Gap::refused;
   GODWIT_CO_TRY(const auto rows, co_await member.replica->catalog().gaps(gap, *after, query.most));
-  for (const catalog::Row& row : rows) {
+  for (const catalog::CatalogRow& row : rows) {
     const catalog::Entry& entry = row.entry;
     ReviewItem item = item_of(kind, member, {row.key, entry.record, entry.position, entry.stored});
     item.reason = is_removal ? "deleted externally from this store after most_removals was reached"

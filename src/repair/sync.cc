@@ -106,7 +106,7 @@ class Sync {
       report_progress();
       return check_accepts_copies(target);
     };
-    GODWIT_CO_TRY(const catalog::Page feed,
+    GODWIT_CO_TRY(const catalog::FeedPage feed,
                   co_await part.source->read_feed(context_, catalog::kEndOfFeed, 1));
     Follower& follower = stores_.replicas().follower(target, *part.source);
     const auto has_tried_all = [&] { return follower.has_tried_up_to(feed.end); };

@@ -116,7 +116,7 @@ Task<RepairReport> VerifyRun::run() {
   found.lag = stores_.replicas().follower(target_, source_).lag(context_.world().wall_now());
   found.duration = context_.world().mono_now() - begun;
   const replica::ComparisonCoverage coverage{options_.level, !found.error && found.unproven == 0};
-  GODWIT_CO_CHECK(co_await target_.replica->verifier().note_comparison(remaining_, coverage));
+  GODWIT_CO_CHECK(co_await target_.replica->trust().record_comparison(remaining_, coverage));
   co_return std::move(report_);
 }
 
@@ -145,7 +145,7 @@ asio::awaitable<void> VerifyRun::report_progress(Context until) {
 WorkProgress VerifyRun::progress() const {
   const VerifyReport& found = report_.found;
   WorkProgress now{.done = live_->skipped + found.same + found.findings() + found.in_flight};
-  const auto& last = target_.replica->verifier().last_comparison();
+  const auto& last = target_.replica->trust().last_comparison();
   if (live_->listing_done) {
     now.total = live_->total;
   } else if (last && last->prefix == options_.prefix && last->compared > 0) {
@@ -355,10 +355,10 @@ Task<ReplicaSet::Pair> pair_to_compare(const Context& context, Group& stores,
   GODWIT_CO_TRY(const ReplicaSet::Pair pair, stores.replicas().pair_of(target));
   const auto source = stores.replicas().find(pair.source.name());
   if (!source) co_return pair;
-  replica::StoreTrust& verifier = (*source)->replica->verifier();
+  replica::StoreTrust& verifier = (*source)->replica->trust();
   const Context bounded = context.with_timeout(stores.options().health_check_timeout);
   GODWIT_CO_CHECK(co_await verifier.until_known(bounded));
-  GODWIT_CO_TRY(const bool is_intact, co_await verifier.is_whole(bounded));
+  GODWIT_CO_TRY(const bool is_intact, co_await verifier.is_intact(bounded));
   // A store whose catalog was lost still has all its objects.
   if (is_intact || verifier.is_renewed()) co_return pair;
   co_return fail(Error(Code::precondition_failed,

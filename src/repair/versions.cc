@@ -25,7 +25,7 @@ constexpr std::size_t kRestorers = 8;
 constexpr std::size_t kRowsPerStep = 100;
 
 /// Returns the retained version in `row`, or nullopt if there is none or it has expired.
-std::optional<ObjectVersion> older_version(const catalog::Row& row) {
+std::optional<ObjectVersion> older_version(const catalog::CatalogRow& row) {
   auto name = replica::parse_version_key(row.key);
   // If several stores retained the version, the earliest has the most accurate replacement time.
   const auto* const kept = chosen(ConflictPolicy::first_write_wins, row.entry.record.versions);
@@ -176,7 +176,7 @@ class Restore {
     while (true) {
       GODWIT_CO_TRY(const auto rows, co_await home_.catalog().rows(prefix, after));
       if (rows.empty()) break;
-      for (const catalog::Row& row : rows) {
+      for (const catalog::CatalogRow& row : rows) {
         if (report_.steps.size() >= options_.most || ++rows_ > kRowsPerStep * options_.most) {
           report_.next = static_cast<char>(phase) + after;
           co_return Result<void>();
@@ -191,7 +191,7 @@ class Restore {
   }
 
   /// Plans the step for a current key that has no retained version from the restore time.
-  Task<void> plan_current(const catalog::Row& row) {
+  Task<void> plan_current(const catalog::CatalogRow& row) {
     const catalog::Entry& entry = row.entry;
     const auto* const current = chosen(stores_.options().policy, entry.record.versions);
     if (current == nullptr || row.key.starts_with(kOwnKeys)) co_return Result<void>();
@@ -220,7 +220,7 @@ class Restore {
     }
   }
 
-  Task<void> plan_older(const catalog::Row& row) {
+  Task<void> plan_older(const catalog::CatalogRow& row) {
     const WallTime at = *options_.at;
     const auto version = older_version(row);
     const bool was_current = version && version->key.starts_with(options_.key) &&
@@ -303,16 +303,16 @@ Task<std::vector<ObjectVersion>> versions_of(const Context& context, const Group
                                              const std::string& key) {
   GODWIT_CO_CHECK(check_user_key(key));
   replica::Replica& replica = *stores.replicas().home().replica;
-  GODWIT_CO_CHECK(co_await replica.verifier().until_known(context));
+  GODWIT_CO_CHECK(co_await replica.trust().until_known(context));
   GODWIT_CO_TRY(const catalog::Entry now, co_await replica.catalog().find_latest(key));
   std::vector<ObjectVersion> all;
   const std::string prefix = replica::version_key(key, "");
   for (std::string after; true;) {
-    GODWIT_CO_TRY(const std::vector<catalog::Row> rows,
+    GODWIT_CO_TRY(const std::vector<catalog::CatalogRow> rows,
                   co_await replica.catalog().rows(prefix, after));
     if (rows.empty()) break;
     after = rows.back().key;
-    for (const catalog::Row& row : rows) {
+    for (const catalog::CatalogRow& row : rows) {
       auto version = older_version(row);
       if (version && version->key == key) all.push_back(*std::move(version));
     }
@@ -345,7 +345,7 @@ Task<RestoreReport> restore(const Context& context, GroupInterface& group, Group
   const Duration keep = stores.options().keep_versions;
   GODWIT_CO_CHECK(check_restore(options, keep, context.world().wall_now()));
   GODWIT_CO_CHECK(check_accepts_copies(stores.replicas().home()));
-  GODWIT_CO_CHECK(co_await stores.replicas().home().replica->verifier().until_known(context));
+  GODWIT_CO_CHECK(co_await stores.replicas().home().replica->trust().until_known(context));
   Restore restore(context, group, stores, options);
   co_return co_await restore.run();
 }

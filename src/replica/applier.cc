@@ -6,9 +6,9 @@
 namespace godwit::replica {
 
 using catalog::CatalogTables;
-using catalog::Changes;
 using catalog::FeedEntry;
 using catalog::Record;
+using catalog::RowBatch;
 using catalog::StoredObject;
 
 /// The effect that applying an offer would have on a key.
@@ -22,7 +22,7 @@ struct Applier::Effect {
 };
 
 Applier::Effect Applier::effect_of(const Record& offer, const catalog::Entry& old,
-                                   const catalog::Clock& clock) const {
+                                   const catalog::VersionVector& clock) const {
   const auto contains = [](const std::vector<catalog::Version>& versions, const auto& version) {
     return version && std::ranges::find(versions, *version) != versions.end();
   };
@@ -40,7 +40,7 @@ Applier::Effect Applier::effect_of(const Record& offer, const catalog::Entry& ol
 Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context,
                                                           std::vector<FeedEntry> offers) {
   GODWIT_CO_CHECK(co_await trust_.until_known(context));
-  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<std::vector<FeedEntry>> {
+  auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<std::vector<FeedEntry>> {
     std::vector<FeedEntry> remaining;
     for (FeedEntry& offer : offers) {
       GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, offer.key));
@@ -66,7 +66,7 @@ Task<Applied> Applier::apply(const Context& context, Peer& peer, const FeedEntry
   for (int attempt = 1;; ++attempt) {
     const FeedEntry& tried = successor ? *successor : offer;
     auto applied = co_await apply_once(context, held, peer, tried);
-    if (applied || attempt == kMaxAttempts || !peer.trouble().empty()) co_return applied;
+    if (applied || attempt == kMaxAttempts || !peer.last_error().empty()) co_return applied;
     auto latest = co_await peer.read_key(context, offer.key);
     if (!latest || !latest->record.context.covers(tried.record.context)) co_return applied;
     if (latest->record.versions == tried.record.versions) co_return applied;
@@ -90,14 +90,14 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
       if (is_adopted) co_return applied;
       GODWIT_CO_CHECK(co_await fetcher_.archive_version(context, offer.key, *effect.loser));
       archived = effect.loser;
-      applied.has_lost = applied.has_lost || (!effect.is_peer_loser && !core_.options.joiner);
+      applied.has_lost = applied.has_lost || (!effect.is_peer_loser && !core_.options.merger);
       continue;
     }
     if (effect.before == effect.after) co_return applied;
     const auto stored = co_await update_store(context, held, effect, peer, offer);
     if (stored) {
       applied.refusal = stored->refusal;
-      applied.is_shown = applied.refusal.empty();
+      applied.has_changed_store = applied.refusal.empty();
       applied.bytes = effect.after ? offer.stored.size : 0;
       co_return applied;
     }
@@ -115,7 +115,7 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const Record& offer
                                            const std::optional<catalog::Version>& archived) {
   const std::string& key = held.key();
   const std::vector<catalog::ReplicaId> peers = core_.peer_ids();
-  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<Effect> {
+  auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<Effect> {
     GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
     Effect effect = effect_of(offer, old, tables.self().clock);
     if (effect.loser && effect.loser != archived) {
@@ -145,7 +145,7 @@ Task<bool> Applier::adopt_if_equal(const Context& context, const Effect& effect,
     if (!is_equal) co_return false;
   }
   core_.world.mark("what is equal is not copied");
-  auto step = [&](CatalogTables& tables, Changes& changes) {
+  auto step = [&](CatalogTables& tables, RowBatch& changes) {
     return tables.take(changes, offer.key, offer.record);
   };
   GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::later));
@@ -203,7 +203,7 @@ asio::awaitable<void> Applier::catch_up(const Context& context, const std::strin
 }
 
 Task<void> Applier::save_progress(const FeedProgress& progress) {
-  auto step = [&progress](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
+  auto step = [&progress](CatalogTables& tables, RowBatch& /*changes*/) -> Result<void> {
     if (tables.self().id != progress.reader) return {};
     tables.advance(progress.feed, progress.position, progress.clock);
     return {};
@@ -213,7 +213,7 @@ Task<void> Applier::save_progress(const FeedProgress& progress) {
 
 Task<void> Applier::forget_former_peers() {
   const std::vector<catalog::ReplicaId> peers = core_.peer_ids();
-  auto step = [&peers](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
+  auto step = [&peers](CatalogTables& tables, RowBatch& /*changes*/) -> Result<void> {
     const auto read_from = tables.self().read_from;
     for (const auto& [peer, position] : read_from) {
       if (std::ranges::count(peers, peer) == 0) tables.forget(peer);

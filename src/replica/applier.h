@@ -38,7 +38,7 @@ class Applier {
   struct Effect;
 
   [[nodiscard]] Effect effect_of(const catalog::Record& offer, const catalog::Entry& old,
-                                 const catalog::Clock& clock) const;
+                                 const catalog::VersionVector& clock) const;
   [[nodiscard]] Task<Applied> apply_once(const Context& context, const Held& held, Peer& peer,
                                          const catalog::FeedEntry& offer);
   [[nodiscard]] Task<Effect> begin_apply(const Held& held, const catalog::Record& offer,

@@ -106,7 +106,7 @@ Task<std::string> archived_key(const Context& context, Store& store, const std::
 }
 
 Task<Written> restore_archived(const Context& context, Store& store, Replica& writer,
-                               const std::string& name, const catalog::Clock& replaced) {
+                               const std::string& name, const catalog::VersionVector& replaced) {
   GODWIT_CO_TRY(const ObjectInfo object, co_await find_entry(context, store, name));
   const GetOptions options{.range = {}, .if_match = {}};
   GODWIT_CO_TRY(const GetResult got, co_await store.get(context, object.key, options));

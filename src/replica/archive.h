@@ -45,7 +45,7 @@ void prepare_archive_copy(const std::string& key, PutOptions& copy);
 /// Errors: not_found; the errors of `Replica::put`.
 [[nodiscard]] Task<Written> restore_archived(const Context& context, Store& store, Replica& writer,
                                              const std::string& name,
-                                             const catalog::Clock& replaced);
+                                             const catalog::VersionVector& replaced);
 /// Deletes the entry `name` permanently. Errors: not_found.
 [[nodiscard]] Task<void> drop_archived(const Context& context, Store& store,
                                        const std::string& name);

@@ -32,7 +32,7 @@ struct FoundObject {
 struct KeyRecord {
   std::optional<catalog::Version> expected;  ///< the version that the store should hold, if any
   catalog::StoredObject stored;              ///< the recorded attributes of `expected`
-  catalog::Clock seen;                       ///< covers all known writes, current or replaced
+  catalog::VersionVector seen;               ///< covers all known writes, current or replaced
   bool is_at_target = false;                 ///< at a target, external writes replace no versions
   bool others_write = false;                 ///< Detection::others_write
   bool has_late_writes = true;  ///< the store may still apply a request that was abandoned

@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::size_t kBatchSize = 1000;
 
-bool is_same(const ListEntry& listed, const catalog::Row& row) {
+bool is_same(const ListEntry& listed, const catalog::CatalogRow& row) {
   return !listed.etag.empty() && listed.etag == row.entry.stored.etag;
 }
 

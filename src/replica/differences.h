@@ -43,7 +43,7 @@ class Differences {
   Options options_;
   std::unique_ptr<Listing> listing_;
   std::deque<ListEntry> listed_;
-  std::deque<catalog::Row> rows_;
+  std::deque<catalog::CatalogRow> rows_;
   std::string last_row_key_;
   std::string last_key_;
   std::uint64_t total_ = 0;

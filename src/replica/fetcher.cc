@@ -103,7 +103,7 @@ Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyReques
   // from the archives in that case, unless the loser is part of a merged value.
   const bool may_be_removed =
       trust_.is_renewed() && request.replaced.condition == Condition::absent;
-  if (may_be_removed && !is_for_archive && !options_.joiner) co_return sources;
+  if (may_be_removed && !is_for_archive && !options_.merger) co_return sources;
   std::vector<Peer*> archives = peers_;
   if (!is_for_archive) archives.insert(archives.begin(), &self_);
   const std::string archived = archive_key(request.version.dot, request.key);
@@ -191,8 +191,9 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   const bool is_local_retention = is_retained_version && source.replica == &self_;
   const bool is_in_service = (!is_small || is_local_retention) && transfer::same_service(stores);
   // Clearing the ETag forces a multipart copy, so that a failure loses only one part.
-  if (row.size > options_.part_size && !is_in_service && source.cuts.empty()) row.etag.clear();
-  copier.keep_etag(source.cuts);
+  if (row.size > options_.part_size && !is_in_service && source.part_sizes.empty())
+    row.etag.clear();
+  copier.keep_etag(source.part_sizes);
   const transfer::CopyGuard guard{.target = request.replaced, .fits = fits};
   Result<catalog::StoredObject> copied;
   if (is_in_service) {
@@ -200,7 +201,7 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   } else {
     copied = co_await copy_streamed(context, copier, row, request.target_key, guard);
   }
-  if (copied && copied->etag == source.row.etag) copied->cuts = source.cuts;
+  if (copied && copied->etag == source.row.etag) copied->part_sizes = source.part_sizes;
   if (!is_other) co_return copied;
   // If the mismatch was detected too late, the store now holds the wrong version.
   const bool is_harmless = !copied && copied.error().outcome() == Outcome::not_applied;

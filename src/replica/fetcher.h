@@ -25,12 +25,13 @@ class Fetcher {
   struct Source {
     Peer* replica = nullptr;
     ListEntry row;
-    std::vector<Bytes> cuts = {};  ///< see catalog::StoredObject
+    std::vector<Bytes> part_sizes = {};  ///< see catalog::StoredObject
 
     /// Returns the location of the object that `peer` described in `offer`.
     [[nodiscard]] static Source of(Peer& peer, const catalog::FeedEntry& offer) {
       const catalog::StoredObject& stored = offer.stored;
-      return {&peer, {.key = offer.key, .size = stored.size, .etag = stored.etag}, stored.cuts};
+      return {
+          &peer, {.key = offer.key, .size = stored.size, .etag = stored.etag}, stored.part_sizes};
     }
   };
   /// A version to copy, and its destination.

@@ -5,7 +5,7 @@
 namespace godwit::replica {
 
 using catalog::CatalogTables;
-using catalog::Changes;
+using catalog::RowBatch;
 using catalog::StoredObject;
 
 Task<void> Importer::import_write(const Held& held, const ObjectInfo& object, HybridTime time) {
@@ -47,7 +47,7 @@ Task<void> Importer::import_version(const Context& context, const Held& held,
   catalog::Record offer{.versions = {version}, .context = stamp.context};
   offer.context.raise(stamp.dot);
   bool is_archived = false;
-  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<bool> {
+  auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<bool> {
     GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
     const auto merged = merge(old.record, seen(old.record, tables.self().clock), offer);
     const bool wins = core_.winner(merged.versions) == version;
@@ -66,7 +66,7 @@ Task<void> Importer::import_version(const Context& context, const Held& held,
 }
 
 Task<void> Importer::record_stored(const Held& held, StoredObject stored) {
-  auto step = [&](CatalogTables& tables, Changes& changes) {
+  auto step = [&](CatalogTables& tables, RowBatch& changes) {
     return tables.set_stored(changes, held.key(), stored);
   };
   co_return co_await core_.catalog.write(step, kv::Durability::later);

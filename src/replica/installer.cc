@@ -104,7 +104,7 @@ Task<void> Installer::replace_lost(const Context& context, const Held& held, con
     GODWIT_CO_CHECK(co_await install(context, held, replacement, replaced, kAnySource));
     co_return Result<void>();
   }
-  GODWIT_CO_TRY(const catalog::Known state, co_await core_.catalog.find(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   std::vector<catalog::Version> survivors = survivors_of(records, state.record, lost);
   const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
   const bool object_survives = object && !(stamp && is_replaced(records, lost, stamp->dot));
@@ -131,11 +131,11 @@ Task<void> Installer::restore_survivor(const Context& context, const Held& held,
                                        const catalog::Version& survivor, const Dot& lost,
                                        const ObjectInfo* object) {
   const std::string& key = held.key();
-  catalog::Clock replaced;
+  catalog::VersionVector replaced;
   replaced.raise(survivor.dot);
   replaced.raise(lost);
   auto step = [&](catalog::CatalogTables& tables,
-                  catalog::Changes& changes) -> Result<std::optional<catalog::Intent>> {
+                  catalog::RowBatch& changes) -> Result<std::optional<catalog::Intent>> {
     if (tables.intents().contains(key)) return std::nullopt;
     return tables.begin(changes, key, survivor.time, replaced, survivor.epoch);
   };
@@ -210,7 +210,7 @@ Task<void> Installer::evict(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
   GODWIT_CO_CHECK(co_await intents_.reconcile(context, held));
   GODWIT_CO_TRY(const auto file, co_await look(context, core_.store, key));
-  GODWIT_CO_TRY(const catalog::Known state, co_await core_.catalog.find(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   const auto current = core_.winner(state.record.versions);
   if (!file || !current) co_return Result<void>();
   GODWIT_CO_CHECK(co_await fetcher_.archive_object(context, *file, archive_key(current->dot, key)));

@@ -9,9 +9,9 @@ namespace godwit::replica {
 namespace {
 
 using catalog::CatalogTables;
-using catalog::Changes;
 using catalog::Dot;
 using catalog::Intent;
+using catalog::RowBatch;
 using catalog::StoredObject;
 
 /// Interval at which a blocked write polls the store for the outcome of an in-doubt write.
@@ -20,7 +20,7 @@ constexpr Duration kPollInterval = std::chrono::milliseconds(500);
 constexpr Duration kAbandonedRetention = std::chrono::minutes(10);
 
 /// Returns `time`, raised above the times of the key's versions, which may come from a fast clock.
-Result<HybridTime> after_known_versions(const Changes& changes, const std::string& key,
+Result<HybridTime> after_known_versions(const RowBatch& changes, const std::string& key,
                                         HybridTime time) {
   GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
   for (const catalog::Version& version : old.record.versions) {
@@ -51,13 +51,13 @@ Task<Intent> IntentLog::begin_write(const Context& context, const Held& held,
                                     const LocalWrite& write) {
   const std::string& key = held.key();
   const std::uint32_t epoch = this->epoch();
-  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<std::optional<Intent>> {
+  auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<std::optional<Intent>> {
     if (tables.intents().contains(key)) return std::nullopt;
     std::optional<HybridTime> time = write.time;
     if (time) {
       GODWIT_TRY(time, after_known_versions(changes, key, *time));
     }
-    std::optional<catalog::Clock> replaced = write.merged;
+    std::optional<catalog::VersionVector> replaced = write.merged;
     if (!write.replaced.empty()) {
       GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
       replaced = seen(old.record, tables.self().clock);
@@ -78,7 +78,7 @@ Task<Intent> IntentLog::begin_write(const Context& context, const Held& held,
 
 Task<void> IntentLog::begin_copy(const Held& held, const catalog::Record& offer,
                                  const std::optional<catalog::Version>& version) {
-  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<void> {
+  auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<void> {
     tables.begin_copy(changes, held.key(), offer, version ? version->dot : kNoObject);
     return {};
   };
@@ -94,7 +94,7 @@ void IntentLog::end(const Held& held, const Result<StoredObject>& response) {
   }
   ++committing_;
   auto stored = response ? std::optional(*response) : std::nullopt;
-  auto step = [key, stored = std::move(stored)](CatalogTables& tables, Changes& changes) {
+  auto step = [key, stored = std::move(stored)](CatalogTables& tables, RowBatch& changes) {
     return tables.finish(changes, key, stored);
   };
   auto on_commit = [this, key](const Result<void>& committed) {
@@ -126,7 +126,7 @@ Task<void> IntentLog::record_applied(const Held& held, std::optional<HybridTime>
                                      StoredObject stored) {
   const std::string& key = held.key();
   const std::uint32_t epoch = this->epoch();
-  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<bool> {
+  auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<bool> {
     if (tables.intents().contains(key)) return false;
     if (time) {
       GODWIT_TRY(time, after_known_versions(changes, key, *time));
@@ -183,7 +183,7 @@ Task<bool> IntentLog::try_resolve(const Context& context, const Held& held) {
   if (write == in_doubt_.end()) co_return true;
   const MonoTime window_end = write->second;
   const bool is_over = core_.world.mono_now() > window_end;
-  GODWIT_CO_TRY(const catalog::Known state, co_await core_.catalog.find(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   if (state.pending) {
     GODWIT_CO_TRY(const auto object, co_await look(context, core_.store, key));
     const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
@@ -200,8 +200,8 @@ Task<bool> IntentLog::try_resolve(const Context& context, const Held& held) {
     if (!is_applied) abandoned_[key] = core_.world.mono_now();
     std::optional<StoredObject> stored;
     if (is_applied) stored = object ? StoredObject{object->size, object->etag} : StoredObject();
-    if (stored) stored->cuts = state.expected_object.cuts;
-    auto step = [&](CatalogTables& tables, Changes& changes) {
+    if (stored) stored->part_sizes = state.expected_object.part_sizes;
+    auto step = [&](CatalogTables& tables, RowBatch& changes) {
       return tables.finish(changes, key, stored);
     };
     GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::later));

@@ -10,10 +10,10 @@ namespace godwit::replica {
 
 /// A write that originates at this replica.
 struct LocalWrite {
-  std::optional<HybridTime> time = {};  ///< absent for a delete
-  catalog::Clock replaced = {};         ///< also replace these versions, even if not seen here
+  std::optional<HybridTime> time = {};   ///< absent for a delete
+  catalog::VersionVector replaced = {};  ///< also replace these versions, even if not seen here
   /// If set, replace exactly these versions instead of all known versions.
-  std::optional<catalog::Clock> merged = {};
+  std::optional<catalog::VersionVector> merged = {};
   catalog::StoredObject expected_object = {};  ///< see catalog::Intent
 };
 

@@ -31,7 +31,7 @@ class Newcomer {
   struct Goal {
     catalog::ReplicaId peer_id = 0;
     catalog::FeedPosition position = 0;
-    catalog::Clock clock;
+    catalog::VersionVector clock;
   };
   catalog::ReplicaId id_ = 0;               ///< the new replica's ID
   catalog::FeedPosition own_feed_end_ = 0;  ///< the end of its feed when its store was compared

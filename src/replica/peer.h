@@ -45,28 +45,29 @@ class Peer {
   /// Returns the number of acknowledged writes that are not yet in the peer's feed.
   [[nodiscard]] virtual std::size_t uncommitted_writes() const = 0;
   /// Returns why the peer is unreachable, or an empty string if it is reachable.
-  [[nodiscard]] virtual const std::string& trouble() const = 0;
-  /// Waits until `self`, `uncommitted_writes` or `trouble` may have changed.
+  [[nodiscard]] virtual const std::string& last_error() const = 0;
+  /// Waits until `self`, `uncommitted_writes` or `last_error` may have changed.
   [[nodiscard]] virtual asio::awaitable<void> changed() = 0;
   /// Wakes all waiters of `changed`.
   virtual void wake() = 0;
 
   /// Returns up to `most` rows of the peer's change feed after position `after`.
-  [[nodiscard]] virtual Task<catalog::Page> read_feed(const Context& context,
-                                                      catalog::FeedPosition after,
-                                                      std::size_t most) = 0;
+  [[nodiscard]] virtual Task<catalog::FeedPage> read_feed(const Context& context,
+                                                          catalog::FeedPosition after,
+                                                          std::size_t most) = 0;
   /// Returns the peer's complete record of `key`.
   [[nodiscard]] virtual Task<catalog::FeedEntry> read_key(const Context& context,
                                                           const std::string& key) = 0;
   /// Returns the peer's record of `key`, after checking the record against its store.
   [[nodiscard]] virtual Task<Vote> state_of(const Context& context, const std::string& key) = 0;
   /// Reports that `reader` durably applied the feed up to `position`, for tombstone collection.
-  [[nodiscard]] virtual Task<void> note_read(const Context& context, catalog::ReplicaId reader,
-                                             catalog::FeedPosition position) = 0;
+  [[nodiscard]] virtual Task<void> acknowledge_feed(const Context& context,
+                                                    catalog::ReplicaId reader,
+                                                    catalog::FeedPosition position) = 0;
   /// Returns the peer's store, for reading objects.
   [[nodiscard]] virtual Store& store() = 0;
   /// Reports a failed call, which triggers an early health check.
-  virtual void note_failure() = 0;
+  virtual void report_failure() = 0;
   /// Asks the peer to reconcile `key` soon, because its store did not hold the offered version.
   virtual void recheck(const std::string& key) = 0;
 };
@@ -74,7 +75,7 @@ class Peer {
 /// A replica on another node. That node follows this node's replicas on its own.
 class RemoteReplica : public Peer {
  public:
-  /// Returns the last report received. `trouble` indicates whether the node is still reachable.
+  /// Returns the last report received. `last_error` indicates whether the node is still reachable.
   [[nodiscard]] virtual const SelfReport& report() const = 0;
   /// Makes the replica apply `known`, an offer from the local replica `from`, ahead of the feed.
   [[nodiscard]] virtual Task<void> take(const Context& context, const std::string& from,

@@ -7,7 +7,8 @@ namespace godwit::replica {
 /// Initial delay before a merged read is retried, to let peers' writes arrive. Doubles each time.
 constexpr Duration kMergeRetryDelay = std::chrono::milliseconds(5);
 
-Task<Got> Reader::get(const Context& context, const std::string& key, const GetOptions& options) {
+Task<ReadResult> Reader::get(const Context& context, const std::string& key,
+                             const GetOptions& options) {
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
   GODWIT_CO_TRY(const bool merges, co_await needs_merge(key));
   const GetOptions without_range{.range = {}, .if_match = options.if_match};
@@ -26,7 +27,7 @@ Task<Got> Reader::get(const Context& context, const std::string& key, const GetO
       GODWIT_CO_CHECK(co_await reconciler_.check_refusal(key));
       co_return std::unexpected(response.error());
     }
-    Got current{*std::move(response), *std::move(version)};
+    ReadResult current{*std::move(response), *std::move(version)};
     if (!merges) co_return current;
     const auto missing = attempt + 1 == kMaxAttempts ? IfMissing::skip : IfMissing::fail;
     auto merged = co_await merger_.read_merged(context, key, options, std::move(current), missing);
@@ -42,7 +43,7 @@ Task<Head> Reader::head(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const bool merges, co_await needs_merge(key));
   if (!merges) co_return co_await head_stored(context, key);
   const GetOptions options;
-  GODWIT_CO_TRY(Got merged, co_await get(context, key, options));
+  GODWIT_CO_TRY(ReadResult merged, co_await get(context, key, options));
   co_return Head{std::move(merged.object.info), std::move(merged.version), core_.options.name};
 }
 
@@ -65,8 +66,8 @@ Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
 
 /// Returns true if a read of `key` may have to merge several versions.
 Task<bool> Reader::needs_merge(const std::string& key) {
-  if (!core_.options.joiner) co_return false;
-  GODWIT_CO_TRY(const catalog::Known state, co_await core_.catalog.find(key));
+  if (!core_.options.merger) co_return false;
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   // A pending write may add a version.
   co_return state.record.versions.size() > 1 || state.pending.has_value();
 }
@@ -74,8 +75,8 @@ Task<bool> Reader::needs_merge(const std::string& key) {
 Task<catalog::Record> Reader::record_of(const std::string& key, Pending pending) const {
   // Read the clock before the record. A concurrent delete may then be missed, but an existing
   // version is never reported as deleted.
-  const catalog::Clock clock = core_.catalog.self().clock;
-  GODWIT_CO_TRY(catalog::Known state, co_await core_.catalog.find(key));
+  const catalog::VersionVector clock = core_.catalog.self().clock;
+  GODWIT_CO_TRY(catalog::KeyState state, co_await core_.catalog.find(key));
   state.record.context = seen(state.record, clock);
   if (state.pending && pending == Pending::included) co_return join(state.record, state.change);
   co_return std::move(state.record);
@@ -85,10 +86,10 @@ Task<Vote> Reader::vote(const Context& context, const std::string& key) {
   const auto is_voter = co_await trust_.until_voting(context);
   const std::string missing = is_voter ? "" : is_voter.error().message();
   // Read the clock before the record, as in `record_of`.
-  const catalog::Clock clock = core_.catalog.self().clock;
+  const catalog::VersionVector clock = core_.catalog.self().clock;
   const auto current = co_await head(context, key);
   if (!current && !is_not_found(current)) co_return std::unexpected(current.error());
-  GODWIT_CO_TRY(catalog::Known state, co_await core_.catalog.find(key));
+  GODWIT_CO_TRY(catalog::KeyState state, co_await core_.catalog.find(key));
   state.record.context = seen(state.record, clock);
   // The store may have applied a pending write without having responded yet.
   const auto stamp = current ? core_.stamp(current->info, key) : Stamp{.dot = kNoObject};

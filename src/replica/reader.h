@@ -14,8 +14,8 @@ class Reader {
       : core_(core), trust_(trust), merger_(merger), reconciler_(reconciler), applier_(applier) {}
 
   /// Reads the version that the conflict policy selects. Errors: also not_found.
-  [[nodiscard]] Task<Got> get(const Context& context, const std::string& key,
-                              const GetOptions& options);
+  [[nodiscard]] Task<ReadResult> get(const Context& context, const std::string& key,
+                                     const GetOptions& options);
   /// Like `get`, without the body.
   [[nodiscard]] Task<Head> head(const Context& context, const std::string& key);
   /// Like `head`, but describes the stored object even if `get` would merge several versions, and

@@ -26,7 +26,7 @@ Dot dot_of_external(const catalog::Catalog& catalog, const ObjectInfo& object) {
 }  // namespace
 
 Task<std::optional<Version>> Reconciler::match(const std::string& key, const ObjectInfo* object) {
-  GODWIT_CO_TRY(const catalog::Known state, co_await core_.catalog.find(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   const auto expected = core_.winner(state.record.versions);
   if (object == nullptr) {
     const bool stays_removed = state.stored.is_removed() && !core_.is_target() && !trust_.copy();
@@ -48,7 +48,7 @@ Task<std::optional<Version>> Reconciler::match(const std::string& key, const Obj
 }
 
 Task<KeyRecord> Reconciler::key_record(const std::string& key) const {
-  GODWIT_CO_TRY(const catalog::Known state, co_await core_.catalog.find(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   const auto expected = core_.winner(state.record.versions);
   // Treat any change to a retained version as damage, never as an external write.
   const bool is_at_target = !importer_.accepts_writes() || (expected && is_version_key(key));
@@ -96,7 +96,7 @@ Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const
       !core_.is_target() && is_user_key &&
       (detection.propagate_removals || (detection.others_write && core_.roles.has_primary));
   if (is_removal) {
-    GODWIT_CO_TRY(is_removal, co_await trust_.is_whole(context));
+    GODWIT_CO_TRY(is_removal, co_await trust_.is_intact(context));
   }
   if (!is_removal) {
     GODWIT_CO_CHECK(
@@ -124,7 +124,7 @@ Task<ExternalChange> Reconciler::reconcile_object(const Context& context, const 
   Finding finding = classify({stamp, object.size, object.modified}, record, trust_.copy());
   if (finding == Finding::reused_stamp) {
     // This is an external write, unless the whole store was restored and that is not yet detected.
-    GODWIT_CO_TRY(const bool is_intact, co_await trust_.is_whole(context));
+    GODWIT_CO_TRY(const bool is_intact, co_await trust_.is_intact(context));
     finding = is_intact ? Finding::external : Finding::replaced_write;
   }
   if (finding == Finding::unmanaged && !options.imports_unmanaged) {
@@ -215,7 +215,7 @@ Task<ExternalChange> Reconciler::import_change(const Context& context, const std
 
 Task<void> Reconciler::check_refusal(const std::string& key) const {
   if (core_.catalog.self().refused == 0) co_return Result<void>();
-  GODWIT_CO_TRY(const catalog::Known state, co_await core_.catalog.find(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   if (state.stored.gap != catalog::Gap::refused) co_return Result<void>();
   co_return fail(
       Error(Code::unsupported, "the store cannot hold the object: " + state.stored.refusal)
@@ -246,7 +246,7 @@ Task<void> Reconciler::accept_removal(const Context& context, const std::string&
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
   GODWIT_CO_TRY(const auto object, co_await look(context, core_.store, key));
   if (object) co_return fail(Code::precondition_failed, fmt::format("'{}' was written again", key));
-  GODWIT_CO_TRY(const bool is_intact, co_await trust_.is_whole(context));
+  GODWIT_CO_TRY(const bool is_intact, co_await trust_.is_intact(context));
   if (!is_intact) {
     co_return fail(Code::precondition_failed,
                    core_.options.name + " was emptied or rolled back, and is being refilled");

@@ -5,7 +5,7 @@
 
 namespace godwit::replica {
 
-Replica::Replica(World& world, const Shared& shared, std::unique_ptr<Store> store,
+Replica::Replica(World& world, const NodeResources& shared, std::unique_ptr<Store> store,
                  ReplicaOptions options, std::unique_ptr<catalog::Catalog> catalog)
     : store_(std::move(store)),
       catalog_(std::move(catalog)),
@@ -19,7 +19,7 @@ Replica::Replica(World& world, const Shared& shared, std::unique_ptr<Store> stor
   core_.clock.raise(HybridTime{catalog_->self().last});
 }
 
-Task<std::unique_ptr<Replica>> Replica::open(World& world, const Shared& shared,
+Task<std::unique_ptr<Replica>> Replica::open(World& world, const NodeResources& shared,
                                              std::unique_ptr<Store> store, ReplicaOptions options) {
   GODWIT_CO_TRY(auto catalog,
                 co_await catalog::Catalog::open(world, shared.engine, options.directory));
@@ -51,7 +51,7 @@ Task<catalog::FeedEntry> Replica::read_resolved_key(const Context& context,
 
 Task<void> Replica::run_maintenance(const Context& context) {
   const std::vector<catalog::ReplicaId> peers = core_.peer_ids();
-  auto collect = [&peers](catalog::CatalogTables& tables, catalog::Changes& changes) {
+  auto collect = [&peers](catalog::CatalogTables& tables, catalog::RowBatch& changes) {
     return tables.collect(changes, peers);
   };
   const bool have_all_reported = std::ranges::count(peers, 0U) == 0;
@@ -69,9 +69,9 @@ ReplicaStatus Replica::status() const {
           .external = importer_.throttle()};
 }
 
-Task<void> Replica::note_read(const Context& /*context*/, catalog::ReplicaId reader,
-                              catalog::FeedPosition position) {
-  auto step = [reader, position](catalog::CatalogTables& tables, catalog::Changes& /*changes*/) {
+Task<void> Replica::acknowledge_feed(const Context& /*context*/, catalog::ReplicaId reader,
+                                     catalog::FeedPosition position) {
+  auto step = [reader, position](catalog::CatalogTables& tables, catalog::RowBatch& /*changes*/) {
     return tables.set_read_by(reader, position);
   };
   co_return co_await catalog_->write(step, kv::Durability::later);

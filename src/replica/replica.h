@@ -30,7 +30,8 @@ class Replica final : public Peer {
  public:
   /// Opens the catalog without contacting the store. The replica is unavailable until
   /// StoreTrust::verify has succeeded once.
-  [[nodiscard]] static Task<std::unique_ptr<Replica>> open(World& world, const Shared& shared,
+  [[nodiscard]] static Task<std::unique_ptr<Replica>> open(World& world,
+                                                           const NodeResources& shared,
                                                            std::unique_ptr<Store> store,
                                                            ReplicaOptions options);
   Replica(Replica&&) = delete;
@@ -49,11 +50,11 @@ class Replica final : public Peer {
   }
   [[nodiscard]] Task<Written> remove(const Context& context, const std::string& key,
                                      const std::optional<Expected>& expected,
-                                     const catalog::Clock& replaced = {}) {
+                                     const catalog::VersionVector& replaced = {}) {
     return writer_.remove(context, key, expected, replaced);
   }
-  [[nodiscard]] Task<Got> get(const Context& context, const std::string& key,
-                              const GetOptions& options) {
+  [[nodiscard]] Task<ReadResult> get(const Context& context, const std::string& key,
+                                     const GetOptions& options) {
     return reader_.get(context, key, options);
   }
   [[nodiscard]] Task<Head> head(const Context& context, const std::string& key) {
@@ -72,7 +73,7 @@ class Replica final : public Peer {
 
   /// Use the catalog only to read and to wait for changes.
   [[nodiscard]] catalog::Catalog& catalog() { return *catalog_; }
-  [[nodiscard]] StoreTrust& verifier() { return trust_; }
+  [[nodiscard]] StoreTrust& trust() { return trust_; }
   [[nodiscard]] Applier& applier() { return applier_; }
   [[nodiscard]] Importer& importer() { return importer_; }
   [[nodiscard]] Reconciler& reconciler() { return reconciler_; }
@@ -95,12 +96,12 @@ class Replica final : public Peer {
   [[nodiscard]] const std::string& region() const override { return core_.options.region; }
   [[nodiscard]] const catalog::ReplicaState& self() const override { return catalog_->self(); }
   [[nodiscard]] std::size_t uncommitted_writes() const override { return intents_.uncommitted(); }
-  [[nodiscard]] const std::string& trouble() const override { return no_error_; }
+  [[nodiscard]] const std::string& last_error() const override { return no_error_; }
   [[nodiscard]] asio::awaitable<void> changed() override { return catalog_->changed(); }
   void wake() override { catalog_->wake(); }
-  [[nodiscard]] Task<catalog::Page> read_feed(const Context& /*context*/,
-                                              catalog::FeedPosition after,
-                                              std::size_t limit) override {
+  [[nodiscard]] Task<catalog::FeedPage> read_feed(const Context& /*context*/,
+                                                  catalog::FeedPosition after,
+                                                  std::size_t limit) override {
     return catalog_->read_feed(after, limit);
   }
   [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& /*context*/,
@@ -110,15 +111,15 @@ class Replica final : public Peer {
   [[nodiscard]] Task<Vote> state_of(const Context& context, const std::string& key) override {
     return reader_.vote(context, key);
   }
-  [[nodiscard]] Task<void> note_read(const Context& context, catalog::ReplicaId reader,
-                                     catalog::FeedPosition position) override;
+  [[nodiscard]] Task<void> acknowledge_feed(const Context& context, catalog::ReplicaId reader,
+                                            catalog::FeedPosition position) override;
   [[nodiscard]] Store& store() override { return *store_; }
-  void note_failure() override { trust_.note_failure(); }
+  void report_failure() override { trust_.report_failure(); }
   void recheck(const std::string& key) override { reconciler_.recheck(key); }
 
  private:
-  Replica(World& world, const Shared& shared, std::unique_ptr<Store> store, ReplicaOptions options,
-          std::unique_ptr<catalog::Catalog> catalog);
+  Replica(World& world, const NodeResources& shared, std::unique_ptr<Store> store,
+          ReplicaOptions options, std::unique_ptr<catalog::Catalog> catalog);
 
   const std::string no_error_ = {};  ///< a local replica is always reachable
   std::unique_ptr<Store> store_;

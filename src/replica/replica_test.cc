@@ -27,11 +27,12 @@ class QuietPeer final : public Peer {
   [[nodiscard]] std::size_t uncommitted_writes() const override {
     return replica_.uncommitted_writes();
   }
-  [[nodiscard]] const std::string& trouble() const override { return replica_.trouble(); }
+  [[nodiscard]] const std::string& last_error() const override { return replica_.last_error(); }
   [[nodiscard]] asio::awaitable<void> changed() override { return replica_.changed(); }
   void wake() override { replica_.wake(); }
-  [[nodiscard]] Task<catalog::Page> read_feed(const Context& context, catalog::FeedPosition after,
-                                              std::size_t most) override {
+  [[nodiscard]] Task<catalog::FeedPage> read_feed(const Context& context,
+                                                  catalog::FeedPosition after,
+                                                  std::size_t most) override {
     return replica_.read_feed(context, after, most);
   }
   [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,
@@ -42,13 +43,13 @@ class QuietPeer final : public Peer {
   [[nodiscard]] Task<Vote> state_of(const Context& context, const std::string& key) override {
     return replica_.state_of(context, key);
   }
-  [[nodiscard]] Task<void> note_read(const Context& context, catalog::ReplicaId reader,
-                                     catalog::FeedPosition position) override {
-    return replica_.note_read(context, reader, position);
+  [[nodiscard]] Task<void> acknowledge_feed(const Context& context, catalog::ReplicaId reader,
+                                            catalog::FeedPosition position) override {
+    return replica_.acknowledge_feed(context, reader, position);
   }
   /// Object requests always succeed, as if the peer had recovered by then.
   [[nodiscard]] Store& store() override { return replica_.store(); }
-  void note_failure() override { replica_.note_failure(); }
+  void report_failure() override { replica_.report_failure(); }
   void recheck(const std::string& key) override { replica_.recheck(key); }
 
  private:
@@ -118,7 +119,7 @@ class ReplicaTest : public testing::Test {
     options.late_write_window = late_write_window_;
     auto disk = std::make_unique<test::MovedStore>(open(region.name), region.disk);
     auto store = std::make_unique<SweptStore>(std::move(disk), is_emptied_);
-    const Shared shared{engine_, *region.markers, clock_, roles_};
+    const NodeResources shared{engine_, *region.markers, clock_, roles_};
     region.replica =
         run(Replica::open(world_, shared, std::move(store), std::move(options))).value();
     region.peer = std::make_unique<QuietPeer>(*region.replica);
@@ -132,13 +133,11 @@ class ReplicaTest : public testing::Test {
     EXPECT_TRUE(run(region.replica->close()));
     region.replica.reset();
   }
-  void verify_store(Region& region) {
-    EXPECT_TRUE(run(region.replica->verifier().verify(context_)));
-  }
+  void verify_store(Region& region) { EXPECT_TRUE(run(region.replica->trust().verify(context_))); }
   /// Repeats the exchange until a store that was rolled back is trusted again.
   void meet_until_trusted(Region& region) {
     for (int i = 0; i < 3; ++i) verify_store(region);
-    EXPECT_EQ(region.replica->verifier().incomplete(), "");
+    EXPECT_EQ(region.replica->trust().incomplete(), "");
   }
 
   void put(Region& region, const std::string& key, const std::string& text) {
@@ -219,7 +218,7 @@ class ReplicaTest : public testing::Test {
 TEST_F(ReplicaTest, a_store_emptied_right_after_a_check_is_refilled) {
   put_everywhere("k", "1");
   is_emptied_ = true;
-  EXPECT_FALSE(run(a_.replica->verifier().verify(context_)))
+  EXPECT_FALSE(run(a_.replica->trust().verify(context_)))
       << "the emptied store has the marker of an intact store";
   meet_until_trusted(a_);
   EXPECT_TRUE(run(open("a")->head(context_, "k")));
@@ -232,7 +231,7 @@ TEST_F(ReplicaTest, an_object_that_an_unreachable_peer_may_hold_is_not_deleted) 
   b_.peer->is_quiet = true;
   verify_store(a_);
   verify_store(a_);
-  EXPECT_NE(a_.replica->verifier().incomplete(), "") << "the store is not known to be complete";
+  EXPECT_NE(a_.replica->trust().incomplete(), "") << "the store is not known to be complete";
   EXPECT_EQ(shown("k"), "unavailable|1");
   b_.peer->is_quiet = false;
   meet_until_trusted(a_);
@@ -273,7 +272,7 @@ TEST_F(ReplicaTest, restored_catalogs_do_not_resurrect_a_losing_version_of_a_del
   // Both keys were deleted, and the catalogs predate the deletes.
   for (Region* const region : {&a_, &b_}) {
     for (const char* key : {"settled", "open"}) empty(*region, key);
-    ASSERT_TRUE(run(region->replica->verifier().renew(Outdated::yes)));
+    ASSERT_TRUE(run(region->replica->trust().renew(Outdated::yes)));
   }
   for (Region* const region : {&a_, &b_}) verify_store(*region);
   EXPECT_EQ(shown("settled"), "not_found|not_found");
@@ -326,7 +325,7 @@ TEST_F(ReplicaTest, a_store_is_incomplete_while_external_deletes_continue) {
   empty(a_, kMarker);
   for (const char* const key : {"1", "2", "3"}) {
     verify_store(a_);
-    EXPECT_NE(a_.replica->verifier().incomplete(), "") << key;
+    EXPECT_NE(a_.replica->trust().incomplete(), "") << key;
     empty(a_, key);
   }
   stop(a_);  // a restart does not clear the condition
@@ -373,7 +372,7 @@ TEST_F(ReplicaTest, a_machine_moved_before_its_first_marker_rewrites_nothing) {
   a_.disk = 2;
   start(a_);
   meet_each_other();
-  ASSERT_TRUE(run(a_.replica->verifier().renew(Outdated::yes)));
+  ASSERT_TRUE(run(a_.replica->trust().renew(Outdated::yes)));
   meet_until_trusted(a_);
   EXPECT_EQ(versions(), before);
 }

@@ -66,12 +66,12 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
   }
   const ScanReport& report = scan.result.report;
   if (report.error) co_return std::unexpected(*report.error);
-  if (core_.options.joiner) GODWIT_CO_CHECK(co_await merger_.drop_replaced(context));
+  if (core_.options.merger) GODWIT_CO_CHECK(co_await merger_.drop_replaced(context));
   scan.result.restored = installer_.restored() - restored;
   const LastComparison comparison{
       .by = scan.by, .compared = report.total, .extra = importer_.end_scan(start, report)};
   const ComparisonCoverage coverage{.is_whole = scan.result.missing_reason.empty()};
-  co_return co_await trust_.note_comparison(comparison, coverage);
+  co_return co_await trust_.record_comparison(comparison, coverage);
 }
 
 Task<void> Scanner::scan_prefix(const Context& context, const std::string& prefix, Scan& scan) {

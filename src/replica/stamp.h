@@ -20,7 +20,7 @@ struct Stamp {
   catalog::Dot dot;
   Version version;  ///< time and region of the write
   /// The versions that the write replaced. Empty if the context is too long for the metadata.
-  catalog::Clock context;
+  catalog::VersionVector context;
   bool operator==(const Stamp&) const = default;
 };
 

@@ -9,8 +9,8 @@ namespace godwit::replica {
 namespace {
 
 using catalog::CatalogTables;
-using catalog::Changes;
 using catalog::ReplicaState;
+using catalog::RowBatch;
 
 /// How long a new replica waits to become a voter before it responds as a non-voter.
 constexpr Duration kVoteTimeout = std::chrono::milliseconds(200);
@@ -45,7 +45,7 @@ Task<bool> StoreTrust::is_outdated(const Context& context) {
 Task<void> StoreTrust::renew(Outdated outdated) {
   world_.mark("a catalog that is out of date gets another id");
   const catalog::ReplicaId id = catalog::random_id(world_);
-  auto step = [id, outdated](CatalogTables& tables, Changes& /*changes*/) {
+  auto step = [id, outdated](CatalogTables& tables, RowBatch& /*changes*/) {
     tables.renew(id);
     if (outdated == Outdated::yes) tables.set(&ReplicaState::may_vote, false);
     return Result<void>();
@@ -79,13 +79,13 @@ Task<void> StoreTrust::verify(const Context& context) {
     if (!renewed_) GODWIT_CO_CHECK(co_await renew(Outdated::yes));
   }
   const bool is_same = continuity == Continuity::same && catalog_.self().is_complete;
-  const bool is_intact = is_same && !copy_;
-  if (is_intact && is_known_ && last == marked_) co_return Result<void>();
+  const bool is_unchanged = is_same && !copy_;
+  if (is_unchanged && is_known_ && last == marked_) co_return Result<void>();
   // A restored store can serve requests, because every response is reconciled with the catalog.
   is_known_ = is_known_ || is_same || continuity == Continuity::rolled_back;
   is_open_ = roles_.has_primary;
   readiness_changed_.notify_all();
-  if (!is_intact) {
+  if (!is_unchanged) {
     GODWIT_CO_TRY(const bool is_complete, co_await compare_store(context, continuity));
     if (!is_complete) co_return Result<void>();
   }
@@ -159,10 +159,10 @@ void StoreTrust::set_known() {
   readiness_changed_.notify_all();
 }
 
-Task<bool> StoreTrust::is_whole(const Context& context) {
+Task<bool> StoreTrust::is_intact(const Context& context) {
   if (copy_) co_return false;
   GODWIT_CO_TRY(const bool has_marker, co_await identity_.is_intact(context));
-  if (!has_marker) note_failure();
+  if (!has_marker) report_failure();
   co_return has_marker && !copy_;
 }
 
@@ -192,11 +192,11 @@ Task<void> StoreTrust::load() {
   co_return Result<void>();
 }
 
-Task<void> StoreTrust::note_comparison(LastComparison found, ComparisonCoverage coverage) {
+Task<void> StoreTrust::record_comparison(LastComparison found, ComparisonCoverage coverage) {
   found.when = world_.wall_now();
   last_ = after_comparison(std::move(last_), found, coverage);
   if (!last_) co_return Result<void>();
-  auto step = [row = catalog::encode(*last_)](CatalogTables& /*tables*/, Changes& changes) {
+  auto step = [row = catalog::encode(*last_)](CatalogTables& /*tables*/, RowBatch& changes) {
     changes.put(catalog::kComparisonKey, row);
     return Result<void>();
   };

@@ -70,7 +70,7 @@ class StoreTrust {
   /// reconcile its key.
   [[nodiscard]] Task<void> until_open(const Context& context);
   /// Returns true if the store is intact, so that a missing object was deleted rather than lost.
-  [[nodiscard]] Task<bool> is_whole(const Context& context);
+  [[nodiscard]] Task<bool> is_intact(const Context& context);
   /// Returns why this replica must not serve the store, if there is a reason.
   [[nodiscard]] const std::optional<Error>& refusal() const { return refusal_; }
   /// Set while the store's contents are not the files that the catalog describes.
@@ -80,13 +80,13 @@ class StoreTrust {
   /// Returns true until a comparison has restored all objects. Listings are incomplete until then.
   [[nodiscard]] bool lacks_objects() const { return lacks_objects_; }
   /// Records a failed call, which makes `verify` due.
-  void note_failure() { has_failed_.cancel(); }
-  /// Returns a token that is cancelled from `note_failure` until the next `verify` begins.
+  void report_failure() { has_failed_.cancel(); }
+  /// Returns a token that is cancelled from `report_failure` until the next `verify` begins.
   [[nodiscard]] const CancelToken& has_failed() const { return has_failed_.token(); }
 
   /// Returns the result of the last comparison, which persists across restarts. Call `load` first.
   [[nodiscard]] const std::optional<LastComparison>& last_comparison() const { return last_; }
-  [[nodiscard]] Task<void> note_comparison(LastComparison found, ComparisonCoverage coverage);
+  [[nodiscard]] Task<void> record_comparison(LastComparison found, ComparisonCoverage coverage);
   [[nodiscard]] Task<void> load();
 
   /// Returns why the replica may not vote yet, or an empty string if it may.

@@ -27,7 +27,7 @@ struct ReplicaOptions {
   /// Larger objects are copied in parts of this size, so that a retry can resume.
   Bytes part_size = 16 * kMiB;
   ConflictPolicy policy = ConflictPolicy::last_write_wins;
-  AnnotatedMerger joiner = {};  ///< the merger for ConflictPolicy::merge
+  AnnotatedMerger merger = {};  ///< the merger for ConflictPolicy::merge
   /// How long a write that got no response may still be applied by the store.
   Duration late_write_window = std::chrono::minutes(1);
   Duration probe_timeout = std::chrono::seconds(5);  ///< for reading the store's marker
@@ -45,7 +45,7 @@ struct Roles {
 };
 
 /// State shared by the replicas of one node. All referents outlive the replicas.
-struct Shared {
+struct NodeResources {
   kv::Engine& engine;
   LastMarkers& markers;
   HybridClock& clock;  ///< shared, so a write is later than all versions in the node's stores
@@ -64,17 +64,17 @@ struct Written {
 };
 
 /// The result of a read.
-struct Got {
+struct ReadResult {
   GetResult object;
   Version version;
 };
 
 /// The result of applying an offer.
 struct Applied {
-  bool is_shown = false;  ///< the store's object changed
-  Bytes bytes = 0;        ///< bytes copied
-  bool has_lost = false;  ///< a write made at this store lost a conflict
-  std::string refusal;    ///< if not empty: why the store rejected the object
+  bool has_changed_store = false;  ///< the store's object changed
+  Bytes bytes = 0;                 ///< bytes copied
+  bool has_lost = false;           ///< a write made at this store lost a conflict
+  std::string refusal;             ///< if not empty: why the store rejected the object
 };
 
 /// Receives the number of keys that a scan has processed. An error aborts the scan.
@@ -84,11 +84,11 @@ using ScanWatch = std::function<Result<void>(std::uint64_t keys)>;
 struct PutRequest {
   transfer::BegunBody& body;
   Metadata metadata;
-  std::optional<Expected> expected;   ///< the compare-and-set precondition
-  std::optional<WallTime> time = {};  ///< the write's timestamp; default: now
-  catalog::Clock replaced = {};       ///< also replace these versions, even if not seen here
-  bool is_joined = false;             ///< merge with the stored object; see WriteOptions::merge
-  bool keeps_replaced = false;        ///< archive the stored object before replacing it
+  std::optional<Expected> expected;      ///< the compare-and-set precondition
+  std::optional<WallTime> time = {};     ///< the write's timestamp; default: now
+  catalog::VersionVector replaced = {};  ///< also replace these versions, even if not seen here
+  bool merges = false;                   ///< merge with the stored object; see WriteOptions::merge
+  bool keeps_replaced = false;           ///< archive the stored object before replacing it
 };
 
 /// How far a replica has applied a peer's feed.
@@ -96,7 +96,8 @@ struct FeedProgress {
   catalog::ReplicaId reader = 0;  ///< the reader's ID; progress under an older ID is ignored
   catalog::ReplicaId feed = 0;
   catalog::FeedPosition position = 0;
-  const catalog::Clock* clock = nullptr;  ///< the peer's clock, if `position` is the feed's end
+  /// The peer's clock, if `position` is the feed's end.
+  const catalog::VersionVector* clock = nullptr;
 };
 
 /// A view of a replica's state. Valid until the caller's next suspension point.

@@ -47,7 +47,7 @@ Task<void> VersionKeeper::expire_versions(const Context& context) {
     GODWIT_CO_TRY(const auto rows, co_await core_.catalog.rows(prefix, after));
     if (rows.empty() || core_.is_target()) co_return Result<void>();
     after = rows.back().key;
-    for (const catalog::Row& row : rows) {
+    for (const catalog::CatalogRow& row : rows) {
       if (!is_due(row.entry) || intents_.is_in_doubt(row.key)) continue;
       GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, row.key));
       GODWIT_CO_TRY(const catalog::Entry latest, co_await core_.catalog.find_latest(row.key));

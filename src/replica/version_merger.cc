@@ -17,7 +17,7 @@ constexpr std::size_t kArchivePageSize = 1000;
 constexpr Duration kMinDropAge = std::chrono::hours(1);
 
 /// Reads one input of a merge. A previously merged object uses the version from its merge record.
-Task<MergeSide> side_of(Got& got) {
+Task<MergeSide> side_of(ReadResult& got) {
   GODWIT_CO_TRY(std::string body, co_await read_all(*got.object.body, kLargestMergeBody));
   MergeSide side{.body = std::move(body), .version = got.version};
   const Metadata& metadata = got.object.info.metadata;
@@ -26,7 +26,7 @@ Task<MergeSide> side_of(Got& got) {
   co_return side;
 }
 
-Task<Got> range_of(const GetOptions& options, Got complete, std::string body) {
+Task<ReadResult> range_of(const GetOptions& options, ReadResult complete, std::string body) {
   complete.object.info.size = body.size();
   GODWIT_CO_TRY(const ByteRange range, resolve_range(options, body.size()));
   complete.object.body = std::make_unique<MemoryBody>(body.substr(range.offset, range.size));
@@ -38,8 +38,8 @@ std::unexpected<Error> superseded() {
 }
 
 /// Returns the requested range of the current object, without merging.
-Task<Got> read_unmerged(const Context& context, Store& store, const std::string& key,
-                        const GetOptions& options, Got current) {
+Task<ReadResult> read_unmerged(const Context& context, Store& store, const std::string& key,
+                               const GetOptions& options, ReadResult current) {
   if (!options.range) co_return current;
   current.object.body.reset();
   GODWIT_CO_TRY(current.object, co_await store.get(context, key, options));
@@ -61,13 +61,14 @@ Task<std::optional<MergeSide>> VersionMerger::read_archived(const Context& conte
   if (!found) co_return std::unexpected(std::move(found).error());
   const auto stamp = stamp_of(found->info.metadata, options_.owner_of(key));
   const Version version = public_version(loser, stamp ? stamp->version.region : "");
-  Got got{.object = *std::move(found), .version = version};
+  ReadResult got{.object = *std::move(found), .version = version};
   co_return co_await side_of(got);
 }
 
-Task<Got> VersionMerger::read_merged(const Context& context, const std::string& key,
-                                     const GetOptions& options, Got current, IfMissing missing) {
-  GODWIT_CO_TRY(const catalog::Known state, co_await catalog_.find(key));
+Task<ReadResult> VersionMerger::read_merged(const Context& context, const std::string& key,
+                                            const GetOptions& options, ReadResult current,
+                                            IfMissing missing) {
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await catalog_.find(key));
   std::vector<catalog::Version> others = state.record.versions;
   const catalog::Version* const latest = chosen(options_.policy, others);
   const auto stamp = stamp_of(current.object.info.metadata, options_.owner_of(key));
@@ -93,7 +94,7 @@ Task<Got> VersionMerger::read_merged(const Context& context, const std::string& 
     MergeInput input{.ours = std::move(merged), .theirs = {}, .content_type = {}};
     input.content_type = current.object.info.metadata.content_type;
     if (other) input.theirs = **std::move(other);
-    auto joined = options_.joiner(input);
+    auto joined = options_.merger(input);
     if (is_large || !joined) co_return co_await range_of(options, std::move(current), current_body);
     merged = *std::move(joined);
   }
@@ -102,7 +103,7 @@ Task<Got> VersionMerger::read_merged(const Context& context, const std::string& 
   co_return co_await range_of(options, std::move(current), std::move(merged.body));
 }
 
-Task<void> VersionMerger::merge_into(Got stored, transfer::BegunBody& body,
+Task<void> VersionMerger::merge_into(ReadResult stored, transfer::BegunBody& body,
                                      Metadata& metadata) const {
   if (!body.is_whole) {
     co_return fail(Code::limit_exceeded, "the body is too large to be merged");
@@ -111,7 +112,7 @@ Task<void> VersionMerger::merge_into(Got stored, transfer::BegunBody& body,
   GODWIT_CO_TRY(input.ours, co_await side_of(stored));
   input.theirs = {.body = body.begun, .version = input.ours.version};
   ++input.theirs.version.time.value;
-  GODWIT_CO_TRY(MergeSide merged, options_.joiner(input));
+  GODWIT_CO_TRY(MergeSide merged, options_.merger(input));
   metadata.user[kMergedMetadata] = to_record(merged);
   body.begun = std::move(merged.body);
   body.rest.size = body.begun.size();
@@ -126,7 +127,7 @@ Task<void> VersionMerger::drop_replaced(const Context& context) {
     if (page.empty()) co_return Result<void>();
     after = page.back().name;
     for (const Archived& entry : page) {
-      GODWIT_CO_TRY(const catalog::Known state, co_await catalog_.find(entry.key));
+      GODWIT_CO_TRY(const catalog::KeyState state, co_await catalog_.find(entry.key));
       const bool is_needed = std::ranges::any_of(state.record.versions, [&](const auto& version) {
         return archive_key(version.dot, entry.key).ends_with(entry.name);
       });

@@ -25,11 +25,12 @@ class VersionMerger {
   /// Merges `current`, the store's complete current object, with the key's other versions, and
   /// returns the range that `options` selects. Returns only the latest version if the merger fails
   /// or a body is too large. Errors: store errors; not_found for IfMissing::fail.
-  [[nodiscard]] Task<Got> read_merged(const Context& context, const std::string& key,
-                                      const GetOptions& options, Got current, IfMissing missing);
+  [[nodiscard]] Task<ReadResult> read_merged(const Context& context, const std::string& key,
+                                             const GetOptions& options, ReadResult current,
+                                             IfMissing missing);
   /// Merges the complete current object `stored` into the `body` and `metadata` of a put.
   /// Errors: the merger's errors; limit_exceeded if a body is too large.
-  [[nodiscard]] Task<void> merge_into(Got stored, transfer::BegunBody& body,
+  [[nodiscard]] Task<void> merge_into(ReadResult stored, transfer::BegunBody& body,
                                       Metadata& metadata) const;
   /// Deletes archived versions that a later write has replaced.
   [[nodiscard]] Task<void> drop_replaced(const Context& context);

@@ -23,7 +23,7 @@ HybridTime exact_time(WallTime time) {
 StoredObject expected_object_of(const transfer::BegunBody& body) {
   const transfer::Uploaded* const uploaded = body.rest.uploaded;
   return {.etag = uploaded == nullptr ? "" : compose_etag(uploaded->parts).value_or(""),
-          .cuts = transfer::part_sizes_of(body)};
+          .part_sizes = transfer::part_sizes_of(body)};
 }
 
 }  // namespace
@@ -35,7 +35,7 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
   transfer::BegunBody& body = request.body;
   PutOptions options{.metadata = request.metadata};
   LocalWrite write{.replaced = request.replaced};
-  if (request.is_joined) {
+  if (request.merges) {
     GODWIT_CO_TRY(write.merged, co_await merge_stored(context, held, body, options.metadata));
   }
   write.time = core_.clock.tick(core_.world.wall_now());
@@ -59,7 +59,8 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
   written.etag = std::move(put->etag);
   // If the size is unknown, record no attributes. A later copy then gets them from the store.
   StoredObject stored;
-  if (size) stored = {.size = *size, .etag = written.etag, .cuts = write.expected_object.cuts};
+  if (size)
+    stored = {.size = *size, .etag = written.etag, .part_sizes = write.expected_object.part_sizes};
   intents_.end(held, std::move(stored));
   if (body.rest.uploaded == nullptr) co_return written;
   // S3 fixed the upload's metadata before the write had a stamp, so only the catalog can identify
@@ -71,7 +72,7 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
 
 Task<Written> Writer::remove(const Context& context, const std::string& key,
                              const std::optional<Expected>& expected,
-                             const catalog::Clock& replaced) {
+                             const catalog::VersionVector& replaced) {
   GODWIT_CO_TRY(const Held held, co_await prepare(context, key, expected));
   const HybridTime time = core_.clock.tick(core_.world.wall_now());
   GODWIT_CO_CHECK(co_await version_keeper_.retain_current(context, held, time));
@@ -118,10 +119,10 @@ Task<void> Writer::archive_current(const Context& context, const Held& held) {
 
 /// Merges all stored versions of the key into `body`. Returns the context that covers the merged
 /// versions, which the write must replace exactly.
-Task<catalog::Clock> Writer::merge_stored(const Context& context, const Held& held,
-                                          transfer::BegunBody& body, Metadata& metadata) {
+Task<catalog::VersionVector> Writer::merge_stored(const Context& context, const Held& held,
+                                                  transfer::BegunBody& body, Metadata& metadata) {
   const std::string& key = held.key();
-  if (!core_.options.joiner) {
+  if (!core_.options.merger) {
     co_return fail(Error(Code::unsupported, "merging is not enabled for this group")
                        .with_hint("set conflict_resolution = \"merge\""));
   }
@@ -130,25 +131,26 @@ Task<catalog::Clock> Writer::merge_stored(const Context& context, const Held& he
   // Read through the write queue, to see the result of the previous write. Capture the context now:
   // versions that arrive later may enter the record without being merged into the body.
   auto step = [&](catalog::CatalogTables& tables,
-                  catalog::Changes& changes) -> Result<catalog::Clock> {
+                  catalog::RowBatch& changes) -> Result<catalog::VersionVector> {
     GODWIT_TRY(const catalog::Entry old, catalog::CatalogTables::find(changes, key));
     return seen(old.record, tables.self().clock);
   };
-  GODWIT_CO_TRY(catalog::Clock covered, co_await core_.catalog.write(step, kv::Durability::later));
+  GODWIT_CO_TRY(catalog::VersionVector covered,
+                co_await core_.catalog.write(step, kv::Durability::later));
   const GetOptions options;
   auto response = co_await core_.store.get(context, key, options);
   if (is_not_found(response)) {
     // Reject a first body that could never be merged.
     const MergeSide first{.body = body.begun, .version = {}};
-    GODWIT_CO_CHECK(core_.options.joiner({first, first, metadata.content_type}));
+    GODWIT_CO_CHECK(core_.options.merger({first, first, metadata.content_type}));
     co_return covered;
   }
   if (!response) co_return std::unexpected(response.error());
   GODWIT_CO_TRY(auto version, co_await reconciler_.match(key, &response->info));
   if (!version) co_return core_.in_doubt_error(key);
-  Got current{*std::move(response), *std::move(version)};
-  GODWIT_CO_TRY(Got merged, co_await merger_.read_merged(context, key, options, std::move(current),
-                                                         IfMissing::skip));
+  ReadResult current{*std::move(response), *std::move(version)};
+  GODWIT_CO_TRY(ReadResult merged, co_await merger_.read_merged(
+                                       context, key, options, std::move(current), IfMissing::skip));
   GODWIT_CO_CHECK(co_await merger_.merge_into(std::move(merged), body, metadata));
   co_return covered;
 }

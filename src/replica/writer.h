@@ -28,14 +28,15 @@ class Writer {
   /// versions and the versions that `replaced` covers. Errors: also precondition_failed.
   [[nodiscard]] Task<Written> remove(const Context& context, const std::string& key,
                                      const std::optional<Expected>& expected,
-                                     const catalog::Clock& replaced);
+                                     const catalog::VersionVector& replaced);
 
  private:
   [[nodiscard]] Task<Held> prepare(const Context& context, const std::string& key,
                                    const std::optional<Expected>& expected);
   [[nodiscard]] Task<void> archive_current(const Context& context, const Held& held);
-  [[nodiscard]] Task<catalog::Clock> merge_stored(const Context& context, const Held& held,
-                                                  transfer::BegunBody& body, Metadata& metadata);
+  [[nodiscard]] Task<catalog::VersionVector> merge_stored(const Context& context, const Held& held,
+                                                          transfer::BegunBody& body,
+                                                          Metadata& metadata);
   [[nodiscard]] Task<bool> is_superseded(const Context& context, const Held& held, HybridTime time);
 
   ReplicaCore& core_;

@@ -29,8 +29,8 @@ Dot dot_of(const std::string& text) {
   return {.replica = id_of(text.substr(0, colon)), .counter = std::stoull(text.substr(colon + 1))};
 }
 
-Clock clock_of(const Json& numbers) {
-  Clock clock;
+VersionVector clock_of(const Json& numbers) {
+  VersionVector clock;
   for (const auto& [name, counter] : numbers.items()) {
     if (counter > 0) clock.raise({.replica = id_of(name), .counter = counter});
   }
@@ -58,7 +58,7 @@ class Node {
     if (what == "crash") return crash();
     if (what == "sync") return sync();
     if (what == "pull") return pull(nodes.at(arguments[0]), arguments[1]);
-    Changes changes(*database_);
+    RowBatch changes(*database_);
     if (what == "forget") {
       tables_->forget(id_of(arguments[0]));
     } else if (what == "collect") {
@@ -96,13 +96,13 @@ class Node {
     engine_->restart();
     open();
   }
-  void write(Changes& changes) {
+  void write(RowBatch& changes) {
     tables_->save(changes);
     must(database_->write(changes.take_batch(), kv::Durability::later));
   }
   void sync() { must(database_->write({}, kv::Durability::now)); }
 
-  void change(Changes& changes, const std::string& what, const Json& arguments) {
+  void change(RowBatch& changes, const std::string& what, const Json& arguments) {
     const std::string key = arguments[0];
     if (what == "begin") {
       const Json& value = arguments[1];
@@ -128,8 +128,8 @@ class Node {
     peer.sync();
     const auto before = tables_->self().read_from.find(peer.id_);
     FeedPosition at = before == tables_->self().read_from.end() ? 0 : before->second;
-    const Page page = must(peer.tables_->page(at, most));
-    Changes changes(*database_);
+    const FeedPage page = must(peer.tables_->page(at, most));
+    RowBatch changes(*database_);
     bool is_whole = true;
     for (const FeedEntry& offer : page.offers) {
       is_whole = !tables_->intents().contains(offer.key);
@@ -144,7 +144,7 @@ class Node {
     write(changes);
     sync();
     must(peer.tables_->set_read_by(id_, is_end ? page.end : at));
-    Changes noted(*peer.database_);
+    RowBatch noted(*peer.database_);
     peer.write(noted);
   }
 

@@ -24,8 +24,8 @@
 namespace godwit::sim {
 namespace {
 
-using catalog::Clock;
 using catalog::Dot;
+using catalog::VersionVector;
 
 constexpr Duration kWindow = std::chrono::minutes(1);
 /// Timeout of a client call.
@@ -42,7 +42,7 @@ constexpr Duration kSoon = std::chrono::seconds(30);
 /// A write, as observed at a store or by its client.
 struct Write {
   std::string key;
-  Clock context;  ///< covers the versions that the write replaces
+  VersionVector context;  ///< covers the versions that the write replaces
   bool is_removal = false;
   bool is_acknowledged = false;
   std::string md5 = {};  ///< of the body; "" if unknown
@@ -168,7 +168,7 @@ class PrimariesRun {
     const auto database = left.open(region.node->directory + "/catalog-g-" + region.name, {});
     const auto state = catalog::CatalogTables::load(**database, 0);
     const auto intent = state->intents().find(key);
-    return intent != state->intents().end() && intent->second.shows == dot;
+    return intent != state->intents().end() && intent->second.stored_dot == dot;
   }
 
   /// Counts one call. The process may crash between any two calls.
@@ -751,8 +751,8 @@ class PrimariesRun {
   double late_ = 0;
   std::uint64_t last_ = 0;
   std::map<Dot, Write> writes_;
-  std::multimap<std::string, Clock> doubted_;  ///< contexts of in-doubt deletes, by key
-  std::set<Dot> overwritten_;                  ///< versions overwritten externally
+  std::multimap<std::string, VersionVector> doubted_;  ///< contexts of in-doubt deletes, by key
+  std::set<Dot> overwritten_;                          ///< versions overwritten externally
   std::set<Dot> lost_;                         ///< versions lost with the only store that held them
   std::map<std::string, Register> registers_;  ///< by key
   std::set<std::string> exchanged_;            ///< bodies replaced by a conditional write
