@@ -184,6 +184,14 @@ std::string to_hex(ByteSpan bytes) {
   return text;
 }
 
+Md5Digest md5_from_hex(std::string_view hex) {
+  Md5Digest digest{};
+  for (std::size_t i = 0; i < digest.size(); ++i) {
+    digest[i] = static_cast<std::byte>(hex_value(hex[2 * i]) << 4 | hex_value(hex[2 * i + 1]));
+  }
+  return digest;
+}
+
 int hex_value(char digit) {
   if (digit >= '0' && digit <= '9') return digit - '0';
   if (digit >= 'a' && digit <= 'f') return digit - 'a' + 10;

@@ -59,16 +59,16 @@ namespace packing {
 template <class T>
 using Fields = boost::describe::describe_members<T, boost::describe::mod_public>;
 
-/// Reads one element and adds it to the vector, set or map `all`.
+/// Reads one element and adds it to the vector, set or map `container`.
 template <class T>
-[[nodiscard]] bool read_one_more(Unpacker& packed, T& all) {
+[[nodiscard]] bool read_element(Unpacker& packed, T& container) {
   if constexpr (requires { typename T::mapped_type; }) {
     typename T::key_type key{};
-    return unpack_from(packed, key) && unpack_from(packed, all[key]);
+    return unpack_from(packed, key) && unpack_from(packed, container[key]);
   } else {
-    typename T::value_type one{};
-    if (!unpack_from(packed, one)) return false;
-    all.insert(all.end(), std::move(one));
+    typename T::value_type element{};
+    if (!unpack_from(packed, element)) return false;
+    container.insert(container.end(), std::move(element));
     return true;
   }
 }
@@ -92,7 +92,7 @@ void Packed<T>::add(Packer& packer, const T& value) {
     pack_into(packer, value.first, value.second);
   } else if constexpr (requires { value.begin(); }) {
     pack_into(packer, value.size());
-    for (const auto& each : value) pack_into(packer, each);
+    for (const auto& element : value) pack_into(packer, element);
   } else {
     boost::mp11::mp_for_each<packing::Fields<T>>(
         [&](auto field) { pack_into(packer, value.*field.pointer); });
@@ -117,7 +117,7 @@ bool Packed<T>::read(Unpacker& packed, T& value) {
     if (packed.number() != 0) is_read = unpack_from(packed, value.emplace());
   } else if constexpr (requires { value.begin(); }) {
     for (std::uint64_t left = packed.number(); left > 0 && is_read; --left) {
-      is_read = packing::read_one_more(packed, value);
+      is_read = packing::read_element(packed, value);
     }
   } else {
     boost::mp11::mp_for_each<packing::Fields<T>>(

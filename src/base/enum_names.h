@@ -1,5 +1,7 @@
 #pragma once
 
+#include <fmt/format.h>
+
 #include <boost/describe/enum.hpp>
 #include <boost/describe/enumerators.hpp>
 #include <boost/mp11/algorithm.hpp>
@@ -18,15 +20,15 @@ namespace godwit {
 template <class E, class Visit>
 void for_each_name(const Visit& visit) {
   boost::mp11::mp_for_each<boost::describe::describe_enumerators<E>>(
-      [&visit](auto each) { visit(std::string_view(each.name), each.value); });
+      [&visit](auto element) { visit(std::string_view(element.name), element.value); });
 }
 
 /// Returns the name of `value`, or "" if the value is not listed.
 template <class E>
 [[nodiscard]] std::string_view enum_name(E value) {
   std::string_view found;
-  for_each_name<E>([&](std::string_view name, E each) {
-    if (each == value) found = name;
+  for_each_name<E>([&](std::string_view name, E element) {
+    if (element == value) found = name;
   });
   return found;
 }
@@ -34,7 +36,7 @@ template <class E>
 template <class E>
 [[nodiscard]] std::vector<std::string> enum_names() {
   std::vector<std::string> names;
-  for_each_name<E>([&names](std::string_view name, E /*each*/) { names.emplace_back(name); });
+  for_each_name<E>([&names](std::string_view name, E /*element*/) { names.emplace_back(name); });
   return names;
 }
 
@@ -42,11 +44,10 @@ template <class E>
 /// Errors: invalid_argument, with the closest valid name as a hint.
 template <class E>
 [[nodiscard]] Result<E> parse_enum(std::string_view what, std::string_view name) {
-  Result<E> found = fail(
-      Error(Code::invalid_argument, "'" + std::string(name) + "' is not a " + std::string(what))
-          .with_hint(suggest(name, enum_names<E>())));
-  for_each_name<E>([&](std::string_view known, E each) {
-    if (known == name) found = each;
+  Result<E> found = fail(Error(Code::invalid_argument, fmt::format("'{}' is not a {}", name, what))
+                             .with_hint(suggest(name, enum_names<E>())));
+  for_each_name<E>([&](std::string_view known, E element) {
+    if (known == name) found = element;
   });
   return found;
 }
