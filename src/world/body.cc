@@ -39,6 +39,12 @@ Result<void> ViewBody::rewind() {
   return {};
 }
 
+Task<std::size_t> ChainedBody::read(MutableByteSpan into) {
+  GODWIT_CO_TRY(const std::size_t count, co_await first_.read(into));
+  if (count > 0) co_return count;
+  co_return co_await rest_.read(into);
+}
+
 Task<std::string> read_all(Body& body, Bytes max_size) {
   std::string all;
   for (;;) {

@@ -51,12 +51,25 @@ class ViewBody final : public Body {
   std::size_t position_ = 0;
 };
 
-/// Reads all of `body`. Errors: limit_exceeded above `most` bytes; the body's own error.
-[[nodiscard]] Task<std::string> read_all(Body& body, Bytes most);
+/// Replays the bytes already read from a body, then continues with the rest of that body. Both
+/// arguments must outlive this object.
+class ChainedBody final : public Body {
+ public:
+  ChainedBody(ByteSpan first, Body& rest) : first_(first), rest_(rest) {}
 
-/// Appends to `begun` until it holds `most` bytes or the body ends. The buffer grows as data
-/// arrives, so a slow body uses little memory.
-[[nodiscard]] Task<std::string> read_up_to(Body& body, std::string begun, Bytes most);
+  [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
+
+ private:
+  ViewBody first_;
+  Body& rest_;
+};
+
+/// Reads all of `body`. Errors: limit_exceeded above `max_size` bytes; the body's own error.
+[[nodiscard]] Task<std::string> read_all(Body& body, Bytes max_size);
+
+/// Returns `prefix` followed by bytes from `body`, up to `max_size` bytes in total. The buffer
+/// grows as data arrives, so a slow body uses little memory.
+[[nodiscard]] Task<std::string> read_up_to(Body& body, std::string prefix, Bytes max_size);
 
 /// Fills `into` and returns the byte count, which is short only at the end of the body.
 [[nodiscard]] Task<std::size_t> read_full(Body& body, MutableByteSpan into);

@@ -5,13 +5,12 @@
 #include <utility>
 
 #include "base/bytes.h"
-#include "world/context.h"
+#include "world/condition.h"
 
 namespace godwit {
 
-/// Maximum wait for a shared resource, and the polling interval during the wait.
+/// Maximum wait for a shared resource.
 inline constexpr Duration kMaxAdmissionWait = std::chrono::seconds(10);
-inline constexpr Duration kAdmissionPollInterval = std::chrono::milliseconds(10);
 
 /// Returns the retryable `throttled` error for a call that waited too long for a resource.
 [[nodiscard]] inline std::unexpected<Error> too_busy(std::string why) {
@@ -29,33 +28,37 @@ class Budget {
    public:
     Share(Budget& budget, Bytes size) : budget_(budget), size_(size) {}
     Share(Share&&) = delete;
-    ~Share() { budget_.used_ -= size_; }
+    ~Share() {
+      budget_.used_ -= size_;
+      budget_.released_.notify_all();
+    }
 
    private:
     Budget& budget_;
     Bytes size_;
   };
 
-  /// Reserves `size` units, or returns null if total use would exceed `most`. Always succeeds when
+  /// Reserves `size` units, or returns null if total use would exceed `limit`. Always succeeds when
   /// nothing is reserved.
-  [[nodiscard]] std::unique_ptr<Share> take_now(Bytes size, Bytes most) {
-    if (used_ > 0 && used_ + size > most) return nullptr;
+  [[nodiscard]] std::unique_ptr<Share> take_now(Bytes size, Bytes limit) {
+    if (used_ > 0 && used_ + size > limit) return nullptr;
     used_ += size;
     return std::make_unique<Share>(*this, size);
   }
   /// Like `take_now`, but waits for capacity. Not FIFO: smaller requests may overtake larger ones.
   /// Errors: throttled after `kMaxAdmissionWait`.
-  [[nodiscard]] Task<std::unique_ptr<Share>> take(World& world, Bytes size, Bytes most) {
-    const Context patient = Context(world).with_timeout(kMaxAdmissionWait);
+  [[nodiscard]] Task<std::unique_ptr<Share>> take(World& world, Bytes size, Bytes limit) {
+    const Context context = Context(world).with_timeout(kMaxAdmissionWait);
     while (true) {
-      if (auto share = take_now(size, most)) co_return share;
-      const Result<void> slept = co_await patient.sleep(kAdmissionPollInterval);
-      if (!slept) co_return too_busy("too many bodies are in flight");
+      if (auto share = take_now(size, limit)) co_return share;
+      const Result<void> woken = co_await released_.wait(context);
+      if (!woken) co_return too_busy("too many bodies are in flight");
     }
   }
 
  private:
   Bytes used_ = 0;
+  ConditionVariable released_;
 };
 
 }  // namespace godwit

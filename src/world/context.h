@@ -1,5 +1,7 @@
 #pragma once
 
+#include <algorithm>
+
 #include <memory>
 #include <string>
 #include <string_view>
@@ -25,9 +27,7 @@ class RetryBudget {
     left_ -= 1;
     return true;
   }
-  void earn() {
-    left_ = left_ + kEarnedPerSuccess > largest_ ? largest_ : left_ + kEarnedPerSuccess;
-  }
+  void earn() { left_ = std::min(left_ + kEarnedPerSuccess, largest_); }
   [[nodiscard]] double left() const { return left_; }
 
  private:

@@ -183,17 +183,17 @@ class Root {
 };
 
 /// Reads a whole small file, never a truncated part.
-/// Errors: invalid_argument if the file exceeds `most` bytes; any error from opening or reading.
-[[nodiscard]] Result<std::string> read_file(Disk& disk, const std::string& path, Bytes most);
+/// Errors: invalid_argument if the file exceeds `max_size` bytes; any from `Disk` and `File`.
+[[nodiscard]] Result<std::string> read_file(Disk& disk, const std::string& path, Bytes max_size);
 /// Like `read_file`, but returns nullopt if the file does not exist.
 [[nodiscard]] Result<std::optional<std::string>> read_file_if_there(Disk& disk,
                                                                     const std::string& path,
-                                                                    Bytes most);
+                                                                    Bytes max_size);
 /// Like `read_file_if_there`, but fails with invalid_argument if the mode gives access to other
 /// users. Read access for the group is allowed.
 [[nodiscard]] Result<std::optional<std::string>> read_secret_if_there(Disk& disk,
                                                                       const std::string& path,
-                                                                      Bytes most);
+                                                                      Bytes max_size);
 
 /// Atomically and durably replaces the file at `path` with `bytes`, and returns the new file open
 /// for writing. The directory must exist; the caller syncs the directory's own entry. Writes
@@ -207,10 +207,10 @@ class Root {
 [[nodiscard]] constexpr bool is_open_to_others(std::uint32_t mode) { return (mode & 077U) != 0; }
 
 /// Creates an owner-only directory, or restricts an existing directory to its owner. An existing
-/// non-empty directory is restricted only if one of the `known` paths exists, because it might
+/// non-empty directory is restricted only if one of `own_paths` exists, because it might
 /// otherwise belong to another program or to the system.
 /// Errors: permission_denied and precondition_failed, both with a hint; any from `Disk`.
 [[nodiscard]] Result<void> make_private_directory(Disk& disk, const std::string& path,
-                                                  std::span<const std::string> known);
+                                                  std::span<const std::string> own_paths);
 
 }  // namespace godwit

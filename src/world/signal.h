@@ -7,11 +7,13 @@
 #include <functional>
 #include <memory>
 
+#include "world/condition.h"
 #include "world/task.h"
 
 namespace godwit {
 
-/// A condition variable for coroutines. Call `wait` in a loop that tests the condition.
+/// Wakes waiting coroutines. Call `wait` in a loop that tests the awaited state. A wait has no
+/// deadline and cannot be cancelled; use `ConditionVariable` (condition.h) for such waits.
 /// Use only on the engine executor, which guarantees that no wake-up is lost between test and wait.
 class Signal {
  public:
@@ -51,5 +53,11 @@ class TaskGroup {
   Signal idle_;
   std::size_t running_ = 0;
 };
+
+/// Awaits `task` and assigns its result to `result`. Lets a `TaskGroup` run a task with a result.
+template <class T>
+asio::awaitable<void> store_result(asio::awaitable<T> task, T& result) {
+  result = co_await std::move(task);
+}
 
 }  // namespace godwit

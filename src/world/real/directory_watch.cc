@@ -32,18 +32,20 @@ std::unexpected<Error> failed(const std::string& what, int error) {
 
 }  // namespace
 
-Result<std::unique_ptr<DirectoryWatch>> DirectoryWatch::open(std::string root, std::string own) {
+Result<std::unique_ptr<DirectoryWatch>> DirectoryWatch::open(std::string root,
+                                                             std::string ignored) {
   const int fd = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
   if (fd < 0) return failed("inotify", errno);
-  std::unique_ptr<DirectoryWatch> watch(new DirectoryWatch(fd, std::move(root), std::move(own)));
+  std::unique_ptr<DirectoryWatch> watch(
+      new DirectoryWatch(fd, std::move(root), std::move(ignored)));
   if (!watch->add("")) return failed("watch " + watch->root_, errno);
   Changes nothing;
   watch->add_tree("", Files::known, nothing);
   return watch;
 }
 
-DirectoryWatch::DirectoryWatch(int fd, std::string root, std::string own)
-    : fd_(fd), root_(std::move(root)), own_(std::move(own)) {}
+DirectoryWatch::DirectoryWatch(int fd, std::string root, std::string ignored)
+    : fd_(fd), root_(std::move(root)), ignored_(std::move(ignored)) {}
 
 DirectoryWatch::~DirectoryWatch() { ::close(fd_); }
 
@@ -51,8 +53,8 @@ std::string DirectoryWatch::full(const std::string& path) const {
   return path.empty() ? root_ : root_ + "/" + path;
 }
 
-bool DirectoryWatch::is_own(const std::string& path) const {
-  return path == own_ || path.starts_with(own_ + "/");
+bool DirectoryWatch::is_ignored(const std::string& path) const {
+  return path == ignored_ || path.starts_with(ignored_ + "/");
 }
 
 bool DirectoryWatch::add(const std::string& path) {
@@ -80,40 +82,40 @@ void DirectoryWatch::add_tree(const std::string& path, Files files, Changes& cha
 void DirectoryWatch::read_directory(const std::string& path, Files files,
                                     std::vector<std::string>& directories, Changes& changes) const {
   std::error_code error;
-  std::filesystem::directory_iterator each(full(path), error);
+  std::filesystem::directory_iterator entry(full(path), error);
   const std::filesystem::directory_iterator end;
-  while (!error && each != end) {
-    const std::string name = joined(path, each->path().filename().string());
+  while (!error && entry != end) {
+    const std::string name = joined(path, entry->path().filename().string());
     std::error_code unknown;
-    const auto kind = each->symlink_status(unknown).type();
-    if (!is_own(name)) {
+    const auto kind = entry->symlink_status(unknown).type();
+    if (!is_ignored(name)) {
       if (kind == std::filesystem::file_type::directory) directories.push_back(name);
       const bool file = kind == std::filesystem::file_type::regular;
-      if (file && files == Files::news) changes.paths.push_back(name);
+      if (file && files == Files::added) changes.paths.push_back(name);
     }
-    each.increment(error);
+    entry.increment(error);
   }
   // The directory changed during the listing.
   if (error) changes.rescan = true;
 }
 
 void DirectoryWatch::forget_tree(const std::string& path) {
-  for (auto each = watches_.lower_bound(path); each != watches_.end();) {
-    if (!each->first.starts_with(path)) break;
-    const bool below = each->first == path || each->first[path.size()] == '/';
+  for (auto entry = watches_.lower_bound(path); entry != watches_.end();) {
+    if (!entry->first.starts_with(path)) break;
+    const bool below = entry->first == path || entry->first[path.size()] == '/';
     if (!below) {
-      ++each;
+      ++entry;
       continue;
     }
-    (void)inotify_rm_watch(fd_, each->second);
-    paths_.erase(each->second);
-    each = watches_.erase(each);
+    (void)inotify_rm_watch(fd_, entry->second);
+    paths_.erase(entry->second);
+    entry = watches_.erase(entry);
   }
 }
 
-Result<DirectoryWatch::Changes> DirectoryWatch::wait(Duration at_most) {
+Result<DirectoryWatch::Changes> DirectoryWatch::wait(Duration timeout) {
   pollfd ready{.fd = fd_, .events = POLLIN, .revents = 0};
-  const auto pause = std::chrono::duration_cast<std::chrono::milliseconds>(at_most).count();
+  const auto pause = std::chrono::duration_cast<std::chrono::milliseconds>(timeout).count();
   const int polled = ::poll(&ready, 1, static_cast<int>(pause));
   if (polled < 0 && errno != EINTR) return failed("inotify", errno);
   Changes changes;
@@ -148,9 +150,9 @@ void DirectoryWatch::take(const inotify_event& event, const std::string& name, C
     return;
   }
   const std::string path = joined(found->second, name);
-  if (name.empty() || is_own(path)) return;
+  if (name.empty() || is_ignored(path)) return;
   if ((event.mask & IN_ISDIR) != 0) {
-    if ((event.mask & (IN_CREATE | IN_MOVED_TO)) != 0) add_tree(path, Files::news, changes);
+    if ((event.mask & (IN_CREATE | IN_MOVED_TO)) != 0) add_tree(path, Files::added, changes);
     if ((event.mask & IN_MOVED_FROM) != 0) {
       forget_tree(path);
       changes.rescan = true;

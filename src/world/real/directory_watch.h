@@ -28,23 +28,23 @@ class DirectoryWatch {
     bool gone = false;               ///< the root was removed or unmounted; open a new watch
   };
 
-  /// Starts watching `root`, ignoring its subdirectory `own`.
+  /// Starts watching `root`, ignoring its subdirectory `ignored`.
   /// Errors: not_found; unavailable if the inotify limits are exhausted; otherwise internal.
   [[nodiscard]] static Result<std::unique_ptr<DirectoryWatch>> open(std::string root,
-                                                                    std::string own);
+                                                                    std::string ignored);
   DirectoryWatch(DirectoryWatch&&) = delete;
   ~DirectoryWatch();
 
-  /// Waits up to `at_most` for changes.
-  [[nodiscard]] Result<Changes> wait(Duration at_most);
+  /// Waits up to `timeout` for changes.
+  [[nodiscard]] Result<Changes> wait(Duration timeout);
   /// Returns a file descriptor that is readable when `wait` would not block.
   [[nodiscard]] int descriptor() const { return fd_; }
   /// Returns false once the inotify watch limit has left some directory unwatched.
   [[nodiscard]] bool sees_all() const { return sees_all_; }
 
  private:
-  DirectoryWatch(int fd, std::string root, std::string own);
-  enum class Files : std::uint8_t { known, news };
+  DirectoryWatch(int fd, std::string root, std::string ignored);
+  enum class Files : std::uint8_t { known, added };
   void add_tree(const std::string& path, Files files, Changes& changes);
   [[nodiscard]] bool add(const std::string& path);
   void forget_tree(const std::string& path);
@@ -52,12 +52,12 @@ class DirectoryWatch {
                       Changes& changes) const;
   void take(const struct ::inotify_event& event, const std::string& name, Changes& changes);
   [[nodiscard]] std::string full(const std::string& path) const;
-  [[nodiscard]] bool is_own(const std::string& path) const;
+  [[nodiscard]] bool is_ignored(const std::string& path) const;
   [[nodiscard]] bool was_linked(const std::string& path) const;
 
   int fd_;
   std::string root_;
-  std::string own_;
+  std::string ignored_;
   bool sees_all_ = true;
   std::map<int, std::string> paths_;    // watch descriptor to directory; "" is the root
   std::map<std::string, int> watches_;  // inverse of `paths_`

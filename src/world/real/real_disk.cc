@@ -353,7 +353,7 @@ bool is_open_twice(const Descriptor& file) {
 
 /// The parent directory and last component of a path, for the *at() system calls. When links are
 /// followed, `name` may have several components.
-struct RealDisk::Place {
+struct RealDisk::PathParts {
   Descriptor held;
   int at = AT_FDCWD;  ///< -1 with errno set when the directory could not be opened
   std::string name;
@@ -414,7 +414,7 @@ int RealDisk::open_path(const std::string& path, int flags, std::uint32_t mode) 
   });
 }
 
-RealDisk::Place RealDisk::place(const std::string& path) const {
+RealDisk::PathParts RealDisk::split_path(const std::string& path) const {
   if (links_ == Links::follow) {
     Anchor::Start start = this->start(path);
     return {.held = std::move(start.held), .at = start.at, .name = std::move(start.rest)};
@@ -451,7 +451,7 @@ Result<std::unique_ptr<File>> RealDisk::open_unnamed(const std::string& director
 
 Result<void> RealDisk::link(File& file, const std::string& path) {
   const std::string from = fmt::format("/proc/self/fd/{}", dynamic_cast<RealFile&>(file).fd());
-  const Place to = place(path);
+  const PathParts to = split_path(path);
   if (to.at == -1) return failed("link", path);
   if (::linkat(AT_FDCWD, from.c_str(), to.at, to.c_str(), AT_SYMLINK_FOLLOW) == 0) return {};
   if (errno == ENOENT && !has_proc()) errno = EOPNOTSUPP;
@@ -460,7 +460,7 @@ Result<void> RealDisk::link(File& file, const std::string& path) {
 
 Result<FileStat> RealDisk::stat(const std::string& path) {
   struct stat raw{};
-  const Place at = place(path);
+  const PathParts at = split_path(path);
   if (at.at == -1 || ::fstatat(at.at, at.c_str(), &raw, link_flag()) != 0) {
     return failed("stat", path);
   }
@@ -523,7 +523,7 @@ Result<Inspection> RealDisk::inspect(const std::string& directory,
 
 Result<void> RealDisk::make_directory(const std::string& path, Access access) {
   const mode_t mode = access == Access::shared ? 0777 : 0700;
-  const Place at = place(path);
+  const PathParts at = split_path(path);
   if (at.at != -1 && ::mkdirat(at.at, at.c_str(), mode) == 0) return {};
   if (errno == EEXIST) {
     GODWIT_TRY(const FileStat found, this->stat(path));
@@ -540,23 +540,23 @@ Result<void> RealDisk::make_directory(const std::string& path, Access access) {
     return failed("make directory", path);
   }
   GODWIT_CHECK(make_directory(path.substr(0, slash), Access::shared));
-  const Place again = place(path);
+  const PathParts again = split_path(path);
   if (again.at != -1 && ::mkdirat(again.at, again.c_str(), mode) == 0) return {};
   if (errno != EEXIST) return failed("make directory", path);
   return {};
 }
 
 Result<void> RealDisk::close_to_others(const std::string& directory) {
-  const Place at = place(directory);
+  const PathParts at = split_path(directory);
   if (at.at != -1 && ::fchmodat(at.at, at.c_str(), 0700, 0) == 0) return {};
   return failed("restrict access to", directory);
 }
 
 Result<void> RealDisk::rename(const std::string& from, const std::string& to,
                               OnExisting on_existing) {
-  const Place source = place(from);
+  const PathParts source = split_path(from);
   if (source.at == -1) return failed("rename", from);
-  const Place target = place(to);
+  const PathParts target = split_path(to);
   if (target.at == -1) return failed("rename to", to);
   if (on_existing == OnExisting::replace) {
     if (::renameat(source.at, source.c_str(), target.at, target.c_str()) == 0) return {};
@@ -574,13 +574,13 @@ Result<void> RealDisk::rename(const std::string& from, const std::string& to,
 }
 
 Result<void> RealDisk::remove_file(const std::string& path) {
-  const Place at = place(path);
+  const PathParts at = split_path(path);
   if (at.at == -1 || ::unlinkat(at.at, at.c_str(), 0) != 0) return failed("remove", path);
   return {};
 }
 
 Result<void> RealDisk::remove_directory(const std::string& path) {
-  const Place at = place(path);
+  const PathParts at = split_path(path);
   if (at.at == -1 || ::unlinkat(at.at, at.c_str(), AT_REMOVEDIR) != 0) {
     return failed("remove", path);
   }

@@ -38,10 +38,10 @@ class RealDisk final : public Disk {
   [[nodiscard]] Result<std::shared_ptr<void>> lock(const std::string& path) override;
 
  private:
-  struct Place;
+  struct PathParts;
   [[nodiscard]] Anchor::Start start(const std::string& path) const;
   [[nodiscard]] int open_path(const std::string& path, int flags, std::uint32_t mode = 0666) const;
-  [[nodiscard]] Place place(const std::string& path) const;
+  [[nodiscard]] PathParts split_path(const std::string& path) const;
   [[nodiscard]] int link_flag() const;
 
   Links links_;

@@ -144,7 +144,7 @@ Duration SimDisk::longest_delay() const {
 }
 
 void SimDisk::crash(Crash kind, sim_storage::Losses losses) {
-  ++life_;
+  ++generation_;
   down_ = true;
   locks_.clear();
   if (kind == Crash::process) return;
@@ -155,10 +155,10 @@ void SimDisk::crash(Crash kind, sim_storage::Losses losses) {
 }
 
 Result<void> SimDisk::plant_link(const std::string& path, const std::string& leads_to) {
-  GODWIT_TRY(const Place place, find(path, Last::stays));
+  GODWIT_TRY(const Entry node, find(path, LastLink::keep));
   InodePtr inode = make_inode(FileType::symlink);
   inode->link = leads_to;
-  names_.apply({{{place.directory, place.name, std::move(inode)}}, nullptr});
+  names_.apply({{{node.directory, node.name, std::move(inode)}}, nullptr});
   return {};
 }
 
@@ -176,7 +176,7 @@ Result<void> SimDisk::begin(const std::string& path) {
 Result<void> SimDisk::begin(const std::string& path, double DiskFaults::* fault,
                             std::string_view what) {
   GODWIT_CHECK(begin(path));
-  if (!strikes(path, fault)) return {};
+  if (!injects_fault(path, fault)) return {};
   if (fault != &DiskFaults::no_descriptors) return io_error(what, path);
   return fail(Error(Code::unavailable, fmt::format("{} {}: Too many open files", what, path))
                   .with_hint("raise the limit of open files (ulimit -n)"));
@@ -194,32 +194,31 @@ const DiskFaults& SimDisk::faults_of(const std::string& path) const {
   return *nearest;
 }
 
-bool SimDisk::strikes(const std::string& path, double DiskFaults::* fault) {
+bool SimDisk::injects_fault(const std::string& path, double DiskFaults::* fault) {
   const double share = faults_of(path).*fault;
   return undisturbed_ == 0 && share > 0 && sim_storage::strikes(random_, share);
 }
 
-bool SimDisk::has_room(const std::string& path, Bytes more) const {
+bool SimDisk::has_space(const std::string& path, Bytes more) const {
   for (const auto& [top, faults] : faults_) {
     if (undisturbed_ > 0 || !lies_below(path, top)) continue;
     if (faults.capacity == std::numeric_limits<Bytes>::max()) continue;
-    const Result<Place> place = find(top, Last::leads_on);
-    if (place && place->inode && bytes_in(*place->inode) + more > faults.capacity) return false;
+    const Result<Entry> node = find(top, LastLink::follow);
+    if (node && node->inode && bytes_in(*node->inode) + more > faults.capacity) return false;
   }
   return true;
 }
 
 // Paths.
 
-Result<SimDisk::Place> SimDisk::find(const std::string& path, Last last) const {
+Result<SimDisk::Entry> SimDisk::find(const std::string& path, LastLink last) const {
   std::deque<std::string> rest;
   prepend_components(path, rest);
   std::vector<InodePtr> above = {root_};
   std::size_t links = 0;
-  Place place{root_, "", root_};
+  Entry node{root_, "", root_};
   while (!rest.empty()) {
-    if (place.inode == nullptr || place.inode->type != FileType::directory)
-      return no_such_file(path);
+    if (node.inode == nullptr || node.inode->type != FileType::directory) return no_such_file(path);
     const std::string name = std::move(rest.front());
     rest.pop_front();
     if (name.size() > kLongestName) {
@@ -228,37 +227,37 @@ Result<SimDisk::Place> SimDisk::find(const std::string& path, Last last) const {
     if (name == ".") continue;
     if (name == "..") {
       if (above.size() > 1) above.pop_back();
-      place = {above.back(), "", above.back()};
+      node = {above.back(), "", above.back()};
       continue;
     }
     const auto entry =
         folds_case_ ? find_folded(above.back()->entries, name) : above.back()->entries.find(name);
     const bool there = entry != above.back()->entries.end();
-    place = {above.back(), there ? entry->first : name, there ? entry->second : nullptr};
+    node = {above.back(), there ? entry->first : name, there ? entry->second : nullptr};
     if (!there) continue;
-    const bool stays = rest.empty() && last == Last::stays;
-    if (place.inode->type == FileType::symlink && !stays) {
+    const bool keep = rest.empty() && last == LastLink::keep;
+    if (node.inode->type == FileType::symlink && !keep) {
       if (links_ == Links::refuse || ++links > kMaxSymlinkDepth) {
         return failed(Code::not_found, "find", path, "Too many levels of symbolic links");
       }
-      if (place.inode->link.starts_with('/')) above = {root_};
-      prepend_components(place.inode->link, rest);
-      place = {above.back(), "", above.back()};
+      if (node.inode->link.starts_with('/')) above = {root_};
+      prepend_components(node.inode->link, rest);
+      node = {above.back(), "", above.back()};
       continue;
     }
-    if (place.inode->type == FileType::directory) above.push_back(place.inode);
+    if (node.inode->type == FileType::directory) above.push_back(node.inode);
   }
-  return place;
+  return node;
 }
 
-Result<InodePtr> SimDisk::existing(const std::string& path, Last last) const {
-  GODWIT_TRY(const Place place, find(path, last));
-  if (!place.inode) return no_such_file(path);
-  return place.inode;
+Result<InodePtr> SimDisk::existing(const std::string& path, LastLink last) const {
+  GODWIT_TRY(const Entry node, find(path, last));
+  if (!node.inode) return no_such_file(path);
+  return node.inode;
 }
 
 Result<InodePtr> SimDisk::directory_at(const std::string& path) const {
-  GODWIT_TRY(InodePtr inode, existing(path, Last::leads_on));
+  GODWIT_TRY(InodePtr inode, existing(path, LastLink::follow));
   if (inode->type != FileType::directory) return no_such_file(path);
   return inode;
 }
@@ -269,18 +268,18 @@ Result<std::unique_ptr<File>> SimDisk::open(const std::string& path, OpenMode mo
   GODWIT_CHECK(begin(path, &DiskFaults::no_descriptors, "open"));
   // O_EXCL does not follow a link.
   const bool makes = mode == OpenMode::write_new || mode == OpenMode::write_private;
-  GODWIT_TRY(Place place, find(path, makes ? Last::stays : Last::leads_on));
-  if (makes && place.inode) return failed(Code::precondition_failed, "open", path, "File exists");
+  GODWIT_TRY(Entry node, find(path, makes ? LastLink::keep : LastLink::follow));
+  if (makes && node.inode) return failed(Code::precondition_failed, "open", path, "File exists");
   if (makes) {
-    if (strikes(path, &DiskFaults::no_space)) return disk_full(path);
-    place.inode = make_inode(FileType::regular);
-    names_.apply({{{place.directory, place.name, place.inode}}, nullptr});
+    if (injects_fault(path, &DiskFaults::no_space)) return disk_full(path);
+    node.inode = make_inode(FileType::regular);
+    names_.apply({{{node.directory, node.name, node.inode}}, nullptr});
   }
-  if (!place.inode) return no_such_file(path);
-  if (mode == OpenMode::write_existing && place.inode->type == FileType::directory) {
+  if (!node.inode) return no_such_file(path);
+  if (mode == OpenMode::write_existing && node.inode->type == FileType::directory) {
     return failed(Code::precondition_failed, "open", path, "Is a directory");
   }
-  return std::make_unique<SimFile>(*this, place.inode, path);
+  return std::make_unique<SimFile>(*this, node.inode, path);
 }
 
 Result<std::unique_ptr<File>> SimDisk::open_unnamed(const std::string& directory) {
@@ -289,36 +288,36 @@ Result<std::unique_ptr<File>> SimDisk::open_unnamed(const std::string& directory
   if (faults_of(directory).no_unnamed) {
     return failed(Code::unsupported, "open a file in", directory, "Operation not supported");
   }
-  if (strikes(directory, &DiskFaults::no_space)) return disk_full(directory);
+  if (injects_fault(directory, &DiskFaults::no_space)) return disk_full(directory);
   return std::make_unique<SimFile>(*this, make_inode(FileType::regular), directory + "/(unnamed)");
 }
 
 Result<void> SimDisk::link(File& file, const std::string& path) {
   GODWIT_CHECK(begin(path));
-  GODWIT_TRY(const Place place, find(path, Last::stays));
-  if (place.inode) return failed(Code::precondition_failed, "link", path, "File exists");
-  if (strikes(path, &DiskFaults::no_space)) return disk_full(path);
+  GODWIT_TRY(const Entry node, find(path, LastLink::keep));
+  if (node.inode) return failed(Code::precondition_failed, "link", path, "File exists");
+  if (injects_fault(path, &DiskFaults::no_space)) return disk_full(path);
   const InodePtr inode = dynamic_cast<SimFile&>(file).inode();
   inode->changed = now_();
-  names_.apply({{{place.directory, place.name, inode}}, nullptr});
+  names_.apply({{{node.directory, node.name, inode}}, nullptr});
   return {};
 }
 
 Result<FileStat> SimDisk::stat(const std::string& path) {
   GODWIT_CHECK(begin(path));
-  const Last last = links_ == Links::follow ? Last::leads_on : Last::stays;
-  GODWIT_TRY(const Place place, find(path, last));
-  if (!place.inode) return no_such_file(path);
-  FileStat found = stat_of(*place.inode);
+  const LastLink last = links_ == Links::follow ? LastLink::follow : LastLink::keep;
+  GODWIT_TRY(const Entry node, find(path, last));
+  if (!node.inode) return no_such_file(path);
+  FileStat found = stat_of(*node.inode);
   // FUSE gives each name of a file its own inode number.
   const std::string asked = path.substr(0, path.find_last_not_of('/') + 1);
-  if (folds_case_ && !asked.ends_with(place.name)) found.inode += kOtherCaseInodeOffset;
+  if (folds_case_ && !asked.ends_with(node.name)) found.inode += kOtherCaseInodeOffset;
   return found;
 }
 
 Result<std::vector<DirectoryEntry>> SimDisk::list(const std::string& directory) {
   GODWIT_CHECK(begin(directory, &DiskFaults::no_descriptors, "list"));
-  if (strikes(directory, &DiskFaults::list_error)) return io_error("list", directory);
+  if (injects_fault(directory, &DiskFaults::list_error)) return io_error("list", directory);
   GODWIT_TRY(const InodePtr inode, directory_at(directory));
   std::vector<DirectoryEntry> entries;
   for (const auto& [name, entry] : inode->entries) entries.push_back({name, entry->type});
@@ -339,8 +338,9 @@ Result<Inspection> SimDisk::inspect(const std::string& directory,
     GODWIT_TRY(const FileStat seen, stat(path));
     FileFacts facts{.stat = seen, .attribute = {}};
     if (seen.type != FileType::regular) return facts;
-    if (strikes(path, &DiskFaults::attribute_error)) return io_error("read attribute of", path);
-    GODWIT_TRY(const InodePtr file, existing(path, Last::leads_on));
+    if (injects_fault(path, &DiskFaults::attribute_error))
+      return io_error("read attribute of", path);
+    GODWIT_TRY(const InodePtr file, existing(path, LastLink::follow));
     if (!faults_of(path).attributes) return facts;
     const auto kept = file->live.attributes.find(attribute);
     if (kept != file->live.attributes.end()) facts.attribute = kept->second;
@@ -352,28 +352,28 @@ Result<Inspection> SimDisk::inspect(const std::string& directory,
 
 Result<void> SimDisk::make_directory(const std::string& path, Access access) {
   GODWIT_CHECK(begin(path));
-  Result<Place> found = find(path, Last::leads_on);
+  Result<Entry> found = find(path, LastLink::follow);
   const std::size_t slash = path.find_last_of('/');
   if (!found && found.error().code() == Code::not_found && slash != 0) {
     GODWIT_CHECK(make_directory(path.substr(0, slash), Access::shared));
-    found = find(path, Last::leads_on);
+    found = find(path, LastLink::follow);
   }
   if (!found && found.error().code() == Code::not_found) {
     return failed(Code::precondition_failed, "make directory", path, "File exists");
   }
-  GODWIT_TRY(const Place place, std::move(found));
-  if (place.inode && place.inode->type == FileType::directory) return {};
-  if (place.inode) {
+  GODWIT_TRY(const Entry node, std::move(found));
+  if (node.inode && node.inode->type == FileType::directory) return {};
+  if (node.inode) {
     return failed(Code::precondition_failed, "make directory", path, "File exists");
   }
-  if (strikes(path, &DiskFaults::no_space)) return disk_full(path);
+  if (injects_fault(path, &DiskFaults::no_space)) return disk_full(path);
   InodePtr made = make_inode(FileType::directory);
   made->permissions.mode = access == Access::shared ? 0755 : 0700;
-  names_.apply({{{place.directory, place.name, std::move(made)}}, nullptr});
+  names_.apply({{{node.directory, node.name, std::move(made)}}, nullptr});
   return {};
 }
 
-Result<void> SimDisk::check_rename(const Place& from, const Place& to, OnExisting on_existing,
+Result<void> SimDisk::check_rename(const Entry& from, const Entry& to, OnExisting on_existing,
                                    const std::string& name) const {
   if (!from.inode || from.name.empty() || to.name.empty()) return no_such_file(name);
   if (!to.inode) return {};
@@ -399,11 +399,11 @@ Result<void> SimDisk::rename(const std::string& from, const std::string& to,
   if (lies_below(to, from) && to != from) {
     return failed(Code::invalid_argument, "rename to", to, "the target is inside the source");
   }
-  GODWIT_TRY(const Place source, find(from, Last::stays));
-  GODWIT_TRY(const Place target, find(to, Last::stays));
+  GODWIT_TRY(const Entry source, find(from, LastLink::keep));
+  GODWIT_TRY(const Entry target, find(to, LastLink::keep));
   GODWIT_CHECK(check_rename(source, target, on_existing, to));
   if (source.inode == target.inode) return {};
-  if (strikes(to, &DiskFaults::no_space)) return disk_full(to);
+  if (injects_fault(to, &DiskFaults::no_space)) return disk_full(to);
   source.inode->changed = now_();
   const bool replaces_directory = target.inode && target.inode->type == FileType::directory;
   names_.apply(
@@ -414,25 +414,25 @@ Result<void> SimDisk::rename(const std::string& from, const std::string& to,
 
 Result<void> SimDisk::remove_file(const std::string& path) {
   GODWIT_CHECK(begin(path));
-  GODWIT_TRY(const Place place, find(path, Last::stays));
-  if (!place.inode) return no_such_file(path);
-  if (place.inode->type == FileType::directory) {
+  GODWIT_TRY(const Entry node, find(path, LastLink::keep));
+  if (!node.inode) return no_such_file(path);
+  if (node.inode->type == FileType::directory) {
     return failed(Code::precondition_failed, "remove", path, "Is a directory");
   }
-  names_.apply({{{place.directory, place.name, nullptr}}, nullptr});
+  names_.apply({{{node.directory, node.name, nullptr}}, nullptr});
   return {};
 }
 
 Result<void> SimDisk::remove_directory(const std::string& path) {
   GODWIT_CHECK(begin(path));
-  GODWIT_TRY(const Place place, find(path, Last::stays));
-  if (!place.inode || place.inode->type != FileType::directory || place.name.empty()) {
+  GODWIT_TRY(const Entry node, find(path, LastLink::keep));
+  if (!node.inode || node.inode->type != FileType::directory || node.name.empty()) {
     return no_such_file(path);
   }
-  if (!place.inode->entries.empty()) {
+  if (!node.inode->entries.empty()) {
     return failed(Code::precondition_failed, "remove", path, "Directory not empty");
   }
-  names_.apply({{{place.directory, place.name, nullptr}}, place.inode});
+  names_.apply({{{node.directory, node.name, nullptr}}, node.inode});
   return {};
 }
 
@@ -445,8 +445,8 @@ Result<void> SimDisk::sync_directory(const std::string& directory) {
 
 Result<void> SimDisk::sync_all(const std::string& path) {
   GODWIT_CHECK(begin(path));
-  GODWIT_TRY(const InodePtr top, existing(path, Last::leads_on));
-  const bool error = strikes(path, &DiskFaults::sync_error);
+  GODWIT_TRY(const InodePtr top, existing(path, LastLink::follow));
+  const bool error = injects_fault(path, &DiskFaults::sync_error);
   const auto sync_below = [error](const auto& self, const InodePtr& inode) -> void {
     error ? inode->drop_unsynced() : inode->sync();
     for (const auto& [name, entry] : inode->entries) self(self, entry);
@@ -459,16 +459,16 @@ Result<void> SimDisk::sync_all(const std::string& path) {
 
 Result<std::shared_ptr<void>> SimDisk::lock(const std::string& path) {
   GODWIT_CHECK(begin(path, &DiskFaults::no_descriptors, "open"));
-  GODWIT_TRY(Place place, find(path, Last::leads_on));
-  if (!place.inode) {
-    place.inode = make_inode(FileType::regular);
-    names_.apply({{{place.directory, place.name, place.inode}}, nullptr});
+  GODWIT_TRY(Entry node, find(path, LastLink::follow));
+  if (!node.inode) {
+    node.inode = make_inode(FileType::regular);
+    names_.apply({{{node.directory, node.name, node.inode}}, nullptr});
   }
-  std::weak_ptr<void>& held = locks_[place.inode.get()];
+  std::weak_ptr<void>& held = locks_[node.inode.get()];
   if (!held.expired()) {
     return fail(Code::precondition_failed, path + " is locked by another process");
   }
-  std::shared_ptr<void> lock = std::make_shared<InodePtr>(place.inode);
+  std::shared_ptr<void> lock = std::make_shared<InodePtr>(node.inode);
   held = lock;
   return lock;
 }

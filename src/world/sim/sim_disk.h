@@ -12,8 +12,7 @@
 
 namespace godwit {
 
-/// Faults for the files under one path. The `double` fields are probabilities per call, from 0 to
-/// 1.
+/// Faults for the files under one path. Each `double` is a probability per call, from 0 to 1.
 struct DiskFaults {
   double read_error = 0;       ///< EIO
   double write_error = 0;      ///< EIO after a partial write
@@ -103,9 +102,9 @@ class SimDisk final : public Disk {
   friend class SimFile;
   class WithoutLinks;
   /// Whether to follow a symbolic link in the last path component.
-  enum class Last : std::uint8_t { leads_on, stays };
+  enum class LastLink : std::uint8_t { follow, keep };
   /// A directory entry. `inode` is null if the name does not exist.
-  struct Place {
+  struct Entry {
     sim_storage::InodePtr directory;
     std::string name;
     sim_storage::InodePtr inode;
@@ -114,14 +113,15 @@ class SimDisk final : public Disk {
   [[nodiscard]] Result<void> begin(const std::string& path);
   [[nodiscard]] Result<void> begin(const std::string& path, double DiskFaults::* fault,
                                    std::string_view what);
-  [[nodiscard]] bool strikes(const std::string& path, double DiskFaults::* fault);
+  [[nodiscard]] bool injects_fault(const std::string& path, double DiskFaults::* fault);
   [[nodiscard]] const DiskFaults& faults_of(const std::string& path) const;
-  [[nodiscard]] bool has_room(const std::string& path, Bytes more) const;
-  [[nodiscard]] Result<Place> find(const std::string& path, Last last) const;
-  [[nodiscard]] Result<sim_storage::InodePtr> existing(const std::string& path, Last last) const;
+  [[nodiscard]] bool has_space(const std::string& path, Bytes more) const;
+  [[nodiscard]] Result<Entry> find(const std::string& path, LastLink last) const;
+  [[nodiscard]] Result<sim_storage::InodePtr> existing(const std::string& path,
+                                                       LastLink last) const;
   [[nodiscard]] Result<sim_storage::InodePtr> directory_at(const std::string& path) const;
   [[nodiscard]] sim_storage::InodePtr make_inode(FileType type);
-  [[nodiscard]] Result<void> check_rename(const Place& from, const Place& to,
+  [[nodiscard]] Result<void> check_rename(const Entry& from, const Entry& to,
                                           OnExisting on_existing, const std::string& name) const;
 
   std::unique_ptr<WithoutLinks> without_links_;
@@ -135,7 +135,7 @@ class SimDisk final : public Disk {
   std::map<std::string, DiskFaults> faults_;
   std::map<const sim_storage::Inode*, std::weak_ptr<void>> locks_;
   std::uint64_t last_inode_ = 0;
-  std::uint64_t life_ = 0;  // process generation; files from earlier generations are closed
+  std::uint64_t generation_ = 0;  // process generation; files from earlier generations are closed
   int undisturbed_ = 0;
   bool down_ = false;
 };

@@ -14,7 +14,10 @@ using sim_storage::InodePtr;
 using sim_storage::io_error;
 
 SimFile::SimFile(SimDisk& disk, InodePtr inode, std::string path)
-    : disk_(disk), inode_(std::move(inode)), path_(std::move(path)), life_(disk.life_) {}
+    : disk_(disk),
+      inode_(std::move(inode)),
+      path_(std::move(path)),
+      generation_(disk.generation_) {}
 
 Result<std::size_t> SimFile::read_at(Bytes offset, MutableByteSpan into) {
   GODWIT_CHECK(begin(&DiskFaults::read_error, "read"));
@@ -30,8 +33,9 @@ Result<std::size_t> SimFile::read_at(Bytes offset, MutableByteSpan into) {
 
 Result<void> SimFile::write_at(Bytes offset, ByteSpan bytes) {
   GODWIT_CHECK(begin());
-  const bool error = disk_.strikes(path_, &DiskFaults::write_error);
-  const bool is_full = !fits(offset + bytes.size()) || disk_.strikes(path_, &DiskFaults::no_space);
+  const bool error = disk_.injects_fault(path_, &DiskFaults::write_error);
+  const bool is_full =
+      !fits(offset + bytes.size()) || disk_.injects_fault(path_, &DiskFaults::no_space);
   if (error || is_full) {
     bytes = bytes.first(bytes.empty() ? 0 : disk_.random_() % bytes.size());
     while (!bytes.empty() && !fits(offset + bytes.size())) bytes = bytes.first(bytes.size() / 2);
@@ -47,7 +51,7 @@ Result<void> SimFile::write_at(Bytes offset, ByteSpan bytes) {
 
 Result<void> SimFile::sync() {
   GODWIT_CHECK(begin());
-  if (disk_.strikes(path_, &DiskFaults::sync_error)) {
+  if (disk_.injects_fault(path_, &DiskFaults::sync_error)) {
     inode_->drop_unsynced();
     return io_error("sync", path_);
   }
@@ -113,13 +117,13 @@ Result<void> SimFile::set_permissions(const Permissions& wanted) {
 
 Result<void> SimFile::begin() {
   GODWIT_CHECK(disk_.begin(path_));
-  if (life_ == disk_.life_) return {};
+  if (generation_ == disk_.generation_) return {};
   return failed(Code::unavailable, "use", path_, "its process has ended");
 }
 
 Result<void> SimFile::begin(double DiskFaults::* fault, std::string_view what) {
   GODWIT_CHECK(begin());
-  if (disk_.strikes(path_, fault)) return io_error(what, path_);
+  if (disk_.injects_fault(path_, fault)) return io_error(what, path_);
   return {};
 }
 
@@ -130,7 +134,7 @@ void SimFile::change(FileChange change) {
 
 bool SimFile::fits(Bytes size) const {
   const Bytes now = inode_->live.bytes.size();
-  return size <= now || disk_.has_room(path_, size - now);
+  return size <= now || disk_.has_space(path_, size - now);
 }
 
 std::unexpected<Error> SimFile::no_attributes() const {

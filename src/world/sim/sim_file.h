@@ -37,7 +37,7 @@ class SimFile final : public File {
   SimDisk& disk_;
   sim_storage::InodePtr inode_;
   std::string path_;
-  std::uint64_t life_;
+  std::uint64_t generation_;
 };
 
 }  // namespace godwit

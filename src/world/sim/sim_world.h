@@ -40,12 +40,7 @@ class SimWorld final : public World {
   void post_blocking(std::move_only_function<void()> work) override;
   [[nodiscard]] SimDisk& disk() override;
   [[nodiscard]] std::optional<std::string> environment(const std::string& name) override;
-  void mark(std::string_view path) override {
-    ++marks_[std::string(path)];
-    if (on_mark_) on_mark_(path);
-  }
-  /// Sets a hook that runs on each call to `mark`.
-  void on_mark(std::function<void(std::string_view path)> call) { on_mark_ = std::move(call); }
+  void mark(std::string_view path) override { ++marks_[std::string(path)]; }
   /// Returns how often each marked code path was taken.
   [[nodiscard]] const std::map<std::string, std::uint64_t>& marks() const { return marks_; }
 
@@ -53,7 +48,6 @@ class SimWorld final : public World {
   struct Impl;
   std::unique_ptr<Impl> impl_;
   std::map<std::string, std::uint64_t> marks_;
-  std::function<void(std::string_view)> on_mark_;
 };
 
 }  // namespace godwit
