@@ -37,28 +37,29 @@ void SimEngine::single_delete(const std::string& key, Rows& rows) {
 class SimDatabase final : public Database {
  public:
   SimDatabase(SimEngine& engine, SimEngine::Table& table)
-      : engine_(engine), table_(table), life_(engine.life_) {
+      : engine_(engine), table_(table), generation_(engine.generation_) {
     table_.open = true;
   }
   ~SimDatabase() override {
-    if (life_ == engine_.life_) table_.open = false;
+    if (generation_ == engine_.generation_) table_.open = false;
   }
 
   [[nodiscard]] Result<std::optional<std::string>> get(std::string_view key) override {
-    GODWIT_CHECK(engine_.begin(life_, &EngineFaults::read_error));
+    GODWIT_CHECK(engine_.begin(generation_, &EngineFaults::read_error));
     return find(key);
   }
 
   /// Treats half of the keys as cached, so that callers exercise both paths.
   [[nodiscard]] std::optional<std::string> get_cached(std::string_view key) override {
-    if (life_ != engine_.life_ || key.empty() || key.back() % 2 != 0) return std::nullopt;
+    if (generation_ != engine_.generation_ || key.empty() || key.back() % 2 != 0)
+      return std::nullopt;
     auto value = find(key);
     return value == "" ? std::nullopt : value;
   }
 
   [[nodiscard]] Result<std::vector<std::optional<std::string>>> get_many(
       const std::vector<std::string>& keys) override {
-    GODWIT_CHECK(engine_.begin(life_, &EngineFaults::read_error));
+    GODWIT_CHECK(engine_.begin(generation_, &EngineFaults::read_error));
     std::vector<std::optional<std::string>> found;
     found.reserve(keys.size());
     for (const std::string& key : keys) found.push_back(find(key));
@@ -66,23 +67,24 @@ class SimDatabase final : public Database {
   }
 
   [[nodiscard]] Result<void> write(const Batch& batch, Durability durability) override {
-    GODWIT_CHECK(engine_.begin(life_, nullptr));
-    if (engine_.strikes(engine_.faults_.no_space)) {
+    GODWIT_CHECK(engine_.begin(generation_, nullptr));
+    if (engine_.injects_fault(engine_.faults_.no_space)) {
       return fail(Code::no_space, "write the database: No space left on device");
     }
-    if (engine_.strikes(engine_.faults_.write_error)) return write_fails(batch);
+    if (engine_.injects_fault(engine_.faults_.write_error)) return write_fails(batch);
     SimEngine::replay(batch, table_.rows);
     table_.failed.reset();
     table_.unsynced.push_back(batch);
     if (durability == Durability::now) {
-      for (const Batch& each : table_.unsynced) SimEngine::replay(each, table_.durable);
+      for (const Batch& batch_to_sync : table_.unsynced)
+        SimEngine::replay(batch_to_sync, table_.durable);
       table_.unsynced.clear();
     }
     return {};
   }
 
   [[nodiscard]] Result<std::vector<Row>> scan(const Range& range) override {
-    GODWIT_CHECK(engine_.begin(life_, &EngineFaults::read_error));
+    GODWIT_CHECK(engine_.begin(generation_, &EngineFaults::read_error));
     std::vector<Row> rows;
     Bytes bytes = 0;
     for (auto at = table_.rows.lower_bound(range.first); at != table_.rows.end(); ++at) {
@@ -104,7 +106,7 @@ class SimDatabase final : public Database {
 
   // The record may have reached the log. It stays invisible until a restart.
   [[nodiscard]] Result<void> write_fails(const Batch& batch) {
-    if (engine_.strikes(0.5)) table_.failed = batch;
+    if (engine_.injects_fault(0.5)) table_.failed = batch;
     return fail(Error(Code::unavailable, "write the database: Input/output error")
                     .with(Retry::never)
                     .with(Outcome::unknown));
@@ -112,12 +114,12 @@ class SimDatabase final : public Database {
 
   SimEngine& engine_;
   SimEngine::Table& table_;
-  std::uint64_t life_;
+  std::uint64_t generation_;
 };
 
 void SimEngine::crash(Crash kind) {
   down_ = true;
-  ++life_;
+  ++generation_;
   for (auto& [directory, table] : tables_) {
     if (table.failed) table.unsynced.push_back(*std::exchange(table.failed, std::nullopt));
     std::size_t kept = table.unsynced.size();
@@ -131,7 +133,7 @@ void SimEngine::crash(Crash kind) {
 
 Result<std::unique_ptr<Database>> SimEngine::open(const std::string& directory,
                                                   const DatabaseOptions& /*options*/) {
-  GODWIT_CHECK(begin(life_, nullptr));
+  GODWIT_CHECK(begin(generation_, nullptr));
   Table& table = tables_[directory];
   if (table.open) {
     return fail(Code::precondition_failed, directory + " is in use by another process");
@@ -139,15 +141,15 @@ Result<std::unique_ptr<Database>> SimEngine::open(const std::string& directory,
   return std::make_unique<SimDatabase>(*this, table);
 }
 
-Result<void> SimEngine::begin(std::uint64_t life, double EngineFaults::* fault) {
-  if (on_call_ && !down_ && life == life_) on_call_();
-  if (down_ || life != life_) return fail(Code::unavailable, "the process has died");
-  if (fault != nullptr && strikes(faults_.*fault)) {
+Result<void> SimEngine::begin(std::uint64_t generation, double EngineFaults::* fault) {
+  if (on_call_ && !down_ && generation == generation_) on_call_();
+  if (down_ || generation != generation_) return fail(Code::unavailable, "the process has died");
+  if (fault != nullptr && injects_fault(faults_.*fault)) {
     return fail(Code::unavailable, "read the database: Input/output error");
   }
   return {};
 }
 
-bool SimEngine::strikes(double share) { return sim_storage::strikes(random_, share); }
+bool SimEngine::injects_fault(double share) { return sim_storage::strikes(random_, share); }
 
 }  // namespace godwit::kv

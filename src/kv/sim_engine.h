@@ -52,14 +52,14 @@ class SimEngine final : public Engine {
   };
   static void replay(const Batch& batch, Rows& rows);
   static void single_delete(const std::string& key, Rows& rows);
-  [[nodiscard]] Result<void> begin(std::uint64_t life, double EngineFaults::* fault);
-  [[nodiscard]] bool strikes(double share);
+  [[nodiscard]] Result<void> begin(std::uint64_t generation, double EngineFaults::* fault);
+  [[nodiscard]] bool injects_fault(double share);
 
   Random random_;
   EngineFaults faults_;
   std::function<void()> on_call_;
   std::map<std::string, Table> tables_;
-  std::uint64_t life_ = 0;  // process generation; handles from earlier generations are closed
+  std::uint64_t generation_ = 0;  // process generation; handles from earlier generations are closed
   bool down_ = false;
 };
 
