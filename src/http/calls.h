@@ -25,9 +25,9 @@ struct Node {
   std::string from = {};  ///< value of `kFromHeader`; empty omits the header
 };
 
-/// Returns true if `shown` matches one of `tokens`. The list has one token per line, so that the
-/// old and the new token are both valid during rotation. An empty list matches nothing.
-[[nodiscard]] bool matches_token(std::string_view shown, std::string_view tokens);
+/// Returns true if `presented` matches one of `tokens`. The list has one token per line, so that
+/// the old and the new token are both valid during rotation. An empty list matches nothing.
+[[nodiscard]] bool matches_token(std::string_view presented, std::string_view tokens);
 /// Returns the first token in the list. Clients authenticate with this token.
 [[nodiscard]] std::string_view first_token(std::string_view tokens);
 
@@ -37,7 +37,7 @@ struct Node {
 /// the node rejects the token or does not serve the path.
 class RpcClient {
  public:
-  /// `transport` must outlive the caller.
+  /// `transport` must outlive this client.
   RpcClient(Transport& transport, Node node, std::string path, Lane lane = Lane::first)
       : transport_(transport), node_(std::move(node)), path_(std::move(path)), lane_(lane) {}
 
@@ -57,7 +57,7 @@ class RpcClient {
 
  private:
   [[nodiscard]] Request request_of(const std::string& call, Body& body, Bytes size) const;
-  [[nodiscard]] Task<void> check_status(const Response& answer, const std::string& call) const;
+  [[nodiscard]] Task<void> check_status(const Response& response, const std::string& call) const;
 
   Transport& transport_;
   Node node_;
@@ -71,8 +71,7 @@ class RpcClient {
 
 /// Returns true if the request has one of `tokens` as its bearer token, or if `tokens` is empty.
 [[nodiscard]] bool is_authorized(const RequestHead& head, const std::string& tokens);
-/// Server side of `RpcClient::ask`: runs `work` and sends its result. Heartbeats are suppressed
-/// while
+/// Server side of `RpcClient::ask`: runs `work` and sends its result. Sends no heartbeats while
 /// `*is_reading` is true, which means that `work` is still reading the request body.
 [[nodiscard]] asio::awaitable<void> serve_call(World& world, Exchange& exchange,
                                                Task<std::string> work,

@@ -74,7 +74,6 @@ Error Lease::explain(std::string_view doing, const error_code& error) const {
 }
 
 ClientStats& Lease::stats() const { return pool_->stats(); }
-const ClientOptions& Lease::options() const { return pool_->options(); }
 World& Lease::world() const { return pool_->world(); }
 
 Pool::Pool(World& world, ClientOptions options)

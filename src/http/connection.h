@@ -71,7 +71,6 @@ class Lease {
   /// Converts a socket error to an `Error`, or returns the reason for an earlier abort.
   [[nodiscard]] Error explain(std::string_view doing, const boost::system::error_code& error) const;
   [[nodiscard]] ClientStats& stats() const;
-  [[nodiscard]] const ClientOptions& options() const;
   [[nodiscard]] World& world() const;
 
  private:

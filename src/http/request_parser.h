@@ -45,7 +45,7 @@ class RequestParser {
   /// Returns the Content-Length, if present.
   [[nodiscard]] std::optional<Bytes> length() const;
   /// Sets the buffer that receives the next body bytes.
-  void body_into(MutableByteSpan room);
+  void body_into(MutableByteSpan buffer);
   /// Returns the number of bytes written to the `body_into` buffer.
   [[nodiscard]] std::size_t body_count() const;
 

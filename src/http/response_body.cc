@@ -13,11 +13,6 @@ using boost::system::error_code;
 constexpr std::size_t kMaxChunkLineLength = 1024;
 constexpr int kMaxTrailers = 100;
 
-class EmptyBody final : public Body {
- public:
-  Task<std::size_t> read(MutableByteSpan) override { co_return std::size_t{0}; }
-};
-
 /// Streams a response body and holds the connection until the body ends.
 class ResponseBody final : public Body {
  public:
@@ -148,7 +143,7 @@ std::unique_ptr<Body> make_response_body(const Context& context, Lease lease,
   if (!empty)
     return std::make_unique<ResponseBody>(context, std::move(lease), head, outcome_on_error);
   if (head.keep_alive) lease.keep();
-  return std::make_unique<EmptyBody>();
+  return std::make_unique<ViewBody>(ByteSpan());
 }
 
 }  // namespace godwit::http

@@ -58,10 +58,10 @@ class Exchange {
   /// Reads the whole body. Errors: see `read`; limit_exceeded if the body exceeds `most` bytes,
   /// without reading it if Content-Length is already too large.
   [[nodiscard]] virtual Task<std::string> read_body(Bytes most) = 0;
-  [[nodiscard]] virtual Task<void> respond(Answer answer) = 0;
-  /// Starts a streamed response; send the body with `send`. Ignores `answer.body`. If fewer bytes
+  [[nodiscard]] virtual Task<void> respond(Answer response) = 0;
+  /// Starts a streamed response; send the body with `send`. Ignores `response.body`. If fewer bytes
   /// than `size` are sent, the connection is closed so that the client detects the truncation.
-  [[nodiscard]] virtual Task<void> begin(Answer answer, ResponseLength size) = 0;
+  [[nodiscard]] virtual Task<void> begin(Answer response, ResponseLength size) = 0;
   [[nodiscard]] virtual Task<void> send(ByteSpan bytes) = 0;
   /// Completes a streamed response.
   [[nodiscard]] virtual Task<void> end() = 0;
