@@ -92,27 +92,27 @@ class ItemObjects final : public Driver {
   Task<void> close() override { co_return Result<void>(); }
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
-    GODWIT_CO_TRY(StoredObject object, placed(co_await find(context, key), "head", key));
+    GODWIT_CO_TRY(StoredObject object, located(co_await find(context, key), "head", key));
     co_return std::move(object.info);
   }
 
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
-    GODWIT_CO_TRY(StoredObject object, placed(co_await find(context, key), "get", key));
+    GODWIT_CO_TRY(StoredObject object, located(co_await find(context, key), "get", key));
     GODWIT_CO_TRY(const ByteRange range,
-                  placed(resolve_range(options, object.info.size), "get", key));
+                  located(resolve_range(options, object.info.size), "get", key));
     std::string bytes = std::move(object.body).substr(range.offset, range.size);
     co_return GetResult{std::move(object.info), std::make_unique<MemoryBody>(std::move(bytes))};
   }
 
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
-    co_return placed(co_await put_items(context, key, upload, options), "put", key);
+    co_return located(co_await put_items(context, key, upload, options), "put", key);
   }
 
   Task<PutResult> copy(const Context& /*context*/, const std::string& key,
                        const CopySource& /*source*/, const PutOptions& /*options*/) override {
-    co_return placed<PutResult>(
+    co_return located<PutResult>(
         fail(Code::unsupported, "the store does not support server-side copies"), "copy", key);
   }
 
@@ -120,7 +120,7 @@ class ItemObjects final : public Driver {
                                          const RemoveOptions& /*options*/) override {
     std::vector<Result<void>> outcome;
     for (const std::string& key : keys) {
-      outcome.push_back(placed(co_await remove_items(context, key), "remove", key));
+      outcome.push_back(located(co_await remove_items(context, key), "remove", key));
     }
     co_return outcome;
   }
@@ -131,7 +131,7 @@ class ItemObjects final : public Driver {
   Task<std::vector<std::string>> keys(const Context& context) {
     auto ids = [](ItemStore& items) { return items.ids(); };
     GODWIT_CO_TRY(std::vector<std::string> keys,
-                  placed(co_await call_store<std::vector<std::string>>(context, ids), "list", ""));
+                  located(co_await call_store<std::vector<std::string>>(context, ids), "list", ""));
     std::erase_if(keys, [](const std::string& key) { return key.starts_with(kMetadataPrefix); });
     std::ranges::sort(keys);
     co_return keys;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/checksum.h"
 #include "base/integer.h"
 #include "store/store.h"
 
@@ -35,11 +36,7 @@ std::optional<std::string> compose_etag(std::span<const std::string> part_md5s) 
   Md5 all;
   for (const std::string& hex : part_md5s) {
     if (!is_md5(hex)) return std::nullopt;
-    Md5Digest digest{};
-    for (std::size_t i = 0; i < digest.size(); ++i) {
-      digest[i] = static_cast<std::byte>(hex_value(hex[2 * i]) * 16 + hex_value(hex[2 * i + 1]));
-    }
-    all.update(digest);
+    all.update(md5_from_hex(hex));
   }
   return fmt::format("{}-{}", to_hex(all.finish()), part_md5s.size());
 }

@@ -29,8 +29,8 @@ class StoreRegistry {
  public:
   void add(SchemeInfo info);
   [[nodiscard]] const std::vector<SchemeInfo>& schemes() const { return schemes_; }
-  /// Opens a store. Errors: invalid_argument for an unknown scheme or option, with the closest
-  /// match.
+  /// Opens a store.
+  /// Errors: invalid_argument for an unknown scheme or option, with the closest valid name.
   [[nodiscard]] Result<std::unique_ptr<Store>> open(World& world, const StoreSpec& spec) const;
 
  private:

@@ -44,7 +44,7 @@ struct StoreSpec {
 [[nodiscard]] std::string_view without_options(std::string_view url);
 /// Returns true if a URL ending in this prefix or key would appear to have options ("a?region=x").
 /// Such a URL needs a closing '?', which is not part of the key.
-[[nodiscard]] bool needs_closing(std::string_view place);
+[[nodiscard]] bool needs_closing(std::string_view location);
 
 /// Describes a store option. docs/reference/stores.md is generated from these descriptions.
 struct OptionInfo {

@@ -21,8 +21,8 @@ struct StoreIdentity {
   std::string scheme;   ///< for example "s3"
   std::string url;      ///< printable, without secrets
   std::string service;  ///< equal for stores that support server-side copy between them
-  /// The canonical location. Equal for stores with the same key space, and a prefix of the `place`
-  /// of any store nested inside (which is why a directory's ends in '/').
+  /// The canonical location. Equal for stores with the same key space, and a prefix of the location
+  /// of any store nested inside. A directory's location therefore ends in '/'.
   std::string place;
 };
 
@@ -37,6 +37,7 @@ struct GetResult {
   std::unique_ptr<Body> body;
 };
 
+/// The precondition of a put: none, no object has the key, or the object has a given ETag.
 enum class Condition : std::uint8_t { none, absent, matches };
 
 struct PutOptions {
@@ -154,9 +155,10 @@ class Multipart {
   [[nodiscard]] virtual Task<UploadId> create(const Context& context, const std::string& key,
                                               const PutOptions& options) = 0;
   [[nodiscard]] virtual Task<PartInfo> put_part(const Context& context, const UploadId& upload,
-                                                PartPosition place, Upload part) = 0;
+                                                PartPosition position, Upload part) = 0;
   [[nodiscard]] virtual Task<PartInfo> copy_part(const Context& context, const UploadId& upload,
-                                                 PartPosition place, const CopySource& source) = 0;
+                                                 PartPosition position,
+                                                 const CopySource& source) = 0;
   /// Returns the valid uploaded parts, ordered by number. If the store uses notes, parts from
   /// another process are included only if `upload.notes` describes them. Errors: not_found.
   [[nodiscard]] virtual Task<std::vector<PartInfo>> parts(const Context& context,

@@ -46,21 +46,21 @@ class CodedStore final : public ForwardingStore {
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
     Result<DecodedInfo> decoded = co_await reader_.head(context, key);
-    if (!decoded) co_return placed(std::move(decoded).error(), "head", key);
+    if (!decoded) co_return located(std::move(decoded).error(), "head", key);
     co_return std::move(decoded->info);
   }
 
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
     Result<GetResult> got = co_await reader_.get(context, key, options);
-    if (!got) co_return placed(std::move(got).error(), "get", key);
+    if (!got) co_return located(std::move(got).error(), "get", key);
     co_return got;
   }
 
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
     Result<PutResult> stored = co_await writer_.put(context, key, upload, options);
-    if (!stored) co_return placed(std::move(stored).error(), "put", key);
+    if (!stored) co_return located(std::move(stored).error(), "put", key);
     co_return stored;
   }
 
@@ -68,15 +68,15 @@ class CodedStore final : public ForwardingStore {
                        const PutOptions&) override {
     GODWIT_CO_CHECK(context.check());
     GODWIT_CO_CHECK(check_key(key));
-    co_return placed(Error(Code::unsupported, "an encoded store has no server-side copy"), "copy",
-                     key);
+    co_return located(Error(Code::unsupported, "an encoded store has no server-side copy"), "copy",
+                      key);
   }
 
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
                                          const RemoveOptions& options) override {
     if (options.if_match.empty()) co_return co_await inner().remove(context, keys);
-    co_return placed(Error(Code::unsupported, "an encoded store has no conditional delete"),
-                     "remove", keys.front());
+    co_return located(Error(Code::unsupported, "an encoded store has no conditional delete"),
+                      "remove", keys.front());
   }
 
   std::unique_ptr<Listing> list(const ListOptions& options) override {
@@ -85,8 +85,8 @@ class CodedStore final : public ForwardingStore {
   }
 
  private:
-  [[nodiscard]] std::unexpected<Error> placed(Error error, const char* operation,
-                                              const std::string& key) const {
+  [[nodiscard]] std::unexpected<Error> located(Error error, const char* operation,
+                                               const std::string& key) const {
     return fail(std::move(error).at(location_of(*this, operation, key)));
   }
 

@@ -12,7 +12,7 @@ namespace godwit::coding {
 /// How often a store will be listed.
 enum class Listed : std::uint8_t {
   once,
-  often  ///< cache the plaintext size and ETag of listed objects (see known_bodies.h for the cost)
+  often  ///< cache the plaintext size and ETag of listed objects (see plaintext_cache.h)
 };
 
 /// Wraps a store to compress and encrypt bodies transparently, as `spec` selects. Sizes, ranges and

@@ -94,11 +94,11 @@ void CodedUpload::record_sent_part() {
 }
 
 Task<PutResult> CodedUpload::complete(const Context& context, const PutOptions& options) {
-  co_return co_await inner_.multipart()->complete(context, upload_, parts_, options);
+  return inner_.multipart()->complete(context, upload_, parts_, options);
 }
 
 Task<void> CodedUpload::abort(const Context& context) {
-  co_return co_await inner_.multipart()->abort(context, upload_);
+  return inner_.multipart()->abort(context, upload_);
 }
 
 }  // namespace godwit::coding

@@ -27,7 +27,7 @@ void Decoding::add(std::string stored) {
 }
 
 Result<void> Decoding::read_plaintext(std::string& plain) {
-  GODWIT_CHECK(open_chunks());
+  GODWIT_CHECK(decrypt_chunks());
   const std::size_t skipped = std::min<Bytes>(coded_.size() - coded_at_, plan_.skip_coded);
   coded_at_ += skipped;
   plan_.skip_coded -= skipped;
@@ -41,7 +41,7 @@ Result<void> Decoding::read_plaintext(std::string& plain) {
 }
 
 /// Decrypts all complete chunks in the input.
-Result<void> Decoding::open_chunks() {
+Result<void> Decoding::decrypt_chunks() {
   // Reuse the buffer once it is fully consumed.
   if (coded_at_ == coded_.size()) {
     coded_.clear();
@@ -64,7 +64,7 @@ Result<void> Decoding::open_chunks() {
     if (size < kEncryptedChunkSize && !ended_) break;
     const bool last = plan_.first_chunk + 1 == plan_.chunks;
     const ByteSpan chunk = as_bytes(stored_).subspan(at, size);
-    GODWIT_CHECK(cipher_->open({.number = plan_.first_chunk, .last = last}, chunk, coded_));
+    GODWIT_CHECK(cipher_->decrypt({.number = plan_.first_chunk, .last = last}, chunk, coded_));
     ++plan_.first_chunk;
     at += size;
   }
@@ -107,7 +107,7 @@ Result<void> Decoding::end() {
   if (returned_ != plan_.plain_size) return cut_off();
   if (cipher_ && plan_.first_chunk != plan_.chunks) return cut_off();
   if (decoder_) {
-    if (!decoder_->ended() || !decoder_->at_border()) return cut_off();
+    if (!decoder_->ended() || !decoder_->at_frame_boundary()) return cut_off();
     const ByteSpan rest = as_bytes(coded_).subspan(coded_at_);
     GODWIT_TRY(const FrameIndex index, format_of(plan_.compression).index(rest));
     if (index.summary != FrameSummary{.plain_size = returned_, .md5 = md5_.finish()}) {

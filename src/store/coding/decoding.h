@@ -4,8 +4,8 @@
 #include <optional>
 #include <string>
 
+#include "store/coding/encryption.h"
 #include "store/coding/frames.h"
-#include "store/coding/sealing.h"
 
 namespace godwit::coding {
 
@@ -44,7 +44,7 @@ class Decoding {
   [[nodiscard]] bool done() const { return done_; }
 
  private:
-  [[nodiscard]] Result<void> open_chunks();
+  [[nodiscard]] Result<void> decrypt_chunks();
   [[nodiscard]] Result<void> decode(std::string& plain);
   void cut(std::string& plain, std::size_t from);
   [[nodiscard]] Result<void> end();

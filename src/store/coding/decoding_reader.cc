@@ -213,7 +213,7 @@ Task<FrameSummary> DecodingReader::summary_of(const Context& context, const Deco
   GODWIT_CO_TRY(const Bytes size, coded_size(decoded));
   const Bytes index = format.index_size(frames);
   if (index > size) co_return damaged("the index is longer than the object");
-  ByteRange summary_range = format.summary_place(frames);
+  ByteRange summary_range = format.summary_position(frames);
   summary_range.offset += size - index;
   const Bytes begin = size - end.size();
   if (summary_range.offset >= begin) {

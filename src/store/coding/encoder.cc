@@ -95,7 +95,7 @@ void Encoder::encrypt(ByteSpan bytes, std::string& coded) {
 }
 
 void Encoder::encrypt_chunk(bool last, std::string& coded) {
-  cipher_->seal(prefix_, {.number = chunks_++, .last = last}, as_bytes(chunk_), coded);
+  cipher_->encrypt(prefix_, {.number = chunks_++, .last = last}, as_bytes(chunk_), coded);
   chunk_.clear();
 }
 

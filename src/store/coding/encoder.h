@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "store/coding/encryption.h"
 #include "store/coding/frames.h"
-#include "store/coding/sealing.h"
 
 namespace godwit::coding {
 

@@ -15,22 +15,6 @@ namespace {
 constexpr std::size_t kPiece = kMiB;
 constexpr Duration kAbortTimeout = std::chrono::seconds(5);
 
-/// Replays bytes already read from a body, then continues with the rest of that body.
-class ResumedBody final : public Body {
- public:
-  ResumedBody(std::string begun, Body& rest) : begun_(std::move(begun)), rest_(rest) {}
-
-  Task<std::size_t> read(MutableByteSpan into) override {
-    GODWIT_CO_TRY(const std::size_t count, co_await begun_.read(into));
-    if (count > 0) co_return count;
-    co_return co_await rest_.read(into);
-  }
-
- private:
-  MemoryBody begun_;
-  Body& rest_;
-};
-
 Coding unencrypted(const Coding& coding) {
   return {.compression = coding.compression, .level = coding.level};
 }
@@ -39,7 +23,7 @@ std::string encode_in_memory(const std::string& body, const Coding& coding) {
   std::string coded;
   // Reserve the encryption overhead, or the last chunk would double the buffer.
   if (coding.encryption)
-    coded.reserve(kEncryptionHeaderSize + chunks_of(body.size()) * kAroundChunk + body.size());
+    coded.reserve(kEncryptionHeaderSize + chunks_of(body.size()) * kChunkOverhead + body.size());
   Encoder encoder(coding);
   encoder.add(as_bytes(body), coded);
   encoder.finish(coded);
@@ -198,7 +182,7 @@ Task<PutResult> EncodingWriter::put_large(const Context& context, const std::str
     };
     if (!co_await run_blocking(world_, std::move(shrinks))) coding.compression = Compression::none;
   }
-  ResumedBody body(std::move(begun), *upload.body);
+  ChainedBody body(as_bytes(begun), *upload.body);
   const Upload resumed{&body, upload.size};
   if (!coding.encryption && coding.compression == Compression::none) {
     co_return co_await inner_.put(context, key, resumed, options);

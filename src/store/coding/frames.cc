@@ -3,16 +3,13 @@
 #include <algorithm>
 #include <numeric>
 
+#include "base/enum_names.h"
+
 namespace godwit::coding {
 
-std::string_view to_string(Compression compression) {
-  switch (compression) {
-    case Compression::none: return "none";
-    case Compression::zstd: return "zstd";
-    case Compression::gzip: return "gzip";
-  }
-  return "none";
-}
+BOOST_DESCRIBE_ENUM(Compression, none, zstd, gzip)
+
+std::string_view to_string(Compression compression) { return enum_name(compression); }
 
 Bytes FrameIndex::size_of(std::uint64_t first, std::uint64_t end) const {
   const auto begin = coded_sizes.begin();

@@ -54,7 +54,7 @@ class FrameDecoder {
   /// Errors: corrupted.
   [[nodiscard]] virtual Result<std::size_t> decode(ByteSpan coded, std::string& plain) = 0;
   /// Returns true at a frame boundary.
-  [[nodiscard]] virtual bool at_border() const = 0;
+  [[nodiscard]] virtual bool at_frame_boundary() const = 0;
   /// Returns true once the frames have ended and the index begins.
   [[nodiscard]] virtual bool ended() const = 0;
 };
@@ -75,10 +75,10 @@ class FrameFormat {
   /// Returns the size of an index of `frames` frames.
   [[nodiscard]] virtual Bytes index_size(std::uint64_t frames) const = 0;
   /// Returns the position of the summary within the index.
-  [[nodiscard]] virtual ByteRange summary_place(std::uint64_t frames) const = 0;
+  [[nodiscard]] virtual ByteRange summary_position(std::uint64_t frames) const = 0;
   /// Reads the frame count from the last `kEndSize` bytes of a body. Errors: corrupted.
   [[nodiscard]] virtual Result<std::uint64_t> frames_at_end(ByteSpan end) const = 0;
-  /// Parses the bytes at `summary_place`. Errors: corrupted.
+  /// Parses the bytes at `summary_position`. Errors: corrupted.
   [[nodiscard]] virtual Result<FrameSummary> summary(ByteSpan bytes) const = 0;
   /// Parses a whole index. Errors: corrupted, also if the index is inconsistent.
   [[nodiscard]] virtual Result<FrameIndex> index(ByteSpan bytes) const = 0;

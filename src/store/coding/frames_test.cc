@@ -100,7 +100,7 @@ TEST_P(Frames, the_index_is_found_from_the_end) {
   EXPECT_EQ(frames, 4);
   const ByteSpan index = as_bytes(bytes).last(format_.index_size(frames));
   EXPECT_TRUE(format_.index(index));
-  const ByteRange place = format_.summary_place(frames);
+  const ByteRange place = format_.summary_position(frames);
   const FrameSummary summary = format_.summary(index.subspan(place.offset, place.size)).value();
   EXPECT_EQ(summary.plain_size, plain.size());
 }

@@ -57,7 +57,7 @@ class Decoder final : public FrameDecoder {
   Decoder(Decoder&&) = delete;
   ~Decoder() override { inflateEnd(&stream_); }
 
-  bool at_border() const override { return !in_frame_; }
+  bool at_frame_boundary() const override { return !in_frame_; }
   bool ended() const override { return ended_; }
 
   Result<std::size_t> decode(ByteSpan coded, std::string& plain) override {
@@ -154,7 +154,7 @@ class GzipFrames final : public FrameFormat {
     const std::uint64_t members = (frames + kMaxIndexEntries - 1) / kMaxIndexEntries;
     return members * kMemberOverhead + frames * kEntry + kSummaryMember;
   }
-  ByteRange summary_place(std::uint64_t frames) const override {
+  ByteRange summary_position(std::uint64_t frames) const override {
     return {index_size(frames) - kSummaryMember, kSummaryMember};
   }
 

@@ -4,7 +4,7 @@
 #include <string_view>
 #include <vector>
 
-#include "store/coding/sealing.h"
+#include "store/coding/encryption.h"
 #include "world/world.h"
 
 namespace godwit::coding {
@@ -32,8 +32,8 @@ class KeyRing {
 /// Errors: invalid_argument if the file is missing, too widely accessible or malformed.
 [[nodiscard]] Result<KeyRing> load_keys(World& world, const std::string& file);
 
-/// Checks that `id` has 1 to 32 characters from a-z, 0-9, '-', '_' and '.'. Errors:
-/// invalid_argument.
+/// Checks that `id` has 1 to 32 characters from a-z, 0-9, '-', '_' and '.'.
+/// Errors: invalid_argument.
 [[nodiscard]] Result<void> check_key_id(std::string_view id);
 /// Generates a random key and returns its line for a key file.
 [[nodiscard]] std::string new_key_line(World& world, const std::string& id);

@@ -6,6 +6,7 @@
 #include <cstring>
 #include <span>
 
+#include "base/checksum.h"
 #include "store/coding/decoding_reader.h"
 #include "store/etag.h"
 
@@ -34,14 +35,6 @@ std::uint64_t version_of(const ListEntry& row) {
   return hash_of(hasher);
 }
 
-Md5Digest from_hex(std::string_view hex) {
-  Md5Digest digest{};
-  for (std::size_t i = 0; i < digest.size(); ++i) {
-    digest[i] = static_cast<std::byte>(hex_value(hex[2 * i]) << 4 | hex_value(hex[2 * i + 1]));
-  }
-  return digest;
-}
-
 }  // namespace
 
 bool PlaintextCache::describe(ListEntry& row) const {
@@ -68,7 +61,7 @@ void PlaintextCache::insert(const ListEntry& row, const ListEntry& plain) {
     cached.etag_source = EtagSource::derived;
   } else if (content) {
     cached.etag_source = EtagSource::content;
-    cached.md5 = from_hex(content->md5_hex);
+    cached.md5 = md5_from_hex(content->md5_hex);
     cached.parts = content->parts;
   } else {
     return;

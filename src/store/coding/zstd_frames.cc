@@ -36,7 +36,7 @@ class Decoder final : public FrameDecoder {
   Decoder(Decoder&&) = delete;
   ~Decoder() override { ZSTD_freeDCtx(context_); }
 
-  bool at_border() const override { return !in_frame_; }
+  bool at_frame_boundary() const override { return !in_frame_; }
   bool ended() const override { return ended_; }
 
   Result<std::size_t> decode(ByteSpan coded, std::string& plain) override {
@@ -131,7 +131,7 @@ class ZstdFrames final : public FrameFormat {
   }
 
   Bytes index_size(std::uint64_t frames) const override { return kEndSize + frames * kEntry; }
-  ByteRange summary_place(std::uint64_t) const override { return {0, kSummaryFrame}; }
+  ByteRange summary_position(std::uint64_t) const override { return {0, kSummaryFrame}; }
 
   Result<std::uint64_t> frames_at_end(ByteSpan end) const override {
     if (end.size() < kFooter) return bad_frames("the footer is missing");

@@ -33,7 +33,8 @@ Result<void> FileCopy::begin() {
     if (record && opened.etag() == record->content_etag) options_.content_etag = opened.etag();
   }
   const Tree* model_tree = from_.key == ends_.key ? ends_.source.get() : nullptr;
-  GODWIT_TRY(staged_, ends_.target->stage(ends_.key, random_, model_tree));
+  GODWIT_TRY(StagingFile staged, ends_.target->stage(ends_.key, random_, model_tree));
+  staged_.emplace(std::move(staged));
   return {};
 }
 
@@ -45,7 +46,7 @@ Result<bool> FileCopy::step() {
     return to_compare_ == 0;
   }
   const Bytes count = std::min(kStep, before_.size - done_);
-  if (count > 0) GODWIT_CHECK(staged_.file->copy_from(*source_, done_, count));
+  if (count > 0) GODWIT_CHECK(staged_->file->copy_from(*source_, done_, count));
   done_ += count;
   if (done_ < before_.size) return false;
   GODWIT_TRY(const bool appended, was_appended_to());
@@ -57,7 +58,7 @@ Result<bool> FileCopy::was_appended_to() const {
   GODWIT_TRY(const FileStat now, source_->stat());
   if (now.size == before_.size && now.modified == before_.modified) return false;
   std::string copied(beginning_.size(), '\0');
-  GODWIT_CHECK(staged_.file->read_at(0, std::as_writable_bytes(std::span(copied))));
+  GODWIT_CHECK(staged_->file->read_at(0, std::as_writable_bytes(std::span(copied))));
   if (now.size > before_.size && copied == beginning_) return true;
   return changed();
 }
@@ -68,7 +69,7 @@ Result<void> FileCopy::compare(Bytes offset, Bytes count) const {
   for (const Bytes end = offset + count; offset < end;) {
     const std::size_t want = std::min<Bytes>(kBuffer, end - offset);
     std::array<std::size_t, 2> got = {};
-    const std::array<File*, 2> files = {source_.get(), staged_.file.get()};
+    const std::array<File*, 2> files = {source_.get(), staged_->file.get()};
     for (std::size_t i = 0; i < files.size(); ++i) {
       const MutableByteSpan space = std::as_writable_bytes(std::span(buffers[i])).first(want);
       GODWIT_TRY(got[i], files[i]->read_at(offset, space));
@@ -79,6 +80,6 @@ Result<void> FileCopy::compare(Bytes offset, Bytes count) const {
   return {};
 }
 
-Result<PutResult> FileCopy::commit() { return ends_.target->commit(staged_, ends_.key, options_); }
+Result<PutResult> FileCopy::commit() { return ends_.target->commit(*staged_, ends_.key, options_); }
 
 }  // namespace godwit::file

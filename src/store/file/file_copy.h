@@ -45,7 +45,7 @@ class FileCopy {
   std::unique_ptr<File> source_;
   FileStat before_;
   std::string beginning_;
-  StagingFile staged_;
+  std::optional<StagingFile> staged_;  ///< set by `begin`
   Bytes done_ = 0;
   Bytes to_compare_ = 0;  ///< bytes at the end of the copy that remain to be compared
 };

@@ -3,13 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <map>
 #include <string_view>
 
 #include "base/packing.h"
 #include "store/etag.h"
 #include "store/file/file_key.h"
+#include "store/packed_metadata.h"
 
 namespace godwit::file {
 namespace {
@@ -21,10 +21,7 @@ constexpr std::uint64_t kSynced = 1;
 constexpr std::uint64_t kContentEtag = 2;
 constexpr unsigned kFirstField = 2;  // bit position of kFields[0]
 
-constexpr std::array kFields = {&Metadata::content_type,        &Metadata::cache_control,
-                                &Metadata::content_disposition, &Metadata::content_encoding,
-                                &Metadata::content_language,    &Metadata::expires,
-                                &Metadata::storage_class};
+constexpr const auto& kFields = kMetadataTextFields;
 
 /// Every replicated object has this metadata name. Encoding the name as one byte lets most records
 /// fit in the inode.

@@ -12,7 +12,7 @@ namespace godwit::file {
 template <class F>
 auto FileMultipart::run(const char* operation, const std::string& key, F work) {
   auto job = [uploads = uploads_, work = std::move(work)] { return work(*uploads); };
-  return placed(run_blocking(world_, std::move(job)), location_of(store_, operation, key));
+  return located(run_blocking(world_, std::move(job)), location_of(store_, operation, key));
 }
 
 Task<UploadId> FileMultipart::create(const Context& context, const std::string& key,
@@ -28,8 +28,8 @@ Task<UploadId> FileMultipart::create(const Context& context, const std::string& 
 Task<PartInfo> FileMultipart::put_part(const Context& context, const UploadId& upload,
                                        PartPosition position, Upload part) {
   GODWIT_CO_CHECK(context.check());
-  co_return co_await placed(receive_part(context, upload, position, part),
-                            location_of(store_, "put part", upload.key));
+  co_return co_await located(receive_part(context, upload, position, part),
+                             location_of(store_, "put part", upload.key));
 }
 
 Task<PartInfo> FileMultipart::receive_part(const Context& context, const UploadId& upload,

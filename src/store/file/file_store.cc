@@ -172,7 +172,7 @@ class FileStore final : public Driver, public MountPoint {
   MountPoint* mount_point() override { return this; }
 
   Task<std::string> name(const Context& context) override {
-    GODWIT_CO_CHECK(placed(context.check(), "check", {}));
+    GODWIT_CO_CHECK(located(context.check(), "check", {}));
     auto work = [&disk = world_.disk(), tree = tree_, bound = bound_] {
       return name_of_store(disk, *tree, bound);
     };
@@ -182,7 +182,7 @@ class FileStore final : public Driver, public MountPoint {
                          .with_hint("mount the disk, or restore the original directory")
                          .at(location_of(*this, "check", {})));
     }
-    co_return placed(std::move(name), "check", {});
+    co_return located(std::move(name), "check", {});
   }
   void bind(std::string name) override {
     bound_ = name;
@@ -190,22 +190,22 @@ class FileStore final : public Driver, public MountPoint {
   }
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
-    GODWIT_CO_CHECK(begin(context, "head", key));
+    GODWIT_CO_CHECK(check_call(context, "head", key));
     auto work = [tree = tree_, key] { return tree->info(key); };
-    co_return placed(co_await run_blocking(world_, std::move(work)), "head", key);
+    co_return located(co_await run_blocking(world_, std::move(work)), "head", key);
   }
 
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
-    GODWIT_CO_CHECK(begin(context, "get", key));
+    GODWIT_CO_CHECK(check_call(context, "get", key));
     auto work = [tree = tree_, key] { return open_file(*tree, key); };
     GODWIT_CO_TRY(std::unique_ptr<OpenObject> object,
-                  placed(co_await run_blocking(world_, std::move(work)), "get", key));
+                  located(co_await run_blocking(world_, std::move(work)), "get", key));
     if (!options.if_match.empty() && options.if_match != object->info.etag) {
-      co_return placed<GetResult>(version_mismatch(), "get", key);
+      co_return located<GetResult>(version_mismatch(), "get", key);
     }
     GODWIT_CO_TRY(const ByteRange range,
-                  placed(resolve_range(options, object->info.size), "get", key));
+                  located(resolve_range(options, object->info.size), "get", key));
     GetResult result;
     result.info = object->info;
     result.body = std::make_unique<FileBody>(world_, std::move(object), range,
@@ -215,26 +215,26 @@ class FileStore final : public Driver, public MountPoint {
 
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
-    GODWIT_CO_CHECK(begin(context, "put", key));
+    GODWIT_CO_CHECK(check_call(context, "put", key));
     HashedUpload hashed(upload, options);
     if (upload.size <= kMaxSingleJobSize) {
-      co_return placed(co_await put_small(key, hashed, options), "put", key);
+      co_return located(co_await put_small(key, hashed, options), "put", key);
     }
-    co_return placed(co_await put_large(context, key, hashed, options), "put", key);
+    co_return located(co_await put_large(context, key, hashed, options), "put", key);
   }
 
   Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
                        const PutOptions& options) override {
-    GODWIT_CO_CHECK(begin(context, "copy", key));
+    GODWIT_CO_CHECK(check_call(context, "copy", key));
     const auto* from = dynamic_cast<FileStore*>(&source.store->driver());
     if (from == nullptr) {
       co_return fail(Error(Code::unsupported, "the source is not a file: store")
                          .at(location_of(*this, "copy", key)));
     }
-    GODWIT_CO_CHECK(placed(check_key(source.key), "copy", source.key));
+    GODWIT_CO_CHECK(located(check_key(source.key), "copy", source.key));
     auto job = std::make_shared<FileCopy>(FileCopy::Ends{from->tree_, tree_, key}, source, options,
                                           world_.random());
-    co_return placed(co_await run_copy(context, std::move(job)), "copy", key);
+    co_return located(co_await run_copy(context, std::move(job)), "copy", key);
   }
 
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
@@ -245,10 +245,10 @@ class FileStore final : public Driver, public MountPoint {
     }
     std::vector<Result<void>> outcome;
     for (const std::string& key : keys) {
-      Result<void> removed = begin(context, "remove", key);
+      Result<void> removed = check_call(context, "remove", key);
       if (removed) {
         auto work = [tree = tree_, key] { return tree->remove(key); };
-        removed = placed(co_await run_blocking(world_, std::move(work)), "remove", key);
+        removed = located(co_await run_blocking(world_, std::move(work)), "remove", key);
       }
       outcome.push_back(std::move(removed));
     }
@@ -261,17 +261,12 @@ class FileStore final : public Driver, public MountPoint {
 
   Task<void> flush(const Context&) override {
     auto work = [tree = tree_] { return tree->flush(); };
-    co_return placed(co_await run_blocking(world_, std::move(work)), "flush", {});
+    co_return located(co_await run_blocking(world_, std::move(work)), "flush", {});
   }
 
   Task<void> close() override { co_return Result<void>(); }
 
  private:
-  Result<void> begin(const Context& context, const char* operation, const std::string& key) const {
-    GODWIT_CHECK(placed(context.check(), operation, key));
-    return placed(check_key(key), operation, key);
-  }
-
   /// Copies a small file in one job on the blocking pool, and a large file in several.
   Task<PutResult> run_copy(const Context& context, std::shared_ptr<FileCopy> job) {
     using Outcome = Result<std::optional<PutResult>>;
@@ -308,18 +303,11 @@ class FileStore final : public Driver, public MountPoint {
 
   Task<PutResult> put_large(const Context& context, const std::string& key, HashedUpload& hashed,
                             PutOptions options) {
-    auto stage = [tree = tree_, key,
-                  random = world_.random()]() -> Result<std::shared_ptr<StagingFile>> {
-      GODWIT_TRY(StagingFile staged, tree->stage(key, random));
-      return std::make_shared<StagingFile>(std::move(staged));
-    };
-    GODWIT_CO_TRY(const std::shared_ptr<StagingFile> staged,
-                  co_await run_blocking(world_, std::move(stage)));
-    GODWIT_CO_CHECK(co_await receive_into(context, *staged->file, 0, hashed.upload()));
+    auto stage = [tree = tree_, key, random = world_.random()] { return tree->stage(key, random); };
+    GODWIT_CO_TRY(StagingFile staged, co_await run_blocking(world_, std::move(stage)));
+    GODWIT_CO_CHECK(co_await receive_into(context, *staged.file, 0, hashed.upload()));
     options.content_etag = hashed.md5_or(options.content_etag);
-    auto work = [tree = tree_, staged, key, options = std::move(options)] {
-      return tree->commit(*staged, key, options);
-    };
+    auto work = [&] { return tree_->commit(staged, key, options); };
     co_return co_await run_blocking(world_, std::move(work));
   }
 

@@ -70,18 +70,6 @@ StagingFile::StagingFile(StagingFile&& other) noexcept
       model_tree(other.model_tree),
       permissions(other.permissions) {}
 
-StagingFile& StagingFile::operator=(StagingFile&& other) noexcept {
-  std::swap(path, other.path);
-  std::swap(file, other.file);
-  std::swap(disk, other.disk);
-  std::swap(spare_path, other.spare_path);
-  std::swap(described, other.described);
-  std::swap(synced, other.synced);
-  std::swap(model_tree, other.model_tree);
-  std::swap(permissions, other.permissions);
-  return *this;
-}
-
 StagingFile::~StagingFile() {
   if (!path.empty()) (void)disk->remove_file(path);
 }

@@ -57,7 +57,6 @@ struct StagingFile {
 
   StagingFile() = default;
   StagingFile(StagingFile&& other) noexcept;
-  StagingFile& operator=(StagingFile&& other) noexcept;
   ~StagingFile();
 };
 

@@ -12,6 +12,7 @@ std::string_view to_string(Operation operation) {
   return kNames[static_cast<std::size_t>(operation)];
 }
 
+Task<Context> Around::before(const Context& context, StoreCall) { co_return context; }
 void Around::after(const Context&, const StoreCall&, const Ended&) {}
 
 // `run` is a plain function that returns the inner store's task.

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <string_view>
 
@@ -55,9 +54,9 @@ class Around : public ForwardingStore {
 
   Task<UploadId> create(const Context& context, const std::string& key,
                         const PutOptions& options) override;
-  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition place,
+  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition position,
                           Upload part) override;
-  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition place,
+  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition position,
                            const CopySource& source) override;
   Task<std::vector<PartInfo>> parts(const Context& context, const UploadId& upload) override;
   Task<PutResult> complete(const Context& context, const UploadId& upload,
@@ -67,7 +66,7 @@ class Around : public ForwardingStore {
 
  protected:
   /// Runs before each call and returns the call's context. May delay or reject the call.
-  [[nodiscard]] virtual Task<Context> before(const Context& context, StoreCall call) = 0;
+  [[nodiscard]] virtual Task<Context> before(const Context& context, StoreCall call);
   /// The result of a call. A get counts as finished when its body starts.
   struct Ended {
     const Error* error = nullptr;  ///< null on success

@@ -9,8 +9,6 @@ class MetricsStore final : public Around {
       : Around(std::move(inner)), metrics_(metrics) {}
 
  protected:
-  Task<Context> before(const Context& context, StoreCall) override { co_return context; }
-
   void after(const Context&, const StoreCall& call, const Ended&) override {
     ++metrics_.calls[static_cast<std::size_t>(call.operation)];
   }

@@ -13,8 +13,6 @@ class SlowCallsStore final : public Around {
       : Around(std::move(inner)), slow_(slow) {}
 
  protected:
-  Task<Context> before(const Context& context, StoreCall) override { co_return context; }
-
   void after(const Context& context, const StoreCall& call, const Ended& ended) override {
     if (ended.elapsed <= slow_.most || !slow_.log->wants(LogLevel::warning)) return;
     const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(ended.elapsed).count();

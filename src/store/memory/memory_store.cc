@@ -148,27 +148,27 @@ class MemoryStore final : public Driver, public Multipart {
     GODWIT_CO_CHECK(context.check());
     GODWIT_CO_TRY(const MemoryObject* object, find("get", key));
     if (!options.if_match.empty() && options.if_match != object->info.etag) {
-      co_return placed<GetResult>(version_mismatch(), "get", key);
+      co_return located<GetResult>(version_mismatch(), "get", key);
     }
     GODWIT_CO_TRY(const ByteRange range,
-                  placed(resolve_range(options, object->info.size), "get", key));
+                  located(resolve_range(options, object->info.size), "get", key));
     co_return GetResult{object->info, std::make_unique<SharedBody>(object->bytes, range)};
   }
 
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
-    co_return placed(co_await put_here(context, key, upload, options), "put", key);
+    co_return located(co_await put_here(context, key, upload, options), "put", key);
   }
 
   Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
                        const PutOptions& options) override {
     GODWIT_CO_CHECK(context.check());
-    GODWIT_CO_CHECK(placed(check_key(key), "copy", key));
+    GODWIT_CO_CHECK(located(check_key(key), "copy", key));
     auto* from = dynamic_cast<MemoryStore*>(&source.store->driver());
     if (from == nullptr) co_return fail(Code::unsupported, "the source is not a memory: store");
     GODWIT_CO_TRY(const MemoryObject* object, from->find("copy", source.key));
     if (!source.if_match.empty() && source.if_match != object->info.etag) {
-      co_return from->placed<PutResult>(version_mismatch(), "copy", source.key);
+      co_return from->located<PutResult>(version_mismatch(), "copy", source.key);
     }
     PutOptions kept = options;
     if (source.metadata == MetadataFrom::source) kept.metadata = object->info.metadata;
@@ -184,7 +184,7 @@ class MemoryStore final : public Driver, public Multipart {
       const auto found = bucket_->objects.find(key);
       const bool is_there = found != bucket_->objects.end();
       if (is_there && !options.if_match.empty() && found->second.info.etag != options.if_match) {
-        outcome.push_back(placed<void>(version_mismatch(), "remove", key));
+        outcome.push_back(located<void>(version_mismatch(), "remove", key));
         continue;
       }
       if (is_there) bucket_->objects.erase(found);
@@ -205,7 +205,7 @@ class MemoryStore final : public Driver, public Multipart {
   Task<UploadId> create(const Context& context, const std::string& key,
                         const PutOptions& options) override {
     GODWIT_CO_CHECK(context.check());
-    GODWIT_CO_CHECK(placed(check_key(key), "create upload", key));
+    GODWIT_CO_CHECK(located(check_key(key), "create upload", key));
     const std::string id = std::to_string(++bucket_->last_upload);
     bucket_->uploads[id] = {.key = key, .started = world_.wall_now(), .parts = {}};
     if (options.s3_etag) bucket_->uploads[id].like_s3 = options.metadata;
@@ -238,12 +238,12 @@ class MemoryStore final : public Driver, public Multipart {
                            std::span<const PartInfo> parts, const PutOptions& options) override {
     GODWIT_CO_CHECK(context.check());
     GODWIT_CO_TRY(const MemoryUpload* open, find_upload(upload));
-    GODWIT_CO_CHECK(placed(check_parts(parts), "complete", upload.key));
+    GODWIT_CO_CHECK(located(check_parts(parts), "complete", upload.key));
     auto bytes = std::make_shared<std::string>();
     for (const PartInfo& part : parts) {
       const auto found = open->parts.find(part.number);
       if (found == open->parts.end() || to_hex(md5(as_bytes(found->second))) != part.etag) {
-        co_return placed<PutResult>(part_mismatch(part.number), "complete", upload.key);
+        co_return located<PutResult>(part_mismatch(part.number), "complete", upload.key);
       }
       *bytes += found->second;
     }
@@ -274,13 +274,13 @@ class MemoryStore final : public Driver, public Multipart {
   Result<const MemoryObject*> find(const char* operation, const std::string& key) const {
     const auto found = bucket_->objects.find(key);
     if (found != bucket_->objects.end()) return &found->second;
-    return placed<const MemoryObject*>(no_such_object(), operation, key);
+    return located<const MemoryObject*>(no_such_object(), operation, key);
   }
 
   Result<MemoryUpload*> find_upload(const UploadId& upload) {
     const auto found = bucket_->uploads.find(upload.id);
     if (found != bucket_->uploads.end() && found->second.key == upload.key) return &found->second;
-    return placed<MemoryUpload*>(no_such_upload(), "upload", upload.key);
+    return located<MemoryUpload*>(no_such_upload(), "upload", upload.key);
   }
 
   Task<PutResult> put_here(const Context& context, const std::string& key, Upload upload,

@@ -9,18 +9,6 @@ namespace {
 /// Bodies up to this size are read with the header, which saves a job on the blocking pool.
 constexpr Bytes kReadSize = 64 * kKiB;
 
-class Pin {
- public:
-  Pin(std::shared_ptr<Tables> tables, std::vector<Extent> extents)
-      : tables_(std::move(tables)), extents_(std::move(extents)) {}
-  Pin(Pin&&) = delete;
-  ~Pin() { tables_->bodies.unpin(extents_); }
-
- private:
-  std::shared_ptr<Tables> tables_;
-  std::vector<Extent> extents_;
-};
-
 class RocksBody final : public Body {
  public:
   RocksBody(const TableAccess& access, OpenObject object, ByteRange range, Where where)
@@ -95,7 +83,8 @@ class RocksBody final : public Body {
 
 Result<OpenObject> open_object(const std::shared_ptr<Tables>& tables, const std::string& key) {
   GODWIT_TRY(Header header, tables->objects.find_and_pin(key));
-  auto pin = std::make_shared<Pin>(tables, header.extents);
+  const auto unpin = [tables, extents = header.extents](void*) { tables->bodies.unpin(extents); };
+  std::shared_ptr<void> pin(nullptr, unpin);
   OpenObject object{std::move(header), std::move(pin)};
   const std::vector<Extent>& extents = object.header.extents;
   // Ignore errors here. Reading the body tries again and reports them.

@@ -9,8 +9,8 @@ namespace godwit::rocks {
 /// An object opened for reading. Pins the body, even if the object is replaced.
 struct OpenObject {
   Header header;
-  std::shared_ptr<void> pin;
-  std::string small = {};  ///< the prefetched content of a small body
+  std::shared_ptr<void> pin;  ///< its deleter unpins the body
+  std::string small = {};     ///< the prefetched content of a small body
 };
 
 /// Opens an object for reading. Blocks. Errors: not_found.

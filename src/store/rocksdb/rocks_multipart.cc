@@ -20,7 +20,7 @@ auto RocksMultipart::run(const char* operation, const std::string& key, F work) 
   auto job = [work = std::move(work)](const std::shared_ptr<Tables>& tables) {
     return work(tables->uploads);
   };
-  return placed(access_.run(std::move(job)), location_of(store_, operation, key));
+  return located(access_.run(std::move(job)), location_of(store_, operation, key));
 }
 
 Task<UploadId> RocksMultipart::create(const Context& context, const std::string& key,
@@ -40,8 +40,8 @@ Task<UploadId> RocksMultipart::create(const Context& context, const std::string&
 Task<PartInfo> RocksMultipart::put_part(const Context& context, const UploadId& upload,
                                         PartPosition position, Upload part) {
   GODWIT_CO_CHECK(context.check());
-  co_return co_await placed(receive_part(context, with_root(upload), position, part),
-                            location_of(store_, "put part", upload.key));
+  co_return co_await located(receive_part(context, with_root(upload), position, part),
+                             location_of(store_, "put part", upload.key));
 }
 
 Task<PartInfo> RocksMultipart::receive_part(const Context& context, const UploadId& upload,

@@ -57,33 +57,33 @@ class RocksStore final : public Driver, public MountPoint {
   MountPoint* mount_point() override { return this; }
 
   Task<std::string> name(const Context& context) override {
-    GODWIT_CO_CHECK(placed(context.check(), "check", {}));
+    GODWIT_CO_CHECK(located(context.check(), "check", {}));
     auto work = [directory = access_.directory()] { return directory->name_of_store(); };
-    co_return placed(co_await run_blocking(access_.world(), std::move(work)), "check", {});
+    co_return located(co_await run_blocking(access_.world(), std::move(work)), "check", {});
   }
   void bind(std::string name) override { access_.directory()->bind(std::move(name)); }
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
-    GODWIT_CO_CHECK(begin(context, "head", key));
+    GODWIT_CO_CHECK(check_call(context, "head", key));
     auto work = [key = root_ + key](const std::shared_ptr<Tables>& tables) {
       return tables->objects.find(key);
     };
-    GODWIT_CO_TRY(const Header header, placed(co_await access_.run(std::move(work)), "head", key));
+    GODWIT_CO_TRY(const Header header, located(co_await access_.run(std::move(work)), "head", key));
     co_return info_of(key, header);
   }
 
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
-    GODWIT_CO_CHECK(begin(context, "get", key));
+    GODWIT_CO_CHECK(check_call(context, "get", key));
     auto work = [key = root_ + key](const std::shared_ptr<Tables>& tables) {
       return open_object(tables, key);
     };
-    GODWIT_CO_TRY(OpenObject object, placed(co_await access_.run(std::move(work)), "get", key));
+    GODWIT_CO_TRY(OpenObject object, located(co_await access_.run(std::move(work)), "get", key));
     if (!options.if_match.empty() && options.if_match != object.header.etag) {
-      co_return placed<GetResult>(version_mismatch(), "get", key);
+      co_return located<GetResult>(version_mismatch(), "get", key);
     }
     GODWIT_CO_TRY(const ByteRange range,
-                  placed(resolve_range(options, object.header.size), "get", key));
+                  located(resolve_range(options, object.header.size), "get", key));
     GetResult result;
     result.info = info_of(key, object.header);
     result.body = make_body(access_, std::move(object), range, location_of(*this, "get", key));
@@ -92,13 +92,13 @@ class RocksStore final : public Driver, public MountPoint {
 
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
-    GODWIT_CO_CHECK(begin(context, "put", key));
-    co_return placed(co_await store(context, key, upload, options), "put", key);
+    GODWIT_CO_CHECK(check_call(context, "put", key));
+    co_return located(co_await store(context, key, upload, options), "put", key);
   }
 
   Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
                        const PutOptions& options) override {
-    GODWIT_CO_CHECK(begin(context, "copy", key));
+    GODWIT_CO_CHECK(check_call(context, "copy", key));
     auto* from = dynamic_cast<RocksStore*>(&source.store->driver());
     if (from == nullptr) {
       co_return fail(Error(Code::unsupported, "the source is not a rocksdb: store")
@@ -116,16 +116,16 @@ class RocksStore final : public Driver, public MountPoint {
       kept.content_etag = got.info.etag;
     }
     const Upload upload{got.body.get(), got.info.size};
-    co_return placed(co_await store(context, key, upload, kept), "copy", key);
+    co_return located(co_await store(context, key, upload, kept), "copy", key);
   }
 
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
                                          const RemoveOptions& options) override {
-    GODWIT_CO_CHECK(placed(context.check(), "remove", {}));
+    GODWIT_CO_CHECK(located(context.check(), "remove", {}));
     std::vector<Result<void>> outcome(keys.size());
     std::vector<std::string> legal;
     for (std::size_t i = 0; i < keys.size(); ++i) {
-      outcome[i] = placed(check_key(keys[i]), "remove", keys[i]);
+      outcome[i] = located(check_key(keys[i]), "remove", keys[i]);
       if (outcome[i]) legal.push_back(root_ + keys[i]);
     }
     auto work = [legal = std::move(legal), options](const std::shared_ptr<Tables>& tables) {
@@ -133,10 +133,10 @@ class RocksStore final : public Driver, public MountPoint {
     };
     Result<void> removed = co_await access_.run(std::move(work));
     if (!removed && removed.error().code() == Code::precondition_failed) {
-      outcome.front() = placed(std::move(removed), "remove", keys.front());
+      outcome.front() = located(std::move(removed), "remove", keys.front());
       co_return outcome;
     }
-    GODWIT_CO_CHECK(placed(std::move(removed), "remove", {}));
+    GODWIT_CO_CHECK(located(std::move(removed), "remove", {}));
     co_return outcome;
   }
 
@@ -149,17 +149,12 @@ class RocksStore final : public Driver, public MountPoint {
     auto work = [](const std::shared_ptr<Tables>& tables) {
       return tables->database->write({}, kv::Durability::now);
     };
-    co_return placed(co_await access_.run(std::move(work)), "flush", {});
+    co_return located(co_await access_.run(std::move(work)), "flush", {});
   }
 
   Task<void> close() override { co_return co_await access_.close(); }
 
  private:
-  Result<void> begin(const Context& context, const char* operation, const std::string& key) const {
-    GODWIT_CHECK(placed(context.check(), operation, key));
-    return placed(check_key(key), operation, key);
-  }
-
   Task<PutResult> store(const Context& context, const std::string& key, Upload upload,
                         const PutOptions& options) {
     HashedUpload hashed(upload, options);

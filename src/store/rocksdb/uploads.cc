@@ -106,9 +106,7 @@ Result<PutResult> Uploads::complete(const UploadId& upload, std::span<const Part
       row.like_s3 ? completed_like_s3(options, *row.like_s3, wanted) : options, defaults);
   for (const PartInfo& part : wanted) {
     const auto found = parts.find(part.number);
-    if (found == parts.end() || found->second.etag != part.etag) {
-      return part_mismatch(part.number);
-    }
+    if (found == parts.end() || found->second.etag != part.etag) return part_mismatch(part.number);
     header.size += found->second.size;
     for (const Extent& extent : found->second.extents) {
       if (extent.size > 0) header.extents.push_back(extent);

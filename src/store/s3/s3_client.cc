@@ -79,7 +79,7 @@ Client::Client(World& world, http::Transport& transport, Config config, const St
       signer_(config_.region, "s3"),
       route_(config_) {}
 
-Where Client::place(const Call& call) const {
+Where Client::error_location(const Call& call) const {
   return {.region = config_.region,
           .store = config_.url,
           .operation = call.operation,
@@ -90,7 +90,7 @@ Where Client::place(const Call& call) const {
 Error Client::failed(const Call& call, Error error) const {
   const std::string_view method = call.method;
   if (method == "GET" || method == "HEAD") error = std::move(error).with(Outcome::not_applied);
-  return std::move(error).at(place(call));
+  return std::move(error).at(error_location(call));
 }
 
 Result<void> Client::check_key(const Call& call) const {
@@ -98,18 +98,13 @@ Result<void> Client::check_key(const Call& call) const {
   if (checked && config_.prefix.size() + call.key->size() > kLongestKey) {
     checked = fail(Code::invalid_argument, "a key has at most 1024 bytes, its prefix included");
   }
-  if (!checked) return fail(std::move(checked).error().at(place(call)));
+  if (!checked) return fail(std::move(checked).error().at(error_location(call)));
   return checked;
 }
 
 std::string Client::copy_source(const std::string& key) const {
   return fmt::format("/{}/{}", config_.bucket,
                      http::uri_encode(config_.prefix + key, http::Slash::keep));
-}
-
-Task<http::Credentials> Client::keys(const Context& context) {
-  if (const http::Credentials* ready = credentials_.ready()) co_return *ready;
-  co_return co_await credentials_.get(context);
 }
 
 /// Returns the value of x-amz-content-sha256.
@@ -204,31 +199,32 @@ void Client::refresh(Attempt& attempt) const {
   attempt.region = signer_.region();
 }
 
-Client::Again Client::learn_time(const Attempt& attempt, const http::Response& response,
-                                 Duration least) {
+Client::ShouldRetry Client::correct_clock(const Attempt& attempt, const http::Response& response,
+                                          Duration min_skew) {
   // A concurrent call may already have corrected the offset.
-  if (clock_offset_ != attempt.clock_offset) return Again::yes;
+  if (clock_offset_ != attempt.clock_offset) return ShouldRetry::yes;
   const auto date = response.headers.find("Date");
   const auto server_time = date ? parse_http_date(*date) : std::nullopt;
-  if (!server_time) return Again::no;
+  if (!server_time) return ShouldRetry::no;
   const Duration offset = *server_time - world_.wall_now();
-  if (std::chrono::abs(offset - clock_offset_) < least) return Again::no;
+  if (std::chrono::abs(offset - clock_offset_) < min_skew) return ShouldRetry::no;
   clock_offset_ = offset;
-  return Again::yes;
+  return ShouldRetry::yes;
 }
 
-Client::Again Client::learn_region(const Attempt& attempt, const std::string& region) {
-  if (region.empty() || region == attempt.region) return Again::no;
-  if (region == signer_.region()) return Again::yes;
+Client::ShouldRetry Client::correct_region(const Attempt& attempt, const std::string& region) {
+  if (region.empty() || region == attempt.region) return ShouldRetry::no;
+  if (region == signer_.region()) return ShouldRetry::yes;
   // AWS has a separate endpoint per region.
   route_ = route_.in_region(signer_.region(), region);
   signer_ = http::Signer(region, "s3");
   config_.region = region;
-  return Again::yes;
+  return ShouldRetry::yes;
 }
 
-Client::Again Client::correct_location(Attempt& attempt, const Call& call,
-                                       const http::Response& response, const std::string& body) {
+Client::ShouldRetry Client::correct_location(Attempt& attempt, const Call& call,
+                                             const http::Response& response,
+                                             const std::string& body) {
   std::optional<Route> route;
   if (const auto location = response.headers.find("Location")) {
     const auto url = http::parse_url(*location);
@@ -236,28 +232,30 @@ Client::Again Client::correct_location(Attempt& attempt, const Call& call,
   } else if (const std::string host = find_text(body, "Endpoint"); !host.empty()) {
     route = attempt.route.redirected(host);
   }
-  if (!route || *route == attempt.route) return Again::no;
+  if (!route || *route == attempt.route) return ShouldRetry::no;
   attempt.route = *route;
   if (response.status != 307) route_ = *route;
-  return Again::yes;
+  return ShouldRetry::yes;
 }
 
-Client::Again Client::learn(Attempt& attempt, const Call& call, const http::Response& response,
-                            const std::string& body) {
+Client::ShouldRetry Client::apply_corrections(Attempt& attempt, const Call& call,
+                                              const http::Response& response,
+                                              const std::string& body) {
   const std::string code = find_text(body, "Code");
   // An error response to HEAD has no body, only headers.
   const bool has_no_body = body.empty();
-  if (code == "RequestTimeTooSkewed") return learn_time(attempt, response, kMinReportedSkew);
-  if (has_no_body && response.status == 403) return learn_time(attempt, response, kMinSkew);
+  if (code == "RequestTimeTooSkewed") return correct_clock(attempt, response, kMinReportedSkew);
+  if (has_no_body && response.status == 403) return correct_clock(attempt, response, kMinSkew);
   const bool elsewhere = is_redirect(response.status);
   const bool malformed =
       code == "AuthorizationHeaderMalformed" || (has_no_body && response.status == 400);
-  if (!elsewhere && !malformed) return Again::no;
+  if (!elsewhere && !malformed) return ShouldRetry::no;
   const auto header = response.headers.find("x-amz-bucket-region");
-  const Again region =
-      learn_region(attempt, header ? std::string(*header) : find_text(body, "Region"));
-  const Again route = elsewhere ? correct_location(attempt, call, response, body) : Again::no;
-  return region == Again::yes ? region : route;
+  const ShouldRetry region =
+      correct_region(attempt, header ? std::string(*header) : find_text(body, "Region"));
+  const ShouldRetry route =
+      elsewhere ? correct_location(attempt, call, response, body) : ShouldRetry::no;
+  return region == ShouldRetry::yes ? region : route;
 }
 
 Task<http::Response> Client::send(const Context& context, Call& call) {
@@ -265,8 +263,8 @@ Task<http::Response> Client::send(const Context& context, Call& call) {
   Attempt attempt{route_, signer_.region(), clock_offset_, {}};
   for (int tries = 1;; ++tries) {
     refresh(attempt);
-    Result<http::Credentials> found = co_await keys(context);
-    if (!found) co_return fail(std::move(found).error().at(place(call)));
+    Result<http::Credentials> found = co_await credentials_.get(context);
+    if (!found) co_return fail(std::move(found).error().at(error_location(call)));
     attempt.keys = *std::move(found);
     Signed made = sign(attempt, call, call.body == nullptr ? nullptr : &body);
     Result<http::Response> response = co_await transport_.send(context, made.request);
@@ -275,7 +273,7 @@ Task<http::Response> Client::send(const Context& context, Call& call) {
     const std::string error_body =
         (co_await read_all(*response->body, kLargestErrorBody)).value_or("");
     ErrorResponse failure = parse_error_response(response->status, error_body);
-    bool is_corrected = learn(attempt, call, *response, error_body) == Again::yes;
+    bool is_corrected = apply_corrections(attempt, call, *response, error_body) == ShouldRetry::yes;
     if (!is_corrected && rejects_credentials(failure)) {
       is_corrected = co_await credentials_.renew(context, attempt.keys);
     }
@@ -287,10 +285,11 @@ Task<http::Response> Client::send(const Context& context, Call& call) {
 
 Task<std::string> Client::presign(const Context& context, const Call& call,
                                   std::chrono::seconds lifetime) {
-  const Result<http::Credentials> found = co_await keys(context);
-  if (!found) co_return fail(Error(found.error()).at(place(call)));
+  const Result<http::Credentials> found = co_await credentials_.get(context);
+  if (!found) co_return fail(Error(found.error()).at(error_location(call)));
   if (found->anonymous()) {
-    co_return fail(Error(Code::unsupported, "signing a URL requires credentials").at(place(call)));
+    co_return fail(
+        Error(Code::unsupported, "signing a URL requires credentials").at(error_location(call)));
   }
   const std::vector<std::pair<std::string_view, std::string_view>> headers{
       {"host", route_.authority()}};
@@ -309,11 +308,11 @@ Task<std::string> Client::presign(const Context& context, const Call& call,
 Task<std::string> Client::send_for_text(const Context& context, Call& call) {
   GODWIT_CO_TRY(http::Response response, co_await send(context, call));
   Result<std::string> body = co_await read_all(*response.body, kMaxResponseSize);
-  if (!body) co_return fail(std::move(body).error().at(place(call)));
+  if (!body) co_return fail(std::move(body).error().at(error_location(call)));
   // Some operations send status 200 first and report a failure in the body.
   if (body->find("<Error>") != std::string::npos && root_name(*body) == "Error") {
     Error error = to_error(parse_error_response(500, *body), response.headers);
-    co_return fail(std::move(error).at(place(call)));
+    co_return fail(std::move(error).at(error_location(call)));
   }
   co_return body;
 }

@@ -33,7 +33,7 @@ inline constexpr Bytes kMaxResponseSize = 64 * kMiB;
 /// Signs and sends requests for one bucket, and converts error responses to Errors.
 ///
 /// Corrects clock skew, a wrong region, redirects and expired credentials from the response, and
-/// retries within the call (`kMostTries`). A retry requires a body that is unread or rewindable.
+/// retries a few times within the call. A retry requires a body that is unread or rewindable.
 /// Corrections apply to all later calls. Use only on the engine executor.
 class Client {
  public:
@@ -54,7 +54,7 @@ class Client {
   /// Returns the service's listing order, as detected by earlier listings.
   [[nodiscard]] ListOrder list_order() const { return list_order_; }
   void set_list_order(ListOrder order) { list_order_ = order; }
-  [[nodiscard]] Where place(const Call& call) const;
+  [[nodiscard]] Where error_location(const Call& call) const;
   /// Fails with invalid_argument if the key is invalid or too long with the store's prefix.
   [[nodiscard]] Result<void> check_key(const Call& call) const;
   /// Returns the encoded "/bucket/prefix-key" for the x-amz-copy-source header.
@@ -73,10 +73,9 @@ class Client {
     http::Request request;
     std::unique_ptr<Body> chunks;
   };
-  enum class Again : std::uint8_t { no, yes };
+  enum class ShouldRetry : std::uint8_t { no, yes };
 
   [[nodiscard]] Error failed(const Call& call, Error error) const;
-  [[nodiscard]] Task<http::Credentials> keys(const Context& context);
   [[nodiscard]] http::Request make_request(const Attempt& attempt, const Call& call) const;
   void refresh(Attempt& attempt) const;
   [[nodiscard]] Signed sign(const Attempt& attempt, const Call& call, Body* body);
@@ -84,13 +83,15 @@ class Client {
                                                            std::string_view payload,
                                                            http::Request& request);
   [[nodiscard]] std::string payload_of(const Attempt& attempt, const Call& call) const;
-  [[nodiscard]] Again learn(Attempt& attempt, const Call& call, const http::Response& response,
-                            const std::string& body);
-  [[nodiscard]] Again learn_time(const Attempt& attempt, const http::Response& response,
-                                 Duration least);
-  [[nodiscard]] Again learn_region(const Attempt& attempt, const std::string& region);
-  [[nodiscard]] Again correct_location(Attempt& attempt, const Call& call,
-                                       const http::Response& response, const std::string& body);
+  [[nodiscard]] ShouldRetry apply_corrections(Attempt& attempt, const Call& call,
+                                              const http::Response& response,
+                                              const std::string& body);
+  [[nodiscard]] ShouldRetry correct_clock(const Attempt& attempt, const http::Response& response,
+                                          Duration min_skew);
+  [[nodiscard]] ShouldRetry correct_region(const Attempt& attempt, const std::string& region);
+  [[nodiscard]] ShouldRetry correct_location(Attempt& attempt, const Call& call,
+                                             const http::Response& response,
+                                             const std::string& body);
 
   World& world_;
   http::Transport& transport_;

@@ -70,16 +70,16 @@ asio::awaitable<bool> CredentialsProvider::renew(const Context& context,
   const MonoTime now = world_.mono_now();
   if (!fetch_ && now < renew_at_) co_return false;
   renew_at_ = now + kRenewPause;
-  const Result<http::Credentials> found = co_await look(context);
+  const Result<http::Credentials> found = co_await fetch_shared(context);
   co_return found && *found != refused;
 }
 
 Task<http::Credentials> CredentialsProvider::get(const Context& context) {
   if (const http::Credentials* keys = ready()) co_return *keys;
-  co_return co_await look(context);
+  co_return co_await fetch_shared(context);
 }
 
-Task<http::Credentials> CredentialsProvider::look(const Context& context) {
+Task<http::Credentials> CredentialsProvider::fetch_shared(const Context& context) {
   GODWIT_CO_CHECK(context.check());
   const bool first = !fetch_;
   if (first) fetch_ = std::make_shared<Fetch>(world_);
@@ -90,16 +90,12 @@ Task<http::Credentials> CredentialsProvider::look(const Context& context) {
     refresh_at_ = world_.wall_now() + kRefreshPause;
     fetch->owner.spawn(run(*fetch));
   }
-  const Result<void> waited = co_await wait(context, *fetch);
+  const auto has_result = [&fetch] { return fetch->result.has_value(); };
+  const Result<void> waited = co_await fetch->changed.wait_until(context, has_result);
   if (--fetch->waiting == 0) co_await leave(*fetch);
   if (!waited) co_return fail(Error(waited.error()).with_context("waiting for credentials"));
   if (!*fetch->result && valid()) co_return *current_;
   co_return *fetch->result;
-}
-
-/// Waits for the fetch's result. Errors: cancelled or timed_out, from this caller's context.
-Task<void> CredentialsProvider::wait(const Context& context, Fetch& fetch) {
-  return fetch.changed.wait_until(context, [&fetch] { return fetch.result.has_value(); });
 }
 
 /// Cancels and joins the fetch. Called by the last waiter.

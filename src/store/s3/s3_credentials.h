@@ -43,9 +43,8 @@ class CredentialsProvider {
 
  private:
   struct Fetch;
-  [[nodiscard]] Task<http::Credentials> look(const Context& context);
+  [[nodiscard]] Task<http::Credentials> fetch_shared(const Context& context);
   asio::awaitable<void> run(Fetch& fetch);
-  [[nodiscard]] Task<void> wait(const Context& context, Fetch& fetch);
   asio::awaitable<void> leave(Fetch& fetch);
   [[nodiscard]] Task<ExpiringCredentials> find(const Context& context);
   [[nodiscard]] ExpiringCredentials from_spec() const;

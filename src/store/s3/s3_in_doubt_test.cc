@@ -32,11 +32,12 @@ Result<ScriptedResponse> lost() {
 
 class SettleTest : public test::S3Fixture {
  protected:
-  /// Responds to writes with `write`, and to HEAD requests with `look`.
-  void serve(Result<ScriptedResponse> write, Result<ScriptedResponse> look) {
-    open(kSettleUrl, [write = std::move(write), look = std::move(look)](const Asked& asked) {
-      return asked.method == "HEAD" ? look : write;
-    });
+  /// Responds to writes with `write`, and to HEAD requests with `fetch_shared`.
+  void serve(Result<ScriptedResponse> write, Result<ScriptedResponse> fetch_shared) {
+    open(kSettleUrl,
+         [write = std::move(write), fetch_shared = std::move(fetch_shared)](const Asked& asked) {
+           return asked.method == "HEAD" ? fetch_shared : write;
+         });
   }
   Result<PutResult> put_absent() {
     PutOptions options;
@@ -65,8 +66,8 @@ TEST_F(SettleTest, an_unverified_write_stays_unknown_and_keeps_its_cause) {
       lost(),
       ScriptedResponse{.headers = {{"Content-Length", "5"}, {"ETag", md5_of("bytes")}},
                        .body = ""}};
-  for (const Result<ScriptedResponse>& look : looks) {
-    serve(lost(), look);
+  for (const Result<ScriptedResponse>& fetch_shared : looks) {
+    serve(lost(), fetch_shared);
     const auto stored = put_absent();
     ASSERT_FALSE(stored);
     EXPECT_EQ(stored.error().outcome(), Outcome::unknown);

@@ -42,7 +42,7 @@ std::string query_of(const Config& config, const PageRequest& request) {
 std::unexpected<Error> broken(const Client& client, const std::string& why) {
   return fail(Error(Code::corrupted, "the service's listing is invalid: " + why)
                   .with(Retry::later)
-                  .at(client.place({.operation = "list"})));
+                  .at(client.error_location({.operation = "list"})));
 }
 
 /// Fetches a page and strips the store's prefix from its keys. An object named exactly like the
@@ -51,7 +51,7 @@ Task<ListPage> fetch_page(const Context& context, Client& client, const PageRequ
   Call call{.operation = "list", .query = query_of(client.config(), request)};
   GODWIT_CO_TRY(const std::string response_text, co_await client.send_for_text(context, call));
   Result<ListPage> page = parse_list_page(response_text);
-  if (!page) co_return fail(std::move(page).error().at(client.place(call)));
+  if (!page) co_return fail(std::move(page).error().at(client.error_location(call)));
   const std::string& own = client.config().prefix;
   const std::string within = own + request.prefix;
   for (ListEntry& entry : page->entries) {

@@ -33,7 +33,8 @@ std::unexpected<Error> listing_is_stuck(Where where) {
 Result<void> add_copy_source(const Client& client, const CopySource& source, Call& call) {
   const Client* from = client_of(source.store);
   if (from == nullptr) {
-    return fail(Error(Code::unsupported, "the source is not an s3: store").at(client.place(call)));
+    return fail(
+        Error(Code::unsupported, "the source is not an s3: store").at(client.error_location(call)));
   }
   call.headers.add("x-amz-copy-source", from->copy_source(source.key));
   if (!source.if_match.empty()) call.headers.add("x-amz-copy-source-if-match", source.if_match);
@@ -55,7 +56,8 @@ Task<UploadId> S3Multipart::create(const Context& context, const std::string& ke
   GODWIT_CO_TRY(const std::string response_text, co_await client_.send_for_text(context, call));
   const std::string id = find_text(response_text, "UploadId");
   if (id.empty())
-    co_return fail(Error(Code::corrupted, "the response has no upload id").at(client_.place(call)));
+    co_return fail(
+        Error(Code::corrupted, "the response has no upload id").at(client_.error_location(call)));
   co_return UploadId{key, id, {}};
 }
 
@@ -88,7 +90,7 @@ Task<PartInfo> S3Multipart::copy_part(const Context& context, const UploadId& up
   }
   GODWIT_CO_TRY(const std::string response_text, co_await client_.send_for_text(context, call));
   std::string etag = unquote(find_text(response_text, "ETag"));
-  if (etag.empty()) co_return fail(no_etag().at(client_.place(call)));
+  if (etag.empty()) co_return fail(no_etag().at(client_.error_location(call)));
   co_return PartInfo{position.number, size, std::move(etag)};
 }
 
@@ -100,12 +102,12 @@ Task<std::vector<PartInfo>> S3Multipart::parts(const Context& context, const Upl
     if (!marker.empty()) call.query += "&part-number-marker=" + encode_query_value(marker);
     GODWIT_CO_TRY(std::string response_text, co_await client_.send_for_text(context, call));
     Result<PartsPage> page = parse_parts_page(response_text);
-    if (!page) co_return fail(std::move(page).error().at(client_.place(call)));
+    if (!page) co_return fail(std::move(page).error().at(client_.error_location(call)));
     all.insert(all.end(), page->parts.begin(), page->parts.end());
     if (!page->truncated) co_return all;
     const bool has_advanced = !page->parts.empty() && all.size() < kMaxPartCount;
     if (!has_advanced || page->next_marker == marker)
-      co_return listing_is_stuck(client_.place(call));
+      co_return listing_is_stuck(client_.error_location(call));
     marker = page->next_marker;
   }
 }
@@ -115,7 +117,7 @@ Task<PutResult> S3Multipart::complete(const Context& context, const UploadId& up
   Call call = upload_call("complete upload", "POST", upload);
   // Check the order here, because Ceph RGW 16 accepts unordered parts and sorts them.
   Result<void> checked = check_parts(parts);
-  if (!checked) co_return fail(std::move(checked).error().at(client_.place(call)));
+  if (!checked) co_return fail(std::move(checked).error().at(client_.error_location(call)));
   add_condition(call.headers, options);
   if (client_.config().checksum != ChecksumKind::none) {
     call.headers.add("x-amz-checksum-type", "FULL_OBJECT");
@@ -130,7 +132,7 @@ Task<PutResult> S3Multipart::complete(const Context& context, const UploadId& up
   if (response_text && root_name(*response_text) != "CompleteMultipartUploadResult") {
     response_text = fail(Error(Code::corrupted, "the response does not confirm the completion")
                              .with(Outcome::unknown)
-                             .at(client_.place(call)));
+                             .at(client_.error_location(call)));
   }
   if (!response_text) {
     Error error = std::move(response_text).error();
@@ -167,10 +169,11 @@ Task<std::vector<UploadId>> S3Multipart::list(const Context& context, const std:
     call.query = fmt::format("uploads=&prefix={}{}", encode_query_value(own + prefix), markers);
     GODWIT_CO_TRY(std::string response_text, co_await client_.send_for_text(context, call));
     Result<UploadsPage> page = parse_uploads_page(response_text);
-    if (!page) co_return fail(std::move(page).error().at(client_.place(call)));
+    if (!page) co_return fail(std::move(page).error().at(client_.error_location(call)));
     for (UploadId& upload : page->uploads) {
       // Stripping the prefix from a foreign key could make the caller abort the wrong upload.
-      if (!upload.key.starts_with(own + prefix)) co_return listing_is_stuck(client_.place(call));
+      if (!upload.key.starts_with(own + prefix))
+        co_return listing_is_stuck(client_.error_location(call));
       upload.key.erase(0, own.size());
       all.push_back(std::move(upload));
     }
@@ -178,7 +181,8 @@ Task<std::vector<UploadId>> S3Multipart::list(const Context& context, const std:
     std::string next =
         fmt::format("&key-marker={}&upload-id-marker={}", encode_query_value(page->next_key),
                     encode_query_value(page->next_upload));
-    if (page->uploads.empty() || next == markers) co_return listing_is_stuck(client_.place(call));
+    if (page->uploads.empty() || next == markers)
+      co_return listing_is_stuck(client_.error_location(call));
     markers = std::move(next);
   }
 }

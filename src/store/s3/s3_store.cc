@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "base/checksum.h"
 #include "http/url.h"
 #include "store/etag.h"
 #include "store/receive.h"
@@ -36,15 +37,6 @@ std::string range_header(const ByteRange& range) {
   std::string from = fmt::format("bytes={}-", range.offset);
   if (range.offset >= kLargestObject || range.size >= kLargestObject) return from;
   return from + std::to_string(range.offset + range.size - 1);
-}
-
-/// Converts a hex MD5 to the base64 form that Content-MD5 requires.
-std::string md5_header(std::string_view hex) {
-  std::string bytes;
-  for (std::size_t i = 0; i + 1 < hex.size(); i += 2) {
-    bytes += static_cast<char>(std::stoi(std::string(hex.substr(i, 2)), nullptr, 16));
-  }
-  return to_base64(as_bytes(bytes));
 }
 
 /// Checks that the response's status and Content-Range match the requested range.
@@ -137,7 +129,8 @@ class S3Store final : public Store {
     GODWIT_CO_CHECK(client_.check_key(call));
     if (options.range) {
       if (options.range->size == 0) {
-        co_return fail(Error(Code::invalid_argument, "the range is empty").at(client_.place(call)));
+        co_return fail(
+            Error(Code::invalid_argument, "the range is empty").at(client_.error_location(call)));
       }
       call.headers.add("range", range_header(*options.range));
     }
@@ -147,16 +140,17 @@ class S3Store final : public Store {
     if (kind != ChecksumKind::none) call.headers.add("x-amz-checksum-mode", "ENABLED");
     GODWIT_CO_TRY(http::Response response, co_await client_.send(context, call));
     Result<ObjectInfo> info = read_info(key, response.headers);
-    if (!info) co_return fail(std::move(info).error().at(client_.place(call)));
+    if (!info) co_return fail(std::move(info).error().at(client_.error_location(call)));
     const Result<void> right = check_range(response, options.range);
-    if (!right) co_return fail(Error(right.error()).at(client_.place(call)));
+    if (!right) co_return fail(Error(right.error()).at(client_.error_location(call)));
     GODWIT_CO_CHECK(co_await add_tags(context, tag_count(response.headers), *info));
     const auto sum = response.headers.find(checksum_header(kind));
     // A value with '-' is a composite of part checksums and cannot be verified here.
     if (sum && response.status == 200 && sum->find('-') == std::string_view::npos) {
       response.body = make_checked_body(std::move(response.body), kind, std::string(*sum));
     }
-    auto body = std::make_unique<LocatedErrorBody>(std::move(response.body), client_.place(call));
+    auto body =
+        std::make_unique<LocatedErrorBody>(std::move(response.body), client_.error_location(call));
     co_return GetResult{*std::move(info), std::move(body)};
   }
 
@@ -184,7 +178,7 @@ class S3Store final : public Store {
     GODWIT_CO_CHECK(client_.check_key(call));
     if (options.condition != Condition::none) {
       co_return fail(Error(Code::unsupported, "a server-side copy cannot be conditional")
-                         .at(client_.place(call)));
+                         .at(client_.error_location(call)));
     }
     GODWIT_CO_CHECK(add_copy_source(client_, source, call));
     const bool replace = source.metadata == MetadataFrom::options;
@@ -193,7 +187,7 @@ class S3Store final : public Store {
     add_metadata(call.headers, replace ? options : none, client_.config());
     GODWIT_CO_TRY(const std::string response_text, co_await client_.send_for_text(context, call));
     std::string etag = unquote(find_text(response_text, "ETag"));
-    if (etag.empty()) co_return fail(no_etag().at(client_.place(call)));
+    if (etag.empty()) co_return fail(no_etag().at(client_.error_location(call)));
     co_return PutResult{std::move(etag)};
   }
 
@@ -233,7 +227,7 @@ class S3Store final : public Store {
     GODWIT_CO_CHECK(client_.check_key(call));
     if (upload.size > capabilities_.max_put_size) {
       co_return fail(Error(Code::invalid_argument, "the object exceeds the 5 GiB limit of a put")
-                         .at(client_.place(call)));
+                         .at(client_.error_location(call)));
     }
     call.body = upload.body;
     call.body_size = upload.size;
@@ -241,7 +235,7 @@ class S3Store final : public Store {
     add_condition(call.headers, options);
     const auto promised = ContentEtag::parse(options.content_etag);
     const bool known = promised && promised->parts == 0;
-    if (known) call.headers.add("content-md5", md5_header(promised->md5_hex));
+    if (known) call.headers.add("content-md5", to_base64(md5_from_hex(promised->md5_hex)));
     const std::string token = known ? std::string(promised->md5_hex) : std::string();
     co_return co_await put_and_verify(context, call, token, options.condition);
   }
@@ -272,7 +266,7 @@ class S3Store final : public Store {
     call.headers.add("content-md5", to_base64(md5(as_bytes(xml))));
     GODWIT_CO_TRY(std::string response_text, co_await client_.send_for_text(context, call));
     Result<std::vector<RemoveError>> errors = parse_remove_response(response_text);
-    if (!errors) co_return fail(std::move(errors).error().at(client_.place(call)));
+    if (!errors) co_return fail(std::move(errors).error().at(client_.error_location(call)));
     for (const RemoveError& refused : *errors) {
       for (const std::size_t i : batch) {
         if (own + keys[i] != refused.key || refused.code == "NoSuchKey") continue;
@@ -305,7 +299,8 @@ class S3Store final : public Store {
     if (response) {
       std::string stored = unquote(response->headers.find("ETag").value_or(""));
       const bool is_verified = !capabilities_.put_returns_md5 || token.empty() || stored == token;
-      if (!is_verified) co_return fail(etag_mismatch(token, stored).at(client_.place(call)));
+      if (!is_verified)
+        co_return fail(etag_mismatch(token, stored).at(client_.error_location(call)));
       co_return PutResult{std::move(stored)};
     }
     if (!may_resolve || response.error().outcome() != Outcome::unknown) {
@@ -330,7 +325,7 @@ class S3Store final : public Store {
     call.lane = http::Lane::second;
     GODWIT_CO_TRY(const std::string response_text, co_await client_.send_for_text(context, call));
     auto tags = parse_tags(response_text);
-    if (!tags) co_return fail(std::move(tags).error().at(client_.place(call)));
+    if (!tags) co_return fail(std::move(tags).error().at(client_.error_location(call)));
     info.metadata.tags = *std::move(tags);
     co_return Result<void>();
   }

@@ -19,7 +19,7 @@ class XmlReader {
   explicit XmlReader(std::string_view xml);
 
   enum class Event : std::uint8_t { start, end, finished, broken };
-  /// Advances to the next tag. `finished` and `broken` are final.
+  /// Advances to the next tag. After `finished` or `broken`, returns that event again.
   Event next();
   /// Returns the name of the current element.
   [[nodiscard]] std::string_view name() const { return name_; }

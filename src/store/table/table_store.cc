@@ -38,25 +38,25 @@ class TableStore final : public Driver {
   Multipart* multipart() override { return nullptr; }
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
-    GODWIT_CO_TRY(Row row, placed(co_await find(context, key, Part::info), "head", key));
+    GODWIT_CO_TRY(Row row, located(co_await find(context, key, Part::info), "head", key));
     co_return std::move(row.info);
   }
 
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
-    co_return placed(co_await read(context, key, options), "get", key);
+    co_return located(co_await read(context, key, options), "get", key);
   }
 
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
-    co_return placed(co_await write(context, key, upload, options), "put", key);
+    co_return located(co_await write(context, key, upload, options), "put", key);
   }
 
   Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& /*source*/,
                        const PutOptions& /*options*/) override {
     GODWIT_CO_CHECK(context.check());
-    GODWIT_CO_CHECK(placed(check_key(key), "copy", key));
-    co_return placed(
+    GODWIT_CO_CHECK(located(check_key(key), "copy", key));
+    co_return located(
         Result<PutResult>(fail(Code::unsupported, "the store has no server-side copy")), "copy",
         key);
   }
@@ -66,14 +66,14 @@ class TableStore final : public Driver {
     std::vector<Result<void>> outcome(keys.size());
     std::vector<std::string> legal;
     for (std::size_t i = 0; i < keys.size(); ++i) {
-      outcome[i] = placed(check_key(keys[i]), "remove", keys[i]);
+      outcome[i] = located(check_key(keys[i]), "remove", keys[i]);
       if (outcome[i]) legal.push_back(root_ + keys[i]);
     }
     if (legal.empty()) co_return outcome;
     GODWIT_CO_TRY(const bool is_removed,
-                  placed(co_await table_->remove(context, legal, options.if_match), "remove", {}));
+                  located(co_await table_->remove(context, legal, options.if_match), "remove", {}));
     if (!is_removed) {
-      outcome.front() = placed(Result<void>(version_mismatch()), "remove", keys.front());
+      outcome.front() = located(Result<void>(version_mismatch()), "remove", keys.front());
     }
     co_return outcome;
   }

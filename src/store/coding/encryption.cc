@@ -1,4 +1,4 @@
-#include "store/coding/sealing.h"
+#include "store/coding/encryption.h"
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -66,7 +66,7 @@ class Cipher {
   Cipher(Cipher&&) = delete;
   ~Cipher() { EVP_CIPHER_CTX_free(context_); }
 
-  void seal(const Nonce& nonce, ByteSpan plain, std::string& encrypted) {
+  void encrypt(const Nonce& nonce, ByteSpan plain, std::string& encrypted) {
     const std::size_t at = encrypted.size();
     encrypted.resize(at + plain.size() + kTagSize);
     start(nonce, 1);
@@ -77,7 +77,7 @@ class Cipher {
                              encrypted.data() + at + plain.size()) == 1);
   }
 
-  [[nodiscard]] bool open(const Nonce& nonce, ByteSpan encrypted, std::string& plain) {
+  [[nodiscard]] bool decrypt(const Nonce& nonce, ByteSpan encrypted, std::string& plain) {
     if (encrypted.size() < kTagSize) return false;
     const std::size_t at = plain.size();
     const std::size_t size = encrypted.size() - kTagSize;
@@ -114,19 +114,19 @@ class Cipher {
 MasterKey::~MasterKey() { OPENSSL_cleanse(bytes.data(), bytes.size()); }
 
 Result<Bytes> decrypted_size(Bytes encrypted) {
-  if (encrypted < kEncryptionHeaderSize + kAroundChunk) return decryption_failed();
+  if (encrypted < kEncryptionHeaderSize + kChunkOverhead) return decryption_failed();
   const Bytes chunks = encrypted - kEncryptionHeaderSize;
   const Bytes in_last = chunks % kEncryptedChunkSize;
-  const bool empty_at_end = in_last == kAroundChunk && chunks > kAroundChunk;
-  if (empty_at_end || (in_last != 0 && in_last < kAroundChunk)) return decryption_failed();
-  return chunks - (chunks / kEncryptedChunkSize + (in_last == 0 ? 0 : 1)) * kAroundChunk;
+  const bool empty_at_end = in_last == kChunkOverhead && chunks > kChunkOverhead;
+  if (empty_at_end || (in_last != 0 && in_last < kChunkOverhead)) return decryption_failed();
+  return chunks - (chunks / kEncryptedChunkSize + (in_last == 0 ? 0 : 1)) * kChunkOverhead;
 }
 
-std::string encryption_header(const EncryptionParams& seal) {
+std::string encryption_header(const EncryptionParams& encryption) {
   std::string header(kMagic);
-  header += seal.key_id;
+  header += encryption.key_id;
   header.resize(kMagic.size() + kMaxKeyIdLength, '\0');
-  header += as_text(seal.salt);
+  header += as_text(encryption.salt);
   return header;
 }
 
@@ -134,39 +134,41 @@ struct ChunkCipher::Impl {
   Cipher cipher;
 };
 
-ChunkCipher::ChunkCipher(const MasterKey& key, const EncryptionParams& seal)
-    : impl_(new Impl{Cipher(derive(key, seal.salt, kForBody), encryption_header(seal))}) {}
+ChunkCipher::ChunkCipher(const MasterKey& key, const EncryptionParams& encryption)
+    : impl_(
+          new Impl{Cipher(derive(key, encryption.salt, kForBody), encryption_header(encryption))}) {
+}
 ChunkCipher::ChunkCipher(ChunkCipher&&) noexcept = default;
 ChunkCipher::~ChunkCipher() = default;
 
-void ChunkCipher::seal(const NoncePrefix& prefix, ChunkPosition position, ByteSpan plain,
-                       std::string& encrypted) {
+void ChunkCipher::encrypt(const NoncePrefix& prefix, ChunkPosition position, ByteSpan plain,
+                          std::string& encrypted) {
   must(position.number >> (8 * kNumberSize) == 0);
   encrypted += as_text(prefix);
-  impl_->cipher.seal(nonce_of(prefix, position), plain, encrypted);
+  impl_->cipher.encrypt(nonce_of(prefix, position), plain, encrypted);
 }
 
-Result<void> ChunkCipher::open(ChunkPosition position, ByteSpan encrypted, std::string& plain) {
-  if (encrypted.size() < kAroundChunk) return decryption_failed();
+Result<void> ChunkCipher::decrypt(ChunkPosition position, ByteSpan encrypted, std::string& plain) {
+  if (encrypted.size() < kChunkOverhead) return decryption_failed();
   const Nonce nonce = nonce_of(encrypted.first(sizeof(NoncePrefix)), position);
-  if (!impl_->cipher.open(nonce, encrypted.subspan(sizeof(NoncePrefix)), plain))
+  if (!impl_->cipher.decrypt(nonce, encrypted.subspan(sizeof(NoncePrefix)), plain))
     return decryption_failed();
   return {};
 }
 
-std::string encrypt_text(const MasterKey& key, const EncryptionParams& seal,
+std::string encrypt_text(const MasterKey& key, const EncryptionParams& encryption,
                          std::string_view text) {
   std::string encrypted;
-  Cipher(derive(key, seal.salt, kForText), encryption_header(seal))
-      .seal({}, as_bytes(text), encrypted);
+  Cipher(derive(key, encryption.salt, kForText), encryption_header(encryption))
+      .encrypt({}, as_bytes(text), encrypted);
   return encrypted;
 }
 
-Result<std::string> decrypt_text(const MasterKey& key, const EncryptionParams& seal,
+Result<std::string> decrypt_text(const MasterKey& key, const EncryptionParams& encryption,
                                  ByteSpan encrypted) {
   std::string text;
-  Cipher cipher(derive(key, seal.salt, kForText), encryption_header(seal));
-  if (!cipher.open({}, encrypted, text)) return decryption_failed();
+  Cipher cipher(derive(key, encryption.salt, kForText), encryption_header(encryption));
+  if (!cipher.decrypt({}, encrypted, text)) return decryption_failed();
   return text;
 }
 

@@ -7,7 +7,7 @@
 
 #include "base/bytes.h"
 
-/// Authenticated encryption of bodies. In identifiers, "seal" means encrypt and "open" decrypt.
+/// Authenticated encryption of bodies.
 ///
 /// An encrypted body is a header of `kEncryptionHeaderSize` bytes (magic, key ID, salt) followed by
 /// 64 KiB chunks, each encrypted with AES-256-GCM (NIST SP 800-38D). Every body has its own key,
@@ -40,7 +40,7 @@ struct MasterKey {
 
 /// Identifies a body's encryption key: the master key's ID and the salt.
 struct EncryptionParams {
-  std::string key_id;  ///< at most kLongestKeyId bytes
+  std::string key_id;  ///< at most kMaxKeyIdLength bytes
   Salt salt{};
 };
 inline constexpr std::size_t kMaxKeyIdLength = 32;
@@ -48,8 +48,8 @@ inline constexpr std::size_t kMaxKeyIdLength = 32;
 inline constexpr Bytes kChunkSize = 64 * kKiB;
 inline constexpr Bytes kTagSize = 16;
 /// Encryption overhead per chunk.
-inline constexpr Bytes kAroundChunk = sizeof(NoncePrefix) + kTagSize;
-inline constexpr Bytes kEncryptedChunkSize = kChunkSize + kAroundChunk;
+inline constexpr Bytes kChunkOverhead = sizeof(NoncePrefix) + kTagSize;
+inline constexpr Bytes kEncryptedChunkSize = kChunkSize + kChunkOverhead;
 inline constexpr Bytes kEncryptionHeaderSize = 8 + kMaxKeyIdLength + sizeof(Salt);
 
 /// Returns the number of chunks for `size` bytes. Only the last chunk may be short, and an empty
@@ -60,7 +60,7 @@ inline constexpr Bytes kEncryptionHeaderSize = 8 + kMaxKeyIdLength + sizeof(Salt
 /// Returns the decrypted size of an encrypted body. Errors: corrupted for an impossible size.
 [[nodiscard]] Result<Bytes> decrypted_size(Bytes encrypted);
 
-[[nodiscard]] std::string encryption_header(const EncryptionParams& seal);
+[[nodiscard]] std::string encryption_header(const EncryptionParams& encryption);
 
 /// The position of a chunk in its body.
 struct ChunkPosition {
@@ -71,15 +71,17 @@ struct ChunkPosition {
 /// Encrypts and decrypts the chunks of one body. Not thread-safe.
 class ChunkCipher {
  public:
-  ChunkCipher(const MasterKey& key, const EncryptionParams& seal);
+  ChunkCipher(const MasterKey& key, const EncryptionParams& encryption);
   ChunkCipher(ChunkCipher&&) noexcept;
   ~ChunkCipher();
 
-  /// Encrypts a chunk and appends it to `encrypted`. Never reuse a combination of `prefix` and
-  /// `place`.
-  void seal(const NoncePrefix& prefix, ChunkPosition place, ByteSpan plain, std::string& encrypted);
+  /// Encrypts a chunk and appends it to `encrypted`.
+  /// REQUIRES: the combination of `prefix` and `position` was never used before.
+  void encrypt(const NoncePrefix& prefix, ChunkPosition position, ByteSpan plain,
+               std::string& encrypted);
   /// Decrypts a chunk and appends it to `plain`. Errors: corrupted, with nothing appended.
-  [[nodiscard]] Result<void> open(ChunkPosition place, ByteSpan encrypted, std::string& plain);
+  [[nodiscard]] Result<void> decrypt(ChunkPosition position, ByteSpan encrypted,
+                                     std::string& plain);
 
  private:
   struct Impl;
@@ -88,10 +90,11 @@ class ChunkCipher {
 
 /// Encrypts a short text that accompanies a body, under a separate key derived from the same salt.
 /// The nonce is fixed, so each salt must encrypt only one text.
-[[nodiscard]] std::string encrypt_text(const MasterKey& key, const EncryptionParams& seal,
+[[nodiscard]] std::string encrypt_text(const MasterKey& key, const EncryptionParams& encryption,
                                        std::string_view text);
 /// Decrypts the output of `encrypt_text`. Errors: corrupted.
-[[nodiscard]] Result<std::string> decrypt_text(const MasterKey& key, const EncryptionParams& seal,
+[[nodiscard]] Result<std::string> decrypt_text(const MasterKey& key,
+                                               const EncryptionParams& encryption,
                                                ByteSpan encrypted);
 
 }  // namespace godwit::coding

@@ -1,4 +1,4 @@
-#include "store/coding/sealing.h"
+#include "store/coding/encryption.h"
 
 #include <gtest/gtest.h>
 
@@ -36,7 +36,7 @@ std::string encrypted(const std::string& plain) {
   const std::uint64_t chunks = chunks_of(plain.size());
   for (std::uint64_t i = 0; i < chunks; ++i) {
     const std::string chunk = plain.substr(i * kChunkSize, kChunkSize);
-    cipher.seal(kPrefix, {.number = i, .last = i + 1 == chunks}, as_bytes(chunk), bytes);
+    cipher.encrypt(kPrefix, {.number = i, .last = i + 1 == chunks}, as_bytes(chunk), bytes);
   }
   return bytes;
 }
@@ -49,7 +49,7 @@ Result<std::string> opened(std::string_view bytes) {
   for (std::uint64_t i = 0; i < chunks; ++i) {
     const std::string_view chunk =
         bytes.substr(kEncryptionHeaderSize + i * kEncryptedChunkSize, kEncryptedChunkSize);
-    GODWIT_CHECK(cipher.open({.number = i, .last = i + 1 == chunks}, as_bytes(chunk), plain));
+    GODWIT_CHECK(cipher.decrypt({.number = i, .last = i + 1 == chunks}, as_bytes(chunk), plain));
   }
   return plain;
 }
@@ -64,7 +64,7 @@ TEST(Encryption, round_trips_for_every_size) {
   }
 }
 
-// The expected bytes were computed with Python's `cryptography` from the format in sealing.h.
+// The expected bytes were computed with Python's `cryptography` from the format in encryption.h.
 TEST(Encryption, matches_an_independent_implementation) {
   const std::string bytes = encrypted("hello");
   EXPECT_EQ(to_hex(as_bytes(bytes).subspan(0, 16)), "474f445749540d026b31000000000000");
@@ -78,7 +78,7 @@ TEST(Encryption, truncated_ciphertext_is_rejected) {
   const std::string bytes = encrypted(std::string(kChunkSize + 10, 'x'));
   for (const std::size_t size :
        {bytes.size() - 1, bytes.size() - 10, bytes.size() - 33,
-        kEncryptionHeaderSize + kEncryptedChunkSize, kEncryptionHeaderSize + kAroundChunk,
+        kEncryptionHeaderSize + kEncryptedChunkSize, kEncryptionHeaderSize + kChunkOverhead,
         kEncryptionHeaderSize, Bytes{0}}) {
     const auto plain = opened(std::string_view(bytes).substr(0, size));
     ASSERT_FALSE(plain) << size;
