@@ -34,7 +34,7 @@ Task<std::string> send_write(const Context& context, const http::RpcClient& node
     name = "complete";
     buffered = uploaded = pack(*body->rest.uploaded);
   } else if (body != nullptr && !body->is_whole) {
-    transfer::ChainedBody bytes(*body);
+    ChainedBody bytes(as_bytes(body->begun), *body->rest.body);
     const Bytes size = body->rest.size.value_or(http::kUnknownSize);
     co_return co_await node.send(context, name, arguments, bytes, size);
   }

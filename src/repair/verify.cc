@@ -62,7 +62,7 @@ class VerifyRun final : public transfer::Observer {
       suspects_.push_back({std::string(event.key)});
   }
   /// Examines the keys that `on_event` has collected.
-  Task<void> room() override;
+  Task<void> wait_for_capacity() override;
 
  private:
   [[nodiscard]] Task<transfer::VerifySummary> compare_stores();
@@ -100,7 +100,7 @@ Task<RepairReport> VerifyRun::run() {
   remaining_.by = repair_ == nullptr ? ComparedBy::verify : ComparedBy::repair;
   remaining_.prefix = options_.prefix;
   GODWIT_CO_TRY(const transfer::VerifySummary compared, co_await compare_stores());
-  const Result<void> examined = co_await room();
+  const Result<void> examined = co_await wait_for_capacity();
   found.total = remaining_.compared = compared.total;
   found.primary_count = compared.total - compared.extra;
   found.target_count = compared.total - compared.missing;
@@ -155,7 +155,7 @@ WorkProgress VerifyRun::progress() const {
   return now;
 }
 
-Task<void> VerifyRun::room() {
+Task<void> VerifyRun::wait_for_capacity() {
   while (!suspects_.empty()) {
     GODWIT_CO_CHECK(context_.check());
     if (repair_ != nullptr) GODWIT_CO_CHECK(check_accepts_copies(target_));

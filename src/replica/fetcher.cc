@@ -278,7 +278,7 @@ Task<bool> Fetcher::is_equal(const Context& context, const ObjectInfo& object,
   if (!may_be_equal) co_return false;
   auto verdict = transfer::Verdict::unproven;
   if (from.etag_is_md5 && to.etag_is_md5) {
-    verdict = transfer::compare_tokens(remote->etag, object.etag, object.size);
+    verdict = transfer::compare_etags(remote->etag, object.etag, object.size);
   }
   if (verdict != transfer::Verdict::unproven) co_return verdict == transfer::Verdict::same;
   const ListEntry remote_row = row_of(*remote);

@@ -142,8 +142,7 @@ Task<void> Checkpoint::add_part(std::uint32_t number, const std::string& md5) {
 
 Task<void> Checkpoint::add_notes(const std::vector<std::string>& notes) {
   if (notes.empty()) co_return Result<void>();
-  std::string lines = note_lines(notes);
-  co_return co_await append(std::move(lines));
+  co_return co_await append(note_lines(notes));
 }
 
 Task<void> Checkpoint::append(std::string lines) {

@@ -24,7 +24,7 @@ bool may_be_rounded(WallTime source, WallTime target) {
 
 }  // namespace
 
-Verdict compare_tokens(std::string_view source, std::string_view target, Bytes size) {
+Verdict compare_etags(std::string_view source, std::string_view target, Bytes size) {
   const auto a = ContentEtag::parse(source);
   const auto b = ContentEtag::parse(target);
   if (!a || !b) return Verdict::unproven;
@@ -37,8 +37,8 @@ Verdict compare_tokens(std::string_view source, std::string_view target, Bytes s
 }
 
 Comparison::Comparison(const Capabilities& source, const Capabilities& target)
-    : tokens_compare_(source.list_has_etag && source.etag_is_md5 && target.list_has_etag &&
-                      target.etag_is_md5),
+    : etags_comparable_(source.list_has_etag && source.etag_is_md5 && target.list_has_etag &&
+                        target.etag_is_md5),
       source_keeps_times_(source.keeps_modified),
       target_keeps_times_(target.keeps_modified) {}
 
@@ -46,13 +46,13 @@ Verdict Comparison::content(const ListEntry& source, const ListEntry& target) co
   if (source.size != target.size) return Verdict::different;
   if (is_doubtful(source.etag) || is_doubtful(target.etag)) return Verdict::unproven;
   if (source.size == 0) return Verdict::same;
-  if (!tokens_compare_) return Verdict::unproven;
-  return compare_tokens(source.etag, target.etag, source.size);
+  if (!etags_comparable_) return Verdict::unproven;
+  return compare_etags(source.etag, target.etag, source.size);
 }
 
 Decision Comparison::by_time(const ListEntry& source, const ListEntry& target) const {
   if (source_keeps_times_ && target_keeps_times_) {
-    if (!is_one_time(source.modified, target.modified)) {
+    if (!is_same_time(source.modified, target.modified)) {
       const bool rounded = may_be_rounded(source.modified, target.modified);
       return rounded ? Decision::ask_content : Decision::copy;
     }
@@ -83,7 +83,7 @@ Decision Comparison::decide(const ListEntry& source, const ListEntry& target, Co
   return mode == Compare::checksum ? Decision::ask_content : by_time(source, target);
 }
 
-bool is_one_time(WallTime a, WallTime b) {
+bool is_same_time(WallTime a, WallTime b) {
   return a - b <= kTimePrecision && b - a <= kTimePrecision;
 }
 

@@ -40,15 +40,15 @@ class Comparison {
  private:
   [[nodiscard]] Decision by_time(const ListEntry& source, const ListEntry& target) const;
 
-  bool tokens_compare_;
+  bool etags_comparable_;
   bool source_keeps_times_;
   bool target_keeps_times_;
 };
 
 /// Returns true if two times are within 1 ms. File systems and protocols differ in precision.
-[[nodiscard]] bool is_one_time(WallTime a, WallTime b);
+[[nodiscard]] bool is_same_time(WallTime a, WallTime b);
 
 /// Compares the content ETags of two objects that both have `size` bytes.
-[[nodiscard]] Verdict compare_tokens(std::string_view source, std::string_view target, Bytes size);
+[[nodiscard]] Verdict compare_etags(std::string_view source, std::string_view target, Bytes size);
 
 }  // namespace godwit::transfer

@@ -45,16 +45,11 @@ Task<Xxh128Digest> fingerprint(const Context& context, Store& store, const std::
   }
 }
 
-asio::awaitable<void> fingerprint_into(const Context& context, Store& store, const std::string& key,
-                                       Bytes& bytes_read, Result<Xxh128Digest>& result) {
-  result = co_await fingerprint(context, store, key, bytes_read);
-}
-
 Task<bool> same_bytes(const Context& context, const StorePair& stores, const std::string& key,
                       Bytes& bytes_read) {
   TaskGroup other(context.world().executor());
   Result<Xxh128Digest> theirs;
-  other.spawn(fingerprint_into(context, stores.target, key, bytes_read, theirs));
+  other.spawn(store_result(fingerprint(context, stores.target, key, bytes_read), theirs));
   const Result<Xxh128Digest> ours = co_await fingerprint(context, stores.source, key, bytes_read);
   co_await other.join();
   if (!ours) co_return fail(Error(ours.error()));
@@ -108,11 +103,6 @@ Task<bool> compare_by_hashing(const Context& context, const StorePair& stores,
   co_return co_await same_bytes(context, stores, key, bytes_read);
 }
 
-asio::awaitable<void> head_into(const Context& context, Store& store, const std::string& key,
-                                Result<ObjectInfo>& result) {
-  result = co_await store.head(context, key);
-}
-
 }  // namespace
 
 bool same_metadata(const Capabilities& source, const Capabilities& target, const Metadata& a,
@@ -149,7 +139,7 @@ Task<bool> same_content(const Context& context, const StorePair& stores, const L
 Task<bool> same_content(const Context& context, Store& store, const ObjectInfo& one,
                         const ObjectInfo& other) {
   if (store.capabilities().etag_is_md5) {
-    const Verdict verdict = compare_tokens(one.etag, other.etag, one.size);
+    const Verdict verdict = compare_etags(one.etag, other.etag, one.size);
     if (verdict != Verdict::unproven) co_return verdict == Verdict::same;
   }
   Bytes bytes_read = 0;
@@ -170,7 +160,7 @@ Task<bool> same_time(const Context& context, const StorePair& stores, const List
     if (code == Code::not_found || code == Code::permission_denied) co_return false;
     co_return fail(Error(object.error()));
   }
-  co_return is_one_time(modified_of(*object), is_upload ? source.modified : target.modified);
+  co_return is_same_time(modified_of(*object), is_upload ? source.modified : target.modified);
 }
 
 Task<bool> same_permissions(const Context& context, const StorePair& stores,
@@ -187,7 +177,7 @@ Task<PairClass> check_objects(const Context& context, const StorePair& stores,
                               const std::string& key, VerifyLevel level, Bytes& bytes_read) {
   TaskGroup other(context.world().executor());
   Result<ObjectInfo> theirs = ObjectInfo{};
-  other.spawn(head_into(context, stores.target, key, theirs));
+  other.spawn(store_result(stores.target.head(context, key), theirs));
   const Result<ObjectInfo> ours = co_await stores.source.head(context, key);
   co_await other.join();
   if (!ours) co_return fail(Error(ours.error()));
@@ -202,7 +192,7 @@ Task<PairClass> check_objects(const Context& context, const StorePair& stores,
     const bool has_uneven_parts = ours->part_size == Bytes{0} || theirs->part_size == Bytes{0};
     const bool comparable = from.etag_is_md5 && to.etag_is_md5 && !has_uneven_parts;
     const Verdict verdict =
-        comparable ? compare_tokens(ours->etag, theirs->etag, ours->size) : Verdict::unproven;
+        comparable ? compare_etags(ours->etag, theirs->etag, ours->size) : Verdict::unproven;
     same = verdict == Verdict::same;
     if (verdict == Verdict::unproven) {
       const std::array<ObjectVersion, 2> sides = {

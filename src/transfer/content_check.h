@@ -8,8 +8,8 @@ namespace godwit::transfer {
 enum class PairClass : std::uint8_t { same, different, metadata_only };
 
 /// Returns true if two objects of equal size have the same content. Hashes one side against the
-/// other side's ETag if possible, otherwise hashes both. Uses bounded memory. Errors: any read
-/// error.
+/// other side's ETag if possible, otherwise hashes both. Uses bounded memory.
+/// Errors: any read error.
 [[nodiscard]] Task<bool> same_content(const Context& context, const StorePair& stores,
                                       const ListEntry& source, const ListEntry& target);
 

@@ -16,13 +16,13 @@ class Copies {
 
   /// Returns a copier, which must not outlive this object, the stores or `annotate`.
   [[nodiscard]] Copier between(const StorePair& stores, const Annotate* annotate = nullptr) {
-    return {stores, options_, {world_, slots_, progress_, deaf_, annotate}};
+    return {stores, options_, {world_, slots_, progress_, observer_, annotate}};
   }
   /// Returns the bytes transferred so far.
   [[nodiscard]] Bytes bytes() const { return progress_.bytes; }
 
  private:
-  class Deaf final : public Observer {
+  class NullObserver final : public Observer {
    public:
     void on_event(const Event& /*event*/) override {}
     void on_start(const Progress& /*progress*/) override {}
@@ -31,7 +31,7 @@ class Copies {
   World& world_;
   Slots slots_;
   Progress progress_;
-  Deaf deaf_;
+  NullObserver observer_;
   TransferOptions options_;
 };
 

@@ -144,6 +144,11 @@ struct Copier::Impl {
     co_return co_await stores.source.head(context, entry.key);
   }
 
+  /// Returns the parameters for a multipart copy of the source version with the ETag `version`.
+  [[nodiscard]] PartsCopyParams parts_params(const Precondition& replaced, std::string version) {
+    return {stores, options, resources, bandwidth, replaced, std::move(version), part_sizes};
+  }
+
   [[nodiscard]] bool wants_parts(const ListEntry& entry) const {
     Store& target = stores.target;
     if (target.multipart() == nullptr) return false;
@@ -179,8 +184,8 @@ void Copier::keep_etag(std::vector<Bytes> part_sizes) {
 Task<Bytes> Copier::copy(const Context& context, const ListEntry& entry,
                          const std::string& target_key, const Precondition& replaced) {
   if (impl_->wants_parts(entry)) {
-    const PartsCopyParams params{impl_->stores,    impl_->options, impl_->resources,
-                                 impl_->bandwidth, nullptr,        replaced};
+    const PartsCopyParams params{impl_->stores, impl_->options, impl_->resources, impl_->bandwidth,
+                                 replaced};
     co_return co_await copy_in_parts(context, params, entry.key, target_key);
   }
   if (same_service(impl_->stores)) {
@@ -204,13 +209,8 @@ Task<Bytes> Copier::copy_in_service(const Context& context, const ListEntry& ent
     co_return co_await impl_->in_service(context, entry, target_key, &info);
   }
   const Precondition unconditional;
-  const PartsCopyParams params{impl_->stores, impl_->options, impl_->resources, impl_->bandwidth,
-                               nullptr,       unconditional,  info.etag,        impl_->part_sizes};
+  const PartsCopyParams params = impl_->parts_params(unconditional, info.etag);
   co_return co_await copy_in_parts(context, params, entry.key, target_key);
-}
-
-bool Copier::goes_in_one_put(const ListEntry& entry) const {
-  return !impl_->wants_parts(entry) && !same_service(impl_->stores);
 }
 
 Task<Copied> Copier::copy_if(const Context& context, const ListEntry& entry,
@@ -222,20 +222,11 @@ Task<Copied> Copier::copy_if(const Context& context, const ListEntry& entry,
   Store& source = impl_->stores.source;
   GODWIT_CO_TRY(ObjectInfo info, co_await source.head(context, entry.key));
   if (guard.fits && !guard.fits(info)) co_return fail(unexpected_version(source, entry.key));
-  const PartsCopyParams params{impl_->stores, impl_->options, impl_->resources, impl_->bandwidth,
-                               nullptr,       guard.target,   info.etag,        impl_->part_sizes};
+  const PartsCopyParams params = impl_->parts_params(guard.target, info.etag);
   GODWIT_CO_CHECK(co_await copy_in_parts(context, params, entry.key, target_key));
   auto there = co_await impl_->stores.target.head(context, target_key);
   if (!there) co_return fail(std::move(there).error().with(Outcome::applied));
   co_return Copied{.source = std::move(info), .etag = std::move(there->etag)};
-}
-
-Task<Bytes> Copier::go_on(const Context& context, const std::string& source_key,
-                          const std::string& target_key, const UploadState& begun,
-                          const Precondition& replaced) {
-  const PartsCopyParams params{impl_->stores,    impl_->options, impl_->resources,
-                               impl_->bandwidth, &begun,         replaced};
-  co_return co_await copy_in_parts(context, params, source_key, target_key);
 }
 
 }  // namespace godwit::transfer

@@ -71,8 +71,8 @@ class Copier {
   ~Copier();
 
   /// Makes later copies of multipart objects use multipart uploads regardless of size, to preserve
-  /// the ETag. `cuts` are the source's part sizes (see `cuts_of`); if empty, the sizes are guessed.
-  void keep_etag(std::vector<Bytes> cuts);
+  /// the ETag. `part_sizes` is the source's layout (see `part_sizes_of`), or empty to guess it.
+  void keep_etag(std::vector<Bytes> part_sizes);
   /// Copies the listed source object `entry` to `target_key` and returns the bytes transferred,
   /// which are also added to `progress.bytes`. Afterwards the target holds either its previous
   /// version or a version that the source had during the call. A single-request server-side copy
@@ -88,18 +88,11 @@ class Copier {
   [[nodiscard]] Task<Bytes> copy_in_service(const Context& context, const ListEntry& entry,
                                             const std::string& target_key,
                                             const SourcePredicate& fits);
-  /// Returns true if `entry` would be copied with one GET and one PUT.
-  [[nodiscard]] bool goes_in_one_put(const ListEntry& entry) const;
   /// Copies an object if `guard` allows. A small object takes one GET and one PUT; a multipart copy
   /// adds a HEAD of each side. Errors: as for `copy`; precondition_failed from the source if
   /// `guard.fits` rejects the version, or from the target if `guard.target` is not met.
   [[nodiscard]] Task<Copied> copy_if(const Context& context, const ListEntry& entry,
                                      const std::string& target_key, const CopyGuard& guard);
-  /// Finishes a multipart copy from the existing upload `begun`, whose parts are known to belong to
-  /// this object.
-  [[nodiscard]] Task<Bytes> go_on(const Context& context, const std::string& source_key,
-                                  const std::string& target_key, const UploadState& begun,
-                                  const Precondition& replaced);
 
  private:
   struct Impl;

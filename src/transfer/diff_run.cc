@@ -115,8 +115,8 @@ void DiffRun::left_out(const std::string& key, std::string_view what) {
   extras_.leave_out(key, what, options_.filter);
 }
 
-Task<void> DiffRun::room() {
-  co_await jobs_.room();
+Task<void> DiffRun::wait_for_capacity() {
+  co_await jobs_.wait_for_capacity();
   GODWIT_CO_CHECK(context_.check());
   co_return co_await extras_.spill();
 }

@@ -35,7 +35,7 @@ class DiffRun : public DiffSink, public Work {
   [[nodiscard]] Task<SyncSummary> execute(std::string prefix);
 
   void left_out(const std::string& key, std::string_view what) override;
-  [[nodiscard]] Task<void> room() override;
+  [[nodiscard]] Task<void> wait_for_capacity() override;
   void retrying(const Job& job, const Error& error) override;
   void gave_up(const Job& job, const Error& error) override;
 

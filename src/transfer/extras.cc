@@ -160,7 +160,7 @@ asio::awaitable<void> Extras::drop_keys_in_source(std::vector<std::string>& keys
 asio::awaitable<void> Extras::confirm_absent(std::string& key) {
   const Result<ObjectInfo> there = co_await stores_.source.head(context_, key);
   const bool absent = !there && means_absent(there.error());
-  resources_.slots.release(there || absent ? Ended::well : Ended::badly, 0);
+  resources_.slots.release(there || absent ? TransferResult::ok : TransferResult::failed, 0);
   if (absent) co_return;
   if (there) {
     report(EventKind::note, key, nullptr, "not deleted: the source now has this key");
@@ -186,7 +186,7 @@ asio::awaitable<void> Extras::remove_batch(std::vector<std::string> keys) {
       report(dry ? EventKind::would_delete : EventKind::deleted, keys[i], nullptr, {});
     }
   }
-  resources_.slots.release(removed ? Ended::well : Ended::badly, 0);
+  resources_.slots.release(removed ? TransferResult::ok : TransferResult::failed, 0);
 }
 
 void Extras::report(EventKind kind, const std::string& key, const Error* error,

@@ -14,7 +14,7 @@
 namespace godwit::transfer {
 namespace {
 
-/// Timeout for one attempt to upload a part of `kUsualPart` bytes.
+/// Timeout for one attempt to upload a part of `kDefaultPartSize` bytes.
 constexpr Duration kPartAttemptTimeout = std::chrono::minutes(2);
 
 std::unexpected<Error> wrong_size(const Incoming& incoming) {
@@ -24,9 +24,9 @@ std::unexpected<Error> wrong_size(const Incoming& incoming) {
 }
 
 /// Returns the size of the first part. For a known size, the parts must fit the store's part limit.
-/// An unknown size starts with `kUsualPart`, because most bodies are small.
+/// An unknown size starts with `kDefaultPartSize`, because most bodies are small.
 Result<Bytes> first_part(const Incoming& incoming, const Capabilities& store) {
-  if (!incoming.size) return std::clamp(kUsualPart, store.min_part_size, store.max_part_size);
+  if (!incoming.size) return std::clamp(kDefaultPartSize, store.min_part_size, store.max_part_size);
   const auto layout = choose_layout(*incoming.size, kMaxBufferedBody, store);
   if (layout) return layout->part_size;
   return fail(Error(Code::limit_exceeded, fmt::format("a body of {} exceeds the store's size limit",
@@ -138,7 +138,7 @@ Task<PutResult> put_body(const Context& context, Store& store, const std::string
             .with(Outcome::not_applied)
             .with_hint("pass the size with the put"));
   }
-  ChainedBody bytes(body);
+  ChainedBody bytes(as_bytes(body.begun), *body.rest.body);
   const Upload upload{.body = &bytes, .size = *body.rest.size};
   co_return co_await store.put(context, key, upload, options);
 }

@@ -31,26 +31,11 @@ struct Incoming {
   const Uploaded* uploaded = nullptr;  ///< replaces `body` if set
 };
 
-/// An incoming body whose start has been read into `begun`. A small body has been read whole.
+/// An incoming body whose first bytes have been read into memory.
 struct BegunBody {
-  Incoming rest;
-  std::string begun;
-  bool is_whole = false;
-};
-
-/// Replays the bytes already read from a `BegunBody`, then continues with the rest.
-class ChainedBody final : public Body {
- public:
-  explicit ChainedBody(BegunBody& body) : begun_(as_bytes(body.begun)), rest_(*body.rest.body) {}
-  [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override {
-    GODWIT_CO_TRY(const std::size_t first, co_await begun_.read(into));
-    if (first > 0) co_return first;
-    co_return co_await rest_.read(into);
-  }
-
- private:
-  ViewBody begun_;
-  Body& rest_;
+  Incoming rest;          ///< the unread remainder
+  std::string begun;      ///< the bytes read so far
+  bool is_whole = false;  ///< `begun` holds the entire body
 };
 
 /// Bodies smaller than this are buffered in memory.

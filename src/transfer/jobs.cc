@@ -12,8 +12,8 @@ constexpr Duration kFirstPause = 250ms;
 constexpr Duration kMaxRetryDelay = 30s;
 constexpr std::size_t kMaxDoublings = 7;
 
-Ended how_ended(const Error& error) {
-  return error.code() == Code::throttled ? Ended::throttled : Ended::badly;
+TransferResult result_of(const Error& error) {
+  return error.code() == Code::throttled ? TransferResult::throttled : TransferResult::failed;
 }
 
 }  // namespace
@@ -55,7 +55,7 @@ void Jobs::push(Job job) {
   start_queued();
 }
 
-asio::awaitable<void> Jobs::room() {
+asio::awaitable<void> Jobs::wait_for_capacity() {
   while (heap_.size() >= kQueueLength && !dropped_) co_await has_capacity_.wait();
 }
 
@@ -82,10 +82,10 @@ asio::awaitable<void> Jobs::run(Job job) {
   ++job.tries;
   const Result<Bytes> moved = co_await work_.run(job);
   if (moved) {
-    slots_.release(Ended::well, *moved);
+    slots_.release(TransferResult::ok, *moved);
   } else {
     const Error& error = moved.error();
-    slots_.release(how_ended(error), 0);
+    slots_.release(result_of(error), 0);
     if (!context_.check()) {
       dropped_ = true;
     } else if (error.retry() == Retry::later && job.tries < attempts_) {

@@ -47,7 +47,7 @@ class Jobs {
   /// Queues a job without waiting. Call `room` between batches.
   void push(Job job);
   /// Waits until the queue is below `kQueueLength`.
-  [[nodiscard]] asio::awaitable<void> room();
+  [[nodiscard]] asio::awaitable<void> wait_for_capacity();
   /// Waits for all jobs or, after a cancellation, for the jobs that have started.
   [[nodiscard]] asio::awaitable<void> join();
   /// Returns true if jobs were dropped because of cancellation or a timeout.

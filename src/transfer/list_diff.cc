@@ -84,10 +84,6 @@ class Side {
   std::string last_;
 };
 
-asio::awaitable<void> fill_into(const Context& context, Side& side, Result<void>& result) {
-  result = co_await side.fill(context);
-}
-
 class Diff {
  public:
   Diff(const Context& context, Store& source, Store& target, const DiffOptions& options,
@@ -139,7 +135,7 @@ class Diff {
       const bool ended = merge(range, source, target);
       ++range.pages;
       changed_.notify_all();
-      GODWIT_CO_CHECK(co_await sink_.room());
+      GODWIT_CO_CHECK(co_await sink_.wait_for_capacity());
       if (ended) break;
     }
     co_return Result<void>();
@@ -150,7 +146,7 @@ class Diff {
     if (source.needs_page() && target.needs_page()) {
       TaskGroup other(context_.world().executor());
       Result<void> filled;
-      other.spawn(fill_into(context_, target, filled));
+      other.spawn(store_result(target.fill(context_), filled));
       const Result<void> mine = co_await source.fill(context_);
       co_await other.join();
       if (!mine) co_return mine;

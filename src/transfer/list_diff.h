@@ -17,7 +17,7 @@ class DiffSink {
   /// target-only keys at or under that name.
   virtual void left_out(const std::string& key, std::string_view what);
   /// Called between pages to apply backpressure. An error aborts the diff.
-  [[nodiscard]] virtual Task<void> room() = 0;
+  [[nodiscard]] virtual Task<void> wait_for_capacity() = 0;
 };
 
 struct DiffOptions {

@@ -42,7 +42,7 @@ inline constexpr std::size_t kMaxGuesses = 6;
                                                       const Capabilities& target);
 
 /// The default part size for incoming bodies.
-inline constexpr Bytes kUsualPart = 16 * kMiB;
+inline constexpr Bytes kDefaultPartSize = 16 * kMiB;
 
 /// Returns the size of part `number` for a body of unknown length. The first half of the store's
 /// `max_parts` have `first` bytes; then the size doubles every twentieth of `max_parts`. With

@@ -77,7 +77,7 @@ Task<PartInfo> PartUpload::send(const BodyPart& part) {
 Task<PartInfo> PartUpload::send_once(const BodyPart& part) {
   ViewBody body(as_bytes(part.bytes));
   const Upload upload{.body = &body, .size = part.bytes.size()};
-  const Bytes usual_parts = std::max<Bytes>(1, upload.size / kUsualPart);
+  const Bytes usual_parts = std::max<Bytes>(1, upload.size / kDefaultPartSize);
   const Context attempt =
       context_.with_timeout(attempt_timeout_ * static_cast<Duration::rep>(usual_parts));
   co_return co_await multipart_.put_part(attempt, upload_, part.position, upload);

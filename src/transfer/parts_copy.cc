@@ -137,16 +137,11 @@ class PartsCopy {
 
   /// Resumes the upload of an earlier run, or creates a new upload.
   Task<void> open() {
-    std::optional<UploadState> saved;
-    if (params_.begun != nullptr) {
-      saved = *params_.begun;
-    } else {
-      saved = co_await checkpoint_.load();
-    }
+    const std::optional<UploadState> saved = co_await checkpoint_.load();
     if (saved && is_of_source(*saved)) {
       GODWIT_CO_TRY(const bool resumed, co_await resume(*saved));
       if (resumed) co_return co_await checkpoint_.begin(state_);
-    } else if (saved && params_.begun == nullptr) {
+    } else if (saved) {
       // Abort the stale upload now, because its checkpoint is about to be overwritten.
       const UploadId outdated{.key = target_key_, .id = saved->upload_id};
       (void)co_await multipart_.abort(context_, outdated);
@@ -189,7 +184,6 @@ class PartsCopy {
   }
 
   [[nodiscard]] bool was_verified(const PartInfo& part) const {
-    if (params_.begun != nullptr) return true;
     const auto md5 = state_.part_md5s.find(part.number);
     if (md5 == state_.part_md5s.end()) return false;
     return !target_returns_md5() || md5->second == part.etag;
@@ -225,7 +219,8 @@ class PartsCopy {
   asio::awaitable<void> extra_stream() {
     const Bytes before = moved_;
     co_await stream();
-    params_.resources.slots.release(error_ ? Ended::badly : Ended::well, moved_ - before);
+    params_.resources.slots.release(error_ ? TransferResult::failed : TransferResult::ok,
+                                    moved_ - before);
   }
 
   /// On a high-latency link, adds more part streams if slots are free.
@@ -352,11 +347,6 @@ Result<std::vector<Plan>> plans_for(const PartsCopyParams& params, const ObjectI
   const Capabilities& to = params.stores.target.capabilities();
   std::vector<Plan> plans;
   const auto token = from.etag_is_md5 ? ContentEtag::parse(info.etag) : std::nullopt;
-  if (params.begun != nullptr) {
-    const PartLayout layout{info.size, params.begun->part_size};
-    const bool comparable = token && token->parts == layout.count() && to.put_returns_md5;
-    plans.push_back({.layout = layout, .must_match_source = comparable});
-  }
   const auto given_layout =
       token ? layout_from_part_sizes(info.size, params.part_sizes) : std::nullopt;
   if (given_layout && given_layout->count() == token->parts && fits(*given_layout, to)) {

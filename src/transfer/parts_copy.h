@@ -18,8 +18,6 @@ struct PartsCopyParams {
   const TransferOptions& options;
   CopyResources resources;
   BandwidthLimiter& bandwidth;
-  /// An upload to resume, whose parts need no verification. If null, the checkpoint is used.
-  const UploadState* begun;
   const Precondition& replaced;
   /// The required source ETag. Empty accepts the version current at the start of the copy.
   std::string version = {};

@@ -9,6 +9,6 @@ BOOST_DESCRIBE_ENUM(EventKind, copied, would_copy, deleted, would_delete, failed
 
 std::string_view to_string(EventKind kind) { return enum_name(kind); }
 
-Task<void> Observer::room() { co_return Result<void>(); }
+Task<void> Observer::wait_for_capacity() { co_return Result<void>(); }
 
 }  // namespace godwit::transfer

@@ -63,7 +63,7 @@ class Observer {
   /// Called at the start. `progress` stays valid until the run returns.
   virtual void on_start(const Progress& progress) = 0;
   /// Called between the pages of a verification to apply backpressure. An error aborts the run.
-  [[nodiscard]] virtual Task<void> room();
+  [[nodiscard]] virtual Task<void> wait_for_capacity();
 };
 
 }  // namespace godwit::transfer

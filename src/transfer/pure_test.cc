@@ -247,12 +247,12 @@ TEST(ContentType, follows_the_file_extension) {
 }
 
 TEST(Comparison, etags_decide_where_they_are_comparable) {
-  EXPECT_EQ(compare_tokens(kMd5A, kMd5A, 9), Verdict::same);
-  EXPECT_EQ(compare_tokens(kMd5A, kMd5B, 9), Verdict::different);
-  EXPECT_EQ(compare_tokens(kMd5A + "-2", kMd5A, 9), Verdict::unproven);
-  EXPECT_EQ(compare_tokens(kMd5A + "-52", kMd5B + "-52", 256 * kMiB), Verdict::different);
-  EXPECT_EQ(compare_tokens(kMd5A + "-2", kMd5B + "-2", 20 * kMiB), Verdict::unproven);
-  EXPECT_EQ(compare_tokens("opaque", kMd5B, 9), Verdict::unproven);
+  EXPECT_EQ(compare_etags(kMd5A, kMd5A, 9), Verdict::same);
+  EXPECT_EQ(compare_etags(kMd5A, kMd5B, 9), Verdict::different);
+  EXPECT_EQ(compare_etags(kMd5A + "-2", kMd5A, 9), Verdict::unproven);
+  EXPECT_EQ(compare_etags(kMd5A + "-52", kMd5B + "-52", 256 * kMiB), Verdict::different);
+  EXPECT_EQ(compare_etags(kMd5A + "-2", kMd5B + "-2", 20 * kMiB), Verdict::unproven);
+  EXPECT_EQ(compare_etags("opaque", kMd5B, 9), Verdict::unproven);
 }
 
 TEST(Comparison, unverified_pairs_are_decided_by_time) {

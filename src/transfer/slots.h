@@ -10,12 +10,13 @@
 
 namespace godwit::transfer {
 
-enum class Ended : std::uint8_t { well, badly, throttled };
+/// How a transfer ended.
+enum class TransferResult : std::uint8_t { ok, failed, throttled };
 
 /// The range of an adaptive limit. Equal bounds make the limit fixed.
 struct SlotBounds {
-  std::size_t least = 1;  ///< > 0
-  std::size_t most = 1;
+  std::size_t min = 1;  ///< > 0
+  std::size_t max = 1;
 };
 
 /// Limits the number of concurrent transfers, to a fixed or an adaptive value.
@@ -24,18 +25,18 @@ struct SlotBounds {
 /// periodically, and halves when the service throttles. Use only on the engine executor.
 class Slots {
  public:
-  static constexpr std::size_t kFirst = 8;
+  static constexpr std::size_t kInitialLimit = 8;  ///< initial value of an adaptive limit
   /// Each transfer may buffer 0.5 MiB, so all transfers together stay within 64 MiB.
   static constexpr std::size_t kMaxSlots = 128;
 
   Slots(World& world, std::optional<std::size_t> fixed);
-  /// The limit starts at `bounds.least`.
+  /// The limit starts at `bounds.min`.
   Slots(World& world, SlotBounds bounds);
 
   [[nodiscard]] bool try_acquire();
   [[nodiscard]] asio::awaitable<void> acquire();
   /// Releases a slot and records the transfer's result.
-  void release(Ended ended, Bytes bytes);
+  void release(TransferResult result, Bytes bytes);
   [[nodiscard]] std::size_t limit() const { return limit_; }
   /// Changes the bounds. Slots in use are not revoked.
   void bound(SlotBounds bounds);

@@ -25,11 +25,11 @@ class KeySpool {
 
   void add(std::string key);
   [[nodiscard]] std::uint64_t size() const { return added_; }
-  /// Writes the keys to the file if there are over `kInMemory`. Errors: disk errors;
-  /// limit_exceeded.
+  /// Writes the keys to the file if there are more than `kInMemory`.
+  /// Errors: any from the disk; limit_exceeded.
   [[nodiscard]] Task<void> spill();
-  /// Returns up to `most` unread keys, or none at the end. Do not call `add` afterwards.
-  [[nodiscard]] Task<std::vector<std::string>> next(std::size_t most);
+  /// Returns up to `limit` unread keys, or none at the end. Do not call `add` afterwards.
+  [[nodiscard]] Task<std::vector<std::string>> next(std::size_t limit);
   [[nodiscard]] Task<void> remove();
 
  private:

@@ -27,10 +27,10 @@ class StagedUploads final : public Multipart {
 
   Task<UploadId> create(const Context& context, const std::string& key,
                         const PutOptions& options) override;
-  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition place,
+  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition position,
                           Upload part) override;
   /// Always fails with unsupported.
-  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition place,
+  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition position,
                            const CopySource& source) override;
   Task<std::vector<PartInfo>> parts(const Context& context, const UploadId& upload) override;
   Task<PutResult> complete(const Context& context, const UploadId& upload,

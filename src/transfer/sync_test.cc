@@ -264,7 +264,7 @@ class Counter final : public DiffSink {
  public:
   explicit Counter(std::map<std::string, int>& counts) : counts_(counts) {}
   void pair(ListEntry* s, ListEntry* t) override { ++counts_[s != nullptr ? s->key : t->key]; }
-  Task<void> room() override { co_return Result<void>(); }
+  Task<void> wait_for_capacity() override { co_return Result<void>(); }
 
  private:
   std::map<std::string, int>& counts_;

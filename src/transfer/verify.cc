@@ -43,9 +43,9 @@ class Verification final : public DiffRun {
     }
   }
 
-  Task<void> room() override {
-    GODWIT_CO_CHECK(co_await DiffRun::room());
-    co_return co_await observer_.room();
+  Task<void> wait_for_capacity() override {
+    GODWIT_CO_CHECK(co_await DiffRun::wait_for_capacity());
+    co_return co_await observer_.wait_for_capacity();
   }
 
   Task<Bytes> run(const Job& job) override {
