@@ -51,7 +51,7 @@ template <class... T>
 template <class... T>
 [[nodiscard]] bool unpack(std::string_view text, T&... values) {
   Unpacker packed(text);
-  return unpack_from(packed, values...) && packed.whole();
+  return unpack_from(packed, values...) && packed.is_complete();
 }
 
 namespace packing {

@@ -35,7 +35,7 @@ class Packer {
 };
 
 /// Decodes the output of `Packer`. After truncated or malformed input, every read returns an empty
-/// value and `whole()` is false.
+/// value and `is_complete()` is false.
 class Unpacker {
  public:
   explicit Unpacker(std::string_view packed) : rest_(packed) {}
@@ -66,7 +66,7 @@ class Unpacker {
     return pairs;
   }
   /// Returns true if all reads succeeded and consumed the entire input.
-  [[nodiscard]] bool whole() const { return !broken_ && rest_.empty(); }
+  [[nodiscard]] bool is_complete() const { return !broken_ && rest_.empty(); }
   [[nodiscard]] bool is_broken() const { return broken_; }
 
  private:

@@ -171,7 +171,7 @@ Task<std::vector<CatalogRow>> Catalog::gaps(Gap gap, const std::string& after,
                                             std::size_t limit) const {
   auto work = [&]() -> Result<std::vector<CatalogRow>> {
     kv::Range range = rows_below(gap_key(gap, ""), gap_key(gap, after));
-    range.most = limit;
+    range.max_rows = limit;
     GODWIT_TRY(const auto found, database_->scan(range));
     std::vector<CatalogRow> rows;
     for (const kv::Row& row : found) {

@@ -45,7 +45,7 @@ bool has_epochs(const std::vector<Version>& versions) {
   return std::ranges::any_of(versions, [](const Version& version) { return version.epoch != 1; });
 }
 
-bool has_more(const Unpacker& row) { return !row.whole() && !row.is_broken(); }
+bool has_more(const Unpacker& row) { return !row.is_complete() && !row.is_broken(); }
 
 void add_epochs(Packer& packer, const std::vector<Version>& versions) {
   for (const Version& version : versions) packer.add(std::uint64_t{version.epoch});
@@ -134,7 +134,7 @@ Result<Entry> decode_entry(std::string_view text) {
   read_epochs(row, record.versions);
   entry.exists_since = has_more(row) ? row.number() : entry.position;
   const bool has_rest = !has_more(row) || unpack_from(row, entry.stored.part_sizes);
-  return if_valid(is_read && has_rest && row.whole(), std::move(entry));
+  return if_valid(is_read && has_rest && row.is_complete(), std::move(entry));
 }
 
 Result<Intent> decode_intent(std::string_view text) {
@@ -148,7 +148,7 @@ Result<Intent> decode_intent(std::string_view text) {
   read_epochs(row, intent.change.versions);
   const bool has_rest = !has_more(row) || unpack_from(row, intent.expected_object.etag,
                                                       intent.expected_object.part_sizes);
-  return if_valid(is_read && has_rest && row.whole(), std::move(intent));
+  return if_valid(is_read && has_rest && row.is_complete(), std::move(intent));
 }
 
 Result<LastComparison> decode_comparison(std::string_view row) {

@@ -175,7 +175,7 @@ Result<void> CatalogTables::find_first_unread(ReplicaId peer) {
   self_.missing.erase(peer);
   const FeedPosition read_by = self_.read_by[peer];
   if (read_by >= self_.last) return {};
-  const kv::Range next{.first = feed_key(read_by + 1), .end = end_of('f'), .most = 1};
+  const kv::Range next{.first = feed_key(read_by + 1), .end = end_of('f'), .max_rows = 1};
   GODWIT_TRY(const auto rows, database_->scan(next));
   // If no row is found, the row is still uncommitted and so has the newest position.
   self_.missing[peer] = rows.empty() ? self_.last : number_of(rows.front().key);
@@ -217,8 +217,8 @@ Result<FeedPage> CatalogTables::page(FeedPosition after, std::size_t limit) cons
   FeedPage page{.end = after, .clock = self_.clock};
   const kv::Range range{.first = feed_key(after + 1),
                         .end = end_of('f'),
-                        .most = limit,
-                        .most_bytes = limit * kMaxRowSize};
+                        .max_rows = limit,
+                        .max_bytes = limit * kMaxRowSize};
   GODWIT_TRY(const auto rows, database_->scan(range));
   const RowBatch none(*database_);
   for (const kv::Row& row : rows) {

@@ -207,7 +207,7 @@ class InputBody final : public Body {
 Task<int> put_stdin(Session& session, const OpenObject& to, const PutOptions& options) {
   InputBody input(session);
   const transfer::Incoming incoming{.body = &input, .size = {}};
-  GODWIT_CO_TRY(transfer::BegunBody body, co_await transfer::begin_body(incoming));
+  GODWIT_CO_TRY(transfer::PrefetchedBody body, co_await transfer::prefetch_body(incoming));
   GODWIT_CO_CHECK(co_await transfer::put_body(session.context(), *to.store, to.key, body, options));
   co_return kDone;
 }

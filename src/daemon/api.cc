@@ -274,8 +274,8 @@ asio::awaitable<void> serve(Service& service, http::Exchange& exchange) {
   const http::RequestHead& head = exchange.head();
   const std::string id = id_of(service, head);
   Reply reply = co_await reply_to(service, exchange, id);
-  if (!reply.sent && !exchange.answered()) {
-    http::Answer answer{.status = reply.status, .headers = std::move(reply.headers)};
+  if (!reply.sent && !exchange.has_responded()) {
+    http::ServerResponse answer{.status = reply.status, .headers = std::move(reply.headers)};
     answer.headers.set("X-Request-Id", id);
     answer.headers.set("Content-Type", "application/json");
     if (reply.status != 204) answer.body = dump(reply.body) + "\n";

@@ -206,9 +206,9 @@ Reply no_byte_in_range(const Call& call, Bytes size) {
   return reply;
 }
 
-http::Answer object_response(const Call& call, const Head& head,
-                             const std::optional<ByteRange>& range) {
-  http::Answer answer{.status = range ? 206U : 200U, .headers = headers_of(head)};
+http::ServerResponse object_response(const Call& call, const Head& head,
+                                     const std::optional<ByteRange>& range) {
+  http::ServerResponse answer{.status = range ? 206U : 200U, .headers = headers_of(head)};
   answer.headers.set("X-Request-Id", call.id);
   answer.headers.set("Accept-Ranges", "bytes");
   if (range) {
@@ -220,7 +220,7 @@ http::Answer object_response(const Call& call, const Head& head,
 }
 
 /// Streams a body that is larger than its first buffer. Aborts the response if the body ends early.
-Task<void> stream_object(node::Host& host, http::Exchange& exchange, http::Answer answer,
+Task<void> stream_object(node::Host& host, http::Exchange& exchange, http::ServerResponse answer,
                          FoundObject& found) {
   GODWIT_CO_CHECK(co_await exchange.begin(std::move(answer), {found.range.size}));
   std::string& chunk = found.first_chunk;
@@ -244,18 +244,18 @@ Task<Reply> get_object(Call& call) {
   }
   const auto requested = range_of(call.exchange.head().headers.find("Range").value_or(""));
   std::stop_source stop;
-  CancelRegistration until_open = call.exchange.unwanted().on_cancel([&] { stop.request_stop(); });
+  CancelRegistration until_open = call.exchange.abandoned().on_cancel([&] { stop.request_stop(); });
   auto opened = co_await group->host->call(find_object, call.path["key"], options, requested,
                                            stop.get_token());
   until_open = {};
-  if (!opened && call.exchange.unwanted().cancelled()) {
+  if (!opened && call.exchange.abandoned().cancelled()) {
     co_return fail(Code::timed_out, "no store responded within api.request_timeout");
   }
   if (!opened) co_return std::unexpected(opened.error());
   FoundObject& found = *opened;
   const Head& head = found.object.head;
   if (requested && found.range.size == 0) co_return no_byte_in_range(call, head.info.size);
-  http::Answer answer =
+  http::ServerResponse answer =
       object_response(call, head, requested ? std::optional(found.range) : std::nullopt);
   Reply reply{.status = answer.status, .sent = true};
   if (found.object.stream) {
@@ -272,7 +272,7 @@ Task<Reply> head_object_route(Call& call) {
   GODWIT_CO_TRY(const ReadOptions options, read_options(call));
   GODWIT_CO_TRY(const Head head,
                 co_await group->host->call(node::head_object, call.path["key"], options));
-  http::Answer answer = object_response(call, head, std::nullopt);
+  http::ServerResponse answer = object_response(call, head, std::nullopt);
   Reply reply{.status = answer.status, .sent = true};
   GODWIT_CO_CHECK(co_await call.exchange.begin(std::move(answer), {head.info.size}));
   GODWIT_CO_CHECK(co_await call.exchange.end());

@@ -16,7 +16,7 @@ namespace {
 constexpr Duration kKeepAliveInterval = std::chrono::seconds(15);
 
 Task<void> respond(Call& call, const char* type, std::string text) {
-  http::Answer answer{.body = std::move(text)};
+  http::ServerResponse answer{.body = std::move(text)};
   answer.headers.set("Content-Type", type);
   answer.headers.set("X-Request-Id", call.id);
   co_return co_await call.exchange.respond(std::move(answer));
@@ -107,7 +107,7 @@ Task<Reply> follow_events(Call& call) {
   const bool writes = call.argument("writes") != "false";
   const auto subscription = call.service.events().subscribe(
       {.group = group, .writes = writes ? Writes::each : Writes::none});
-  http::Answer answer;
+  http::ServerResponse answer;
   answer.headers.set("Content-Type", "text/event-stream");
   answer.headers.set("Cache-Control", "no-cache");
   answer.headers.set("X-Request-Id", call.id);

@@ -34,7 +34,7 @@ Task<Reply> send_asset(Call& call, std::string_view name) {
     co_return fail(Error(Code::not_found, fmt::format("the dashboard has no file '{}'", name))
                        .with_hint("open the dashboard at /"));
   }
-  http::Answer answer = asset_response(*asset, call.exchange.head().headers);
+  http::ServerResponse answer = asset_response(*asset, call.exchange.head().headers);
   answer.headers.set("X-Request-Id", call.id);
   Reply reply{.status = answer.status, .sent = true};
   GODWIT_CO_CHECK(co_await call.exchange.respond(std::move(answer)));
@@ -53,8 +53,8 @@ const Asset* find_asset(std::string_view name) {
   return found == all.end() ? nullptr : &*found;
 }
 
-http::Answer asset_response(const Asset& asset, const http::Headers& request_headers) {
-  http::Answer answer;
+http::ServerResponse asset_response(const Asset& asset, const http::Headers& request_headers) {
+  http::ServerResponse answer;
   answer.headers.set("Content-Security-Policy", kContentSecurityPolicy);
   answer.headers.set("X-Content-Type-Options", "nosniff");
   answer.headers.set("Referrer-Policy", "no-referrer");

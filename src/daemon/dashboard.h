@@ -22,6 +22,7 @@ struct Asset {
 [[nodiscard]] const Asset* find_asset(std::string_view name);
 /// Builds the response: compressed if the client accepts gzip, or 304 if the ETag matches.
 /// The Content-Security-Policy restricts the page to this daemon's scripts and API.
-[[nodiscard]] http::Answer asset_response(const Asset& asset, const http::Headers& request_headers);
+[[nodiscard]] http::ServerResponse asset_response(const Asset& asset,
+                                                  const http::Headers& request_headers);
 
 }  // namespace godwit::daemon

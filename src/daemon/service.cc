@@ -81,8 +81,8 @@ Result<void> Service::listen() {
                       : status == 501 ? Code::unsupported
                       : status == 503 ? Code::throttled
                                       : Code::invalid_argument;
-    http::Answer answer{.status = status,
-                        .body = dump(error_json(Error(code, reason), new_request_id())) + "\n"};
+    http::ServerResponse answer{
+        .status = status, .body = dump(error_json(Error(code, reason), new_request_id())) + "\n"};
     answer.headers.set("Content-Type", "application/json");
     return answer;
   };

@@ -31,7 +31,7 @@ class AdmissionControl {
     Share memory =
         size < transfer::kMaxBufferedBody ? buffered_.take_now(size, kMaxBufferedBytes) : nullptr;
     if (memory) co_return memory;
-    body.may_be_held = false;
+    body.may_buffer = false;
     co_return co_await for_upload();
   }
   /// Reserves an upload stream, waiting a few seconds if necessary. Errors: SlowDown.

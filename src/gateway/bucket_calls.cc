@@ -98,14 +98,14 @@ Reply create_bucket(const Call& call) {
   // Ignore the requested region: a bucket exists in every region of its group.
   GODWIT_CO_CHECK(co_await call.payload.read_text());
   GODWIT_CO_CHECK(co_await call.buckets.create(call.request.bucket, call.id));
-  http::Answer response = call.response();
+  http::ServerResponse response = call.response();
   response.headers.add("Location", "/" + call.request.bucket);
   co_return response;
 }
 
 Reply head_bucket(const Call& call) {
   GODWIT_CO_CHECK(co_await call.bucket());
-  http::Answer response = call.response();
+  http::ServerResponse response = call.response();
   response.headers.add("x-amz-bucket-region", call.config.region);
   co_return response;
 }

@@ -15,7 +15,7 @@ constexpr Duration kHeartbeatInterval = std::chrono::seconds(10);
 
 /// Sends the response head and the XML declaration the first time, and a space after that.
 Task<void> send_heartbeat(const Call& call) {
-  if (call.exchange.answered()) co_return co_await call.exchange.send(as_bytes(" "));
+  if (call.exchange.has_responded()) co_return co_await call.exchange.send(as_bytes(" "));
   const http::ResponseLength unknown;
   GODWIT_CO_CHECK(co_await call.exchange.begin(call.xml_response(""), unknown));
   co_return co_await call.exchange.send(as_bytes(kXmlDeclaration));
@@ -30,28 +30,30 @@ asio::awaitable<void> send_heartbeats(const Call& call, Context context) {
 
 }  // namespace
 
-http::Answer new_response(World& world, const std::string& id, unsigned status) {
-  http::Answer response{.status = status};
+http::ServerResponse new_response(World& world, const std::string& id, unsigned status) {
+  http::ServerResponse response{.status = status};
   response.headers.add("Date", http::http_date(world.wall_now()));
   response.headers.add("Server", "godwit");
   response.headers.add("x-amz-request-id", id);
   return response;
 }
 
-http::Answer with_document(http::Answer response, const std::string& document) {
+http::ServerResponse with_document(http::ServerResponse response, const std::string& document) {
   response.headers.add("Content-Type", "application/xml");
   response.body.append(kXmlDeclaration).append(document);
   return response;
 }
 
-http::Answer Call::response(unsigned status) const { return new_response(world, id, status); }
+http::ServerResponse Call::response(unsigned status) const {
+  return new_response(world, id, status);
+}
 
-http::Answer Call::xml_response(const std::string& document) const {
+http::ServerResponse Call::xml_response(const std::string& document) const {
   return with_document(response(), document);
 }
 
-http::Answer Call::upload_response(const std::string& etag) const {
-  http::Answer result = response();
+http::ServerResponse Call::upload_response(const std::string& etag) const {
+  http::ServerResponse result = response();
   result.headers.add("ETag", quoted(etag));
   payload.add_checksum_header(result.headers);
   return result;
@@ -64,7 +66,7 @@ Reply reply_when_done(const Call& call, S3Task<std::string> work) {
   const S3Result<std::string> document = co_await std::move(work);
   done.cancel();
   co_await heartbeats.join();
-  if (call.exchange.answered()) {
+  if (call.exchange.has_responded()) {
     const std::string remainder = document ? *document : error_document(document.error(), call.id);
     const Result<void> sent = co_await call.exchange.send(as_bytes(remainder));
     // A failure means that the client has disconnected, so nobody is left to notify.

@@ -24,22 +24,24 @@ struct Call {
   Payload& payload;
 
   /// Returns a response with the common headers and no body.
-  [[nodiscard]] http::Answer response(unsigned status = 200) const;
+  [[nodiscard]] http::ServerResponse response(unsigned status = 200) const;
   /// Returns a 200 response whose body is `document`.
-  [[nodiscard]] http::Answer xml_response(const std::string& document) const;
+  [[nodiscard]] http::ServerResponse xml_response(const std::string& document) const;
   /// Returns the response to a stored object or part. REQUIRES: `payload` has been read to its end.
-  [[nodiscard]] http::Answer upload_response(const std::string& etag) const;
+  [[nodiscard]] http::ServerResponse upload_response(const std::string& etag) const;
   /// Resolves the bucket that the request addresses. Errors: see `Buckets::find`.
   [[nodiscard]] S3Task<Bucket> bucket() const { return buckets.find(request.bucket, id); }
 };
 
 /// Returns a response with the common headers: Date, Server and the request ID.
-[[nodiscard]] http::Answer new_response(World& world, const std::string& id, unsigned status = 200);
+[[nodiscard]] http::ServerResponse new_response(World& world, const std::string& id,
+                                                unsigned status = 200);
 /// Sets the body of `response` to an XML document, adding the XML declaration.
-[[nodiscard]] http::Answer with_document(http::Answer response, const std::string& document);
+[[nodiscard]] http::ServerResponse with_document(http::ServerResponse response,
+                                                 const std::string& document);
 
 /// The result of an operation. The response is not sent if the operation already streamed its own.
-using Reply = S3Task<http::Answer>;
+using Reply = S3Task<http::ServerResponse>;
 
 /// Maps the requests of one form to the function that serves them.
 struct Route {

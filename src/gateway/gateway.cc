@@ -62,11 +62,11 @@ asio::awaitable<void> Gateway::stop(Duration grace) {
 
 asio::awaitable<void> Gateway::handle(http::Exchange& exchange) {
   const std::string id = new_request_id();
-  S3Result<http::Answer> reply = co_await serve(exchange, id);
+  S3Result<http::ServerResponse> reply = co_await serve(exchange, id);
   log_request(exchange.head(), id, reply);
   // The response has already started. If it failed, the server aborts the connection.
-  if (exchange.answered()) co_return;
-  http::Answer response = reply ? *std::move(reply) : error_response(reply.error(), id);
+  if (exchange.has_responded()) co_return;
+  http::ServerResponse response = reply ? *std::move(reply) : error_response(reply.error(), id);
   // A failure means that the client has disconnected, so nobody is left to notify.
   std::ignore = co_await exchange.respond(std::move(response));
 }
@@ -97,14 +97,14 @@ Reply Gateway::serve(http::Exchange& exchange, const std::string& id) {
   }
   GODWIT_CO_TRY(const auto payload, Payload::open(exchange, request, signed_request.authenticated));
   const Call call{world_, config_, buckets_, admission_, exchange, id, request, key, *payload};
-  S3Result<http::Answer> reply = co_await route->handler(call);
+  S3Result<http::ServerResponse> reply = co_await route->handler(call);
   // Prefer the payload's specific error: the store only knows that reading the body failed.
   if (const auto& why = payload->refusal()) co_return std::unexpected(*why);
   co_return reply;
 }
 
-http::Answer Gateway::error_response(const S3Error& error, const std::string& id) {
-  http::Answer response = new_response(world_, id, error.code.status);
+http::ServerResponse Gateway::error_response(const S3Error& error, const std::string& id) {
+  http::ServerResponse response = new_response(world_, id, error.code.status);
   if (error.code.status == kUnavailable.status) response.headers.add("Retry-After", "1");
   return with_document(std::move(response), error_document(error, id));
 }
@@ -116,7 +116,7 @@ std::string Gateway::new_request_id() {
 
 /// Logs a request. Omits the query string, because a presigned URL's query is a credential.
 void Gateway::log_request(const http::RequestHead& head, const std::string& id,
-                          const S3Result<http::Answer>& reply) {
+                          const S3Result<http::ServerResponse>& reply) {
   const unsigned status = reply ? reply->status : reply.error().code.status;
   const bool is_server_fault = status >= 500 && status != kNotImplemented.status;
   const LogLevel level = is_server_fault ? LogLevel::warning : LogLevel::debug;

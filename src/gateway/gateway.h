@@ -40,10 +40,10 @@ class Gateway {
   [[nodiscard]] asio::awaitable<void> handle(http::Exchange& exchange);
   [[nodiscard]] S3Result<SignedRequest> authenticate(const http::RequestHead& head);
   [[nodiscard]] Reply serve(http::Exchange& exchange, const std::string& id);
-  [[nodiscard]] http::Answer error_response(const S3Error& error, const std::string& id);
+  [[nodiscard]] http::ServerResponse error_response(const S3Error& error, const std::string& id);
   [[nodiscard]] std::string new_request_id();
   void log_request(const http::RequestHead& head, const std::string& id,
-                   const S3Result<http::Answer>& reply);
+                   const S3Result<http::ServerResponse>& reply);
 
   World& world_;
   LogSink& log_;

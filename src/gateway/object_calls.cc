@@ -60,7 +60,7 @@ S3Task<GetResult> open_object(const Context& context, const Object& object,
 
 /// Sends the body, holding back the last bytes until the store has verified the whole object. A
 /// client that receives Content-Length bytes assumes that they are correct.
-Reply send_body(const Call& call, http::Answer response, Body& body, Bytes size) {
+Reply send_body(const Call& call, http::ServerResponse response, Body& body, Bytes size) {
   if (size < kBufferSize) {
     response.body.resize(size + 1);
     GODWIT_CO_TRY(const std::size_t count,
@@ -85,7 +85,7 @@ Reply send_body(const Call& call, http::Answer response, Body& body, Bytes size)
   co_return response;
 }
 
-Reply send_head(const Call& call, http::Answer response, Bytes size) {
+Reply send_head(const Call& call, http::ServerResponse response, Bytes size) {
   const http::ResponseLength announced{size};
   GODWIT_CO_CHECK(map_send_error(co_await call.exchange.begin(response, announced)));
   GODWIT_CO_CHECK(map_send_error(co_await call.exchange.end()));
@@ -178,7 +178,7 @@ Reply get_object(const Call& call) {
   const Request& request = call.request;
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
   // The deadline applies only to the first byte. The client may read the body at its own pace.
-  const CancelScope until_disconnect(object.bucket.context, call.exchange.unwanted());
+  const CancelScope until_disconnect(object.bucket.context, call.exchange.abandoned());
   const Context& context = until_disconnect.context();
   call.exchange.set_response_deadline(object.bucket.operation_context().deadline());
   const bool is_head = request.method == "HEAD";
@@ -194,7 +194,7 @@ Reply get_object(const Call& call) {
   const ConditionResult conditions = evaluate_conditions(request.headers, "", got.info);
   if (conditions == ConditionResult::failed)
     co_return refuse(kPreconditionFailed, "a precondition failed");
-  http::Answer response = call.response(conditions == ConditionResult::met ? 200 : 304);
+  http::ServerResponse response = call.response(conditions == ConditionResult::met ? 200 : 304);
   add_object_headers(got.info, request, response.headers);
   if (conditions == ConditionResult::not_modified) co_return response;
   Bytes size = got.info.size;

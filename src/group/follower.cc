@@ -139,7 +139,7 @@ asio::awaitable<Fault> Follower::classify(const Context& context,
   if (is_transient && member_.replica->status().in_doubt > 0) co_return Fault::store;
   // If the store responds to a HEAD of the key, the failure is specific to the key.
   const Context bounded = context.with_timeout(kFailurePause);
-  const auto head = co_await look(bounded, store, attempt.offer.key);
+  const auto head = co_await head_if_exists(bounded, store, attempt.offer.key);
   if (!head) member_.replica->report_failure();
   if (!head || !peer_.last_error().empty()) co_return Fault::store;
   co_return is_transient ? Fault::key : Fault::permanent;

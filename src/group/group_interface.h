@@ -24,7 +24,7 @@ struct ReadResult {
 /// A client's put or delete, while it is being routed to a store.
 struct ClientWrite {
   const std::string& key;
-  transfer::BegunBody* body = nullptr;  ///< null for a delete
+  transfer::PrefetchedBody* body = nullptr;  ///< null for a delete
   const WriteOptions& options;
   /// Versions to replace in addition to the store's own, such as those of earlier attempts.
   catalog::VersionVector replaced = {};

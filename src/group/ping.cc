@@ -19,7 +19,7 @@ asio::awaitable<void> challenge(const Context& context, Store& store, Duration t
   const PutOptions defaults;
   const auto put = co_await store.put(bounded, kChallengeKey, upload, defaults);
   while (put) {
-    const auto found = co_await look(bounded, store, kChallengeKey);
+    const auto found = co_await head_if_exists(bounded, store, kChallengeKey);
     if (found && !*found) deleted.cancel();
     if (!co_await bounded.sleep(kPollInterval)) break;
   }
@@ -33,7 +33,7 @@ Task<void> ping(const Context& context, Member& member, Duration timeout) {
   Store& store = member.replica->store();
   const Context bounded = context.with_timeout(timeout);
   const MonoTime begun = context.world().mono_now();
-  const auto candidate = co_await look(bounded, store, kChallengeKey);
+  const auto candidate = co_await head_if_exists(bounded, store, kChallengeKey);
   if (!candidate) {
     member.replica->report_failure();
     co_return std::unexpected(candidate.error());

@@ -52,7 +52,7 @@ Task<Receipt> WritePath::put(const Context& context, const std::string& key,
   if (body.uploaded != nullptr) {
     std::ranges::partition(order, [&](Member* to) { return to->name() == body.uploaded->store; });
   }
-  GODWIT_CO_TRY(transfer::BegunBody begun, co_await transfer::begin_body(body));
+  GODWIT_CO_TRY(transfer::PrefetchedBody begun, co_await transfer::prefetch_body(body));
   ClientWrite write{.key = key, .body = &begun, .options = options};
   co_return co_await write_to(context, order, write);
 }

@@ -31,7 +31,7 @@ std::string_view take_line(std::string_view& lines) {
 }
 
 asio::awaitable<void> respond(Exchange& exchange, unsigned status, std::string body) {
-  Answer response{.status = status, .headers = {}, .body = std::move(body)};
+  ServerResponse response{.status = status, .headers = {}, .body = std::move(body)};
   (void)co_await exchange.respond(std::move(response));
 }
 
@@ -41,8 +41,8 @@ asio::awaitable<void> send_heartbeats(Context context, Exchange& exchange, const
     const auto slept = co_await context.sleep(kHeartbeatInterval);
     if (!slept) co_return;
     if (is_reading != nullptr && *is_reading) continue;
-    if (!exchange.answered()) {
-      Answer head;
+    if (!exchange.has_responded()) {
+      ServerResponse head;
       const ResponseLength unknown_length;
       (void)co_await exchange.begin(std::move(head), unknown_length);
     }
@@ -129,7 +129,7 @@ Error decode_error(std::string_view text) {
   std::string message = packed.text();
   std::string hint = packed.text();
   const Retry retry = packed.number() != 0 ? Retry::later : Retry::never;
-  if (!packed.whole() || code > static_cast<std::uint64_t>(Code::internal)) {
+  if (!packed.is_complete() || code > static_cast<std::uint64_t>(Code::internal)) {
     return {Code::corrupted, "a node sent a malformed response"};
   }
   return Error(static_cast<Code>(code), std::move(message)).with(retry).with_hint(std::move(hint));
@@ -162,7 +162,7 @@ asio::awaitable<void> serve_call(World& world, Exchange& exchange, Task<std::str
   done.cancel();
   co_await heartbeats.join();
   std::string response = payload ? kDone + *payload : kFailed + encode_error(payload.error());
-  if (!exchange.answered()) co_return co_await respond(exchange, 200, std::move(response));
+  if (!exchange.has_responded()) co_return co_await respond(exchange, 200, std::move(response));
   (void)co_await exchange.send(as_bytes(response));
   (void)co_await exchange.end();
 }

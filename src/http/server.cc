@@ -21,8 +21,8 @@ using boost::system::error_code;
 
 constexpr Duration kAcceptPause = std::chrono::milliseconds(100);
 
-Answer plain_error_response(unsigned status, const std::string& why) {
-  Answer response{.status = status, .body = why + "\n"};
+ServerResponse plain_error_response(unsigned status, const std::string& why) {
+  ServerResponse response{.status = status, .body = why + "\n"};
   response.headers.set("Content-Type", "text/plain");
   return response;
 }
@@ -234,8 +234,8 @@ asio::awaitable<bool> AsioServer::serve_request(ServerConnection& connection) {
   ServerExchange exchange(connection, parser, std::move(head), stopping_.token());
   co_await exchange.continue_empty_body();
   co_await handler_(exchange);
-  if (!exchange.answered()) {
-    Answer missing = options_.refuse(500, "the handler sent no response");
+  if (!exchange.has_responded()) {
+    ServerResponse missing = options_.refuse(500, "the handler sent no response");
     (void)co_await exchange.respond(std::move(missing));
   }
   co_return co_await exchange.finish();
@@ -247,7 +247,7 @@ asio::awaitable<void> AsioServer::refuse(ServerConnection& connection, const Err
                           : error.code() == Code::throttled    ? 503
                           : error.code() == Code::unsupported  ? 501
                                                                : 400;
-  const Answer response = options_.refuse(status, error.message());
+  const ServerResponse response = options_.refuse(status, error.message());
   const std::string text =
       write_head(response, {response.body.size()}, Next::close) + response.body;
   (void)co_await connection.write(as_bytes(text));

@@ -10,7 +10,7 @@
 namespace godwit::http {
 
 /// A complete HTTP response, or the head of a streamed response.
-struct Answer {
+struct ServerResponse {
   unsigned status = 200;
   Headers headers;  ///< must not include Content-Length, Transfer-Encoding or Connection
   std::string body;
@@ -31,7 +31,7 @@ struct ServerOptions {
   std::string certificate_file;                      ///< PEM chain; empty disables TLS
   std::string key_file;                              ///< PEM; defaults to `certificate_file`
   /// Builds the server's own error responses (400, 408, 431, 500, 501, 503). Null means plain text.
-  std::function<Answer(unsigned status, const std::string& why)> refuse;
+  std::function<ServerResponse(unsigned status, const std::string& why)> refuse;
 };
 
 /// The length of a streamed response.
@@ -58,20 +58,20 @@ class Exchange {
   /// Reads the whole body. Errors: see `read`; limit_exceeded if the body exceeds `most` bytes,
   /// without reading it if Content-Length is already too large.
   [[nodiscard]] virtual Task<std::string> read_body(Bytes most) = 0;
-  [[nodiscard]] virtual Task<void> respond(Answer response) = 0;
+  [[nodiscard]] virtual Task<void> respond(ServerResponse response) = 0;
   /// Starts a streamed response; send the body with `send`. Ignores `response.body`. If fewer bytes
   /// than `size` are sent, the connection is closed so that the client detects the truncation.
-  [[nodiscard]] virtual Task<void> begin(Answer response, ResponseLength size) = 0;
+  [[nodiscard]] virtual Task<void> begin(ServerResponse response, ResponseLength size) = 0;
   [[nodiscard]] virtual Task<void> send(ByteSpan bytes) = 0;
   /// Completes a streamed response.
   [[nodiscard]] virtual Task<void> end() = 0;
   /// Returns true if a response has been started.
-  [[nodiscard]] virtual bool answered() const = 0;
+  [[nodiscard]] virtual bool has_responded() const = 0;
   /// Cancelled when the server stops. Handlers of endless streams should then finish.
   [[nodiscard]] virtual const CancelToken& stopping() const = 0;
   /// Cancelled if, before the response starts, the client disconnects or `set_response_deadline`
   /// expires.
-  [[nodiscard]] virtual const CancelToken& unwanted() const = 0;
+  [[nodiscard]] virtual const CancelToken& abandoned() const = 0;
   virtual void set_response_deadline(MonoTime deadline) = 0;
   /// Abandons the request body. Pending and later calls to `read` fail with `cancelled`.
   virtual void abort_body() = 0;

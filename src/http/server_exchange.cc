@@ -56,7 +56,7 @@ void ServerConnection::check_timeouts(MonoTime now) {
     stream->interrupt();
   }
   const bool only_waits = expires == kNoDeadline && awaits_response;
-  if (only_waits && (response_deadline <= now || stream->peer_closed())) unwanted.cancel();
+  if (only_waits && (response_deadline <= now || stream->peer_closed())) abandoned.cancel();
 }
 
 Task<std::size_t> ServerConnection::read_more(MonoTime deadline, std::size_t room) {
@@ -118,7 +118,7 @@ asio::awaitable<void> ServerConnection::drain() {
   }
 }
 
-std::string write_head(const Answer& response, ResponseLength size, Next next) {
+std::string write_head(const ServerResponse& response, ResponseLength size, Next next) {
   const auto reason =
       boost::beast::http::obsolete_reason(static_cast<boost::beast::http::status>(response.status));
   std::string text;
@@ -207,7 +207,7 @@ Task<std::string> ServerExchange::read_body(Bytes most) {
   }
 }
 
-Task<void> ServerExchange::respond(Answer response) {
+Task<void> ServerExchange::respond(ServerResponse response) {
   next_ = next();
   std::string text = write_head(response, {response.body.size()}, next_);
   const bool with_body = has_body(response.status);
@@ -221,7 +221,7 @@ Task<void> ServerExchange::respond(Answer response) {
   co_return Result<void>();
 }
 
-Task<void> ServerExchange::begin(Answer response, ResponseLength size) {
+Task<void> ServerExchange::begin(ServerResponse response, ResponseLength size) {
   next_ = parser_.knows_chunks() || size.bytes ? next() : Next::close;
   omits_body_ = !has_body(response.status);
   chunked_ = !size.bytes && next_ == Next::keep;

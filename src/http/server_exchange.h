@@ -24,7 +24,7 @@ struct ServerConnection {
   /// Discards incoming data for a limited time. Closing a socket with unread data resets the
   /// connection, and the client could lose the response.
   [[nodiscard]] asio::awaitable<void> drain();
-  /// Interrupts I/O that has timed out, and cancels `unwanted` if the client has disconnected or
+  /// Interrupts I/O that has timed out, and cancels `abandoned` if the client has disconnected or
   /// `response_deadline` has passed. Called periodically, to avoid a timer per operation.
   void check_timeouts(MonoTime now);
 
@@ -49,7 +49,7 @@ struct ServerConnection {
   bool has_timed_out = false;                ///< the pending read or write timed out
   bool awaits_response = false;              ///< a handler is running and has not started streaming
   MonoTime response_deadline = kNoDeadline;  ///< set by `Exchange::set_response_deadline`
-  CancelSource unwanted;                     ///< source of `Exchange::unwanted`
+  CancelSource abandoned;                    ///< source of `Exchange::abandoned`
 
   std::vector<char> input;  ///< the unread bytes are [begin, end)
   std::size_t begin = 0;
@@ -63,7 +63,8 @@ struct ServerConnection {
 enum class Next : std::uint8_t { keep, close };
 
 /// Serializes a response head, including the final empty line.
-[[nodiscard]] std::string write_head(const Answer& response, ResponseLength size, Next next);
+[[nodiscard]] std::string write_head(const ServerResponse& response, ResponseLength size,
+                                     Next next);
 
 class ServerExchange final : public Exchange {
  public:
@@ -74,7 +75,7 @@ class ServerExchange final : public Exchange {
         head_(std::move(head)),
         stopping_(std::move(stopping)) {
     connection_.awaits_response = true;
-    if (connection_.unwanted.token().cancelled()) connection_.unwanted = CancelSource();
+    if (connection_.abandoned.token().cancelled()) connection_.abandoned = CancelSource();
   }
   ServerExchange(ServerExchange&&) = delete;
   ~ServerExchange() override {
@@ -87,14 +88,14 @@ class ServerExchange final : public Exchange {
   void mark_authenticated() override { connection_.is_authenticated = true; }
   [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
   [[nodiscard]] Task<std::string> read_body(Bytes most) override;
-  [[nodiscard]] Task<void> respond(Answer response) override;
-  [[nodiscard]] Task<void> begin(Answer response, ResponseLength size) override;
+  [[nodiscard]] Task<void> respond(ServerResponse response) override;
+  [[nodiscard]] Task<void> begin(ServerResponse response, ResponseLength size) override;
   [[nodiscard]] Task<void> send(ByteSpan bytes) override;
   [[nodiscard]] Task<void> end() override;
-  [[nodiscard]] bool answered() const override { return state_ != State::waiting; }
+  [[nodiscard]] bool has_responded() const override { return state_ != State::waiting; }
   [[nodiscard]] const CancelToken& stopping() const override { return stopping_; }
-  [[nodiscard]] const CancelToken& unwanted() const override {
-    return connection_.unwanted.token();
+  [[nodiscard]] const CancelToken& abandoned() const override {
+    return connection_.abandoned.token();
   }
   void set_response_deadline(MonoTime deadline) override {
     connection_.response_deadline = deadline;

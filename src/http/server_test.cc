@@ -62,7 +62,7 @@ asio::awaitable<void> echo(Exchange& exchange) {
   const RequestHead& head = exchange.head();
   if (head.target == "/nothing") co_return;
   if (head.target == "/stream") {
-    const Answer answer;
+    const ServerResponse answer;
     (void)co_await exchange.begin(answer, {});
     for (const char* piece : {"one ", "two ", "three"}) {
       (void)co_await exchange.send(as_bytes(piece));
@@ -71,14 +71,15 @@ asio::awaitable<void> echo(Exchange& exchange) {
     co_return;
   }
   if (head.target == "/short") {
-    const Answer answer;
+    const ServerResponse answer;
     (void)co_await exchange.begin(answer, {100});
     (void)co_await exchange.send(as_bytes("not all"));
     (void)co_await exchange.end();
     co_return;
   }
   const Result<std::string> body = co_await exchange.read_body(1000);
-  Answer answer{.status = body ? 200U : 413U, .body = head.method + " " + head.target + " "};
+  ServerResponse answer{.status = body ? 200U : 413U,
+                        .body = head.method + " " + head.target + " "};
   answer.headers.set("X-Evil", "a\r\nSet-Cookie: b");
   answer.body += body ? *body : body.error().message();
   (void)co_await exchange.respond(std::move(answer));
@@ -87,9 +88,9 @@ asio::awaitable<void> echo(Exchange& exchange) {
 /// Runs until the request is abandoned. The deadline for "/late" expires immediately.
 asio::awaitable<void> tell_when_unwanted(World& world, Exchange& exchange, std::latch& told) {
   if (exchange.head().target == "/late") exchange.set_response_deadline(world.mono_now());
-  (void)co_await world.sleep_until(kNoDeadline, exchange.unwanted());
+  (void)co_await world.sleep_until(kNoDeadline, exchange.abandoned());
   told.count_down();
-  Answer answer{.body = "too late"};
+  ServerResponse answer{.body = "too late"};
   (void)co_await exchange.respond(std::move(answer));
 }
 
@@ -224,7 +225,7 @@ TEST_F(ServerTest, handler_is_notified_when_the_request_is_abandoned) {
 TEST_F(ServerTest, bad_requests_are_rejected_without_the_handler) {
   ServerOptions options{.max_head = 500, .head_timeout = 200ms, .idle_timeout = 200ms};
   options.refuse = [](unsigned status, const std::string& why) {
-    return Answer{.status = status, .body = "refused: " + why};
+    return ServerResponse{.status = status, .body = "refused: " + why};
   };
   start(options);
   // A request is repeated if the short head timeout expires before the client sends anything.
@@ -271,7 +272,7 @@ asio::awaitable<void> store(Exchange& exchange, std::string& stored) {
   const Result<std::string> body = co_await exchange.read_body(1000);
   if (body) stored = *body;
   const bool refused = !body && body.error().code() == Code::invalid_argument;
-  Answer answer{.status = refused ? 400U : 200U};
+  ServerResponse answer{.status = refused ? 400U : 200U};
   (void)co_await exchange.respond(std::move(answer));
 }
 
@@ -311,7 +312,7 @@ TEST_F(ServerTest, a_client_that_sends_no_request_is_disconnected) {
 asio::awaitable<void> serve_known(Exchange& exchange) {
   if (exchange.head().target != "/known") co_return co_await echo(exchange);
   exchange.mark_authenticated();
-  const Answer answer;
+  const ServerResponse answer;
   (void)co_await exchange.begin(answer, {});
   (void)co_await exchange.send(as_bytes("begun"));
   (void)co_await exchange.read_body(1);
@@ -382,7 +383,7 @@ asio::awaitable<void> respond_when_released(Exchange& exchange, World& world,
                                             const std::atomic<bool>& released) {
   begun = true;
   EXPECT_TRUE(co_await test::co_eventually(world, [&] { return released.load(); }));
-  Answer answer{.body = "late"};
+  ServerResponse answer{.body = "late"};
   (void)co_await exchange.respond(std::move(answer));
 }
 
@@ -407,7 +408,7 @@ TEST_F(ServerTest, stop_waits_for_responses_and_closes_idle_connections) {
 }
 
 asio::awaitable<void> endless(Exchange& exchange, std::atomic<bool>& aborted) {
-  const Answer answer;
+  const ServerResponse answer;
   (void)co_await exchange.begin(answer, {});
   const std::string piece(1'000'000, 'x');
   for (;;) {

@@ -62,10 +62,10 @@ enum class Durability : std::uint8_t {
 
 /// The bounds of a scan.
 struct Range {
-  std::string first;        ///< inclusive
-  std::string end;          ///< exclusive; empty means no upper bound
-  std::size_t most = 1000;  ///< maximum number of rows
-  Bytes most_bytes = kMiB;  ///< maximum size of keys and values; the first row is exempt
+  std::string first;            ///< inclusive
+  std::string end;              ///< exclusive; empty means no upper bound
+  std::size_t max_rows = 1000;  ///< maximum number of rows
+  Bytes max_bytes = kMiB;       ///< maximum size of keys and values; the first row is exempt
 };
 
 /// An open database. Rows are ordered bytewise by key.
@@ -89,8 +89,8 @@ class Database {
   [[nodiscard]] virtual Result<std::vector<std::optional<std::string>>> get_many(
       const std::vector<std::string>& keys) = 0;
   [[nodiscard]] virtual Result<void> write(const Batch& batch, Durability durability) = 0;
-  /// Returns rows in key order from one snapshot. Returns fewer than `range.most` rows only at the
-  /// byte limit or the end of the range. An empty result means that the range has no more rows.
+  /// Returns rows in key order from one snapshot. Returns fewer than `range.max_rows` rows only at
+  /// the byte limit or the end of the range. An empty result means that the range has no more rows.
   [[nodiscard]] virtual Result<std::vector<Row>> scan(const Range& range) = 0;
 };
 

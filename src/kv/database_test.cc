@@ -97,8 +97,8 @@ TEST_P(DatabaseContract, scan_is_in_byte_order_and_within_its_bounds) {
   EXPECT_EQ(database_->scan({.first = "a", .end = "b"}).value(),
             (std::vector<Row>{{"a", "1"}, {std::string("a\0", 2), "2"}}));
   EXPECT_EQ(database_->scan({.first = "b"}).value(), (std::vector<Row>{{"b", "3"}, {high, "4"}}));
-  EXPECT_EQ(database_->scan({.most = 1}).value(), (std::vector<Row>{{"a", "1"}}));
-  EXPECT_EQ(database_->scan({.most_bytes = 1}).value().size(), 1U);
+  EXPECT_EQ(database_->scan({.max_rows = 1}).value(), (std::vector<Row>{{"a", "1"}}));
+  EXPECT_EQ(database_->scan({.max_bytes = 1}).value().size(), 1U);
   EXPECT_TRUE(database_->scan({.first = "c", .end = "d"}).value().empty());
 }
 

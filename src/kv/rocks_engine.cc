@@ -150,9 +150,9 @@ class RocksDatabase final : public Database {
     const std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator(options));
     std::vector<Row> rows;
     Bytes bytes = 0;
-    for (at->Seek(range.first); at->Valid() && rows.size() < range.most; at->Next()) {
+    for (at->Seek(range.first); at->Valid() && rows.size() < range.max_rows; at->Next()) {
       bytes += at->key().size() + at->value().size();
-      if (!rows.empty() && bytes > range.most_bytes) break;
+      if (!rows.empty() && bytes > range.max_bytes) break;
       rows.push_back({at->key().ToString(), at->value().ToString()});
     }
     GODWIT_CHECK(check(at->status(), reading_));

@@ -89,7 +89,7 @@ class RocksFiles : public testing::Test {
   /// Opens the database and returns the row count. Expects the rows to be a prefix of the writes.
   std::size_t rows_of_prefix(std::size_t size) {
     auto database = open().value();
-    const std::vector<Row> rows = database->scan({.most_bytes = kGiB}).value();
+    const std::vector<Row> rows = database->scan({.max_bytes = kGiB}).value();
     for (std::size_t i = 0; i < rows.size(); ++i) {
       EXPECT_EQ(rows[i], (Row{key(static_cast<int>(i)), value(static_cast<int>(i), size)}));
     }

@@ -89,9 +89,9 @@ class SimDatabase final : public Database {
     Bytes bytes = 0;
     for (auto at = table_.rows.lower_bound(range.first); at != table_.rows.end(); ++at) {
       const bool past = !range.end.empty() && at->first >= range.end;
-      if (past || rows.size() >= range.most) break;
+      if (past || rows.size() >= range.max_rows) break;
       bytes += at->first.size() + at->second.bytes.size();
-      if (!rows.empty() && bytes > range.most_bytes) break;
+      if (!rows.empty() && bytes > range.max_bytes) break;
       rows.push_back({at->first, at->second.bytes});
     }
     return rows;

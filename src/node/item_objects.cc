@@ -51,7 +51,7 @@ std::vector<BodyRecord> decode(const std::string& text) {
     record.metadata = unpack_metadata(from);
     records.push_back(std::move(record));
   }
-  if (!from.whole()) records.clear();
+  if (!from.is_complete()) records.clear();
   return records;
 }
 
@@ -79,7 +79,7 @@ class ItemObjects final : public Driver {
   ItemObjects(World& world, std::shared_ptr<ItemStore> items)
       : world_(world), items_(std::move(items)), locks_(world) {
     const std::string url = items_->url();
-    identity_ = {.scheme = "items", .url = url, .service = url, .place = url + "/"};
+    identity_ = {.scheme = "items", .url = url, .service = url, .location = url + "/"};
     capabilities_.list_has_etag = capabilities_.etag_is_md5 = capabilities_.put_returns_md5 = true;
     capabilities_.list_after_write = capabilities_.user_metadata = capabilities_.tags = true;
     capabilities_.max_put_size = kMaxItemSize;

@@ -101,7 +101,7 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
     co_return co_await http::serve_call(world_, exchange, std::move(response));
   }
   const auto sent = co_await serve_get(context, exchange, replica.store(), *arguments);
-  if (!sent && !exchange.answered()) co_await http::refuse_call(exchange, sent.error());
+  if (!sent && !exchange.has_responded()) co_await http::refuse_call(exchange, sent.error());
 }
 
 /// Verifies the calling process. A follower's poll fails only for a proven duplicate, but calls

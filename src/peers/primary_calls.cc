@@ -48,7 +48,7 @@ Task<Receipt> execute_write(const Context& context, PrimaryReplica& group, const
     GODWIT_CO_CHECK(decode_into(text, uploaded));
     incoming = {.size = uploaded.size(), .uploaded = &uploaded};
   }
-  GODWIT_CO_TRY(transfer::BegunBody body, co_await transfer::begin_body(incoming));
+  GODWIT_CO_TRY(transfer::PrefetchedBody body, co_await transfer::prefetch_body(incoming));
   write.body = &body;
   co_return co_await group.write_forwarded(context, write);
 }
@@ -127,7 +127,7 @@ asio::awaitable<void> serve_primary_call(const Context& context, http::Exchange&
                                         &kIsReading);
   }
   const auto served = co_await serve_forwarded(context, exchange, group, call);
-  if (!served && !exchange.answered()) co_await http::refuse_call(exchange, served.error());
+  if (!served && !exchange.has_responded()) co_await http::refuse_call(exchange, served.error());
 }
 
 }  // namespace godwit::peers

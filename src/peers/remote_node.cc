@@ -20,7 +20,7 @@ std::string with_timeout(const Context& context, Forwarded call) {
 
 /// Sends a put, delete or upload completion, and returns the packed WriteResult.
 Task<std::string> send_write(const Context& context, const http::RpcClient& node, Forwarded call,
-                             transfer::BegunBody* body) {
+                             transfer::PrefetchedBody* body) {
   std::string name = body == nullptr ? "remove" : "put";
   std::string uploaded;
   std::string_view buffered;

@@ -47,8 +47,10 @@ class RemoteStore final : public Store {
   RemoteStore(const http::RpcClient& client, const bool& is_unresponsive)
       : client_(client),
         is_unresponsive_(is_unresponsive),
-        identity_{
-            .scheme = "node", .url = client.url(), .service = client.url(), .place = client.url()} {
+        identity_{.scheme = "node",
+                  .url = client.url(),
+                  .service = client.url(),
+                  .location = client.url()} {
     capabilities_.user_metadata = true;
   }
 
@@ -122,7 +124,7 @@ std::string object_head(const http::Response& response) {
 Task<void> send_object(http::Exchange& exchange, const std::string& head, GetResult& object,
                        const GetOptions& part) {
   constexpr Bytes kBufferSize = 256 * kKiB;
-  http::Answer response;
+  http::ServerResponse response;
   response.headers.set(kInfoHeader, to_base64(as_bytes(head)));
   GODWIT_CO_TRY(const ByteRange range, resolve_range(part, object.info.size));
   const http::ResponseLength size{.bytes = range.size};

@@ -72,7 +72,7 @@ Task<void> PrimaryReplica::close() {
 
 Task<Receipt> PrimaryReplica::put(const Context& context, const std::string& key,
                                   const transfer::Incoming& body, const WriteOptions& options) {
-  GODWIT_CO_TRY(transfer::BegunBody begun, co_await transfer::begin_body(body));
+  GODWIT_CO_TRY(transfer::PrefetchedBody begun, co_await transfer::prefetch_body(body));
   group::ClientWrite put{.key = key, .body = &begun, .options = options};
   co_return co_await writes_.write(context, put);
 }

@@ -217,8 +217,8 @@ Task<void> VerifyRun::recheck_key(Difference& diff) {
 asio::awaitable<void> VerifyRun::compare(Difference& diff, const catalog::FeedEntry& source_entry,
                                          const catalog::FeedEntry& target_entry) {
   const transfer::StorePair stores{source_.store(), target_.replica->store()};
-  const auto at_source = co_await look(context_, stores.source, diff.key);
-  const auto at_target = co_await look(context_, stores.target, diff.key);
+  const auto at_source = co_await head_if_exists(context_, stores.source, diff.key);
+  const auto at_target = co_await head_if_exists(context_, stores.target, diff.key);
   if (!at_source || !at_target) {
     diff.kind = FindingKind::unreadable;
     diff.error = at_source ? at_target.error() : at_source.error();

@@ -138,7 +138,7 @@ Task<bool> Applier::adopt_if_equal(const Context& context, const Effect& effect,
   // The key of a retained version determines its content, whichever store created it.
   if (!is_version_key(offer.key)) {
     if (offer.stored.etag.empty() || offer.stored.size != effect.stored.size) co_return false;
-    GODWIT_CO_TRY(const auto object, co_await look(context, core_.store, offer.key));
+    GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, offer.key));
     if (!object || object->etag != effect.stored.etag) co_return false;
     const Fetcher::Source source = Fetcher::Source::of(peer, offer);
     GODWIT_CO_TRY(const bool is_equal, co_await fetcher_.is_equal(context, *object, source));

@@ -29,7 +29,7 @@ std::string original_key(const ObjectInfo& object) {
 
 Task<ObjectInfo> find_entry(const Context& context, Store& store, const std::string& name) {
   const std::string store_key = entry_key(name);
-  GODWIT_CO_TRY(auto object, co_await look(context, store, store_key));
+  GODWIT_CO_TRY(auto object, co_await head_if_exists(context, store, store_key));
   if (object) co_return *std::move(object);
   co_return fail(Code::not_found, fmt::format("the archive has no entry '{}'", name));
 }
@@ -85,7 +85,7 @@ Task<std::vector<Archived>> list_archive(const Context& context, Store& store,
     if (page.empty()) co_return found;
     for (const ListEntry& entry : page) {
       if (found.size() >= limit) co_return found;
-      GODWIT_CO_TRY(const auto object, co_await look(context, store, entry.key));
+      GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, store, entry.key));
       if (object) found.push_back(describe(*object));
     }
   }
@@ -111,7 +111,7 @@ Task<Written> restore_archived(const Context& context, Store& store, Replica& wr
   const GetOptions options{.range = {}, .if_match = {}};
   GODWIT_CO_TRY(const GetResult got, co_await store.get(context, object.key, options));
   const transfer::Incoming incoming{.body = got.body.get(), .size = got.info.size};
-  GODWIT_CO_TRY(transfer::BegunBody body, co_await transfer::begin_body(incoming));
+  GODWIT_CO_TRY(transfer::PrefetchedBody body, co_await transfer::prefetch_body(incoming));
   PutRequest request{
       .body = body, .metadata = got.info.metadata, .replaced = replaced, .keeps_replaced = true};
   request.metadata.user.erase(kKeyMetadata);

@@ -32,7 +32,7 @@ Error unreachable_error(const Peer& peer, const Error& error) {
 Task<void> check_replaced(const Context& context, Store& store, const std::string& key,
                           const transfer::Precondition& replaced) {
   if (replaced.condition == Condition::none) co_return Result<void>();
-  GODWIT_CO_TRY(const auto object, co_await look(context, store, key));
+  GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, store, key));
   const std::string etag = object ? object->etag : "";
   if (etag == replaced.etag) co_return Result<void>();
   co_return fail(Error(Code::precondition_failed, "the object changed before it could be replaced")
@@ -159,7 +159,7 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   Store& from = source.replica->store();
   ListEntry row = source.row;
   if (row.etag.empty()) {
-    GODWIT_CO_TRY(const auto object, co_await look(context, from, row.key));
+    GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, from, row.key));
     if (!object) co_return no_such_object();
     row = row_of(*object);
   }
@@ -237,7 +237,7 @@ Task<catalog::StoredObject> Fetcher::copy_in_service(const Context& context,
 Task<void> Fetcher::archive_version(const Context& context, const std::string& key,
                                     const catalog::Version& loser) {
   const std::string entry_key = archive_key(loser.dot, key);
-  GODWIT_CO_TRY(const auto object, co_await look(context, store_, entry_key));
+  GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, store_, entry_key));
   const auto stamp = object ? stamp_of(object->metadata, options_.owner_of(key)) : std::nullopt;
   if (stamp && stamp->dot == loser.dot) co_return Result<void>();
   context.world().mark("a version that loses a conflict is kept");
@@ -268,7 +268,7 @@ Task<void> Fetcher::archive_object(const Context& context, const ObjectInfo& obj
 Task<bool> Fetcher::is_equal(const Context& context, const ObjectInfo& object,
                              const Source& source) {
   Store& peer = source.replica->store();
-  GODWIT_CO_TRY(const auto remote, co_await look(context, peer, object.key));
+  GODWIT_CO_TRY(const auto remote, co_await head_if_exists(context, peer, object.key));
   const bool is_same = remote && remote->etag == source.row.etag && remote->size == object.size;
   const Capabilities& from = peer.capabilities();
   const Capabilities& to = store_.capabilities();

@@ -195,7 +195,7 @@ Task<bool> Installer::evict_parent_file(const Context& context, const std::strin
   for (std::size_t end = key.find('/'); end != std::string::npos; end = key.find('/', end + 1)) {
     const std::string parent = key.substr(0, end);
     if (parent.empty()) co_return false;
-    const auto file = co_await look(context, core_.store, parent);
+    const auto file = co_await head_if_exists(context, core_.store, parent);
     if (!file && is_refused(core_.store, file.error())) co_return false;
     GODWIT_CO_CHECK(file);
     if (!*file) continue;
@@ -209,7 +209,7 @@ Task<bool> Installer::evict_parent_file(const Context& context, const std::strin
 Task<void> Installer::evict(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
   GODWIT_CO_CHECK(co_await intents_.reconcile(context, held));
-  GODWIT_CO_TRY(const auto file, co_await look(context, core_.store, key));
+  GODWIT_CO_TRY(const auto file, co_await head_if_exists(context, core_.store, key));
   GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   const auto current = core_.winner(state.record.versions);
   if (!file || !current) co_return Result<void>();

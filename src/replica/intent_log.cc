@@ -185,7 +185,7 @@ Task<bool> IntentLog::try_resolve(const Context& context, const Held& held) {
   const bool is_over = core_.world.mono_now() > window_end;
   GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   if (state.pending) {
-    GODWIT_CO_TRY(const auto object, co_await look(context, core_.store, key));
+    GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
     const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
     const Dot& intended = *state.pending;
     // A completed multipart upload has no stamp, so match its ETag. The previous object may have

@@ -66,7 +66,7 @@ Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& h
                                            ReconcileOptions options) {
   const std::string& key = held.key();
   GODWIT_CO_CHECK(co_await intents_.resolve(context, held));
-  GODWIT_CO_TRY(const auto object, co_await look(context, core_.store, key));
+  GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
   // The previous write may have finished, with its result still queued for commit.
   const bool is_pending = core_.catalog.pending().contains(key);
   if (is_pending) GODWIT_CO_CHECK(co_await core_.catalog.find_latest(key));
@@ -244,7 +244,7 @@ Task<void> Reconciler::fill_gap(const Context& context, const std::string& key, 
 Task<void> Reconciler::accept_removal(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
-  GODWIT_CO_TRY(const auto object, co_await look(context, core_.store, key));
+  GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
   if (object) co_return fail(Code::precondition_failed, fmt::format("'{}' was written again", key));
   GODWIT_CO_TRY(const bool is_intact, co_await trust_.is_intact(context));
   if (!is_intact) {
@@ -262,7 +262,7 @@ Task<void> Reconciler::repair_object(const Context& context, const std::string& 
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
   GODWIT_CO_CHECK(co_await core_.catalog.find_latest(key));  // waits for queued commits
   GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
-  GODWIT_CO_TRY(const auto object, co_await look(context, core_.store, key));
+  GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
   if (!object) {
     GODWIT_CO_CHECK(co_await reconcile(context, held));
     co_return Result<void>();

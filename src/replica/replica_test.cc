@@ -143,7 +143,7 @@ class ReplicaTest : public testing::Test {
   void put(Region& region, const std::string& key, const std::string& text) {
     MemoryBody body(text);
     const transfer::Incoming incoming{.body = &body, .size = text.size()};
-    transfer::BegunBody begun = run(transfer::begin_body(incoming)).value();
+    transfer::PrefetchedBody begun = run(transfer::prefetch_body(incoming)).value();
     const PutRequest request{.body = begun};
     EXPECT_TRUE(run(region.replica->put(context_, key, request)));
   }

@@ -116,7 +116,7 @@ asio::awaitable<void> Scanner::scan_keys(const Context& context, std::vector<std
     ++report.failed;
     if (affects_only_one_key(change.error().code())) continue;
     // Neither does an object that only an unreachable peer holds. An unreachable local store does.
-    const auto probe = co_await look(context, core_.store, key);
+    const auto probe = co_await head_if_exists(context, core_.store, key);
     if (probe) scan.result.missing_reason = change.error().to_string();
     if (!probe) report.error = change.error();
   }

@@ -82,7 +82,7 @@ using ScanWatch = std::function<Result<void>(std::uint64_t keys)>;
 
 /// The arguments of `Writer::put`.
 struct PutRequest {
-  transfer::BegunBody& body;
+  transfer::PrefetchedBody& body;
   Metadata metadata;
   std::optional<Expected> expected;      ///< the compare-and-set precondition
   std::optional<WallTime> time = {};     ///< the write's timestamp; default: now

@@ -103,7 +103,7 @@ Task<ReadResult> VersionMerger::read_merged(const Context& context, const std::s
   co_return co_await range_of(options, std::move(current), std::move(merged.body));
 }
 
-Task<void> VersionMerger::merge_into(ReadResult stored, transfer::BegunBody& body,
+Task<void> VersionMerger::merge_into(ReadResult stored, transfer::PrefetchedBody& body,
                                      Metadata& metadata) const {
   if (!body.is_whole) {
     co_return fail(Code::limit_exceeded, "the body is too large to be merged");

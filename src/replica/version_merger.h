@@ -30,7 +30,7 @@ class VersionMerger {
                                              IfMissing missing);
   /// Merges the complete current object `stored` into the `body` and `metadata` of a put.
   /// Errors: the merger's errors; limit_exceeded if a body is too large.
-  [[nodiscard]] Task<void> merge_into(ReadResult stored, transfer::BegunBody& body,
+  [[nodiscard]] Task<void> merge_into(ReadResult stored, transfer::PrefetchedBody& body,
                                       Metadata& metadata) const;
   /// Deletes archived versions that a later write has replaced.
   [[nodiscard]] Task<void> drop_replaced(const Context& context);

@@ -20,7 +20,7 @@ HybridTime exact_time(WallTime time) {
   return {rounded.value + (rest << HybridTime::kCounterBits) / kNanoseconds};
 }
 
-StoredObject expected_object_of(const transfer::BegunBody& body) {
+StoredObject expected_object_of(const transfer::PrefetchedBody& body) {
   const transfer::Uploaded* const uploaded = body.rest.uploaded;
   return {.etag = uploaded == nullptr ? "" : compose_etag(uploaded->parts).value_or(""),
           .part_sizes = transfer::part_sizes_of(body)};
@@ -32,7 +32,7 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
                           const PutRequest& request) {
   GODWIT_CO_TRY(const Held held, co_await prepare(context, key, request.expected));
   if (request.keeps_replaced) GODWIT_CO_CHECK(co_await archive_current(context, held));
-  transfer::BegunBody& body = request.body;
+  transfer::PrefetchedBody& body = request.body;
   PutOptions options{.metadata = request.metadata};
   LocalWrite write{.replaced = request.replaced};
   if (request.merges) {
@@ -93,7 +93,7 @@ Task<Held> Writer::prepare(const Context& context, const std::string& key,
   auto reconciled = co_await reconciler_.reconcile(context, held);
   if (!reconciled) co_return fail(std::move(reconciled).error().with(Outcome::not_applied));
   if (!expected) co_return held;
-  GODWIT_CO_TRY(const auto object, co_await look(context, core_.store, key));
+  GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
   std::optional<Version> version;
   if (object) {
     GODWIT_CO_TRY(version, co_await reconciler_.match(key, &*object));
@@ -110,7 +110,7 @@ Task<void> Writer::archive_current(const Context& context, const Held& held) {
   const std::string& key = held.key();
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
   GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, held));
-  GODWIT_CO_TRY(const auto object, co_await look(context, core_.store, key));
+  GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
   GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
   const auto current = core_.winner(entry.record.versions);
   if (!object || !current) co_return Result<void>();
@@ -120,7 +120,8 @@ Task<void> Writer::archive_current(const Context& context, const Held& held) {
 /// Merges all stored versions of the key into `body`. Returns the context that covers the merged
 /// versions, which the write must replace exactly.
 Task<catalog::VersionVector> Writer::merge_stored(const Context& context, const Held& held,
-                                                  transfer::BegunBody& body, Metadata& metadata) {
+                                                  transfer::PrefetchedBody& body,
+                                                  Metadata& metadata) {
   const std::string& key = held.key();
   if (!core_.options.merger) {
     co_return fail(Error(Code::unsupported, "merging is not enabled for this group")

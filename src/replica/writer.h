@@ -35,7 +35,7 @@ class Writer {
                                    const std::optional<Expected>& expected);
   [[nodiscard]] Task<void> archive_current(const Context& context, const Held& held);
   [[nodiscard]] Task<catalog::VersionVector> merge_stored(const Context& context, const Held& held,
-                                                          transfer::BegunBody& body,
+                                                          transfer::PrefetchedBody& body,
                                                           Metadata& metadata);
   [[nodiscard]] Task<bool> is_superseded(const Context& context, const Held& held, HybridTime time);
 

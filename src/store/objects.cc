@@ -9,7 +9,8 @@ bool can_hold(const Store& store, std::string_view key) {
   return check_path == nullptr || !check_key(key) || check_path(key).has_value();
 }
 
-Task<std::optional<ObjectInfo>> look(const Context& context, Store& store, const std::string& key) {
+Task<std::optional<ObjectInfo>> head_if_exists(const Context& context, Store& store,
+                                               const std::string& key) {
   if (!can_hold(store, key)) co_return std::nullopt;
   auto info = co_await store.head(context, key);
   if (info) co_return *std::move(info);

@@ -17,8 +17,8 @@ inline constexpr std::string_view kOwnKeys = ".godwit/";
 [[nodiscard]] bool can_hold(const Store& store, std::string_view key);
 
 /// Like `Store::head`, but returns nullopt instead of not_found.
-[[nodiscard]] Task<std::optional<ObjectInfo>> look(const Context& context, Store& store,
-                                                   const std::string& key);
+[[nodiscard]] Task<std::optional<ObjectInfo>> head_if_exists(const Context& context, Store& store,
+                                                             const std::string& key);
 
 /// Deletes one object, subject to `options`. Succeeds if the key is absent.
 [[nodiscard]] Task<void> remove_one(const Context& context, Store& store, const std::string& key,

@@ -23,7 +23,7 @@ struct StoreIdentity {
   std::string service;  ///< equal for stores that support server-side copy between them
   /// The canonical location. Equal for stores with the same key space, and a prefix of the location
   /// of any store nested inside. A directory's location therefore ends in '/'.
-  std::string place;
+  std::string location;
 };
 
 struct GetOptions {

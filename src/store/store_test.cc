@@ -10,7 +10,7 @@ namespace godwit {
 namespace {
 
 TEST(StorePlaces, overlap_if_equal_or_nested) {
-  const auto at = [](const std::string& place) { return StoreIdentity{.place = place}; };
+  const auto at = [](const std::string& place) { return StoreIdentity{.location = place}; };
   EXPECT_TRUE(check_apart(at("file:/x/"), at("file:/y/")));
   EXPECT_TRUE(check_apart(at("file:/x/"), at("file:/xy/")));
   EXPECT_FALSE(check_apart(at("file:/x/"), at("file:/x/")));

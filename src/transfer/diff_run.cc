@@ -51,7 +51,7 @@ Task<std::shared_ptr<void>> lock_pair(const Context& context, const StorePair& s
   const std::string directory = state_directory + "/locks";
   const std::string path =
       fmt::format("{}/{}.lock", directory,
-                  pair_name(stores.source.identity().place, stores.target.identity().place));
+                  pair_name(stores.source.identity().location, stores.target.identity().location));
   auto work = [&disk = context.world().disk(), directory, path] {
     return lock_file(disk, directory, path);
   };

@@ -40,8 +40,8 @@ Extras::Extras(const Context& context, StorePair stores, ExtrasOptions options,
       options_(options),
       resources_(resources),
       keys_(context.world(), state_directory,
-            "extras-" + pair_name(stores.source.identity().place, stores.target.identity().place)) {
-}
+            "extras-" +
+                pair_name(stores.source.identity().location, stores.target.identity().location)) {}
 
 void Extras::add(std::string key) {
   if (!is_left_out(key)) keys_.add(std::move(key));

@@ -35,7 +35,7 @@ Result<Bytes> first_part(const Incoming& incoming, const Capabilities& store) {
 }
 
 /// Feeds the body to `upload` part by part, at the store's pace.
-Task<void> feed_parts(const Context& context, PartUpload& upload, BegunBody& body, Bytes first,
+Task<void> feed_parts(const Context& context, PartUpload& upload, PrefetchedBody& body, Bytes first,
                       const Capabilities& store) {
   Bytes size = 0;
   for (std::uint32_t number = 1;; ++number) {
@@ -59,7 +59,7 @@ Task<void> feed_parts(const Context& context, PartUpload& upload, BegunBody& bod
 }
 
 Task<PutResult> put_parts(const Context& context, Store& store, const std::string& key,
-                          BegunBody& body, const PutOptions& options) {
+                          PrefetchedBody& body, const PutOptions& options) {
   GODWIT_CO_TRY(const Bytes first, first_part(body.rest, store.capabilities()));
   PartUpload upload(context, store, key, options, kPartAttemptTimeout);
   TaskGroup sending(context.world().executor());
@@ -82,7 +82,7 @@ Bytes Uploaded::size() const {
   return size;
 }
 
-std::vector<Bytes> part_sizes_of(const BegunBody& body) {
+std::vector<Bytes> part_sizes_of(const PrefetchedBody& body) {
   const Incoming& incoming = body.rest;
   if (incoming.uploaded == nullptr) {
     // A buffered body is copied in one put anyway.
@@ -94,10 +94,10 @@ std::vector<Bytes> part_sizes_of(const BegunBody& body) {
   return part_sizes_of(std::move(sizes));
 }
 
-Task<BegunBody> begin_body(const Incoming& incoming) {
-  BegunBody body{.rest = incoming};
+Task<PrefetchedBody> prefetch_body(const Incoming& incoming) {
+  PrefetchedBody body{.rest = incoming};
   const bool streams = incoming.s3_etag && incoming.size &&
-                       (*incoming.size >= kMaxBufferedBody || !incoming.may_be_held);
+                       (*incoming.size >= kMaxBufferedBody || !incoming.may_buffer);
   if (streams || incoming.uploaded != nullptr) co_return body;
   // Read one extra byte to detect a body that is longer than declared.
   const Bytes limit = std::min(incoming.size.value_or(kMaxBufferedBody) + 1, kMaxBufferedBody);
@@ -110,7 +110,7 @@ Task<BegunBody> begin_body(const Incoming& incoming) {
 }
 
 Task<PutResult> put_body(const Context& context, Store& store, const std::string& key,
-                         BegunBody& body, PutOptions options) {
+                         PrefetchedBody& body, PutOptions options) {
   if (const Uploaded* const uploaded = body.rest.uploaded) {
     StagedUploads staged(store);
     co_return co_await staged.or_native().complete(context, uploaded->upload, uploaded->parts,

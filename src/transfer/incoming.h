@@ -27,12 +27,12 @@ struct Incoming {
   std::string etag = {};
   /// False when memory is short. The body is then streamed in one put and cannot be sent to a
   /// second store.
-  bool may_be_held = true;
+  bool may_buffer = true;
   const Uploaded* uploaded = nullptr;  ///< replaces `body` if set
 };
 
 /// An incoming body whose first bytes have been read into memory.
-struct BegunBody {
+struct PrefetchedBody {
   Incoming rest;          ///< the unread remainder
   std::string begun;      ///< the bytes read so far
   bool is_whole = false;  ///< `begun` holds the entire body
@@ -44,17 +44,17 @@ inline constexpr Bytes kMaxBufferedBody = 8 * kMiB;
 /// Buffers up to `kMaxBufferedBody` bytes of the body, or nothing if the body will be streamed in
 /// one put. Errors: the body's error; invalid_argument if a whole body differs from its declared
 /// size.
-[[nodiscard]] Task<BegunBody> begin_body(const Incoming& incoming);
+[[nodiscard]] Task<PrefetchedBody> prefetch_body(const Incoming& incoming);
 
 /// Writes a body to `store`: in one put if it is buffered or needs an MD5 ETag, otherwise in parts
 /// as it arrives. Buffers a few parts (see `part_of_unknown_body`). A whole body can be put again.
 /// Errors: as for Store::put; the body's error; invalid_argument on a size mismatch; limit_exceeded
 /// for a large body of unknown length if the store has no multipart uploads.
 [[nodiscard]] Task<PutResult> put_body(const Context& context, Store& store, const std::string& key,
-                                       BegunBody& body, PutOptions options);
+                                       PrefetchedBody& body, PutOptions options);
 
 /// Returns the part sizes with which copies of the body reproduce its ETag, or nothing if the ETag
 /// need not be preserved.
-[[nodiscard]] std::vector<Bytes> part_sizes_of(const BegunBody& body);
+[[nodiscard]] std::vector<Bytes> part_sizes_of(const PrefetchedBody& body);
 
 }  // namespace godwit::transfer

@@ -42,8 +42,8 @@ class PartsCopy {
         multipart_(*params.stores.target.multipart()),
         in_service_(same_service(params.stores)),
         checkpoint_(params.resources.world, params.options.state_directory,
-                    params.stores.source.identity().place + "/" + source.key,
-                    params.stores.target.identity().place + "/" + target_key),
+                    params.stores.source.identity().location + "/" + source.key,
+                    params.stores.target.identity().location + "/" + target_key),
         put_options_(put_options_for(params.stores, source, params.resources.annotate)),
         streams_(params.resources.world.executor()) {}
 

@@ -89,7 +89,7 @@ Task<Staged> read_upload(const Context& context, Store& store, std::string folde
     co_return fail(std::move(record).error());
   Unpacker packed(record ? std::string_view(*record) : "");
   Staged staged{std::move(folder), packed.text(), unpack_metadata(packed)};
-  if (!packed.whole()) co_return no_such_upload();
+  if (!packed.is_complete()) co_return no_such_upload();
   co_return staged;
 }
 
@@ -110,7 +110,7 @@ Task<StagedPart> read_part(const Context& context, Store& store, std::string key
   Unpacker packed(record);
   StagedPart part{{static_cast<std::uint32_t>(packed.number()), packed.number(), packed.text()},
                   packed.text()};
-  if (!packed.whole()) co_return fail(Code::corrupted, key + " is not a valid part record");
+  if (!packed.is_complete()) co_return fail(Code::corrupted, key + " is not a valid part record");
   co_return part;
 }
 
@@ -238,8 +238,8 @@ Task<PutResult> StagedUploads::complete(const Context& context, const UploadId& 
   Bytes size = 0;
   for (const PartInfo& part : parts) size += part.size;
   JoinedParts joined(context, store_, staged->folder, parts);
-  BegunBody body{.rest = {.body = &joined, .size = size, .etag = whole.content_etag},
-                 .is_whole = size == 0};
+  PrefetchedBody body{.rest = {.body = &joined, .size = size, .etag = whole.content_etag},
+                      .is_whole = size == 0};
   auto put = co_await put_body(context, store_, upload.key, body, whole);
   // If the cleanup fails, `godwit gc` removes the leftovers.
   if (put) (void)co_await abort(context, upload);

@@ -632,7 +632,7 @@ TEST_F(SyncTest, a_stream_of_unknown_length_respects_the_part_limit) {
   FewParts store(std::move(target));
   const std::string key = "stream";
   MemoryBody bytes(std::string(40 * kMiB, 'x'));
-  BegunBody body = run(begin_body({.body = &bytes, .size = {}})).value();
+  PrefetchedBody body = run(prefetch_body({.body = &bytes, .size = {}})).value();
   const auto stored = run(put_body(context, store, key, body, {}));
   ASSERT_TRUE(stored) << stored.error().to_string();
   EXPECT_EQ(run(store.head(context, key))->size, 40 * kMiB);

@@ -74,7 +74,8 @@ class Node {
 
   [[nodiscard]] Json stored() const {
     Json all = Json::object();
-    const auto rows = must(database_->scan({.first = record_key(""), .end = "s", .most = 1000}));
+    const auto rows =
+        must(database_->scan({.first = record_key(""), .end = "s", .max_rows = 1000}));
     for (const kv::Row& row : rows) {
       const Entry entry = must(decode_entry(row.value));
       for (const Version& each : entry.record.versions) {

@@ -153,7 +153,7 @@ class MoverRun {
   }
 
   void roll(Side& side) {
-    for (const auto share : {&Faults::unavailable, &Faults::lost_answer, &Faults::throttled,
+    for (const auto share : {&Faults::unavailable, &Faults::lost_response, &Faults::throttled,
                              &Faults::broken_listing, &Faults::cut_body, &Faults::flipped_bit}) {
       side.calls.*share = roll(side.most->calls.*share);
     }

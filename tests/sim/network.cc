@@ -20,7 +20,7 @@ struct Asked {
   http::RequestHead head;
   std::string body;
   CancelToken stopping;
-  http::Answer answer = {};
+  http::ServerResponse answer = {};
   bool is_whole = false;
   CancelSource over = {};
 };
@@ -39,12 +39,12 @@ class AskedExchange final : public http::Exchange {
     co_return size;
   }
   Task<std::string> read_body(Bytes /*most*/) override { co_return std::exchange(call_.body, ""); }
-  Task<void> respond(http::Answer answer) override {
+  Task<void> respond(http::ServerResponse answer) override {
     call_.answer = std::move(answer);
     is_answered_ = call_.is_whole = true;
     co_return Result<void>();
   }
-  Task<void> begin(http::Answer answer, http::ResponseLength /*size*/) override {
+  Task<void> begin(http::ServerResponse answer, http::ResponseLength /*size*/) override {
     call_.answer = std::move(answer);
     is_answered_ = true;
     co_return Result<void>();
@@ -57,10 +57,10 @@ class AskedExchange final : public http::Exchange {
     call_.is_whole = true;
     co_return Result<void>();
   }
-  [[nodiscard]] bool answered() const override { return is_answered_; }
+  [[nodiscard]] bool has_responded() const override { return is_answered_; }
   [[nodiscard]] const CancelToken& stopping() const override { return call_.stopping; }
   // A simulated client always waits for the whole response.
-  [[nodiscard]] const CancelToken& unwanted() const override { return unwanted_; }
+  [[nodiscard]] const CancelToken& abandoned() const override { return unwanted_; }
   void set_response_deadline(MonoTime /*deadline*/) override {}
   void abort_body() override {}
 
@@ -117,7 +117,7 @@ class Network::Way final : public http::Transport {
     }
     GODWIT_CO_CHECK(co_await network_.travel(context, to, from_));
     if (!call->is_whole) co_return broken();
-    http::Answer& answer = call->answer;
+    http::ServerResponse& answer = call->answer;
     co_return http::Response{.status = answer.status,
                              .headers = std::move(answer.headers),
                              .body = std::make_unique<MemoryBody>(std::move(answer.body))};

@@ -425,7 +425,7 @@ class PrimariesRun {
     const auto page = co_await listing->next(context_);
     const Duration pause = strikes(0.5) ? Duration() : std::chrono::seconds(10);
     for (const ListEntry& entry : *page) {
-      const auto there = co_await look(context_, store, entry.key);
+      const auto there = co_await head_if_exists(context_, store, entry.key);
       if (!there || !*there) continue;
       co_await note_loss(store, **there);
       const RemoveOptions as_seen{.if_match = (*there)->etag};
@@ -454,7 +454,7 @@ class PrimariesRun {
   }
 
   asio::awaitable<bool> has(Store& store, std::string place, std::pair<Dot, std::string> write) {
-    const auto there = co_await look(context_, store, place);
+    const auto there = co_await head_if_exists(context_, store, place);
     if (!there || !*there) co_return false;
     const auto stamp = replica::stamp_of((*there)->metadata, {"g", write.second});
     co_return stamp && stamp->dot == write.first;
@@ -538,7 +538,7 @@ class PrimariesRun {
   /// Changes an object directly in the store, bypassing the replica.
   asio::awaitable<void> interfere(Store& store, const std::string& key) {
     // This store may hold the only copy of the version that is about to be overwritten.
-    const auto there = co_await look(context_, store, key);
+    const auto there = co_await head_if_exists(context_, store, key);
     const auto stamp =
         there && *there ? replica::stamp_of((*there)->metadata, {"g", key}) : std::nullopt;
     if (stamp) overwritten_.insert(stamp->dot);
@@ -587,7 +587,7 @@ class PrimariesRun {
     const std::string text = key + "-" + std::to_string(++last_) + std::string(more, '.');
     MemoryBody body(text);
     const transfer::Incoming incoming{.body = &body, .size = text.size()};
-    auto begun = co_await transfer::begin_body(incoming);
+    auto begun = co_await transfer::prefetch_body(incoming);
     const replica::PutRequest request{.body = *begun};
     const Context patient = context_.with_timeout(kTimeout);
     const MonoTime asked = world_.mono_now();

@@ -88,7 +88,7 @@ Taker table(Takers takers, const std::string& file) {
 
 Taker calls(Faults& faults, const std::string& file) {
   return table({{"unavailable", share(faults.unavailable)},
-                {"lost_answer", share(faults.lost_answer)},
+                {"lost_answer", share(faults.lost_response)},
                 {"throttled", share(faults.throttled)},
                 {"broken_listing", share(faults.broken_listing)},
                 {"cut_body", share(faults.cut_body)},

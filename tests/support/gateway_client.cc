@@ -125,9 +125,9 @@ class InProcessExchange final : public http::Exchange {
 
   [[nodiscard]] const http::RequestHead& head() const override { return head_; }
   [[nodiscard]] std::optional<Bytes> body_size() const override { return body_.size(); }
-  [[nodiscard]] bool answered() const override { return is_answered_; }
+  [[nodiscard]] bool has_responded() const override { return is_answered_; }
   [[nodiscard]] const CancelToken& stopping() const override { return server_.stopping.token(); }
-  [[nodiscard]] const CancelToken& unwanted() const override { return unwanted_.token(); }
+  [[nodiscard]] const CancelToken& abandoned() const override { return unwanted_.token(); }
   void mark_authenticated() override {}
   void abort_body() override { require(false, "refuse_body is not implemented"); }
   void set_response_deadline(MonoTime deadline) override {
@@ -150,14 +150,14 @@ class InProcessExchange final : public http::Exchange {
     co_return fail(Code::unsupported, "read_body is not implemented");
   }
 
-  Task<void> respond(http::Answer answer) override {
+  Task<void> respond(http::ServerResponse answer) override {
     const std::string body = std::exchange(answer.body, {});
     GODWIT_CO_CHECK(co_await begin(std::move(answer), {body.size()}));
     if (has_body()) response_.body = body;
     co_return co_await end();
   }
 
-  Task<void> begin(http::Answer answer, http::ResponseLength size) override {
+  Task<void> begin(http::ServerResponse answer, http::ResponseLength size) override {
     require(!std::exchange(is_answered_, true), "the handler began a second response");
     GODWIT_CO_CHECK(co_await transfer());
     response_.status = answer.status;
@@ -287,7 +287,8 @@ asio::awaitable<S3Response> GatewayClient::send(S3Request request) {
 }
 
 S3Response GatewayClient::server_rejection(unsigned status) const {
-  const http::Answer answer = server_->state().options.refuse(status, "rejected by the server");
+  const http::ServerResponse answer =
+      server_->state().options.refuse(status, "rejected by the server");
   return {answer.status, answer.headers, answer.body, true};
 }
 

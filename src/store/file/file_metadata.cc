@@ -94,7 +94,7 @@ std::optional<Record> decode(const std::string& packed) {
   }
   record.metadata.user = with_names(from.pairs(), lengthened);
   record.metadata.tags = with_names(from.pairs(), lengthened);
-  if (!from.whole()) return std::nullopt;
+  if (!from.is_complete()) return std::nullopt;
   return record;
 }
 

@@ -150,7 +150,7 @@ class FileStore final : public Driver, public MountPoint {
         identity_{.scheme = "file",
                   .url = url,
                   .service = "file",
-                  .place = fmt::format("file:{}/", options.root)},
+                  .location = fmt::format("file:{}/", options.root)},
         multipart_(*this, world, tree_) {
     capabilities_.put_if_absent = true;
     capabilities_.get_if_match = true;

@@ -396,7 +396,7 @@ TEST_F(FileStoreTest, a_link_to_the_root_is_the_same_location) {
   const auto store = open();
   const StoreSpec spec = parse_store_url("file://" + root_ + "-alias", "/").value();
   const auto alias = file_scheme().open(world_, spec).value();
-  EXPECT_EQ(alias->identity().place, store->identity().place);
+  EXPECT_EQ(alias->identity().location, store->identity().location);
   EXPECT_TRUE(put(*alias, "a", "1"));
   EXPECT_EQ(list(*store)->size(), 1);
   fs::remove(root_ + "-alias");

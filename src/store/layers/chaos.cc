@@ -164,7 +164,7 @@ class ChaosStore final : public ForwardingStore {
     co_return fail(std::move(fine).error().at({.store = identity().url}));
   }
   [[nodiscard]] Result<void> maybe_lose_response(const Context& context) const {
-    if (!FaultInjector::strikes(context.world(), injector_.faults().lost_answer)) return {};
+    if (!FaultInjector::strikes(context.world(), injector_.faults().lost_response)) return {};
     return fail(Error(Code::timed_out, "chaos: no response")
                     .with(Outcome::unknown)
                     .at({.store = identity().url}));

@@ -9,7 +9,7 @@ namespace godwit {
 /// Fault probabilities from 0 to 1, evaluated with the World's random numbers.
 struct Faults {
   double unavailable = 0;     ///< a call fails without effect
-  double lost_answer = 0;     ///< a write succeeds but its response is lost: outcome unknown
+  double lost_response = 0;   ///< a write succeeds but its response is lost: outcome unknown
   double throttled = 0;       ///< a call is rejected with SlowDown
   double broken_listing = 0;  ///< a listing page fails
   double cut_body = 0;        ///< a body fails midway

@@ -252,7 +252,7 @@ TEST_F(LayersTest, metrics_count_logical_calls) {
 
 TEST_F(LayersTest, slow_calls_are_logged) {
   Lines log;
-  options_.slow = {.log = &log, .most = 10ms};
+  options_.slow = {.log = &log, .threshold = 10ms};
   Store& store = layered();
   driver_->takes = 10ms;
   ASSERT_TRUE(put(store, "a", 10));

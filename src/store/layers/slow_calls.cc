@@ -14,7 +14,7 @@ class SlowCallsStore final : public Around {
 
  protected:
   void after(const Context& context, const StoreCall& call, const Ended& ended) override {
-    if (ended.elapsed <= slow_.most || !slow_.log->wants(LogLevel::warning)) return;
+    if (ended.elapsed <= slow_.threshold || !slow_.log->wants(LogLevel::warning)) return;
     const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(ended.elapsed).count();
     slow_.log->write(LogLevel::warning, "slow store call",
                      {{"request_id", std::string(context.request_id())},

@@ -10,7 +10,7 @@ namespace godwit {
 /// Settings for the slow-call log.
 struct SlowCalls {
   LogSink* log = nullptr;  ///< must outlive the store
-  Duration most{};         ///< calls that take longer are logged; 0 disables
+  Duration threshold{};    ///< calls that take longer are logged; 0 disables
 };
 
 /// Wraps a store to log each slow call with its operation, key, duration and error, if any. A get

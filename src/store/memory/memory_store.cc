@@ -122,7 +122,7 @@ class MemoryStore final : public Driver, public Multipart {
     identity_ = {.scheme = "memory",
                  .url = "memory:" + name,
                  .service = "memory:" + name,
-                 .place = "memory:" + name + "/"};
+                 .location = "memory:" + name + "/"};
     capabilities_.put_if_absent = capabilities_.put_if_match = capabilities_.get_if_match = true;
     capabilities_.remove_if_match = true;
     capabilities_.list_has_etag = capabilities_.etag_is_md5 = capabilities_.put_returns_md5 = true;

@@ -154,7 +154,7 @@ SchemeInfo postgres_scheme() {
     StoreIdentity identity{.scheme = "postgres",
                            .url = StoreSpec{spec.scheme, spec.name, spec.prefix, {}, {}}.to_url(),
                            .service = service,
-                           .place = fmt::format("{}/{}", service, spec.prefix)};
+                           .location = fmt::format("{}/{}", service, spec.prefix)};
     return table::make_table_store(world,
                                    std::make_unique<PostgresTable>(world, std::move(parameters)),
                                    std::move(identity), spec.prefix);

@@ -198,7 +198,7 @@ SchemeInfo redis_scheme() {
     StoreIdentity identity{.scheme = "redis",
                            .url = StoreSpec{spec.scheme, spec.name, spec.prefix, {}, {}}.to_url(),
                            .service = service,
-                           .place = fmt::format("{}/{}", service, spec.prefix)};
+                           .location = fmt::format("{}/{}", service, spec.prefix)};
     return table::make_table_store(world, std::make_unique<RedisTable>(world, std::move(server)),
                                    std::move(identity), spec.prefix);
   };

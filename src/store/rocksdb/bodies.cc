@@ -36,7 +36,7 @@ Result<void> Bodies::sweep() {
   }
   reserved_ = next_;
   const kv::Range range{
-      .first = kUnowned, .end = prefix_upper_bound(kUnowned), .most = kRowsPerBatch};
+      .first = kUnowned, .end = prefix_upper_bound(kUnowned), .max_rows = kRowsPerBatch};
   for (;;) {
     GODWIT_TRY(const std::vector<kv::Row> rows, database_.scan(range));
     if (rows.empty()) return {};

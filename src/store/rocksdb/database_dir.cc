@@ -66,7 +66,7 @@ Result<std::shared_ptr<Tables>> DatabaseDir::open() {
 Result<void> DatabaseDir::check_format(kv::Database& database) const {
   GODWIT_TRY(const auto format, database.get(kFormatRow));
   if (format == kFormat) return {};
-  const kv::Range any{.most = 1};
+  const kv::Range any{.max_rows = 1};
   GODWIT_TRY(const std::vector<kv::Row> rows, database.scan(any));
   if (!rows.empty()) {
     return fail(Code::unsupported,

@@ -42,7 +42,7 @@ class Walk {
     std::vector<ListEntry> page;
     while (!ended_ && page.size() < page_size_) {
       rows_ = depth_ == Depth::all ? page_size_ : std::min(page_size_, rows_ * 2);
-      range_.most = std::min(rows_, page_size_ - page.size());
+      range_.max_rows = std::min(rows_, page_size_ - page.size());
       GODWIT_TRY(const std::vector<kv::Row> rows, objects.scan(range_));
       if (rows.empty()) ended_ = true;
       GODWIT_CHECK(take(rows, page));

@@ -34,7 +34,7 @@ class RocksStore final : public Driver, public MountPoint {
         identity_{.scheme = "rocksdb",
                   .url = StoreSpec{spec.scheme, spec.name, spec.prefix, {}, {}}.to_url(),
                   .service = "rocksdb",
-                  .place = fmt::format("rocksdb:{}//{}", spec.name, spec.prefix)},
+                  .location = fmt::format("rocksdb:{}//{}", spec.name, spec.prefix)},
         flushes_(spec.options.contains("fsync") && spec.options.at("fsync") == "batch"),
         commits_(access_),
         multipart_(*this, access_, root_) {

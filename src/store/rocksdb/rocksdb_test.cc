@@ -118,8 +118,8 @@ class RocksdbStore : public testing::Test {
     kv::Range range;
     range.first = prefix;
     range.end = prefix_upper_bound(prefix);
-    range.most = 100'000;
-    range.most_bytes = kGiB;
+    range.max_rows = 100'000;
+    range.max_bytes = kGiB;
     std::vector<std::string> names;
     const std::vector<kv::Row> found = database->scan(range).value();
     for (const kv::Row& row : found) names.push_back(row.key);
@@ -307,7 +307,7 @@ TEST_F(RocksdbStore, two_stores_of_a_process_share_a_directory) {
   const auto logs = scheme_.open(world_, spec).value();
   ASSERT_TRUE(put("logs/a", "1"));
   EXPECT_EQ(run(read_object(context_, *logs, "a")).value(), "1");
-  EXPECT_TRUE(logs->identity().place.starts_with(store_->identity().place));
+  EXPECT_TRUE(logs->identity().location.starts_with(store_->identity().location));
   EXPECT_EQ(logs->identity().url, "rocksdb:///db//logs/");
   (void)run(logs->close());
 }

@@ -92,7 +92,7 @@ Result<Header> decode_header(std::string_view bytes) {
     header.extents.push_back({number, row.number()});
   }
   header.metadata = unpack_metadata(row);
-  if (!row.whole()) return malformed_row("an object");
+  if (!row.is_complete()) return malformed_row("an object");
   return header;
 }
 
@@ -109,8 +109,8 @@ Result<UploadRow> decode_upload(std::string_view bytes) {
   UploadRow upload;
   upload.key = row.text();
   upload.started = time_of(row);
-  if (!row.whole()) upload.like_s3 = unpack_metadata(row);
-  if (!row.whole()) return malformed_row("an upload");
+  if (!row.is_complete()) upload.like_s3 = unpack_metadata(row);
+  if (!row.is_complete()) return malformed_row("an upload");
   return upload;
 }
 
@@ -123,7 +123,7 @@ std::string encode_number(std::uint64_t number) {
 Result<std::uint64_t> decode_number(std::string_view bytes) {
   Unpacker row(bytes);
   const std::uint64_t number = row.number();
-  if (!row.whole()) return malformed_row("numbers");
+  if (!row.is_complete()) return malformed_row("numbers");
   return number;
 }
 

@@ -14,7 +14,7 @@ namespace {
 template <class F>
 Result<void> each_row(kv::Database& database, const std::string& prefix, F take) {
   kv::Range range{
-      .first = prefix, .end = prefix_upper_bound(prefix), .most = Bodies::kRowsPerBatch};
+      .first = prefix, .end = prefix_upper_bound(prefix), .max_rows = Bodies::kRowsPerBatch};
   for (;;) {
     GODWIT_TRY(const std::vector<kv::Row> rows, database.scan(range));
     if (rows.empty()) return {};

@@ -101,7 +101,7 @@ class S3Store final : public Store {
                  .url = config.url,
                  .service = fmt::format("{} {} {}", endpoint, config.profile,
                                         keys == spec.secrets.end() ? "" : keys->second),
-                 .place = fmt::format("{}/{}/{}", endpoint, config.bucket, config.prefix)};
+                 .location = fmt::format("{}/{}/{}", endpoint, config.bucket, config.prefix)};
   }
 
   const StoreIdentity& identity() const override { return identity_; }
