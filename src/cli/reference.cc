@@ -269,7 +269,7 @@ std::string config_page() {
           "`[api]` or `[log]` that the file omits is read from the environment (`{}` is `listen` "
           "of "
           "`[api]`). `godwit run --set api.listen=...` overrides both.\n",
-          code_list(config::config_places()), config::variable_of("api", "listen"));
+          code_list(config::config_search_path()), config::variable_of("api", "listen"));
   for (const config::SectionInfo& section : config::config_sections()) {
     add_section(out, section);
   }

@@ -4,9 +4,9 @@
 #include <toml++/toml.h>
 #include <algorithm>
 #include <boost/asio/ip/address.hpp>
-#include <charconv>
 #include <ranges>
 
+#include "base/integer.h"
 #include "base/suggest.h"
 #include "config/keys.h"
 #include "http/transport.h"
@@ -95,14 +95,14 @@ class Reader {
 
  private:
   /// Returns an error that starts with the file and the line of `node`.
-  [[nodiscard]] std::unexpected<Error> at(const toml::node& node, std::string_view message,
-                                          const std::string& hint) const {
+  [[nodiscard]] std::unexpected<Error> error_at(const toml::node& node, std::string_view message,
+                                                const std::string& hint) const {
     return fail(Error(Code::invalid_argument,
                       fmt::format("{}:{}: {}", config_.file, node.source().begin.line, message))
                     .with_hint(hint));
   }
-  [[nodiscard]] std::unexpected<Error> at(const toml::node& node, const Error& error) const {
-    return at(node, error.message(), error.hint());
+  [[nodiscard]] std::unexpected<Error> error_at(const toml::node& node, const Error& error) const {
+    return error_at(node, error.message(), error.hint());
   }
 
   /// Applies the keys of the table `node` to `into`. `path` names the table: "groups.NAME".
@@ -143,23 +143,23 @@ template <class T>
 Result<void> Reader::read_table(const toml::node& node, const Keys<T>& keys,
                                 const std::string& path, T& into) {
   const toml::table* table = node.as_table();
-  if (table == nullptr) return at(node, path + " must be a table", fmt::format("[{}]", path));
+  if (table == nullptr) return error_at(node, path + " must be a table", fmt::format("[{}]", path));
   for (const auto& [toml_key, value] : *table) {
     const std::string name(toml_key.str());
     const std::string quoted = fmt::format("'{}'", name);
     const auto key = std::ranges::find(keys, name, [](const Key<T>& k) { return k.info.name; });
     if (key == keys.end()) {
       if (const auto hint = removed_key_hint(name)) {
-        return at(value, fmt::format("{} is no longer a key of {}", quoted, path), *hint);
+        return error_at(value, fmt::format("{} is no longer a key of {}", quoted, path), *hint);
       }
-      return at(value, fmt::format("{} is not a key of {}", quoted, path),
-                suggest(name, names_of(keys)));
+      return error_at(value, fmt::format("{} is not a key of {}", quoted, path),
+                      suggest(name, names_of(keys)));
     }
     if (!key->parse) continue;
     const auto given = value_of(world_, value);
-    if (!given) return at(value, quoted + " cannot be a table, a list or a date", "");
+    if (!given) return error_at(value, quoted + " cannot be a table, a list or a date", "");
     auto applied = apply_value(*key, path, *given, into, config_);
-    if (!applied) return at(value, std::move(applied).error().with_context(quoted));
+    if (!applied) return error_at(value, std::move(applied).error().with_context(quoted));
   }
   return {};
 }
@@ -168,8 +168,8 @@ Result<void> Reader::read(const toml::table& root) {
   for (const auto& [key, node] : root) {
     const std::string section(key.str());
     if (std::ranges::find(kSections, section) == kSections.end()) {
-      return at(node, fmt::format("'{}' is not a known section", section),
-                suggest(section, kSections));
+      return error_at(node, fmt::format("'{}' is not a known section", section),
+                      suggest(section, kSections));
     }
   }
   const auto read_section = [&](const char* name, const auto& keys, auto& into) {
@@ -183,7 +183,8 @@ Result<void> Reader::read_named(const toml::node* tables, const std::string& pat
                                 ReadNamed read_one) {
   if (tables == nullptr) return {};
   if (!tables->is_table())
-    return at(*tables, fmt::format("'{}' must be a table", path), fmt::format("[{}.NAME]", path));
+    return error_at(*tables, fmt::format("'{}' must be a table", path),
+                    fmt::format("[{}.NAME]", path));
   for (const auto& [name, table] : *tables->as_table()) {
     GODWIT_CHECK((this->*read_one)(std::string(name.str()), table));
   }
@@ -194,16 +195,16 @@ Result<void> Reader::read_store(const std::string& name, const toml::node& node)
   StoreDraft draft;
   GODWIT_CHECK(read_table(node, store_keys(), "stores." + name, draft));
   if (draft.url.empty()) {
-    return at(node, fmt::format("[stores.{}] has no url", name), "add url = \"s3://BUCKET\"");
+    return error_at(node, fmt::format("[stores.{}] has no url", name), "add url = \"s3://BUCKET\"");
   }
   auto spec = parse_store_url(draft.url, working_directory_);
-  if (!spec) return at(node, spec.error());
+  if (!spec) return error_at(node, spec.error());
   for (const char* option : {"client_cert", "client_key"}) {
     const auto file = spec->options.find(option);
     if (file == spec->options.end() || !file->second.starts_with('/')) continue;
     std::string path;
     auto read = read_path({world_, file->second}, path);
-    if (!read) return at(node, std::move(read).error().with_context(option));
+    if (!read) return error_at(node, std::move(read).error().with_context(option));
   }
   spec->secrets = std::move(draft.secrets);
   for (const auto& [option, value] : draft.coding) spec->options[option] = value;
@@ -220,9 +221,9 @@ Result<StoreSpec*> Reader::find_store(const std::string& name, const toml::table
   if (found != config_.stores.end()) return &found->second;
   const toml::node& node = table.contains(key) ? *table.get(key) : table;
   if (name.empty())
-    return at(node, fmt::format("'{}' is missing", key), fmt::format("{} = \"STORE\"", key));
-  return at(node, fmt::format("'{}': there is no [stores.{}]", key, name),
-            suggest(name, names_of(config_.stores)));
+    return error_at(node, fmt::format("'{}' is missing", key), fmt::format("{} = \"STORE\"", key));
+  return error_at(node, fmt::format("'{}': there is no [stores.{}]", key, name),
+                  suggest(name, names_of(config_.stores)));
 }
 
 /// Returns the name used in errors and reloads, such as "groups.G.targets.NAME".
@@ -240,9 +241,9 @@ Result<void> Reader::apply_compression(StoreSpec& store, const TargetDraft& draf
   if (draft.compression.empty()) return {};
   std::string& option = store.options["compression"];
   if (!option.empty() && option != draft.compression) {
-    return at(node,
-              fmt::format("'compression': [stores.{}] already sets '{}'", draft.store, option),
-              "set compression in one place only");
+    return error_at(
+        node, fmt::format("'compression': [stores.{}] already sets '{}'", draft.store, option),
+        "set compression in one place only");
   }
   option = draft.compression;
   StoreSpec copy = store;
@@ -257,8 +258,8 @@ Result<void> Reader::read_target(const toml::node& node, const std::string& grou
   GODWIT_CHECK(read_table(node, target_keys(), path_of_store(node, group, kTargets), draft));
   if (!draft.target.node.empty() && draft.store.empty()) {
     if (draft.target.name.empty())
-      return at(node, "a target with a 'node' needs a 'name'",
-                "use the name of the store on that node");
+      return error_at(node, "a target with a 'node' needs a 'name'",
+                      "use the name of the store on that node");
     if (draft.target.region.empty()) draft.target.region = draft.target.name;
     into.targets.push_back(std::move(draft.target));
     return {};
@@ -298,8 +299,8 @@ Result<void> Reader::read_stores(const toml::table& table, const char* key,
   const toml::array* array = stores->as_array();
   const auto is_table = [](const toml::node& store) { return store.is_table(); };
   if (array == nullptr || !std::ranges::all_of(*array, is_table)) {
-    return at(*stores, fmt::format("'{}' must be an array of tables", key),
-              "[{ store = \"NAME\" }]");
+    return error_at(*stores, fmt::format("'{}' must be an array of tables", key),
+                    "[{ store = \"NAME\" }]");
   }
   for (const toml::node& store : *array) GODWIT_CHECK(read(store));
   return {};
@@ -310,9 +311,9 @@ std::unexpected<Error> Reader::error_at_key(const toml::table& table, const Erro
   std::string field = error.message().substr(0, error.message().find_first_of(" :."));
   std::erase(field, '\'');
   for (const auto& [key, node] : table) {
-    if (!field.empty() && key.str().starts_with(field)) return at(node, error);
+    if (!field.empty() && key.str().starts_with(field)) return error_at(node, error);
   }
-  return at(table, error);
+  return error_at(table, error);
 }
 
 Result<void> Reader::read_group(const std::string& name, const toml::node& node) {
@@ -355,9 +356,9 @@ Result<void> Reader::read_primary(const toml::table& table, GroupDraft& draft) {
   const bool has_remote_stores = !group.remote_stores().empty();
   if (!draft.primary_node.empty() && !draft.primary.empty()) return {};
   if (has_remote_stores && !draft.primary.empty() && !config_.stores.contains(draft.primary)) {
-    return at(*table.get("primary"),
-              fmt::format("'primary': there is no [stores.{}]", draft.primary),
-              "if another node serves it, add primary_node = \"URL\"");
+    return error_at(*table.get("primary"),
+                    fmt::format("'primary': there is no [stores.{}]", draft.primary),
+                    "if another node serves it, add primary_node = \"URL\"");
   }
   GODWIT_TRY(const StoreSpec* spec, find_store(draft.primary, table, "primary"));
   group.primary.url = spec->to_url();
@@ -385,8 +386,8 @@ Result<void> Reader::read_detection(const toml::table& table, GroupDraft& draft)
     return accepts_writes && store.second.scheme == "file";
   });
   if (detect.inotify && !writes_to_directory) {
-    return at(*table.get("detect_changes"),
-              "'detect_changes': inotify works only for directory stores", "webhook, scan");
+    return error_at(*table.get("detect_changes"),
+                    "'detect_changes': inotify works only for directory stores", "webhook, scan");
   }
   if (writes_to_directory) detect.settle = std::chrono::seconds(1);
   group.detection.settle = detect.settle;
@@ -410,17 +411,17 @@ Result<void> Reader::read_cluster(const std::string& name, const toml::node& nod
   cluster.login.tls.ca_file = config_.node.ca_file;
   GODWIT_CHECK(read_table(node, cluster_keys(), "postgres." + name, cluster));
   if (std::ranges::find(config_.groups, name, &ReplicationConfig::name) != config_.groups.end()) {
-    return at(node, fmt::format("a group is also named '{}'", name),
-              "give one of them another name");
+    return error_at(node, fmt::format("a group is also named '{}'", name),
+                    "give one of them another name");
   }
   const toml::table& table = *node.as_table();
   const std::string section = fmt::format("[postgres.{}]", name);
   if (cluster.servers.empty()) {
-    return at(node, section + " has no servers", "servers = [\"host=a\", \"host=b\"]");
+    return error_at(node, section + " has no servers", "servers = [\"host=a\", \"host=b\"]");
   }
   if (!table.contains("etcd")) {
-    return at(node, section + " has no 'etcd' key",
-              "etcd = [\"http://a:2379\"], or [] where Patroni uses another store");
+    return error_at(node, section + " has no 'etcd' key",
+                    "etcd = [\"http://a:2379\"], or [] where Patroni uses another store");
   }
   const auto valid = patroni::check(cluster);
   if (!valid) return error_at_key(table, valid.error());
@@ -438,13 +439,13 @@ Result<void> Reader::read_s3(const toml::table& root) {
     GODWIT_CHECK(check_group(s3.new_buckets_in, *table.get("new_buckets_in")));
   GODWIT_CHECK(read_named(table.get(kBuckets), "s3.buckets", &Reader::read_bucket));
   if (s3.buckets.empty() && s3.new_buckets_in.empty()) {
-    return at(*node, "[s3] has no bucket", "add [s3.buckets.NAME] with group = \"GROUP\"");
+    return error_at(*node, "[s3] has no bucket", "add [s3.buckets.NAME] with group = \"GROUP\"");
   }
   GODWIT_CHECK(read_named(table.get(kAccessKeys), "s3.keys", &Reader::read_access_key));
-  if (s3.keys.empty()) return at(*node, "[s3] has no access key", "add [s3.keys.ID]");
+  if (s3.keys.empty()) return error_at(*node, "[s3] has no access key", "add [s3.keys.ID]");
   const std::string& listen = config_.s3->listen;
   if (listen == config_.api.listen && !listen.ends_with(":0")) {
-    return at(*node, "[s3] and [api] both listen on " + listen, "use different ports");
+    return error_at(*node, "[s3] and [api] both listen on " + listen, "use different ports");
   }
   return {};
 }
@@ -453,27 +454,30 @@ Result<void> Reader::check_group(const std::string& name, const toml::node& node
   std::vector<std::string> groups;
   for (const ReplicationConfig& group : config_.groups) groups.push_back(group.name);
   if (std::ranges::count(groups, name) > 0) return {};
-  if (name.empty()) return at(node, "'group' is missing", "group = \"GROUP\"");
-  return at(node, fmt::format("there is no [groups.{}]", name), suggest(name, groups));
+  if (name.empty()) return error_at(node, "'group' is missing", "group = \"GROUP\"");
+  return error_at(node, fmt::format("there is no [groups.{}]", name), suggest(name, groups));
 }
 
 Result<void> Reader::read_bucket(const std::string& name, const toml::node& node) {
   gateway::Config& s3 = config_.s3->gateway;
-  if (const auto valid = gateway::check_bucket_name(name); !valid) return at(node, valid.error());
-  gateway::BucketPlace& bucket = s3.buckets[name];
+  if (const auto valid = gateway::check_bucket_name(name); !valid)
+    return error_at(node, valid.error());
+  gateway::BucketLocation& bucket = s3.buckets[name];
   GODWIT_CHECK(read_table(node, bucket_keys(), "s3.buckets." + name, bucket));
   GODWIT_CHECK(check_group(bucket.group, node));
   // A client could otherwise create a bucket that overlaps this bucket's keys.
   if (bucket.group == s3.new_buckets_in) {
-    return at(node,
-              fmt::format("the group '{}' is reserved for client-created buckets", bucket.group),
-              "use [s3.buckets] or new_buckets_in for one group, not both");
+    return error_at(
+        node, fmt::format("the group '{}' is reserved for client-created buckets", bucket.group),
+        "use [s3.buckets] or new_buckets_in for one group, not both");
   }
   if (bucket.prefix.empty()) return {};
   if (!bucket.prefix.ends_with('/') || bucket.prefix.starts_with('/')) {
-    return at(node, "'prefix' must end with '/' and must not start with '/'", "such as photos/");
+    return error_at(node, "'prefix' must end with '/' and must not start with '/'",
+                    "such as photos/");
   }
-  if (const auto valid = check_user_key(bucket.prefix); !valid) return at(node, valid.error());
+  if (const auto valid = check_user_key(bucket.prefix); !valid)
+    return error_at(node, valid.error());
   return {};
 }
 
@@ -481,28 +485,28 @@ Result<void> Reader::read_access_key(const std::string& name, const toml::node& 
   gateway::Config& s3 = config_.s3->gateway;
   const std::string section = fmt::format("[s3.keys.{}]", name);
   if (name.empty() || name.find_first_of("/, =") != std::string::npos) {
-    return at(node, section + ": invalid access key id", "use letters, digits and -");
+    return error_at(node, section + ": invalid access key id", "use letters, digits and -");
   }
   gateway::AccessKey& key = s3.keys.emplace_back(name);
   GODWIT_CHECK(read_table(node, access_key_keys(), "s3.keys." + name, key));
-  if (key.secret.empty()) return at(node, section + " has no secret", "add secret_key_file");
+  if (key.secret.empty()) return error_at(node, section + " has no secret", "add secret_key_file");
   std::vector<std::string> patterns;
   for (const auto* const right : {&key.read, &key.write, &key.remove, &key.list}) {
     patterns.insert(patterns.end(), right->begin(), right->end());
   }
   if (patterns.empty())
-    return at(node, section + " has no permissions", "such as read = [\"BUCKET\"]");
+    return error_at(node, section + " has no permissions", "such as read = [\"BUCKET\"]");
   const auto has_path = [](const std::string& pattern) { return pattern.contains('/'); };
   if (std::ranges::any_of(patterns, has_path)) {
-    return at(node, section + ": permissions apply to whole buckets, not to keys",
-              "remove the '/' and the text after it");
+    return error_at(node, section + ": permissions apply to whole buckets, not to keys",
+                    "remove the '/' and the text after it");
   }
   if (!s3.new_buckets_in.empty()) return {};
   const std::vector<std::string> buckets = names_of(s3.buckets);
   for (const std::string& pattern : patterns) {
     if (std::ranges::any_of(buckets, std::bind_front(gateway::names_bucket, pattern))) continue;
-    return at(node, fmt::format("{}: there is no bucket '{}'", section, pattern),
-              suggest(pattern, buckets));
+    return error_at(node, fmt::format("{}: there is no bucket '{}'", section, pattern),
+                    suggest(pattern, buckets));
   }
   return {};
 }
@@ -589,7 +593,7 @@ std::string variable_of(const std::string& section, const std::string& key) {
   return name;
 }
 
-const std::vector<std::string>& config_places() {
+const std::vector<std::string>& config_search_path() {
   static const std::vector<std::string> paths = {"./godwit.toml", "~/.config/godwit/godwit.toml",
                                                  "/etc/godwit/godwit.toml"};
   return paths;
@@ -623,7 +627,7 @@ Result<Config> load_config(World& world, const std::string& explicit_path,
                            const std::string& working_directory, const Overrides& overrides) {
   const std::string home = world.environment("HOME").value_or("");
   std::vector<std::string> paths;
-  for (const std::string& path : config_places()) {
+  for (const std::string& path : config_search_path()) {
     paths.push_back(expand_path(path, home, working_directory));
   }
   const std::string wanted =
@@ -671,10 +675,7 @@ Result<ListenAt> parse_listen(const std::string& text) {
   asio::ip::make_address(at.address, parse_error);
   if (parse_error) return invalid_address(at.address, "is not an IP address");
   const std::string port = text.substr(colon + 1);
-  const auto read = std::from_chars(port.data(), port.data() + port.size(), at.port);
-  if (read.ec != std::errc() || read.ptr != port.data() + port.size()) {
-    return invalid_address(port, "is not a valid port");
-  }
+  if (!parse_integer_into(port, at.port)) return invalid_address(port, "is not a valid port");
   return at;
 }
 

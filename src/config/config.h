@@ -118,9 +118,9 @@ struct SectionInfo {
 [[nodiscard]] std::string variable_of(const std::string& section, const std::string& key);
 
 /// Returns the search path for godwit.toml. "~" is the home and "." the working directory.
-[[nodiscard]] const std::vector<std::string>& config_places();
+[[nodiscard]] const std::vector<std::string>& config_search_path();
 
-/// Loads `explicit_path`, or else $GODWIT_CONFIG, or else the first file of `config_places`.
+/// Loads `explicit_path`, or else $GODWIT_CONFIG, or else the first file of `config_search_path`.
 /// `overrides` take precedence over the file, and the file over the environment.
 /// Errors: invalid_argument with file, line and key, and a suggestion for an unknown key.
 [[nodiscard]] Result<Config> load_config(World& world, const std::string& explicit_path,

@@ -462,8 +462,8 @@ Keys<gateway::AccessKey> access_key_keys() {
   return keys;
 }
 
-Keys<gateway::BucketPlace> bucket_keys() {
-  using T = gateway::BucketPlace;
+Keys<gateway::BucketLocation> bucket_keys() {
+  using T = gateway::BucketLocation;
   return {key("group", GODWIT_FIELD(group), "the group that holds the bucket's objects"),
           key("prefix", GODWIT_FIELD(prefix),
               "key prefix in the group, ending in `/` (default: the bucket is the whole group)")};

@@ -36,7 +36,7 @@ bool is_foreign_page(const Service& service, const http::RequestHead& head) {
   if (!api.read_token.empty() || !api.operate_token.empty()) return false;
   const auto host = head.headers.find("Host");
   const auto origin = head.headers.find("Origin");
-  if (host && !names_loopback(*host)) return true;
+  if (host && !is_loopback_host(*host)) return true;
   const std::string own = api.certificate_file.empty() ? "http://" : "https://";
   return origin && *origin != own + std::string(host.value_or(""));
 }

@@ -69,7 +69,7 @@ struct Route {
   Access access = Access::read;
   Handler handler = nullptr;
   std::string summary;
-  std::string response;  ///< `Property::type` (answers.h) or media type; "" for no body
+  std::string response;  ///< `Property::type` (schemas.h) or media type; "" for no body
   unsigned error_status_with_body = 0;  ///< error status whose body also has the type `response`
   std::vector<Argument> query;
   Input input = Input::nothing;

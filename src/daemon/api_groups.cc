@@ -29,7 +29,7 @@ Task<Reply> list_groups(Call& call) {
   Reply reply;
   reply.body["groups"] = Json::array();
   for (const auto& [name, group] : call.service.groups().all()) {
-    Json json = shape_of_closed(name, group.failure).json();
+    Json json = shape_of_unopened(name, group.failure).json();
     if (group.host) {
       GODWIT_CO_TRY(json, co_await json_of(group));
     }
@@ -156,7 +156,7 @@ Task<Reply> failback(Call& call) {
 
 Task<Reply> replicate(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
-  GODWIT_CO_TRY(const Priority priority, word_field(call, "priority", Priority::normal));
+  GODWIT_CO_TRY(const Priority priority, enum_field(call, "priority", Priority::normal));
   GODWIT_CO_TRY(const std::uint64_t job,
                 co_await group->host->call(node::replicate, field(call, "key"), priority));
   const auto job_status = [job](node::Session& session) { return session.jobs().status(job); };

@@ -14,9 +14,9 @@ namespace {
 
 Result<JobRequest> job_request_of(const Call& call) {
   JobRequest request{.target = field(call, "target"), .prefix = field(call, "prefix")};
-  GODWIT_TRY(request.kind, word_field(call, "kind", JobKind::verify));
-  GODWIT_TRY(request.level, word_field(call, "level", VerifyLevel::checksum));
-  GODWIT_TRY(request.extra, word_field(call, "extra", Extra::keep));
+  GODWIT_TRY(request.kind, enum_field(call, "kind", JobKind::verify));
+  GODWIT_TRY(request.level, enum_field(call, "level", VerifyLevel::checksum));
+  GODWIT_TRY(request.extra, enum_field(call, "extra", Extra::keep));
   if (call.body.contains("max_delete")) {
     request.max_delete = call.body["max_delete"].get<std::uint64_t>();
   }

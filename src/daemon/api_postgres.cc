@@ -8,7 +8,7 @@ namespace godwit::daemon {
 namespace {
 
 Json json_of(const std::string& name, const ServedCluster& served) {
-  if (!served.cluster) return shape_of_closed(name, served.failure).json();
+  if (!served.cluster) return shape_of_unopened(name, served.failure).json();
   return shape_of(name, served.cluster->status()).json();
 }
 

@@ -93,7 +93,7 @@ Task<void> send_events(Call& call, Subscription& subscription) {
   const CancelToken& stopping = call.exchange.stopping();
   while (!stopping.cancelled()) {
     co_await subscription.wait(call.service.world(), kKeepAliveInterval, stopping);
-    std::string lines = server_sent(subscription.take());
+    std::string lines = format_server_sent_events(subscription.take());
     if (lines.empty() && !stopping.cancelled()) lines = ": still here\n\n";
     GODWIT_CO_CHECK(co_await call.exchange.send(as_bytes(lines)));
   }
@@ -106,7 +106,7 @@ Task<Reply> follow_events(Call& call) {
   if (!group.empty()) GODWIT_CO_CHECK(call.service.groups().find(group));
   const bool writes = call.argument("writes") != "false";
   const auto subscription = call.service.events().subscribe(
-      {.group = group, .writes = writes ? Writes::each : Writes::none});
+      {.group = group, .writes = writes ? Writes::all : Writes::none});
   http::ServerResponse answer;
   answer.headers.set("Content-Type", "text/event-stream");
   answer.headers.set("Cache-Control", "no-cache");

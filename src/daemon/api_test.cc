@@ -547,7 +547,7 @@ TEST(EventHub, a_subscriber_can_filter_out_write_events) {
     each->push("g", healthy);
     each->push("other", healthy);
   }
-  EXPECT_EQ(server_sent(quiet.take()),
+  EXPECT_EQ(format_server_sent_events(quiet.take()),
             "id: g:2\nevent: target_healthy\ndata: "
             R"({"group":"g","number":2,"event":"target_healthy","at_ms":0})"
             "\n\n");

@@ -295,7 +295,7 @@ std::string role_of(const GroupStatus& status, const std::string& store) {
   return found->health == Health::unhealthy ? "away" : "primary";
 }
 
-std::string note_of(const TargetStatus& target, const GroupStatus& status) {
+std::string summary_of(const TargetStatus& target, const GroupStatus& status) {
   if (const auto problem = target_problem(target)) return problem->message;
   if (target.caught_up) {
     const std::string unreachable = unreachable_replicas(status);

@@ -34,7 +34,7 @@ struct Attention {
 [[nodiscard]] std::string role_of(const GroupStatus& status, const std::string& store);
 
 /// Summarizes a target's state in a few words. `status` is the status of its group.
-[[nodiscard]] std::string note_of(const TargetStatus& target, const GroupStatus& status = {});
+[[nodiscard]] std::string summary_of(const TargetStatus& target, const GroupStatus& status = {});
 
 /// Summarizes a target's last comparison with the primary: "3h 02m ago: 202 differ", "never".
 [[nodiscard]] std::string comparison_of(const TargetStatus& target, WallTime now);

@@ -25,7 +25,7 @@ TEST(Attention, is_empty_for_a_healthy_group) {
   GroupStatus status{.primary = "a", .primary_health = Health::healthy};
   status.targets = {target("b"), target("c")};
   EXPECT_TRUE(lines_of(status).empty());
-  EXPECT_EQ(note_of(status.targets[0]), "has every write made through godwit");
+  EXPECT_EQ(summary_of(status.targets[0]), "has every write made through godwit");
 }
 
 TEST(Attention, reports_a_store_after_its_first_failed_check) {
@@ -156,10 +156,10 @@ TEST(Attention, reports_the_queue_of_a_remote_target_and_refers_to_its_daemon) {
   status.targets.back().state = State::paused;
   EXPECT_EQ(attention_of(status, {.name = "g"})[0].todo,
             "on the daemon of nyc3: godwit targets resume nyc3 --group g");
-  EXPECT_EQ(note_of(status.targets[0], status),
+  EXPECT_EQ(summary_of(status.targets[0], status),
             "has every known write; later writes to nyc3 are unknown");
   away.is_known = false;
-  EXPECT_EQ(note_of(away), "fails: connection refused; the number of pending writes is unknown");
+  EXPECT_EQ(summary_of(away), "fails: connection refused; the number of pending writes is unknown");
   EXPECT_TRUE(has_store(status));
   status.targets.front().health = Health::unhealthy;
   EXPECT_FALSE(has_store(status));
@@ -202,9 +202,9 @@ TEST(Attention, lists_the_primary_first_then_the_worst_problem_of_each_target) {
           "paused|c|paused by an operator; 1 write pending",
           "away|d|is unreachable; 1234 writes pending", "full|f|is out of space; 2 writes pending",
           "dead_letters|e|has 2 dead letters"}));
-  EXPECT_EQ(note_of(away), "is unreachable; 1234 writes pending");
+  EXPECT_EQ(summary_of(away), "is unreachable; 1234 writes pending");
   away.last_error = "AccessDenied";
-  EXPECT_EQ(note_of(away), "fails: AccessDenied; 1234 writes pending");
+  EXPECT_EQ(summary_of(away), "fails: AccessDenied; 1234 writes pending");
 }
 
 TEST(Attention, reports_warnings_of_a_working_group) {
@@ -263,16 +263,16 @@ TEST(Attention, reports_exceeded_alert_limits) {
   EXPECT_EQ(lines_of(status, config),
             (std::vector<std::string>{"lag|b|lags 12.0s, more than 5.0s",
                                       "queue|c|11 writes pending, more than 10"}));
-  EXPECT_EQ(note_of(late), "catching up");
+  EXPECT_EQ(summary_of(late), "catching up");
   late.last_error = "'a' is no directory";
-  EXPECT_EQ(note_of(late), "catching up; last error: 'a' is no directory");
+  EXPECT_EQ(summary_of(late), "catching up; last error: 'a' is no directory");
   EXPECT_NE(attention_of(status, config)[0].todo.find("workers"), std::string::npos);
   status.targets[0].state = State::syncing;
   EXPECT_TRUE(attention_of(status, config)[0].todo.starts_with("wait a minute or two"));
   config.alerts.lag = std::chrono::minutes(1);
   EXPECT_EQ(lines_of(status, config).size(), 1U);
   late.state = State::syncing;
-  EXPECT_EQ(note_of(late), "comparison in progress");
+  EXPECT_EQ(summary_of(late), "comparison in progress");
 }
 
 }  // namespace

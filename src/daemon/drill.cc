@@ -139,7 +139,7 @@ class Drill {
           .store = target.name, .region = target.region, .role = all_write ? "replica" : "target"};
       const bool served = target.state == State::active || target.state == State::syncing;
       if (!served || target.health == Health::unhealthy) {
-        store.why = note_of(target);
+        store.why = summary_of(target);
         store.hint = hint_of(target);
       } else {
         ++tested_targets_;
@@ -257,7 +257,7 @@ class Drill {
         found == status.targets.end() ? TargetStatus{.name = store.store} : *found;
     fail_store(
         store,
-        fmt::format("{} after {}: {}", what, format_duration(options_.timeout), note_of(now)),
+        fmt::format("{} after {}: {}", what, format_duration(options_.timeout), summary_of(now)),
         hint_of(now));
     if (now.state == State::paused) store.proof = Proof::not_proven;
   }

@@ -6,7 +6,7 @@
 
 namespace godwit::daemon {
 
-std::string server_sent(const std::deque<Json>& events) {
+std::string format_server_sent_events(const std::deque<Json>& events) {
   std::string text;
   for (const Json& event : events) {
     text += fmt::format("id: {}:{}\nevent: {}\ndata: {}\n\n", event["group"].get<std::string>(),

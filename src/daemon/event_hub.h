@@ -12,12 +12,12 @@
 namespace godwit::daemon {
 
 /// Whether to include the per-write `write_replicated` events.
-enum class Writes : std::uint8_t { each, none };
+enum class Writes : std::uint8_t { all, none };
 
 /// Selects the events for a subscriber.
 struct EventFilter {
   std::string group;  ///< empty: all groups
-  Writes writes = Writes::each;
+  Writes writes = Writes::all;
 };
 
 /// The queue of undelivered events for one subscriber.
@@ -41,7 +41,7 @@ class Subscription {
 };
 
 /// Formats events as server-sent events.
-[[nodiscard]] std::string server_sent(const std::deque<Json>& events);
+[[nodiscard]] std::string format_server_sent_events(const std::deque<Json>& events);
 
 /// Distributes the events of all groups to subscribers.
 /// Use only on the World's executor, except for `publish`.

@@ -290,7 +290,7 @@ const std::vector<ClusterMetric>& cluster_metrics() {
       {"godwit_postgres_may_lose_bytes", Kind::gauge,
        "WAL bytes that no standby has received; absent if unknown.",
        [](S s) {
-         const auto bytes = may_lose(s);
+         const auto bytes = wal_at_risk(s);
          return bytes ? double(*bytes) : kUnknown;
        }},
       {"godwit_postgres_sessions", Kind::gauge, "Client sessions through this node.",

@@ -1,7 +1,7 @@
 #include "base/text.h"
 #include "base/version.h"
-#include "daemon/answers.h"
 #include "daemon/api.h"
+#include "daemon/schemas.h"
 
 namespace godwit::daemon {
 namespace {

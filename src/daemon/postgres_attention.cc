@@ -4,7 +4,7 @@
 
 namespace godwit::daemon {
 
-std::optional<Bytes> may_lose(const patroni::Status& status) {
+std::optional<Bytes> wal_at_risk(const patroni::Status& status) {
   if (!status.state) return std::nullopt;
   // Check the standby list, not the mode: without a synchronous standby, Patroni allows commits.
   if (!status.state->synchronous_standbys.empty()) return 0;

@@ -12,7 +12,7 @@ namespace godwit::daemon {
 
 /// Returns the amount of WAL that a failover would lose because no standby has it. Returns 0 under
 /// synchronous replication, and nullopt if unknown.
-[[nodiscard]] std::optional<Bytes> may_lose(const patroni::Status& status);
+[[nodiscard]] std::optional<Bytes> wal_at_risk(const patroni::Status& status);
 
 /// Returns the cluster's problems. Kinds: "etcd", "no_leader", "alarm", "failover_paused", "away".
 [[nodiscard]] std::vector<Attention> attention_of(const std::string& name,

@@ -37,13 +37,13 @@ TEST(PostgresAttention, reports_current_and_imminent_problems) {
 TEST(PostgresAttention,
      possible_loss_is_the_lag_of_the_best_standby_unless_commits_are_synchronous) {
   patroni::Status status = healthy();
-  EXPECT_EQ(may_lose(status), 100U);
+  EXPECT_EQ(wal_at_risk(status), 100U);
   status.state->synchronous = patroni::Synchronous::quorum;
-  EXPECT_EQ(may_lose(status), 100U) << "no standby is synchronous";
+  EXPECT_EQ(wal_at_risk(status), 100U) << "no standby is synchronous";
   status.state->synchronous_standbys = {"b"};
-  EXPECT_EQ(may_lose(status), 0U);
+  EXPECT_EQ(wal_at_risk(status), 0U);
   status.state.reset();
-  EXPECT_EQ(may_lose(status), std::nullopt);
+  EXPECT_EQ(wal_at_risk(status), std::nullopt);
 }
 
 }  // namespace

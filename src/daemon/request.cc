@@ -2,9 +2,8 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
-
 #include "base/duration.h"
+#include "base/integer.h"
 #include "base/suggest.h"
 #include "base/text.h"
 #include "base/timestamp.h"
@@ -46,12 +45,6 @@ Result<std::string> decode_query(std::string_view text) {
   return http::uri_decode(spaced);
 }
 
-bool is_count(std::string_view text) {
-  std::uint64_t number = 0;
-  const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number);
-  return parsed.ec == std::errc() && parsed.ptr == text.data() + text.size();
-}
-
 std::unexpected<Error> wrong_type(const Argument& argument) {
   return invalid_argument(argument.name, argument.type == Type::text ? "must be a string"
                                          : argument.type == Type::boolean
@@ -65,14 +58,14 @@ bool has_type(const Json& field, Type type) {
 }
 
 bool can_parse_as(std::string_view parameter, Type type) {
-  if (type == Type::count) return is_count(parameter);
+  if (type == Type::count) return parse_integer<std::uint64_t>(parameter).has_value();
   return type == Type::text || parameter == "true" || parameter == "false";
 }
 
 }  // namespace
 
-Result<Asked> parse_target(std::string_view target) {
-  Asked parsed{.path = std::string(take_until(target, '?'))};
+Result<RequestTarget> parse_target(std::string_view target) {
+  RequestTarget parsed{.path = std::string(take_until(target, '?'))};
   while (!target.empty()) {
     std::string_view item = take_until(target, '&');
     if (item.empty()) continue;
@@ -263,7 +256,7 @@ std::string without_secret(std::string_view target) {
   return masked;
 }
 
-bool names_loopback(std::string_view authority) {
+bool is_loopback_host(std::string_view authority) {
   const std::size_t bracket = authority.find(']');
   const std::size_t colon = authority.find(':', bracket == std::string_view::npos ? 0 : bracket);
   const std::string_view host = authority.substr(0, colon);

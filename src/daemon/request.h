@@ -12,12 +12,12 @@
 namespace godwit::daemon {
 
 /// A request path and its decoded query.
-struct Asked {
+struct RequestTarget {
   std::string path;  ///< still encoded; `match` decodes the placeholder values
   std::map<std::string, std::string> query;
 };
 /// Splits a request target. Errors: invalid_argument for a bad escape or a duplicate parameter.
-[[nodiscard]] Result<Asked> parse_target(std::string_view target);
+[[nodiscard]] Result<RequestTarget> parse_target(std::string_view target);
 
 /// Matches `path` against a route pattern. Returns the placeholder values, or nullopt if it does
 /// not match. Errors: invalid_argument for a bad escape.
@@ -51,6 +51,6 @@ struct Asked {
 [[nodiscard]] Result<WallTime> parse_past_time(std::string_view text, WallTime now);
 
 /// Returns true if a Host header is localhost or a loopback address.
-[[nodiscard]] bool names_loopback(std::string_view authority);
+[[nodiscard]] bool is_loopback_host(std::string_view authority);
 
 }  // namespace godwit::daemon

@@ -68,11 +68,11 @@ TEST(Request, only_a_valid_token_grants_its_role) {
 
 TEST(Request, loopback_names_are_distinguished_from_lookalikes) {
   for (const char* own : {"localhost", "localhost:7070", "127.0.0.1:7070", "[::1]:7070"}) {
-    EXPECT_TRUE(names_loopback(own)) << own;
+    EXPECT_TRUE(is_loopback_host(own)) << own;
   }
   for (const char* other : {"evil.example", "127.0.0.1.evil.example", "localhost.evil.example:7070",
                             "http://evil.example", "null", ""}) {
-    EXPECT_FALSE(names_loopback(other)) << other;
+    EXPECT_FALSE(is_loopback_host(other)) << other;
   }
 }
 

@@ -1,8 +1,9 @@
 #include "daemon/shapes.h"
 
-#include <charconv>
+#include <fmt/format.h>
 
 #include "base/duration.h"
+#include "base/integer.h"
 #include "daemon/postgres_attention.h"
 
 namespace godwit::daemon {
@@ -16,7 +17,7 @@ Shape shape_of(const Attention& attention) {
 }
 
 Shape shape_of(const TargetStatus& target, const GroupStatus& status) {
-  return shape_of(target).with({{"note", note_of(target, status), "the target's status as text"},
+  return shape_of(target).with({{"note", summary_of(target, status), "the target's status as text"},
                                 {"compared", comparison_of(target, status.at),
                                  "time and result of the last comparison as text"}});
 }
@@ -69,7 +70,7 @@ Shape shape_of(const std::string& name, const patroni::Status& status) {
            {"servers", {observed["servers"], "[PostgresServer]"}},
            {"synchronous",
             {status.state ? to_string(state.synchronous) : "unknown", "unknown|off|on|quorum"}},
-           {"may_lose_bytes", or_null(may_lose(status)),
+           {"may_lose_bytes", or_null(wal_at_risk(status)),
             "WAL at risk if the leader were lost now; null if unknown"},
            {"history", JsonValue::list_of(state.history, promotion), "oldest first"},
            {"proxy", shape_of(status.proxy)},
@@ -80,7 +81,7 @@ Shape shape_of(const std::string& name, const patroni::Status& status) {
            {"attention", attention_of(name, status), "problems that need an operator"}}};
 }
 
-Shape shape_of_closed(const std::string& name, const std::optional<Error>& failure) {
+Shape shape_of_unopened(const std::string& name, const std::optional<Error>& failure) {
   const Attention why{.kind = failure ? "not_served" : "opening",
                       .message = failure ? "not served: " + failure->to_string() : "not open yet"};
   return {"GroupThatOpens", {{"name", name}, {"open", false}, {"attention", std::vector{why}}}};
@@ -117,9 +118,7 @@ Result<std::optional<Version>> version_argument(const std::string& name, const s
 }
 
 std::uint64_t count_argument(const Call& call, const std::string& name, std::uint64_t fallback) {
-  const std::string text = call.argument(name);
-  std::from_chars(text.data(), text.data() + text.size(), fallback);
-  return fallback;
+  return parse_integer<std::uint64_t>(call.argument(name)).value_or(fallback);
 }
 
 std::string field(const Call& call, const std::string& name) {

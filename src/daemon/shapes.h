@@ -23,7 +23,7 @@ namespace godwit::daemon {
 /// Combines godwit's observations of the servers with Patroni's cluster state.
 [[nodiscard]] Shape shape_of(const std::string& name, const patroni::Status& status);
 /// Returns the shape of a group or cluster that is still opening, or that failed with `failure`.
-[[nodiscard]] Shape shape_of_closed(const std::string& name, const std::optional<Error>& failure);
+[[nodiscard]] Shape shape_of_unopened(const std::string& name, const std::optional<Error>& failure);
 [[nodiscard]] Shape shape_of_error(const Error& error);
 
 // These functions parse an argument. Empty text yields nullopt. Errors: invalid_argument.
@@ -40,7 +40,7 @@ namespace godwit::daemon {
 /// Parses a body field as an enumerator, or returns `fallback` if absent.
 /// Errors: invalid_argument, listing the valid names.
 template <class E>
-[[nodiscard]] Result<E> word_field(const Call& call, const std::string& name, E fallback) {
+[[nodiscard]] Result<E> enum_field(const Call& call, const std::string& name, E fallback) {
   const std::string text = field(call, name);
   if (text.empty()) return fallback;
   if (const auto found = parse_enum<E>(name, text)) return *found;

@@ -56,7 +56,7 @@ Buckets::Buckets(const Config& config, Groups groups, const CancelToken& stop)
   for (Group& group : std::views::values(groups_)) group.context = group.context.with_cancel(stop);
 }
 
-S3Result<Bucket> Buckets::resolve(const BucketPlace& location,
+S3Result<Bucket> Buckets::resolve(const BucketLocation& location,
                                   const std::string& request_id) const {
   const auto found = groups_.find(location.group);
   if (found == groups_.end()) {

@@ -58,7 +58,7 @@ class Buckets {
   [[nodiscard]] S3Task<void> remove(const std::string& name, const std::string& request_id);
 
  private:
-  [[nodiscard]] S3Result<Bucket> resolve(const BucketPlace& location,
+  [[nodiscard]] S3Result<Bucket> resolve(const BucketLocation& location,
                                          const std::string& request_id) const;
   /// Returns the marker objects as a bucket whose keys are the bucket names.
   [[nodiscard]] S3Result<Bucket> markers(const std::string& request_id) const;

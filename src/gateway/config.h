@@ -27,7 +27,7 @@ struct AccessKey {
 };
 
 /// The group and key prefix that hold a bucket's objects.
-struct BucketPlace {
+struct BucketLocation {
   std::string group;
   std::string prefix = {};  ///< prepended to every key
 };
@@ -37,7 +37,7 @@ struct Config {
   std::string region = "us-east-1";  ///< reported to clients, which may sign for any region
   std::string domain = {};  ///< for `BUCKET.DOMAIN` hosts; empty allows only path-style URLs
   std::vector<AccessKey> keys = {};
-  std::map<std::string, BucketPlace, std::less<>> buckets = {};
+  std::map<std::string, BucketLocation, std::less<>> buckets = {};
   /// The group for client-created buckets. Empty disables CreateBucket.
   std::string new_buckets_in = {};
 

@@ -11,7 +11,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string text(reinterpret_cast<const char*>(data), size);
   const std::size_t line = std::min(text.find('\n'), text.size());
   const std::string body = text.substr(std::min(line + 1, text.size()));
-  (void)names_loopback(text);
+  (void)is_loopback_host(text);
   (void)godwit::config::parse_listen(text);
   const godwit::WallTime now(std::chrono::days(20'000));
   const auto time = parse_past_time(text, now);

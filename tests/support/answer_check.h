@@ -3,9 +3,9 @@
 #include <optional>
 #include <string>
 
-#include "daemon/answers.h"
 #include "daemon/api.h"
 #include "daemon/request.h"
+#include "daemon/schemas.h"
 
 namespace godwit::daemon {
 

@@ -1,4 +1,4 @@
-#include "daemon/answers.h"
+#include "daemon/schemas.h"
 
 #include <algorithm>
 #include <cctype>
@@ -78,7 +78,7 @@ std::vector<Schema> postgres_schemas() {
 
 std::vector<Schema> group_schemas() {
   return {{"Groups", {{"groups", "[Group|GroupThatOpens]"}}},
-          derive(shape_of_closed("", std::nullopt)),
+          derive(shape_of_unopened("", std::nullopt)),
           derive(GroupStatus(), ReplicationConfig(), "", Json()),
           derive(Refusal()),
           derive(FailoverHold()),
