@@ -19,6 +19,7 @@ struct MergeSide {
   std::string note = {};  ///< bookkeeping of the built-in mergers; custom mergers can ignore it
 };
 
+/// The argument of a Merger: the two versions to merge.
 struct MergeInput {
   MergeSide ours;
   MergeSide theirs;
@@ -34,6 +35,7 @@ struct MergeInput {
 /// as under the `manual` policy.
 using Merger = std::function<Result<std::string>(const MergeInput&)>;
 
+/// The properties that a Merger must have for the regions to converge.
 enum class MergeLaw : std::uint8_t { commutative, associative, idempotent };
 [[nodiscard]] std::string_view to_string(MergeLaw law);
 

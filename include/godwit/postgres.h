@@ -85,6 +85,7 @@ struct ReadOptions {
   Duration timeout{};               ///< for the whole call; 0: `ClusterOptions::timeout`
 };
 
+/// The result of `Cluster::write`.
 struct Written {
   Rows rows;  ///< the output of RETURNING
   Token token;

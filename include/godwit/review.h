@@ -34,7 +34,7 @@ enum class ReviewAction : std::uint8_t {
 // Return the names used in JSON and on the command line, such as "dead_letter".
 [[nodiscard]] std::string_view to_string(ReviewKind kind);
 [[nodiscard]] std::string_view to_string(ReviewAction action);
-// Errors: invalid_argument, with the closest valid name.
+// Parse those names. Errors: invalid_argument, with the closest valid name.
 [[nodiscard]] Result<ReviewKind> parse_review_kind(std::string_view name);
 [[nodiscard]] Result<ReviewAction> parse_review_action(std::string_view name);
 
@@ -60,7 +60,7 @@ struct ReviewQuery {
   std::optional<ReviewKind> kind = {};  ///< absent: all kinds
   std::string store = {};               ///< empty: all stores that this node serves
   std::string start_after = {};         ///< an item ID; empty: start at the first item
-  std::size_t most = 1000;
+  std::size_t most = 1000;              ///< maximum number of items per page
 };
 
 struct ReviewPage {

@@ -73,7 +73,7 @@ struct TargetStatus {
   std::string last_error;  ///< the most recent error while not healthy; otherwise empty
   bool is_full = false;    ///< out of space: puts wait until one succeeds, deletes continue
   TargetCounts counts;
-  /// start of `counts`: when the group was opened or the store became a target
+  /// The start of the period that `counts` covers: the open, or when the store became a target.
   WallTime counted_since{};
   std::uint64_t tasks = 0;         ///< unreplicated writes; writes of one key may count as one
   std::uint64_t dead_letters = 0;  ///< see ReviewKind

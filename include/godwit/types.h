@@ -53,8 +53,8 @@ enum class Health : std::uint8_t {
   unknown,   ///< not checked yet
   healthy,   ///< the store responds
   degraded,  ///< the last one or two requests failed
-  /// never responded, or failed three times in a row and has not recovered (two consecutive
-  /// successes)
+  /// The store has never responded, or has failed three times in a row. Two consecutive successes
+  /// end this state.
   unhealthy
 };
 
@@ -89,7 +89,7 @@ enum class Priority : std::uint8_t {
 [[nodiscard]] std::string_view to_string(Health health);
 [[nodiscard]] std::string_view to_string(State state);
 [[nodiscard]] std::string_view to_string(ConflictPolicy policy);
-// Errors: invalid_argument, with the closest valid name.
+// Parse those names. Errors: invalid_argument, with the closest valid name.
 [[nodiscard]] Result<Topology> parse_topology(std::string_view name);
 [[nodiscard]] Result<Mode> parse_mode(std::string_view name);
 [[nodiscard]] Result<ReadPreference> parse_read_preference(std::string_view name);
@@ -194,11 +194,13 @@ struct Expected {
   std::optional<Version> version;  ///< the primary's version; absent: the key must not exist
 };
 
+/// The two ways in which another store becomes the primary.
 enum class MoveKind : std::uint8_t {
   switchover,  ///< planned: writes block until the new primary has caught up; no write is lost
   failover     ///< unplanned: writes that only the old primary holds are reported as at risk
 };
 
+/// Options for `ReplicatedStore::move_primary`.
 struct MoveOptions {
   MoveKind kind = MoveKind::switchover;
   std::string to;        ///< the target to promote; empty: the best candidate
@@ -228,8 +230,8 @@ struct MoveReport {
   bool automatic = false;
   std::uint64_t lacking = 0;     ///< keys that the new primary lacked at the start
   std::uint64_t backfilled = 0;  ///< how many of those keys other targets supply
-  /// The remaining writes. The former primary still holds them, and the conflict policy resolves
-  /// them when it returns.
+  /// The writes that no target could supply. The former primary still holds them, and the conflict
+  /// policy resolves them when that store returns.
   std::vector<WriteAtRisk> at_risk;
   /// False if `at_risk` is inaccurate: either there was no time to query the other targets, so the
   /// list may include writes that they hold, or the keys were lost with the primary's node, so the

@@ -90,9 +90,9 @@ struct VerifyReport {
 
 /// The external changes that a scan found. Keys that match the catalog count only in `total`.
 struct ScanReport {
-  std::uint64_t total = 0;    ///< keys present in the store or the catalog
-  std::uint64_t written = 0;  ///< external writes imported
-  std::uint64_t removed = 0;
+  std::uint64_t total = 0;           ///< keys present in the store or the catalog
+  std::uint64_t written = 0;         ///< external writes imported
+  std::uint64_t removed = 0;         ///< external deletes imported
   std::uint64_t kept = 0;            ///< deleted externally, and kept at the targets
   std::uint64_t held = 0;            ///< deleted externally, and awaiting review
   std::uint64_t failed = 0;          ///< could not be checked; the next scan retries them
@@ -172,11 +172,12 @@ struct TargetJob {
   std::optional<Error> error;  ///< set for `failed`: why the write is a dead letter
 };
 
+/// The status of a job that replicates one object. See `ReplicationManager::replicate`.
 struct JobStatus {
   std::string key;
   JobState state = JobState::pending;
-  Bytes size = 0;  ///< size of the primary's object when the job was created
-  WallTime asked{};
+  Bytes size = 0;                        ///< size of the primary's object when the job was created
+  WallTime asked{};                      ///< when the job was created
   std::optional<WallTime> started_at;    ///< start of the first copy, if any
   std::optional<WallTime> completed_at;  ///< when the job finished at all targets, if it has
   std::uint64_t retry_count = 0;         ///< attempts beyond the first at each target

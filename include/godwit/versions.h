@@ -21,7 +21,7 @@ struct ObjectVersion {
   std::string id;  ///< identical in every region; the IDs of one key sort by `written`
   Bytes size = 0;
   WallTime written{};
-  /// when overwritten or deleted; absent for the current version
+  /// When this version was overwritten or deleted. Absent for the current version.
   std::optional<WallTime> replaced;
 };
 
@@ -36,7 +36,7 @@ struct RestoreOptions {
   bool dry_run = false;  ///< report the steps without changing anything
   /// `RestoreReport::next` from the previous call; empty for the first call.
   std::string start_after = {};
-  /// maximum steps per call; a call examines up to 100 times as many keys
+  /// Maximum number of steps per call. A call examines up to 100 times as many keys.
   std::size_t most = 1000;
 };
 
@@ -49,6 +49,7 @@ struct RestoreStep {
   std::optional<Error> error = {};
 };
 
+/// The result of one call of `ReplicatedStore::restore`.
 struct RestoreReport {
   std::vector<RestoreStep> steps;  ///< omits keys that have not changed
   std::string next;                ///< empty when done; otherwise pass as `start_after`
