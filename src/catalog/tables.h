@@ -27,8 +27,7 @@ struct FeedPage {
   VersionVector clock;
 };
 
-/// A write sent to the store. `stored_dot` is the resulting version, or absent once the intent
-/// ends.
+/// A write sent to the store. `stored_dot` is the new version, absent once the intent ends.
 struct PendingWrite {
   std::string key;
   std::optional<Dot> stored_dot;
@@ -81,9 +80,7 @@ class CatalogTables {
   /// Garbage-collects the tombstones that all `peers` have read.
   [[nodiscard]] Result<void> collect(RowBatch& changes, const std::vector<ReplicaId>& peers);
 
-  // The following readers see only committed rows, not uncommitted `changes`.
-
-  /// Returns up to `limit` feed rows after position `after`.
+  /// Returns up to `limit` feed rows after position `after`. Sees only committed rows.
   [[nodiscard]] Result<FeedPage> page(FeedPosition after, std::size_t limit) const;
 
   [[nodiscard]] const ReplicaState& self() const { return self_; }

@@ -55,8 +55,4 @@ Result<void> check_region(std::string_view region) {
                   .with_hint("use 1 to 64 characters from a-z, 0-9, '-', '_' and '.'"));
 }
 
-Version derived_version(WallTime modified) {
-  return {.epoch = 0, .time = HybridTime::at(modified), .region = {}};
-}
-
 }  // namespace godwit

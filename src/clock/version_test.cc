@@ -65,7 +65,6 @@ TEST(Version, is_ordered_by_epoch_then_time_then_region) {
   EXPECT_LT(base, (Version{2, HybridTime{1}, "a"}));
   EXPECT_LT(base, (Version{1, HybridTime{101}, "a"}));
   EXPECT_LT(base, (Version{1, HybridTime{100}, "c"}));
-  EXPECT_LT(derived_version(at(24h * 365 * 100)), base);
 }
 
 TEST(Version, round_trips_through_text_that_sorts_in_the_same_order) {
@@ -79,8 +78,8 @@ TEST(Version, round_trips_through_text_that_sorts_in_the_same_order) {
     EXPECT_EQ(Version::parse(one.to_text()).value(), one);
     EXPECT_EQ(one < two, one.to_text() < two.to_text());
   }
-  const Version derived = derived_version(at(1h));
-  EXPECT_EQ(Version::parse(derived.to_text()).value(), derived);
+  const Version without_region{0, HybridTime::at(at(1h)), ""};
+  EXPECT_EQ(Version::parse(without_region.to_text()).value(), without_region);
 }
 
 TEST(Version, rejects_malformed_version_text) {

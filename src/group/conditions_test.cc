@@ -1,12 +1,5 @@
 // Tests conditional writes, which apply only if the object is still the version that was read.
-#include <gtest/gtest.h>
-
-#include "group/group.h"
-#include "kv/sim_engine.h"
-#include "store/layers/forwarding.h"
-#include "store/memory/memory_store.h"
-#include "support/run_task.h"
-#include "world/sim/sim_world.h"
+#include "support/group_fixture.h"
 
 namespace godwit::group {
 namespace {
@@ -31,36 +24,24 @@ class SlowStore final : public ForwardingStore {
   }
 };
 
-class Conditions : public testing::TestWithParam<Topology> {
+class Conditions : public GroupFixture, public testing::WithParamInterface<Topology> {
  protected:
   static constexpr int kTimes = 25;
-  const std::vector<std::string> regions_ = {"sgp1", "nyc3", "fra1"};
 
-  Conditions() {
-    registry_.add(memory_scheme());
-    std::vector<ReplicaStore> stores;
-    for (const std::string& region : regions_) {
-      auto store = registry_.open(world_, {.scheme = "memory", .name = region}).value();
-      stores.push_back({region, region, std::make_unique<SlowStore>(std::move(store))});
-    }
-    GroupOptions options{
-        .group = "g", .region = "sgp1", .data_dir = "/data", .topology = GetParam()};
+  void SetUp() override {
+    options_.topology = GetParam();
     if (GetParam() == Topology::leaderless) {
-      options.mode = Mode::semi_sync;
-      options.read_quorum = 2;
+      options_.mode = Mode::semi_sync;
+      options_.read_quorum = 2;
     }
-    group_ = test::run_task(world_,
-                            Group::open(context_, engine_, std::move(options), std::move(stores)))
-                 .value();
-    (void)test::run_task(world_, context_.sleep(std::chrono::seconds(1)));
+    open();
+    wait(1s);
+    put("sgp1", "k", "0:0");
   }
-  ~Conditions() override { EXPECT_TRUE(test::run_task(world_, group_->close())); }
+  std::unique_ptr<Store> store_of(const std::string& region) override {
+    return std::make_unique<SlowStore>(GroupFixture::store_of(region));
+  }
 
-  Task<Receipt> put(std::string body, WriteOptions options) {
-    MemoryBody bytes(body);
-    const transfer::Incoming incoming{.body = &bytes, .size = body.size()};
-    co_return co_await group_->put(context_, "k", incoming, options);
-  }
   /// Returns the body, formatted as "RESETS:ADDED", and its version.
   Task<std::pair<std::string, Version>> read(std::string region) {
     const ReadOptions options{.region = region};
@@ -77,7 +58,7 @@ class Conditions : public testing::TestWithParam<Topology> {
       const int resets = resets_;
       const std::string more = std::to_string(std::stoi(seen->first.substr(colon + 1)) + 1);
       const WriteOptions options{.expected = Expected{seen->second}, .region = region};
-      const auto written = co_await put(seen->first.substr(0, colon + 1) + more, options);
+      const auto written = co_await write("k", seen->first.substr(0, colon + 1) + more, options);
       if (!written) continue;
       ++added_;
       EXPECT_GE(seen_resets, resets) << "a write replaced a version that its writer had not read";
@@ -87,7 +68,7 @@ class Conditions : public testing::TestWithParam<Topology> {
     for (int i = 1; i <= kTimes; ++i) {
       (void)co_await context_.sleep(Duration(world_.random() % 20'000'000));
       const WriteOptions options{.region = region};
-      const auto written = co_await put(std::to_string(i) + ":0", options);
+      const auto written = co_await write("k", std::to_string(i) + ":0", options);
       if (written) resets_ = i;
     }
   }
@@ -103,38 +84,30 @@ class Conditions : public testing::TestWithParam<Topology> {
 
   int added_ = 0;
   int resets_ = 0;
-  StoreRegistry registry_;
-  SimWorld world_{1};
-  Context context_{world_};
-  kv::SimEngine engine_{[this] { return world_.random(); }};
-  std::unique_ptr<Group> group_;
 };
 
 TEST_P(Conditions, only_one_conditional_write_of_a_version_wins) {
-  ASSERT_TRUE(test::run_task(world_, put("0:0", {})));
   TaskGroup tasks(world_.executor());
-  for (const std::string& region : regions_) tasks.spawn(add(region));
-  ASSERT_TRUE(test::run_task(world_, join(tasks)));
+  for (const std::string& region : kRegions) tasks.spawn(add(region));
+  ASSERT_TRUE(run(join(tasks)));
   EXPECT_GE(added_, kTimes) << "one writer wins among those that read the same version";
-  (void)test::run_task(world_, context_.sleep(std::chrono::seconds(1)));
-  const auto last = test::run_task(world_, read("fra1"));
+  wait(1s);
+  const auto last = run(read("fra1"));
   EXPECT_EQ(last->first, "0:" + std::to_string(added_));
   added_ = 0;
-  for (const std::string& region : regions_) tasks.spawn(remove(region, last->second));
-  ASSERT_TRUE(test::run_task(world_, join(tasks)));
+  for (const std::string& region : kRegions) tasks.spawn(remove(region, last->second));
+  ASSERT_TRUE(run(join(tasks)));
   EXPECT_EQ(added_, 1) << "the same holds for deletes";
 }
 
 TEST_P(Conditions, conditional_writes_never_miss_an_unconditional_write) {
-  ASSERT_TRUE(test::run_task(world_, put("0:0", {})));
   TaskGroup tasks(world_.executor());
-  for (const std::string& region : regions_) tasks.spawn(add(region));
+  for (const std::string& region : kRegions) tasks.spawn(add(region));
   tasks.spawn(reset("nyc3"));
-  ASSERT_TRUE(test::run_task(world_, join(tasks)));
+  ASSERT_TRUE(run(join(tasks)));
   EXPECT_EQ(resets_, kTimes);
-  (void)test::run_task(world_, context_.sleep(std::chrono::seconds(1)));
-  const auto last = test::run_task(world_, read("fra1"));
-  EXPECT_EQ(std::stoi(last->first), kTimes);
+  wait(1s);
+  EXPECT_EQ(std::stoi(get("k", {.region = "fra1"})), kTimes);
 }
 
 std::string name_of(const testing::TestParamInfo<Topology>& topology) {

@@ -5,11 +5,6 @@
 
 namespace godwit {
 
-EventRank rank_of(const Event& event) {
-  if (event.type == EventType::write_replicated) return EventRank::arrival;
-  return event.key.empty() ? EventRank::group : EventRank::key;
-}
-
 void Events::emit(Event event) {
   event.at = world_.wall_now();
   // Derive event numbers from the time, so that they keep increasing across restarts.
@@ -17,20 +12,16 @@ void Events::emit(Event event) {
       std::chrono::floor<std::chrono::microseconds>(event.at.time_since_epoch());
   last_number_ = std::max(last_number_ + 1, static_cast<std::uint64_t>(since_1970.count()));
   event.number = last_number_;
-  std::deque<Event>& history = history_.at(static_cast<std::size_t>(rank_of(event)));
+  auto& [of_writes, of_keys, of_group] = history_;
+  const bool is_write = event.type == EventType::write_replicated;
+  std::deque<Event>& history = is_write ? of_writes : event.key.empty() ? of_group : of_keys;
   history.push_back(std::move(event));
   if (history.size() > kMaxEvents) history.pop_front();
   if (handlers_.empty()) return;
   // Work on copies, because a handler may emit, subscribe and unsubscribe.
   const Event copy = history.back();
   const auto handlers = handlers_;
-  for (const auto& [id, handler] : handlers) {
-    try {
-      (*handler)(copy);
-    } catch (...) {
-      ++errors_;
-    }
-  }
+  for (const auto& [id, handler] : handlers) (*handler)(copy);
 }
 
 std::vector<Event> Events::recent() const {

@@ -178,9 +178,13 @@ bool Follower::has_tried_up_to(catalog::FeedPosition end) const {
   return last_end_ >= end && queue_.has_tried_up_to(end);
 }
 
-Task<void> Follower::retry(const Context& context, const std::string& key) {
+Task<void> Follower::replicate_key(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const catalog::FeedEntry entry, co_await peer_.read_key(context, key));
-  GODWIT_CO_CHECK(co_await replicate_now(context, entry));
+  co_return co_await replicate_now(context, entry);
+}
+
+Task<void> Follower::retry(const Context& context, const std::string& key) {
+  GODWIT_CO_CHECK(co_await replicate_key(context, key));
   queue_.retry(key);
   wake();
   co_return Result<void>();

@@ -26,6 +26,8 @@ class Follower {
   /// Errors: as for Applier::apply; limit_exceeded if 1000 such calls are in flight, in which case
   /// the feed delivers the write later.
   [[nodiscard]] Task<void> replicate_now(const Context& context, const catalog::FeedEntry& entry);
+  /// Like `replicate_now`, for the peer's current state of `key`.
+  [[nodiscard]] Task<void> replicate_key(const Context& context, const std::string& key);
   [[nodiscard]] const Member& member() const { return member_; }
   [[nodiscard]] replica::Peer& peer() const { return peer_; }
   /// Returns true if the member has every write that the peer has.

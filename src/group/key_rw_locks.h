@@ -42,8 +42,7 @@ class KeyRwLocks {
  private:
   KeyLocks exclusive_;
   std::unordered_map<std::string, std::size_t> shared_;  ///< number of shared holders per key
-  ConditionVariable
-      shared_released_;  ///< a key that an exclusive locker awaits has no shared holder left
+  ConditionVariable shared_released_;  ///< notified when an exclusive locker may proceed
 };
 
 }  // namespace godwit::group

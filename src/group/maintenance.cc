@@ -53,9 +53,9 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
   MonoTime next_check = world_.mono_now();
   MonoTime next_scan = next_check + kScanInterval;
   replica::Replica& replica = *member.replica;
-  const replica::StoreTrust& verifier = replica.trust();
+  const replica::StoreTrust& trust = replica.trust();
   while (context_.check() && !member.is_removed) {
-    const bool is_due = world_.mono_now() >= next_check || verifier.has_failed().cancelled();
+    const bool is_due = world_.mono_now() >= next_check || trust.has_failed().cancelled();
     if (is_due) co_await check_health(member);
     const bool is_healthy = member.health.health() == Health::healthy;
     const Duration check_interval = is_healthy ? options_.health_check_interval : Duration();
@@ -71,24 +71,24 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
                                     options_.health_check_interval);
     const Duration min_pause = is_healthy ? std::min(pause, kMinCheckInterval) : pause;
     (void)co_await context_.sleep(min_pause);
-    const CancelScope until_failure(context_, verifier.has_failed());
+    const CancelScope until_failure(context_, trust.has_failed());
     if (pause > min_pause) (void)co_await until_failure.context().sleep(pause - min_pause);
   }
   maintained_.erase(&member);
 }
 
 asio::awaitable<void> Maintenance::check_health(Member& member) {
-  replica::StoreTrust& verifier = member.replica->trust();
+  replica::StoreTrust& trust = member.replica->trust();
   const catalog::ReplicaId id = member.replica->self().id;
-  const bool was_ours = verifier.is_known() && !verifier.refusal();
-  const Result<void> verified = co_await verifier.verify(context_);
+  const bool was_ours = trust.is_known() && !trust.refusal();
+  const Result<void> verified = co_await trust.verify(context_);
   const Health before = member.health.health();
   member.health.record(verified);
   if (member.health.health() != before) reporter_.emit_changes();
-  if (was_ours && verifier.refusal()) {
+  if (was_ours && trust.refusal()) {
     events_.emit({.type = EventType::taken_over,
                   .target = member.name(),
-                  .message = verifier.refusal()->to_string()});
+                  .message = trust.refusal()->to_string()});
   }
   // A store that was unreachable at startup has revealed that the catalogs are outdated.
   if (id != member.replica->self().id)

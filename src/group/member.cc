@@ -1,7 +1,5 @@
 #include "group/member.h"
 
-#include <algorithm>
-
 #include "replica/archive.h"
 
 namespace godwit::group {

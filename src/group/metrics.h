@@ -44,9 +44,4 @@ struct GroupCounts {
   BusyTime copy_time;  ///< time spent copying objects to targets
 };
 
-/// Combines the group's counters and the statuses of its targets into metrics.
-[[nodiscard]] ReplicationMetrics make_metrics(const GroupCounts& counts,
-                                              const std::vector<TargetStatus>& targets,
-                                              MonoTime now);
-
 }  // namespace godwit

@@ -31,14 +31,10 @@ Task<Duration> clock_offset(const Context& context, Store& store, const std::str
 
 }  // namespace
 
-std::string probe_key(World& world) {
-  return fmt::format("{}probes/{:016x}", kOwnKeys, world.random());
-}
-
 /// Always deletes the test object, even if the put timed out.
 asio::awaitable<void> probe_store(const Context& context, Duration timeout, Store& store,
                                   StoreProbe& probe) {
-  const std::string key = probe_key(context.world());
+  const std::string key = fmt::format("{}probes/{:016x}", kOwnKeys, context.world().random());
   const Context writing = context.with_timeout(timeout);
   auto offset = co_await clock_offset(writing, store, key);
   if (offset) {

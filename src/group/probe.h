@@ -1,14 +1,9 @@
 #pragma once
 
-#include <string>
-
 #include "godwit/status.h"
 #include "store/store.h"
 
 namespace godwit {
-
-/// Returns a random key under ".godwit/" for a test object.
-[[nodiscard]] std::string probe_key(World& world);
 
 /// Writes, HEADs and deletes a small test object, to check permissions and the store's clock. Takes
 /// up to twice `timeout`. The arguments must outlive the call.

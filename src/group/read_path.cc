@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "clock/version.h"
-
 namespace godwit::group {
 namespace {
 
@@ -132,9 +130,7 @@ Task<void> ReadPath::read_repair(const Context& context, const std::string& key,
     const std::vector<Follower*> followers = replicas_.followers_of(to);
     for (Follower* const follower : followers) {
       if (std::ranges::find(sources, &follower->peer()) == sources.end()) continue;
-      GODWIT_CO_TRY(const catalog::FeedEntry entry,
-                    co_await follower->peer().read_key(context, key));
-      GODWIT_CO_CHECK(co_await follower->replicate_now(context, entry));
+      GODWIT_CO_CHECK(co_await follower->replicate_key(context, key));
     }
     // A source's store may hold the version before the source's catalog has recorded it.
     GODWIT_CO_TRY(const auto record,

@@ -64,7 +64,7 @@ class ReplicaSet {
   /// Returns the members in order of preference: those in `region` (default: this node's) first,
   /// then in config order. Unhealthy members come last.
   [[nodiscard]] std::vector<Member*> nearest(const std::string& region) const;
-  /// Returns the primary if it is local, and otherwise the nearest member.
+  /// Returns the "home" member: the primary if it is local, and otherwise the nearest member.
   [[nodiscard]] Member& home() const;
   /// Returns the member with the given name. Errors: not_found, with a suggestion.
   [[nodiscard]] Result<Member*> find(const std::string& store) const;

@@ -19,7 +19,7 @@ const std::string kDuplicate =
 }  // namespace
 
 TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const {
-  replica::StoreTrust& verifier = member.replica->trust();
+  replica::StoreTrust& trust = member.replica->trust();
   TargetStatus status{.name = member.name(),
                       .region = member.replica->region(),
                       .health = member.health.health(),
@@ -29,25 +29,25 @@ TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const
                       .counted_since = member.counted_since,
                       .dead_letters = member.replica->self().refused + member.dead_letters.size(),
                       .in_doubt = member.replica->status().in_doubt,
-                      .caught_up = verifier.incomplete().empty(),
-                      .last_comparison = verifier.last_comparison(),
+                      .caught_up = trust.incomplete().empty(),
+                      .last_comparison = trust.last_comparison(),
                       .round_trip = member.round_trip.value,
                       .workers = member.limits.workers};
-  if (status.last_error.empty()) status.last_error = verifier.incomplete();
+  if (status.last_error.empty()) status.last_error = trust.incomplete();
   if (status.dead_letters > 0) status.caught_up = false;
   if (status.last_comparison && !member.replica->importer().knows_unmanaged()) {
     status.last_comparison->extra = 0;
   }
   if (member.replica->is_target() && !member.is_paused()) {
-    if (!verifier.incomplete().empty()) status.state = State::syncing;
-    if (verifier.refusal()) status.state = State::failed;
-    if (verifier.refusal()) status.why_failed = verifier.refusal()->to_string();
+    if (!trust.incomplete().empty()) status.state = State::syncing;
+    if (trust.refusal()) status.state = State::failed;
+    if (trust.refusal()) status.why_failed = trust.refusal()->to_string();
   }
   // The store may have been emptied while godwit was not running.
   if (status.health == Health::unknown) status.caught_up = false;
   status.counts.put_back = member.replica->status().put_back;
   add_backlog(member, now, status);
-  const std::string missing = quorums_overlap(replicas_) ? verifier.missing_for_vote() : "";
+  const std::string missing = quorums_overlap(replicas_) ? trust.missing_for_vote() : "";
   if (!missing.empty()) {
     status.caught_up = false;
     status.last_error = fmt::format("{}: {}", kNotVoting, missing);
@@ -169,11 +169,36 @@ GroupStatus StatusReporter::status() const {
 }
 
 ReplicationMetrics StatusReporter::metrics() const {
-  std::vector<TargetStatus> stores = status().targets;
-  for (TargetStatus& store : stores) {
+  ReplicationMetrics metrics{.writes_to_primary = counts_.writes_to_primary,
+                             .writes_degraded = counts_.writes_degraded,
+                             .conflicts_resolved = counts_.conflicts_resolved,
+                             .write_time = counts_.write_time,
+                             .read_time = counts_.read_time,
+                             .moving_time = counts_.copy_time.total(world_.mono_now())};
+  DurationHistogram replication_time;
+  GroupStatus group = status();
+  for (TargetStatus& store : group.targets) {
     if (store.is_remote) store.counts = {};  // reported by the store's own node
+    TargetMetrics target{.name = store.name,
+                         .lag = store.lag,
+                         .replicated = store.counts.replicated,
+                         .failed = store.counts.failed,
+                         .attempts = store.counts.attempts,
+                         .replication_time = store.counts.replication_time};
+    const std::uint64_t finished = target.replicated + target.failed;
+    target.has_data = finished > 0;
+    if (target.has_data) {
+      target.success_rate_percent =
+          100.0 * static_cast<double>(target.replicated) / static_cast<double>(finished);
+    }
+    metrics.writes_replicated += target.replicated;
+    metrics.writes_failed += target.failed;
+    metrics.conflicts_detected += store.counts.conflicts;
+    metrics.bytes_replicated += store.counts.bytes;
+    replication_time += target.replication_time;
+    metrics.targets.push_back(std::move(target));
   }
-  ReplicationMetrics metrics = make_metrics(counts_, stores, world_.mono_now());
+  metrics.average_replication_time = replication_time.mean();
   const bool is_automatic = options_.policy != ConflictPolicy::manual;
   if (is_automatic) metrics.conflicts_resolved = metrics.conflicts_detected;
   return metrics;

@@ -1,6 +1,6 @@
 #include "repair/review.h"
 
-#include "support/primary_fixture.h"
+#include "support/group_fixture.h"
 
 namespace godwit::repair {
 namespace {
@@ -18,34 +18,27 @@ class SlowPutStore final : public ForwardingStore {
   }
 };
 
-using ReviewTest = group::PrimaryReplicaTest;
+class ReviewTest : public group::GroupFixture {
+  std::unique_ptr<Store> store_of(const std::string& region) override {
+    auto inner = GroupFixture::store_of(region);
+    if (region != "fra1") return inner;
+    return std::make_unique<SlowPutStore>(std::move(inner));
+  }
+};
 
 TEST_F(ReviewTest, restoring_a_loser_before_the_winner_arrives_keeps_the_winner) {
-  std::vector<group::ReplicaStore> stores;
-  stores.push_back({"fra1", "fra1", std::make_unique<SlowPutStore>(bare("fra1"))});
-  for (const char* name : {"sgp1", "nyc3"}) stores.push_back({name, name, bare(name)});
-  const group::GroupOptions options{.group = "g", .region = "sgp1", .data_dir = "/data"};
-  const auto regions =
-      run(group::Group::open(context_, engine_, options, std::move(stores))).value();
-  const auto put_at = [&](const std::string& region, const std::string& text) {
-    MemoryBody bytes(text);
-    const transfer::Incoming body{.body = &bytes, .size = text.size()};
-    EXPECT_TRUE(run(regions->put(context_, "late", body, {.region = region})));
-  };
-  EXPECT_TRUE(run(regions->pause("fra1")));
-  put_at("fra1", "loser");
-  put_at("sgp1", "winner");
-  EXPECT_TRUE(run(regions->resume("fra1")));
+  open({"fra1", "sgp1", "nyc3"});
+  EXPECT_TRUE(run(group_->pause("fra1")));
+  put("fra1", "late", "loser");
+  put("sgp1", "late", "winner");
+  EXPECT_TRUE(run(group_->resume("fra1")));
   wait(1s);
-  const auto page = run(godwit::repair::review(context_, *regions, {.store = "fra1"}));
-  const std::string id = page->items.at(0).id;
-  EXPECT_TRUE(run(godwit::repair::resolve(context_, *regions, id, ReviewAction::restore)));
+  const auto page = run(review(context_, *group_, {.store = "fra1"}));
+  EXPECT_TRUE(run(resolve(context_, *group_, page->items.at(0).id, ReviewAction::restore)));
   wait(5s);
-  EXPECT_EQ(held("late"), "loser|loser|loser");
-  const auto archive =
-      regions->replicas().members().front()->replica->store().list({".godwit/conflicts/"});
+  EXPECT_EQ(bodies("late"), "loser|loser|loser");
+  const auto archive = store("fra1").list({".godwit/conflicts/"});
   EXPECT_EQ(run(archive->next(context_))->at(0).size, std::string_view("winner").size());
-  EXPECT_TRUE(run(regions->close()));
 }
 
 }  // namespace

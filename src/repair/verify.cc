@@ -83,6 +83,7 @@ class VerifyRun final : public transfer::Observer {
   Group& stores_;
   replica::Peer& source_;
   Member& target_;
+  group::Follower& follower_ = stores_.replicas().follower(target_, source_);
   const VerifyOptions& options_;
   const RepairOptions* repair_;
   const FindingSink& sink_;
@@ -113,7 +114,7 @@ Task<RepairReport> VerifyRun::run() {
   if (!removed) report_.error = removed.error();
   (void)co_await extras_.remove();
   if (options_.progress && !found.error) options_.progress({found.total, found.total});
-  found.lag = stores_.replicas().follower(target_, source_).lag(context_.world().wall_now());
+  found.lag = follower_.lag(context_.world().wall_now());
   found.duration = context_.world().mono_now() - begun;
   const replica::ComparisonCoverage coverage{options_.level, !found.error && found.unproven == 0};
   GODWIT_CO_CHECK(co_await target_.replica->trust().record_comparison(remaining_, coverage));
@@ -256,9 +257,7 @@ asio::awaitable<void> VerifyRun::compare(Difference& diff, const catalog::FeedEn
 /// Repairs one key, using the catalogs to decide which store is wrong where possible.
 Task<void> VerifyRun::repair_key(const Difference& diff) {
   GODWIT_CO_CHECK(co_await source_.state_of(context_, diff.key));
-  GODWIT_CO_TRY(const catalog::FeedEntry entry, co_await source_.read_key(context_, diff.key));
-  GODWIT_CO_CHECK(
-      co_await stores_.replicas().follower(target_, source_).replicate_now(context_, entry));
+  GODWIT_CO_CHECK(co_await follower_.replicate_key(context_, diff.key));
   if (diff.is_silent) co_return co_await replace_damaged(diff);
   GODWIT_CO_CHECK(co_await target_.replica->reconciler().reconcile(context_, diff.key));
   GODWIT_CO_CHECK(co_await target_.replica->read_key(context_, diff.key));  // waits for the commit
@@ -337,9 +336,7 @@ Task<void> VerifyRun::remove_extra(const std::string& key) {
   } else {
     GODWIT_CO_TRY(Member* const primary, stores_.replicas().find(source_.name()));
     GODWIT_CO_CHECK(co_await primary->replica->reconciler().accept_removal(context_, key));
-    GODWIT_CO_TRY(const catalog::FeedEntry entry, co_await source_.read_key(context_, key));
-    GODWIT_CO_CHECK(
-        co_await stores_.replicas().follower(target_, source_).replicate_now(context_, entry));
+    GODWIT_CO_CHECK(co_await follower_.replicate_key(context_, key));
     if (!stores_.options().detection.others_write) {
       remaining_.differ -= std::min<std::uint64_t>(remaining_.differ, 1);
     }
@@ -355,12 +352,12 @@ Task<ReplicaSet::Pair> pair_to_compare(const Context& context, Group& stores,
   GODWIT_CO_TRY(const ReplicaSet::Pair pair, stores.replicas().pair_of(target));
   const auto source = stores.replicas().find(pair.source.name());
   if (!source) co_return pair;
-  replica::StoreTrust& verifier = (*source)->replica->trust();
+  replica::StoreTrust& trust = (*source)->replica->trust();
   const Context bounded = context.with_timeout(stores.options().health_check_timeout);
-  GODWIT_CO_CHECK(co_await verifier.until_known(bounded));
-  GODWIT_CO_TRY(const bool is_intact, co_await verifier.is_intact(bounded));
+  GODWIT_CO_CHECK(co_await trust.until_known(bounded));
+  GODWIT_CO_TRY(const bool is_intact, co_await trust.is_intact(bounded));
   // A store whose catalog was lost still has all its objects.
-  if (is_intact || verifier.is_renewed()) co_return pair;
+  if (is_intact || trust.is_renewed()) co_return pair;
   co_return fail(Error(Code::precondition_failed,
                        pair.source.name() + " was emptied or rolled back, and is being refilled")
                      .with_hint("wait for the refill to finish; see `godwit status`"));

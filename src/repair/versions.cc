@@ -63,8 +63,8 @@ Result<void> check_restore(const RestoreOptions& options, Duration keep, WallTim
       format_duration(keep), timestamp(now - keep)));
 }
 
-/// Waits until `peer` and the home store have read each other's feeds. If a version was overwritten
-/// externally in the home store, only a peer can have retained it.
+/// Waits until `peer` and ReplicaSet::home have read each other's feeds. If a version was
+/// overwritten externally in the home store, only a peer can have retained it.
 Task<void> until_exchanged(const Context& context, Group& stores, replica::Peer& peer) {
   const Member& home = stores.replicas().home();
   const catalog::FeedPosition own_end = home.replica->self().last;
@@ -307,9 +307,9 @@ Task<std::vector<ObjectVersion>> versions_of(const Context& context, const Group
   GODWIT_CO_TRY(const catalog::Entry now, co_await replica.catalog().find_latest(key));
   std::vector<ObjectVersion> all;
   const std::string prefix = replica::version_key(key, "");
-  for (std::string after; true;) {
-    GODWIT_CO_TRY(const std::vector<catalog::CatalogRow> rows,
-                  co_await replica.catalog().rows(prefix, after));
+  std::string after;
+  while (true) {
+    GODWIT_CO_TRY(const auto rows, co_await replica.catalog().rows(prefix, after));
     if (rows.empty()) break;
     after = rows.back().key;
     for (const catalog::CatalogRow& row : rows) {

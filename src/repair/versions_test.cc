@@ -19,22 +19,22 @@ class OlderVersions : public PrimaryReplicaTest {
   std::vector<ObjectVersion> versions(const std::string& key) {
     return run(versions_of(context_, stores(), key)).value();
   }
-  /// Returns the older versions of `key` in each of the three stores, newest first.
+  /// Returns the older versions of `key` in version of the three stores, newest first.
   std::vector<std::string> kept(const std::string& key) {
     std::vector<std::string> all;
-    for (const ObjectVersion& each : versions(key)) {
-      if (each.replaced) all.push_back(held(replica::version_key(key, each.id)));
+    for (const ObjectVersion& version : versions(key)) {
+      if (version.replaced) all.push_back(held(replica::version_key(key, version.id)));
     }
     return all;
   }
-  Result<RestoreReport> bring_back(const RestoreOptions& options) {
+  Result<RestoreReport> restore_page(const RestoreOptions& options) {
     return run(restore(context_, *group_, stores(), options));
   }
   /// Runs a restore to its end and returns the keys of all steps. Deleted keys get a minus sign.
-  std::string bring_back_all(RestoreOptions options) {
+  std::string restore_all(RestoreOptions options) {
     std::string keys;
     do {
-      const RestoreReport report = bring_back(options).value();
+      const RestoreReport report = restore_page(options).value();
       for (const RestoreStep& step : report.steps) {
         EXPECT_FALSE(step.error) << step.error->to_string();
         keys += (step.version ? " " : " -") + step.key;
@@ -60,7 +60,7 @@ TEST_F(OlderVersions, replaced_versions_are_kept_in_every_store_without_a_transf
   wait(1s);
   ASSERT_TRUE(remove("k"));
   wait(1s);
-  EXPECT_EQ(requests_["sgp1"].gets, 2U) << "the second body, for each target";
+  EXPECT_EQ(requests_["sgp1"].gets, 2U) << "the second body, for version target";
   for (const std::string& store : kStores) EXPECT_EQ(requests_[store].puts, 1U);
   EXPECT_THAT(kept("k"), ElementsAre("2|2|2", "1|1|1"));
   EXPECT_EQ(list(), "");
@@ -90,7 +90,7 @@ TEST_F(OlderVersions, targets_keep_versions_overwritten_externally_at_the_primar
   wait(2s);
   EXPECT_THAT(kept("k"), ElementsAre("theirs|theirs|theirs", "ours|ours|ours"));
   EXPECT_THAT(review(), IsEmpty());
-  EXPECT_EQ(bring_back_all({.key = "k", .at = before}), " k");
+  EXPECT_EQ(restore_all({.key = "k", .at = before}), " k");
   EXPECT_EQ(get("k"), "ours");
 }
 
@@ -131,7 +131,7 @@ TEST_F(OlderVersions, versions_survive_the_loss_of_the_primary_a_store_and_the_c
   EXPECT_THAT(kept("k"), ElementsAre("1|1|1"));
   only_fails("sgp1");
   wait(10s);
-  EXPECT_EQ(bring_back_all({.key = "k", .version = id}), " k");
+  EXPECT_EQ(restore_all({.key = "k", .version = id}), " k");
   EXPECT_EQ(get("k"), "1");
 }
 
@@ -151,18 +151,18 @@ TEST_F(OlderVersions, a_folder_restore_is_paginated_and_can_be_undone) {
   ASSERT_TRUE(remove("d/removed"));
   const WallTime bad = moment();
   RestoreOptions folder{.key = "d/", .is_prefix = true, .at = good, .dry_run = true, .most = 1};
-  EXPECT_EQ(bring_back_all(folder), " d/changed/below d/changed d/removed");
+  EXPECT_EQ(restore_all(folder), " d/changed/below d/changed d/removed");
   EXPECT_EQ(get("d/changed"), "worse");
   folder.dry_run = false;
   folder.remove_newer = true;
-  EXPECT_EQ(bring_back_all(folder), " -d/gone -d/new d/changed/below d/changed d/removed");
+  EXPECT_EQ(restore_all(folder), " -d/gone -d/new d/changed/below d/changed d/removed");
   EXPECT_EQ(list(), "d/changedd/changed/belowd/removedd/sameother");
   EXPECT_EQ(get("d/changed") + get("d/removed") + get("other"), "oldoldworse");
   const auto head = run(group_->head(context_, "d/changed", {}));
   EXPECT_EQ(head->info.metadata, Metadata{.content_type = "text/old"});
-  EXPECT_EQ(bring_back_all(folder), "") << "a second restore has nothing to do";
+  EXPECT_EQ(restore_all(folder), "") << "a second restore has nothing to do";
   folder.at = bad;
-  bring_back_all(folder);
+  restore_all(folder);
   EXPECT_EQ(get("d/changed") + get("d/new") + get("d/removed"), "worseworsenot_found");
 }
 
@@ -175,9 +175,9 @@ TEST_F(OlderVersions, a_restore_detects_external_overwrites_and_deletes) {
   const WallTime good = moment();
   for (const char* key : {"d/changed", "d/new", "changed"}) scribble("sgp1", key, "bad");
   for (const char* key : {"d/removed", "removed"}) erase("sgp1", key);
-  EXPECT_EQ(bring_back_all({.key = "d/", .is_prefix = true, .at = good, .remove_newer = true}),
+  EXPECT_EQ(restore_all({.key = "d/", .is_prefix = true, .at = good, .remove_newer = true}),
             " -d/new d/removed d/changed");
-  for (const char* key : {"changed", "removed"}) bring_back_all({.key = key, .at = good});
+  for (const char* key : {"changed", "removed"}) restore_all({.key = key, .at = good});
   wait(2s);
   for (const char* key : {"d/changed", "d/removed", "changed", "removed"}) {
     EXPECT_EQ(held(key), "good|good|good") << key;
@@ -192,7 +192,7 @@ TEST_F(OlderVersions, a_key_without_a_retained_version_is_reported_and_unchanged
   ASSERT_TRUE(put("k", "bad"));
   keep_versions_ = 1h;
   reopen();
-  const auto report = bring_back({.is_prefix = true, .at = good, .remove_newer = true});
+  const auto report = restore_page({.is_prefix = true, .at = good, .remove_newer = true});
   ASSERT_EQ(report->steps.size(), 1U);
   EXPECT_EQ(report->steps[0].error->code(), Code::not_found);
   EXPECT_EQ(get("k"), "bad");
@@ -205,7 +205,7 @@ TEST_F(OlderVersions, a_corrupt_version_is_read_from_another_store) {
   ASSERT_TRUE(put("k", "bad", {.mode = Mode::sync}));
   const std::string name = replica::version_key("k", versions("k").back().id);
   scribble("sgp1", name, "g", metadata_at("sgp1", name));
-  EXPECT_EQ(bring_back_all({.key = "k", .at = good}), " k");
+  EXPECT_EQ(restore_all({.key = "k", .at = good}), " k");
   EXPECT_EQ(get("k"), "good");
 }
 
@@ -214,7 +214,7 @@ TEST_F(OlderVersions, other_bytes_of_the_same_size_are_restored) {
   ASSERT_TRUE(put("k", "good"));
   const WallTime good = moment();
   ASSERT_TRUE(put("k", "evil"));
-  EXPECT_EQ(bring_back_all({.key = "k", .at = good}), " k");
+  EXPECT_EQ(restore_all({.key = "k", .at = good}), " k");
   EXPECT_EQ(get("k"), "good");
 }
 
@@ -223,14 +223,14 @@ TEST_F(OlderVersions, invalid_restore_options_are_rejected) {
   const WallTime before = moment();
   ASSERT_TRUE(put("k", "1"));
   const auto code_of = [&](const RestoreOptions& options) {
-    return bring_back(options).error().code();
+    return restore_page(options).error().code();
   };
   EXPECT_EQ(code_of({.key = "k", .at = before}), Code::not_found);
   EXPECT_EQ(code_of({.key = "k", .version = "none"}), Code::not_found);
   EXPECT_EQ(code_of({.key = "k"}), Code::invalid_argument);
   EXPECT_EQ(code_of({.key = "k", .at = before + 1h}), Code::invalid_argument);
   EXPECT_EQ(code_of({.key = "k", .at = before - 2h, .remove_newer = true}), Code::invalid_argument);
-  EXPECT_EQ(bring_back_all({.key = "k", .at = moment()}), "") << "the key has not changed";
+  EXPECT_EQ(restore_all({.key = "k", .at = moment()}), "") << "the key has not changed";
 }
 
 TEST_F(OlderVersions, a_write_fails_if_the_replaced_version_cannot_be_kept) {

@@ -14,7 +14,7 @@ constexpr WallTime kBefore{std::chrono::hours(9)};
 constexpr WallTime kAfter{std::chrono::hours(11)};
 constexpr Dot kExpected{.replica = 1, .counter = 5};
 constexpr Dot kReplaced{.replica = 1, .counter = 4};
-constexpr Dot kUnheard{.replica = 1, .counter = 6};
+constexpr Dot kUnknown{.replica = 1, .counter = 6};
 
 struct Row {
   const char* about;
@@ -34,7 +34,7 @@ TEST(Classify, classifies_each_kind_of_unexpected_object) {
        possibly_recorded},
       {"an older write", kReplaced, 3, kBefore, true, replaced_write, replaced_write},
       {"a write of a removed key", kReplaced, 3, kBefore, false, replaced_write, replaced_write},
-      {"a later write", kUnheard, 3, kBefore, true, unknown_write, unknown_write},
+      {"a later write", kUnknown, 3, kBefore, true, unknown_write, unknown_write},
       {"no stamp", {}, 3, kBefore, true, external, possibly_recorded},
       {"no stamp, after the copy", {}, 3, kAfter, true, external, possibly_recorded},
       {"an unknown key, no stamp", {}, 3, kBefore, false, external, removed},

@@ -64,7 +64,7 @@ Task<void> remove_replaced(const Context& context, Store& store, const std::stri
 Task<std::vector<catalog::Record>> Fetcher::peer_records(const Context& context,
                                                          const std::string& key) const {
   std::vector<catalog::Record> records;
-  const std::vector<Peer*> peers = peers_;
+  const std::vector<Peer*> peers = core_.peers;
   for (Peer* const peer : peers) {
     auto offer = co_await peer->read_key(context, key);
     if (!offer) co_return fail(unreachable_error(*peer, offer.error()));
@@ -74,19 +74,17 @@ Task<std::vector<catalog::Record>> Fetcher::peer_records(const Context& context,
 }
 
 Fetcher::Fetcher(const ReplicaCore& core, Peer& self, const StoreTrust& trust)
-    : store_(core.store),
-      options_(core.options),
-      peers_(core.peers),
+    : core_(core),
       self_(self),
       trust_(trust),
-      copies_(core.world, {.multipart_threshold = options_.part_size,
-                           .part_size = options_.part_size,
-                           .state_directory = options_.state_directory}) {}
+      copies_(core.world, {.multipart_threshold = core_.options.part_size,
+                           .part_size = core_.options.part_size,
+                           .state_directory = core_.options.state_directory}) {}
 
 /// Lists a version's sources: replicas where it is current, then the conflict archives.
 Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyRequest& request) {
   const bool is_for_archive = request.target_key != request.key;
-  std::vector<Peer*> replicas = peers_;
+  std::vector<Peer*> replicas = core_.peers;
   if (is_for_archive) replicas.insert(replicas.begin(), &self_);
   Sources sources;
   for (Peer* const replica : replicas) {
@@ -95,16 +93,16 @@ Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyReques
       sources.unreachable = unreachable_error(*replica, offer.error());
       continue;  // another replica may hold the version
     }
-    const auto* const current = chosen(options_.policy, offer->record.versions);
-    if (current == nullptr || current->dot != request.version.dot) continue;
+    const auto current = core_.winner(offer->record.versions);
+    if (!current || current->dot != request.version.dot) continue;
     sources.all.push_back(Source::of(*replica, *offer));
   }
   // An outdated catalog may not know that the key was deleted. Do not resurrect a conflict's loser
   // from the archives in that case, unless the loser is part of a merged value.
   const bool may_be_removed =
       trust_.is_renewed() && request.replaced.condition == Condition::absent;
-  if (may_be_removed && !is_for_archive && !options_.merger) co_return sources;
-  std::vector<Peer*> archives = peers_;
+  if (may_be_removed && !is_for_archive && !core_.options.merger) co_return sources;
+  std::vector<Peer*> archives = core_.peers;
   if (!is_for_archive) archives.insert(archives.begin(), &self_);
   const std::string archived = archive_key(request.version.dot, request.key);
   for (Peer* const replica : archives) sources.all.push_back({replica, {.key = archived}});
@@ -135,16 +133,16 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
     }
     last = std::move(copied).error();
     // If our store refuses the key, no source helps, and its error would hide the refusal.
-    const bool is_final = last.code() == Code::precondition_failed || is_refused(store_, last);
+    const bool is_final = last.code() == Code::precondition_failed || is_refused(core_.store, last);
     if (is_final || last.outcome() != Outcome::not_applied) break;
   }
-  co_return fail(std::move(last).at(location_of(store_, "copy", request.key)));
+  co_return fail(std::move(last).at(location_of(core_.store, "copy", request.key)));
 }
 
 Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const CopyRequest& request,
                                               const std::string& etag) {
-  GODWIT_CO_TRY(const ObjectInfo object, co_await store_.head(context, request.key));
-  const auto stamp = stamp_of(object.metadata, options_.owner_of(request.key));
+  GODWIT_CO_TRY(const ObjectInfo object, co_await core_.store.head(context, request.key));
+  const auto stamp = core_.stamp(object, request.key);
   const bool is_stamped = stamp && stamp->dot == request.version.dot;
   // If the ETag is unknown or unreliable, fall back to the stamp.
   const bool is_same = etag.empty() || is_doubtful(object.etag) ? is_stamped : object.etag == etag;
@@ -163,9 +161,8 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
     if (!object) co_return no_such_object();
     row = row_of(*object);
   }
-  const Owner owner = options_.owner_of(request.key);
   const auto is_stamped = [&](const ObjectInfo& info) {
-    const auto stamp = stamp_of(info.metadata, owner);
+    const auto stamp = core_.stamp(info, request.key);
     return stamp && stamp->dot == request.version.dot;
   };
   bool is_other = false;
@@ -178,20 +175,20 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
     if (request.target_key != request.key && !is_retained_version)
       prepare_archive_copy(request.key, copy);
     if (!fits(info)) return;
-    const Owner of_copy = options_.owner_of(request.target_key);
-    if (request.stamp) return put_stamp(copy.metadata, of_copy, *request.stamp);
+    const Owner owner = core_.options.owner_of(request.stamp ? request.target_key : request.key);
+    if (request.stamp) return put_stamp(copy.metadata, owner, *request.stamp);
     if (is_stamped(info)) return;
     const Version version = public_version(request.version, source.replica->region());
     put_stamp(copy.metadata, owner,
               {.dot = request.version.dot, .version = version, .context = {}});
   };
-  const transfer::StorePair stores{from, store_};
+  const transfer::StorePair stores{from, core_.store};
   auto copier = copies_.between(stores, &annotate);
-  const bool is_small = row.size <= std::min(kMaxStreamedSize, options_.part_size);
+  const bool is_small = row.size <= std::min(kMaxStreamedSize, core_.options.part_size);
   const bool is_local_retention = is_retained_version && source.replica == &self_;
   const bool is_in_service = (!is_small || is_local_retention) && transfer::same_service(stores);
   // Clearing the ETag forces a multipart copy, so that a failure loses only one part.
-  if (row.size > options_.part_size && !is_in_service && source.part_sizes.empty())
+  if (row.size > core_.options.part_size && !is_in_service && source.part_sizes.empty())
     row.etag.clear();
   copier.keep_etag(source.part_sizes);
   const transfer::CopyGuard guard{.target = request.replaced, .fits = fits};
@@ -214,8 +211,8 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
 Task<catalog::StoredObject> Fetcher::copy_streamed(const Context& context, transfer::Copier& copier,
                                                    const ListEntry& row, const std::string& key,
                                                    transfer::CopyGuard guard) {
-  if (!can_check(store_, guard.target.condition)) {
-    GODWIT_CO_CHECK(co_await check_replaced(context, store_, key, guard.target));
+  if (!can_check(core_.store, guard.target.condition)) {
+    GODWIT_CO_CHECK(co_await check_replaced(context, core_.store, key, guard.target));
     guard.target = {};
   }
   GODWIT_CO_TRY(transfer::Copied copied, co_await copier.copy_if(context, row, key, guard));
@@ -227,9 +224,9 @@ Task<catalog::StoredObject> Fetcher::copy_in_service(const Context& context,
                                                      transfer::Copier& copier, const ListEntry& row,
                                                      const std::string& key,
                                                      const transfer::CopyGuard& guard) {
-  GODWIT_CO_CHECK(co_await check_replaced(context, store_, key, guard.target));
+  GODWIT_CO_CHECK(co_await check_replaced(context, core_.store, key, guard.target));
   GODWIT_CO_CHECK(co_await copier.copy_in_service(context, row, key, guard.fits));
-  auto object = co_await store_.head(context, key);
+  auto object = co_await core_.store.head(context, key);
   if (!object) co_return fail(std::move(object).error().with(Outcome::applied));
   co_return catalog::StoredObject{object->size, object->etag};
 }
@@ -237,8 +234,8 @@ Task<catalog::StoredObject> Fetcher::copy_in_service(const Context& context,
 Task<void> Fetcher::archive_version(const Context& context, const std::string& key,
                                     const catalog::Version& loser) {
   const std::string entry_key = archive_key(loser.dot, key);
-  GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, store_, entry_key));
-  const auto stamp = object ? stamp_of(object->metadata, options_.owner_of(key)) : std::nullopt;
+  GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, entry_key));
+  const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
   if (stamp && stamp->dot == loser.dot) co_return Result<void>();
   context.world().mark("a version that loses a conflict is kept");
   const CopyRequest request{key, loser, entry_key, {}};
@@ -253,12 +250,12 @@ Task<void> Fetcher::archive_object(const Context& context, const ObjectInfo& obj
   const transfer::Annotate annotate = [&](const ObjectInfo& /*source*/, PutOptions& copy) {
     prepare_archive_copy(object.key, copy);
     // A file that was edited in place still has its stamp, which no longer describes it.
-    const auto stamp = stamp_of(copy.metadata, options_.owner_of(object.key));
+    const auto stamp = stamp_of(copy.metadata, core_.options.owner_of(object.key));
     const bool is_that_write = stamp && (archived == archive_key(stamp->dot, object.key) ||
                                          archived == resolved_key(stamp->dot, object.key));
     if (!is_that_write) copy.metadata = without_stamp(std::move(copy.metadata));
   };
-  auto copier = copies_.between({store_, store_}, &annotate);
+  auto copier = copies_.between({core_.store, core_.store}, &annotate);
   const ListEntry row = row_of(object);
   GODWIT_CO_CHECK(co_await copier.copy(context, row, archived));
   ++archived_;
@@ -271,7 +268,7 @@ Task<bool> Fetcher::is_equal(const Context& context, const ObjectInfo& object,
   GODWIT_CO_TRY(const auto remote, co_await head_if_exists(context, peer, object.key));
   const bool is_same = remote && remote->etag == source.row.etag && remote->size == object.size;
   const Capabilities& from = peer.capabilities();
-  const Capabilities& to = store_.capabilities();
+  const Capabilities& to = core_.store.capabilities();
   const bool may_be_equal =
       is_same && transfer::same_metadata(from, to, without_stamp(remote->metadata),
                                          without_stamp(object.metadata));
@@ -283,7 +280,7 @@ Task<bool> Fetcher::is_equal(const Context& context, const ObjectInfo& object,
   if (verdict != transfer::Verdict::unproven) co_return verdict == transfer::Verdict::same;
   const ListEntry remote_row = row_of(*remote);
   const ListEntry own_row = row_of(object);
-  const transfer::StorePair stores{peer, store_};
+  const transfer::StorePair stores{peer, core_.store};
   co_return co_await transfer::same_content(context, stores, remote_row, own_row);
 }
 

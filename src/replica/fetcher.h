@@ -91,9 +91,7 @@ class Fetcher {
                                                             const std::string& key,
                                                             const transfer::CopyGuard& guard);
 
-  Store& store_;
-  const ReplicaOptions& options_;
-  const std::vector<Peer*>& peers_;
+  const ReplicaCore& core_;
   Peer& self_;
   const StoreTrust& trust_;
   transfer::Copies copies_;

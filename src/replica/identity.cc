@@ -36,11 +36,8 @@ WallTime restored_until(const Json& marker, WallTime modified) {
 
 /// Fails with precondition_failed if the marker has changed or is missing.
 Task<void> check_marker(const Context& context, Store& store, const std::string& etag) {
-  const auto current = co_await store.head(context, kMarkerKey);
+  GODWIT_CO_TRY(const auto current, co_await head_if_exists(context, store, kMarkerKey));
   if (current && current->etag == etag) co_return Result<void>();
-  if (!current && current.error().code() != Code::not_found) {
-    co_return std::unexpected(current.error());
-  }
   co_return fail(Error(Code::precondition_failed, "the marker has changed since it was read")
                      .at(location_of(store, "put", kMarkerKey)));
 }
@@ -78,8 +75,8 @@ Task<bool> Identity::is_intact(const Context& context) const {
   if (!got) co_return std::unexpected(std::move(got).error());
   GODWIT_CO_TRY(const std::string text, co_await read_all(*got->body, kMaxMarkerSize));
   const Json json = Json::parse(text, nullptr, false);
-  co_return latest&& json.is_object() && !json.contains("copy") &&
-      json.value("number", std::uint64_t{1}) >= latest->confirmed;
+  if (!latest || !json.is_object() || json.contains("copy")) co_return false;
+  co_return json.value("number", std::uint64_t{1}) >= latest->confirmed;
 }
 
 /// Returns true if the path now leads to a different directory that has this store's marker, that
@@ -157,7 +154,7 @@ Task<void> Identity::claim(const Context& context) {
   const bool was_marked = is_marked_;
   const auto claimed = co_await put(context, number_ + 1, copy);
   is_marked_ = was_marked;
-  if (!claimed) co_return std::unexpected(claimed.error());
+  GODWIT_CO_CHECK(claimed);
   co_return Result<void>();
 }
 

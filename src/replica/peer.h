@@ -51,10 +51,10 @@ class Peer {
   /// Wakes all waiters of `changed`.
   virtual void wake() = 0;
 
-  /// Returns up to `most` rows of the peer's change feed after position `after`.
+  /// Returns up to `limit` rows of the peer's change feed after position `after`.
   [[nodiscard]] virtual Task<catalog::FeedPage> read_feed(const Context& context,
                                                           catalog::FeedPosition after,
-                                                          std::size_t most) = 0;
+                                                          std::size_t limit) = 0;
   /// Returns the peer's complete record of `key`.
   [[nodiscard]] virtual Task<catalog::FeedEntry> read_key(const Context& context,
                                                           const std::string& key) = 0;
@@ -77,9 +77,9 @@ class RemoteReplica : public Peer {
  public:
   /// Returns the last report received. `last_error` indicates whether the node is still reachable.
   [[nodiscard]] virtual const SelfReport& report() const = 0;
-  /// Makes the replica apply `known`, an offer from the local replica `from`, ahead of the feed.
+  /// Makes the replica apply `entry`, an offer from the local replica `from`, ahead of the feed.
   [[nodiscard]] virtual Task<void> take(const Context& context, const std::string& from,
-                                        const catalog::FeedEntry& known) = 0;
+                                        const catalog::FeedEntry& entry) = 0;
   /// Returns the highest write counter of `replica` that the remote replica knows, or 0.
   [[nodiscard]] virtual Task<std::uint64_t> last_of(const Context& context,
                                                     catalog::ReplicaId replica) = 0;

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "kv/sim_engine.h"
+#include "replica/archive.h"
 #include "store/memory/memory_store.h"
 #include "support/moved_store.h"
 #include "support/run_task.h"
@@ -16,10 +17,10 @@ namespace {
 constexpr const char* kMarker = ".godwit/group";
 
 /// A remote replica that can be made unresponsive.
-class QuietPeer final : public Peer {
+class SilentPeer final : public Peer {
  public:
-  explicit QuietPeer(Replica& replica) : replica_(replica) {}
-  bool is_quiet = false;
+  explicit SilentPeer(Replica& replica) : replica_(replica) {}
+  bool is_silent = false;
 
   [[nodiscard]] const std::string& name() const override { return replica_.name(); }
   [[nodiscard]] const std::string& region() const override { return replica_.region(); }
@@ -32,12 +33,12 @@ class QuietPeer final : public Peer {
   void wake() override { replica_.wake(); }
   [[nodiscard]] Task<catalog::FeedPage> read_feed(const Context& context,
                                                   catalog::FeedPosition after,
-                                                  std::size_t most) override {
-    return replica_.read_feed(context, after, most);
+                                                  std::size_t limit) override {
+    return replica_.read_feed(context, after, limit);
   }
   [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,
                                                   const std::string& key) override {
-    if (is_quiet) co_return fail(Code::timed_out, "no answer");
+    if (is_silent) co_return fail(Code::timed_out, "no answer");
     co_return co_await replica_.read_key(context, key);
   }
   [[nodiscard]] Task<Vote> state_of(const Context& context, const std::string& key) override {
@@ -58,9 +59,9 @@ class QuietPeer final : public Peer {
 
 /// A store without conditional writes, like a directory. The store can be emptied once, right after
 /// its marker is read.
-class SweptStore final : public ForwardingStore {
+class EmptiedStore final : public ForwardingStore {
  public:
-  SweptStore(std::unique_ptr<Store> inner, bool& is_due)
+  EmptiedStore(std::unique_ptr<Store> inner, bool& is_due)
       : ForwardingStore(std::move(inner)), is_due_(is_due), can_(this->inner().capabilities()) {
     can_.put_if_match = false;
   }
@@ -72,7 +73,7 @@ class SweptStore final : public ForwardingStore {
     is_due_ = false;
     const auto listing = inner().list({});
     const auto page = co_await listing->next(context);
-    for (const ListEntry& each : *page) (void)co_await remove_one(context, inner(), each.key);
+    for (const ListEntry& entry : *page) (void)co_await remove_one(context, inner(), entry.key);
     co_return got;
   }
 
@@ -88,7 +89,7 @@ struct Region {
   std::uint64_t disk = 1;  ///< identifies the store's disk
   std::unique_ptr<LastMarkers> markers = {};
   std::unique_ptr<Replica> replica = {};
-  std::unique_ptr<QuietPeer> peer = {};
+  std::unique_ptr<SilentPeer> peer = {};
 };
 
 class ReplicaTest : public testing::Test {
@@ -96,7 +97,6 @@ class ReplicaTest : public testing::Test {
   ReplicaTest() {
     registry_.add(memory_scheme());
     for (Region* const region : {&a_, &b_}) start(*region);
-    meet_each_other();
     for (Region* const region : {&a_, &b_}) verify_store(*region);
   }
   ~ReplicaTest() override {
@@ -118,13 +118,12 @@ class ReplicaTest : public testing::Test {
     options.directory = "/catalog-" + region.name;
     options.late_write_window = late_write_window_;
     auto disk = std::make_unique<test::MovedStore>(open(region.name), region.disk);
-    auto store = std::make_unique<SweptStore>(std::move(disk), is_emptied_);
+    auto store = std::make_unique<EmptiedStore>(std::move(disk), is_emptied_);
     const NodeResources shared{engine_, *region.markers, clock_, roles_};
     region.replica =
         run(Replica::open(world_, shared, std::move(store), std::move(options))).value();
-    region.peer = std::make_unique<QuietPeer>(*region.replica);
-  }
-  void meet_each_other() {
+    region.peer = std::make_unique<SilentPeer>(*region.replica);
+    if (!a_.replica || !b_.replica) return;
     a_.replica->set_peers({b_.peer.get()});
     b_.replica->set_peers({a_.peer.get()});
   }
@@ -134,8 +133,8 @@ class ReplicaTest : public testing::Test {
     region.replica.reset();
   }
   void verify_store(Region& region) { EXPECT_TRUE(run(region.replica->trust().verify(context_))); }
-  /// Repeats the exchange until a store that was rolled back is trusted again.
-  void meet_until_trusted(Region& region) {
+  /// Repeats the check until a store that was rolled back is trusted again.
+  void verify_until_trusted(Region& region) {
     for (int i = 0; i < 3; ++i) verify_store(region);
     EXPECT_EQ(region.replica->trust().incomplete(), "");
   }
@@ -161,46 +160,36 @@ class ReplicaTest : public testing::Test {
   }
 
   std::string read(Region& region, const std::string& key) {
-    const GetOptions whole;
-    const auto got = run(region.replica->get(context_, key, whole));
+    const auto got = run(region.replica->get(context_, key, {}));
     if (!got) return std::string(to_string(got.error().code()));
     return run(read_all(*got->object.body, kMiB)).value();
   }
   /// Returns both regions' bodies of `key`, such as "1|1".
-  std::string shown(const std::string& key) { return read(a_, key) + "|" + read(b_, key); }
+  std::string bodies(const std::string& key) { return read(a_, key) + "|" + read(b_, key); }
 
   /// Deletes from the store directly, bypassing the replica.
   void empty(Region& region, const std::string& key) {
     EXPECT_TRUE(run(remove_one(context_, *open(region.name), key)));
   }
   void copy_all(const std::string& from, const std::string& to, bool keeps_metadata) {
-    (void)world_.run(copy(from, to, keeps_metadata));
-  }
-  asio::awaitable<void> copy(std::string from, std::string to, bool keeps_metadata) {
     const auto source = open(from);
     const auto target = open(to);
     const auto old = target->list({});
-    const auto gone = co_await old->next(context_);
-    for (const ListEntry& each : *gone) (void)co_await remove_one(context_, *target, each.key);
+    const auto gone = run(old->next(context_));
+    for (const ListEntry& entry : *gone) EXPECT_TRUE(run(remove_one(context_, *target, entry.key)));
     const auto listing = source->list({});
-    const auto page = co_await listing->next(context_);
-    for (const ListEntry& each : *page) {
-      const GetOptions whole;
-      auto got = co_await source->get(context_, each.key, whole);
+    const auto page = run(listing->next(context_));
+    for (const ListEntry& entry : *page) {
+      const auto got = run(source->get(context_, entry.key, {}));
       const Upload upload{.body = got->body.get(), .size = got->info.size};
       PutOptions options;
       if (keeps_metadata) options.metadata = got->info.metadata;
-      (void)co_await target->put(context_, each.key, upload, options);
+      EXPECT_TRUE(run(target->put(context_, entry.key, upload, options)));
     }
   }
   void wait(Duration duration) { (void)run(context_.sleep(duration)); }
-  std::size_t archived(const std::string& region) {
-    const auto store = open(region);
-    return run(list_all(*store, ".godwit/conflicts/")).value().size();
-  }
-  Task<std::vector<ListEntry>> list_all(Store& store, std::string prefix) {
-    const auto listing = store.list({.prefix = std::move(prefix)});
-    co_return co_await listing->next(context_);
+  std::size_t archived(Region& region) {
+    return run(archived_names(context_, region.replica->store()))->size();
   }
 
   StoreRegistry registry_;
@@ -220,7 +209,7 @@ TEST_F(ReplicaTest, a_store_emptied_right_after_a_check_is_refilled) {
   is_emptied_ = true;
   EXPECT_FALSE(run(a_.replica->trust().verify(context_)))
       << "the emptied store has the marker of an intact store";
-  meet_until_trusted(a_);
+  verify_until_trusted(a_);
   EXPECT_TRUE(run(open("a")->head(context_, "k")));
 }
 
@@ -228,15 +217,15 @@ TEST_F(ReplicaTest, an_object_that_an_unreachable_peer_may_hold_is_not_deleted) 
   put_everywhere("k", "1");
   empty(a_, kMarker);
   empty(a_, "k");
-  b_.peer->is_quiet = true;
+  b_.peer->is_silent = true;
   verify_store(a_);
   verify_store(a_);
   EXPECT_NE(a_.replica->trust().incomplete(), "") << "the store is not known to be complete";
-  EXPECT_EQ(shown("k"), "unavailable|1");
-  b_.peer->is_quiet = false;
-  meet_until_trusted(a_);
+  EXPECT_EQ(bodies("k"), "unavailable|1");
+  b_.peer->is_silent = false;
+  verify_until_trusted(a_);
   follow(b_, a_, "k");
-  EXPECT_EQ(shown("k"), "1|1");
+  EXPECT_EQ(bodies("k"), "1|1");
 }
 
 TEST_F(ReplicaTest, an_old_copy_replaces_nothing_while_a_peer_is_unreachable) {
@@ -245,13 +234,13 @@ TEST_F(ReplicaTest, an_old_copy_replaces_nothing_while_a_peer_is_unreachable) {
   put_everywhere("k", "2");
   verify_store(a_);
   copy_all("backup", "a", true);
-  b_.peer->is_quiet = true;
+  b_.peer->is_silent = true;
   verify_store(a_);
-  EXPECT_EQ(shown("k"), "unavailable|2");
-  b_.peer->is_quiet = false;
-  meet_until_trusted(a_);
+  EXPECT_EQ(bodies("k"), "unavailable|2");
+  b_.peer->is_silent = false;
+  verify_until_trusted(a_);
   follow(b_, a_, "k");
-  EXPECT_EQ(shown("k"), "2|2");
+  EXPECT_EQ(bodies("k"), "2|2");
 }
 
 TEST_F(ReplicaTest, restored_catalogs_do_not_resurrect_a_losing_version_of_a_deleted_key) {
@@ -260,7 +249,6 @@ TEST_F(ReplicaTest, restored_catalogs_do_not_resurrect_a_losing_version_of_a_del
     stop(*region);
     start(*region);
   }
-  meet_each_other();
   for (Region* const region : {&a_, &b_}) verify_store(*region);
   for (const char* key : {"settled", "open"}) {
     put(a_, key, "loses");
@@ -275,9 +263,9 @@ TEST_F(ReplicaTest, restored_catalogs_do_not_resurrect_a_losing_version_of_a_del
     ASSERT_TRUE(run(region->replica->trust().renew(Outdated::yes)));
   }
   for (Region* const region : {&a_, &b_}) verify_store(*region);
-  EXPECT_EQ(shown("settled"), "not_found|not_found");
-  EXPECT_EQ(shown("open"), "not_found|not_found");
-  EXPECT_EQ(archived("b"), 2U);
+  EXPECT_EQ(bodies("settled"), "not_found|not_found");
+  EXPECT_EQ(bodies("open"), "not_found|not_found");
+  EXPECT_EQ(archived(b_), 2U);
 }
 
 TEST_F(ReplicaTest, a_superseded_feed_entry_copies_the_newer_version) {
@@ -285,7 +273,7 @@ TEST_F(ReplicaTest, a_superseded_feed_entry_copies_the_newer_version) {
   const catalog::FeedEntry offer = run(a_.replica->read_key(context_, "k")).value();
   put(a_, "k", "2");
   EXPECT_TRUE(run(b_.replica->applier().apply(context_, *a_.peer, offer)));
-  EXPECT_EQ(shown("k"), "2|2");
+  EXPECT_EQ(bodies("k"), "2|2");
 }
 
 TEST_F(ReplicaTest, the_previous_version_returns_if_the_newest_is_lost) {
@@ -293,10 +281,10 @@ TEST_F(ReplicaTest, the_previous_version_returns_if_the_newest_is_lost) {
   put(a_, "k", "2");
   empty(a_, kMarker);
   empty(a_, "k");
-  meet_until_trusted(a_);
+  verify_until_trusted(a_);
   follow(b_, a_, "k");
   follow(a_, b_, "k");
-  EXPECT_EQ(shown("k"), "1|1");
+  EXPECT_EQ(bodies("k"), "1|1");
 }
 
 TEST_F(ReplicaTest, a_delete_concurrent_with_a_lost_write_stays_in_effect) {
@@ -306,18 +294,18 @@ TEST_F(ReplicaTest, a_delete_concurrent_with_a_lost_write_stays_in_effect) {
   remove(b_, "k");
   verify_store(a_);
   copy_all("backup", "a", true);
-  meet_until_trusted(a_);
+  verify_until_trusted(a_);
   follow(b_, a_, "k");
-  EXPECT_EQ(shown("k"), "not_found|not_found");
+  EXPECT_EQ(bodies("k"), "not_found|not_found");
 }
 
 TEST_F(ReplicaTest, an_object_lost_from_all_stores_is_deleted) {
   put(a_, "k", "1");
   empty(a_, kMarker);
   empty(a_, "k");
-  meet_until_trusted(a_);
+  verify_until_trusted(a_);
   follow(b_, a_, "k");
-  EXPECT_EQ(shown("k"), "not_found|not_found");
+  EXPECT_EQ(bodies("k"), "not_found|not_found");
 }
 
 TEST_F(ReplicaTest, a_store_is_incomplete_while_external_deletes_continue) {
@@ -330,12 +318,11 @@ TEST_F(ReplicaTest, a_store_is_incomplete_while_external_deletes_continue) {
   }
   stop(a_);  // a restart does not clear the condition
   start(a_);
-  meet_each_other();
   verify_store(a_);
-  EXPECT_EQ(shown("3"), "3|3");
-  meet_until_trusted(a_);
+  EXPECT_EQ(bodies("3"), "3|3");
+  verify_until_trusted(a_);
   for (const char* const key : {"1", "2", "3"}) {
-    EXPECT_EQ(shown(key), std::string(key) + "|" + key);
+    EXPECT_EQ(bodies(key), std::string(key) + "|" + key);
   }
 }
 
@@ -350,14 +337,13 @@ TEST_F(ReplicaTest, deletes_persist_when_a_machine_is_copied_to_another_disk) {
   ASSERT_TRUE(world_.disk().make_directory("/copy", Access::owner_only));
   ASSERT_TRUE(replace_file(world_.disk(), "/copy/markers-g", as_bytes(markers)));
   start(a_);
-  meet_each_other();
-  meet_until_trusted(a_);
+  verify_until_trusted(a_);
   for (const char* const key : {"kept", "gone"}) {
     follow(a_, b_, key);
     follow(b_, a_, key);
   }
-  EXPECT_EQ(shown("kept"), "1|1");
-  EXPECT_EQ(shown("gone"), "not_found|not_found");
+  EXPECT_EQ(bodies("kept"), "1|1");
+  EXPECT_EQ(bodies("gone"), "not_found|not_found");
 }
 
 TEST_F(ReplicaTest, a_machine_moved_before_its_first_marker_rewrites_nothing) {
@@ -371,9 +357,8 @@ TEST_F(ReplicaTest, a_machine_moved_before_its_first_marker_rewrites_nothing) {
   a_.data_dir = "/copy";
   a_.disk = 2;
   start(a_);
-  meet_each_other();
   ASSERT_TRUE(run(a_.replica->trust().renew(Outdated::yes)));
-  meet_until_trusted(a_);
+  verify_until_trusted(a_);
   EXPECT_EQ(versions(), before);
 }
 
@@ -387,12 +372,12 @@ TEST_F(ReplicaTest, deletes_persist_when_a_store_is_restored_without_metadata) {
   verify_store(a_);
   wait(std::chrono::minutes(1));
   copy_all("backup", "a", false);
-  meet_until_trusted(a_);
+  verify_until_trusted(a_);
   for (const char* const key : {"kept", "changed", "gone"}) follow(b_, a_, key);
-  EXPECT_EQ(shown("kept"), "1|1");
-  EXPECT_EQ(shown("changed"), "2|2");
-  EXPECT_EQ(shown("gone"), "not_found|not_found");
-  EXPECT_EQ(archived("a"), 2) << "both the old version and the deleted version are archived";
+  EXPECT_EQ(bodies("kept"), "1|1");
+  EXPECT_EQ(bodies("changed"), "2|2");
+  EXPECT_EQ(bodies("gone"), "not_found|not_found");
+  EXPECT_EQ(archived(a_), 2) << "both the old version and the deleted version are archived";
 }
 
 }  // namespace

@@ -70,7 +70,7 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
   scan.result.restored = installer_.restored() - restored;
   const LastComparison comparison{
       .by = scan.by, .compared = report.total, .extra = importer_.end_scan(start, report)};
-  const ComparisonCoverage coverage{.is_whole = scan.result.missing_reason.empty()};
+  const ComparisonCoverage coverage{.covers_all_keys = scan.result.missing_reason.empty()};
   co_return co_await trust_.record_comparison(comparison, coverage);
 }
 

@@ -18,47 +18,42 @@ constexpr Duration kVoteTimeout = std::chrono::milliseconds(200);
 }  // namespace
 
 StoreTrust::StoreTrust(const ReplicaCore& core, LastMarkers& markers, Compare compare)
-    : world_(core.world),
-      store_(core.store),
-      catalog_(core.catalog),
-      options_(core.options),
-      peers_(core.peers),
-      roles_(core.roles),
+    : core_(core),
       compare_(std::move(compare)),
-      identity_(store_, markers, options_.group, options_.name) {}
+      identity_(core_.store, markers, core_.options.group, core_.options.name) {}
 
 bool StoreTrust::is_outdated(Continuity continuity) const {
   // A catalog with writes must have a record of its markers, unless it is a copy. An empty catalog
   // may be older than the store's marker. The counter restarts with each ID, so check `last` too.
-  const ReplicaState& self = catalog_.self();
+  const ReplicaState& self = core_.catalog.self();
   const bool has_begun = self.counter > 0 || self.last > 0 || identity_.has_marker();
   const bool is_copy = continuity == Continuity::unknown && has_begun;
   return continuity == Continuity::ahead || is_copy;
 }
 
 Task<bool> StoreTrust::is_outdated(const Context& context) {
-  const Context probe = context.with_timeout(options_.probe_timeout);
+  const Context probe = context.with_timeout(core_.options.probe_timeout);
   GODWIT_CO_TRY(const Continuity continuity, co_await identity_.check(probe));
   co_return is_outdated(continuity);
 }
 
 Task<void> StoreTrust::renew(Outdated outdated) {
-  world_.mark("a catalog that is out of date gets another id");
-  const catalog::ReplicaId id = catalog::random_id(world_);
+  core_.world.mark("a catalog that is out of date gets another id");
+  const catalog::ReplicaId id = catalog::random_id(core_.world);
   auto step = [id, outdated](CatalogTables& tables, RowBatch& /*changes*/) {
     tables.renew(id);
     if (outdated == Outdated::yes) tables.set(&ReplicaState::may_vote, false);
     return Result<void>();
   };
-  GODWIT_CO_CHECK(co_await catalog_.write(step, kv::Durability::now));
+  GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::now));
   is_known_ = is_open_ = false;
-  renewed_ = world_.mono_now();
+  renewed_ = core_.world.mono_now();
   co_return Result<void>();
 }
 
 Task<void> StoreTrust::verify(const Context& context) {
   if (has_failed_.token().cancelled()) has_failed_ = CancelSource();
-  const Context probe = context.with_timeout(options_.probe_timeout);
+  const Context probe = context.with_timeout(core_.options.probe_timeout);
   const auto checked = co_await identity_.check(probe);
   refusal_.reset();
   marker_error_ = checked ? std::nullopt : std::optional(checked.error());
@@ -68,7 +63,7 @@ Task<void> StoreTrust::verify(const Context& context) {
   const Continuity continuity = *checked;
   // Write a new marker whenever the catalog has changed. Markers are what distinguishes an old
   // snapshot of the catalog from the current catalog.
-  const catalog::FeedPosition last = catalog_.self().last;
+  const catalog::FeedPosition last = core_.catalog.self().last;
   copy_ = identity_.copy();
   // A restored store that has a marker predates the last change, so any object that has been
   // deleted since the backup is older than that change.
@@ -78,25 +73,26 @@ Task<void> StoreTrust::verify(const Context& context) {
     copy_ = RestoredStore();
     if (!renewed_) GODWIT_CO_CHECK(co_await renew(Outdated::yes));
   }
-  const bool is_same = continuity == Continuity::same && catalog_.self().is_complete;
+  const bool is_same = continuity == Continuity::same && core_.catalog.self().is_complete;
   const bool is_unchanged = is_same && !copy_;
   if (is_unchanged && is_known_ && last == marked_) co_return Result<void>();
   // A restored store can serve requests, because every response is reconciled with the catalog.
   is_known_ = is_known_ || is_same || continuity == Continuity::rolled_back;
-  is_open_ = roles_.has_primary;
+  is_open_ = core_.roles.has_primary;
   readiness_changed_.notify_all();
   if (!is_unchanged) {
     GODWIT_CO_TRY(const bool is_complete, co_await compare_store(context, continuity));
     if (!is_complete) co_return Result<void>();
   }
-  newcomer_.record_comparison(catalog_.self());
+  newcomer_.record_comparison(core_.catalog.self());
   set_known();
   // Writes that the outdated catalog forgot may still arrive. Keep comparing until they cannot.
   const bool expects_late_writes =
-      renewed_ && world_.mono_now() < *renewed_ + options_.late_write_window;
+      renewed_ && core_.world.mono_now() < *renewed_ + core_.options.late_write_window;
   if (expects_late_writes) co_return Result<void>();
-  GODWIT_CO_CHECK(co_await catalog_.set(&ReplicaState::is_complete, true, kv::Durability::now));
-  const Context marking = context.with_timeout(options_.probe_timeout);
+  GODWIT_CO_CHECK(
+      co_await core_.catalog.set(&ReplicaState::is_complete, true, kv::Durability::now));
+  const Context marking = context.with_timeout(core_.options.probe_timeout);
   GODWIT_CO_CHECK(co_await identity_.mark(marking, std::nullopt));
   copy_.reset();
   incomplete_.clear();
@@ -114,7 +110,7 @@ Task<bool> StoreTrust::compare_store(const Context& context, Continuity continui
   if (is_rolled_back) {
     incomplete_ = "the store was emptied or rolled back, and is being compared with its catalog";
     lacks_objects_ = true;
-    const Context probe = context.with_timeout(options_.probe_timeout);
+    const Context probe = context.with_timeout(core_.options.probe_timeout);
     const std::optional<RestoredStore> copy = copy_;
     GODWIT_CO_CHECK(co_await identity_.mark(probe, copy));
   }
@@ -127,7 +123,7 @@ Task<bool> StoreTrust::compare_store(const Context& context, Continuity continui
   }
   lacks_objects_ = false;
   if (continuity != Continuity::same || !copy_) co_return !is_rolled_back;
-  const Context probe = context.with_timeout(options_.probe_timeout);
+  const Context probe = context.with_timeout(core_.options.probe_timeout);
   GODWIT_CO_TRY(const Continuity now, co_await identity_.check(probe));
   const bool is_complete = now == Continuity::same && compared.restored == 0;
   co_return is_complete;
@@ -140,14 +136,14 @@ Task<void> StoreTrust::until_open(const Context& context) { return until(context
 Task<void> StoreTrust::until(const Context& context, const bool& is_ready) {
   const auto is_decided = [&] { return is_known_ || is_ready || refusal_; };
   if (!is_decided()) {
-    const Context bounded = context.with_timeout(options_.probe_timeout);
+    const Context bounded = context.with_timeout(core_.options.probe_timeout);
     if (!co_await readiness_changed_.wait_until(bounded, is_decided)) {
       Error error(Code::unavailable,
                   "the store has not responded yet, or is being compared with its catalog");
       if (marker_error_) {
         error = Error(Code::unavailable, marker_error_->message()).with_hint(marker_error_->hint());
       }
-      co_return fail(std::move(error).at(location_of(store_, "open", "")));
+      co_return fail(std::move(error).at(location_of(core_.store, "open", "")));
     }
   }
   if (refusal_) co_return fail(Error(*refusal_));
@@ -171,9 +167,9 @@ Task<bool> StoreTrust::is_intact(const Context& context) {
 std::optional<LastComparison> after_comparison(std::optional<LastComparison> previous,
                                                const LastComparison& found,
                                                const ComparisonCoverage& coverage) {
-  if (!coverage.is_whole && found.found_nothing()) return previous;
+  if (!coverage.covers_all_keys && found.found_nothing()) return previous;
   if (!previous) return found;
-  const bool covers_previous = coverage.is_whole && coverage.level >= previous->level &&
+  const bool covers_previous = coverage.covers_all_keys && coverage.level >= previous->level &&
                                previous->prefix.starts_with(found.prefix);
   if (covers_previous) return found;
   if (found.found_nothing()) return previous;
@@ -188,39 +184,39 @@ std::optional<LastComparison> after_comparison(std::optional<LastComparison> pre
 }
 
 Task<void> StoreTrust::load() {
-  GODWIT_CO_TRY(last_, co_await catalog_.last_comparison());
+  GODWIT_CO_TRY(last_, co_await core_.catalog.last_comparison());
   co_return Result<void>();
 }
 
 Task<void> StoreTrust::record_comparison(LastComparison found, ComparisonCoverage coverage) {
-  found.when = world_.wall_now();
+  found.when = core_.world.wall_now();
   last_ = after_comparison(std::move(last_), found, coverage);
   if (!last_) co_return Result<void>();
   auto step = [row = catalog::encode(*last_)](CatalogTables& /*tables*/, RowBatch& changes) {
     changes.put(catalog::kComparisonKey, row);
     return Result<void>();
   };
-  co_return co_await catalog_.write(step, kv::Durability::later);
+  co_return co_await core_.catalog.write(step, kv::Durability::later);
 }
 
 // Votes.
 
 std::string StoreTrust::missing_for_vote() {
-  return catalog_.self().may_vote ? "" : newcomer_.missing(catalog_.self(), peers_);
+  return core_.catalog.self().may_vote ? "" : newcomer_.missing(core_.catalog.self(), core_.peers);
 }
 
 Task<void> StoreTrust::begin_to_vote() {
-  if (catalog_.self().may_vote) co_return Result<void>();
+  if (core_.catalog.self().may_vote) co_return Result<void>();
   const std::string missing = missing_for_vote();
   if (!missing.empty()) {
     co_return fail(Code::unavailable, fmt::format("{} is in initial sync and does not vote yet: {}",
-                                                  options_.name, missing));
+                                                  core_.options.name, missing));
   }
-  co_return co_await catalog_.set(&ReplicaState::may_vote, true, kv::Durability::now);
+  co_return co_await core_.catalog.set(&ReplicaState::may_vote, true, kv::Durability::now);
 }
 
 Task<void> StoreTrust::stop_voting() {
-  return catalog_.set(&ReplicaState::may_vote, false, kv::Durability::later);
+  return core_.catalog.set(&ReplicaState::may_vote, false, kv::Durability::later);
 }
 
 /// A short wait suffices for replicas that start together, because their feeds are short. The

@@ -27,7 +27,7 @@ struct Comparison {
 /// The coverage of a comparison: which differences it could have detected.
 struct ComparisonCoverage {
   VerifyLevel level = VerifyLevel::listing;
-  bool is_whole = true;  ///< every key under the comparison's prefix was checked
+  bool covers_all_keys = true;  ///< every key under the comparison's prefix was checked
 };
 
 /// Combines the previous result `previous` with a new comparison `found`. The new comparison clears
@@ -104,12 +104,7 @@ class StoreTrust {
   void set_known();
   [[nodiscard]] Task<bool> compare_store(const Context& context, Continuity continuity);
 
-  World& world_;
-  Store& store_;
-  catalog::Catalog& catalog_;
-  const ReplicaOptions& options_;
-  const std::vector<Peer*>& peers_;
-  const Roles& roles_;
+  const ReplicaCore& core_;
   Compare compare_;
   Identity identity_;
   Newcomer newcomer_;

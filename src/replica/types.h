@@ -97,6 +97,7 @@ struct FeedProgress {
   catalog::ReplicaId feed = 0;
   catalog::FeedPosition position = 0;
   /// The peer's clock, if `position` is the feed's end.
+  /// The peer's clock if `position` is the feed's end, and otherwise null.
   const catalog::VersionVector* clock = nullptr;
 };
 

@@ -56,10 +56,10 @@ Task<std::optional<MergeSide>> VersionMerger::read_archived(const Context& conte
   GODWIT_CO_CHECK(co_await fetcher_.archive_version(context, key, loser));
   const std::string entry = archive_key(loser.dot, key);
   const GetOptions complete;
-  auto found = co_await store_.get(context, entry, complete);
+  auto found = co_await core_.store.get(context, entry, complete);
   if (is_not_found(found)) co_return std::nullopt;
   if (!found) co_return std::unexpected(std::move(found).error());
-  const auto stamp = stamp_of(found->info.metadata, options_.owner_of(key));
+  const auto stamp = core_.stamp(found->info, key);
   const Version version = public_version(loser, stamp ? stamp->version.region : "");
   ReadResult got{.object = *std::move(found), .version = version};
   co_return co_await side_of(got);
@@ -68,17 +68,17 @@ Task<std::optional<MergeSide>> VersionMerger::read_archived(const Context& conte
 Task<ReadResult> VersionMerger::read_merged(const Context& context, const std::string& key,
                                             const GetOptions& options, ReadResult current,
                                             IfMissing missing) {
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await catalog_.find(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   std::vector<catalog::Version> others = state.record.versions;
-  const catalog::Version* const latest = chosen(options_.policy, others);
-  const auto stamp = stamp_of(current.object.info.metadata, options_.owner_of(key));
+  const catalog::Version* const latest = chosen(core_.options.policy, others);
+  const auto stamp = core_.stamp(current.object.info, key);
   const catalog::Dot recorded = latest == nullptr ? catalog::Dot() : latest->dot;
   const catalog::Dot dot = stamp ? stamp->dot : recorded;
   const auto erased = std::erase_if(others, [&](const auto& other) { return other.dot == dot; });
   // The store holds a version that the catalog has not recorded yet, so the caller must retry.
   if (erased == 0 && missing == IfMissing::fail) co_return superseded();
   if (others.empty() || current.object.info.size > kLargestMergeBody) {
-    co_return co_await read_unmerged(context, store_, key, options, std::move(current));
+    co_return co_await read_unmerged(context, core_.store, key, options, std::move(current));
   }
   GODWIT_CO_TRY(MergeSide merged, co_await side_of(current));
   const std::string current_body = merged.body;
@@ -94,7 +94,7 @@ Task<ReadResult> VersionMerger::read_merged(const Context& context, const std::s
     MergeInput input{.ours = std::move(merged), .theirs = {}, .content_type = {}};
     input.content_type = current.object.info.metadata.content_type;
     if (other) input.theirs = **std::move(other);
-    auto joined = options_.merger(input);
+    auto joined = core_.options.merger(input);
     if (is_large || !joined) co_return co_await range_of(options, std::move(current), current_body);
     merged = *std::move(joined);
   }
@@ -112,7 +112,7 @@ Task<void> VersionMerger::merge_into(ReadResult stored, transfer::PrefetchedBody
   GODWIT_CO_TRY(input.ours, co_await side_of(stored));
   input.theirs = {.body = body.begun, .version = input.ours.version};
   ++input.theirs.version.time.value;
-  GODWIT_CO_TRY(MergeSide merged, options_.merger(input));
+  GODWIT_CO_TRY(MergeSide merged, core_.options.merger(input));
   metadata.user[kMergedMetadata] = to_record(merged);
   body.begun = std::move(merged.body);
   body.rest.size = body.begun.size();
@@ -123,16 +123,17 @@ Task<void> VersionMerger::drop_replaced(const Context& context) {
   const WallTime cutoff = context.world().wall_now() - kMinDropAge;
   std::string after;
   while (true) {
-    GODWIT_CO_TRY(const auto page, co_await list_archive(context, store_, after, kArchivePageSize));
+    GODWIT_CO_TRY(const auto page,
+                  co_await list_archive(context, core_.store, after, kArchivePageSize));
     if (page.empty()) co_return Result<void>();
     after = page.back().name;
     for (const Archived& entry : page) {
-      GODWIT_CO_TRY(const catalog::KeyState state, co_await catalog_.find(entry.key));
+      GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(entry.key));
       const bool is_needed = std::ranges::any_of(state.record.versions, [&](const auto& version) {
         return archive_key(version.dot, entry.key).ends_with(entry.name);
       });
       if (is_needed || entry.kept_since > cutoff) continue;
-      GODWIT_CO_CHECK(co_await drop_archived(context, store_, entry.name));
+      GODWIT_CO_CHECK(co_await drop_archived(context, core_.store, entry.name));
     }
   }
 }

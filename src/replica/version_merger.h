@@ -19,8 +19,7 @@ enum class IfMissing : std::uint8_t { fail, skip };
 /// Thread safety: engine executor only; calls may run concurrently.
 class VersionMerger {
  public:
-  VersionMerger(const ReplicaCore& core, Fetcher& fetcher)
-      : store_(core.store), catalog_(core.catalog), options_(core.options), fetcher_(fetcher) {}
+  VersionMerger(const ReplicaCore& core, Fetcher& fetcher) : core_(core), fetcher_(fetcher) {}
 
   /// Merges `current`, the store's complete current object, with the key's other versions, and
   /// returns the range that `options` selects. Returns only the latest version if the merger fails
@@ -40,9 +39,7 @@ class VersionMerger {
                                                              const std::string& key,
                                                              const catalog::Version& loser);
 
-  Store& store_;
-  const catalog::Catalog& catalog_;
-  const ReplicaOptions& options_;
+  const ReplicaCore& core_;
   Fetcher& fetcher_;
 };
 
