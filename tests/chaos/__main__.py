@@ -5,11 +5,13 @@ import sys
 import traceback
 
 sys.dont_write_bytecode = True
-sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])  # For `chaos` and `support`.
+# Makes the packages `chaos` and `support` importable.
+sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])
 
 from chaos.runner import main  # noqa: E402
 
-signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))  # Unwinding stops the daemons.
+# Turn SIGTERM into SystemExit, so that the cleanup code stops the daemons.
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))
 try:
     sys.exit(main(sys.argv[1:]))
 except Exception:

@@ -95,7 +95,9 @@ class _Checker:
         is_undone = any(change.begin <= each.begin < self.excuses.restored
                         for each in self.removals)
         known = min(self.seen.get((put.value, change.store), math.inf),
-                    # Also true of an unknown outcome, which the next write waits to resolve.
+                    # The store that accepted the put knows the value when the put ends. This holds
+                    # even if the outcome is unknown, because the store's next write waits to
+                    # resolve it.
                     put.end if put.store in (None, change.store) else math.inf)
         return (change is not put and change.outcome == "done" and not is_undone
                 and known < change.begin)

@@ -19,13 +19,17 @@ class Operation:
     value: str | None            # The name of the value, or None for no object.
     begin: float
     end: float
-    outcome: str = "done"        # Changes: "done", "refused" (must have no effect) or "unknown".
-    strict: bool = True          # Reads: linearizable. Others must only show acknowledged changes.
-    copies: int = TARGETS        # Changes: number of targets that had it when it was acknowledged.
-    final: bool = False          # Reads: all faults had ended and all targets had caught up.
+    # For a put or remove: "done", "refused" (must have no effect) or "unknown".
+    outcome: str = "done"
+    # For a read: True if it must be linearizable, False if it must only reflect acknowledged
+    # changes.
+    strict: bool = True
+    # For a put or remove: the number of targets that held it when it was acknowledged.
+    copies: int = TARGETS
+    final: bool = False          # For a read: all faults had ended and all targets had caught up.
     # The next two fields apply to groups without a primary.
     store: str | None = None     # The store that served the operation. None means all stores.
-    at_least: str | None = None  # Reads: the client asked for this value or a newer value.
+    at_least: str | None = None  # For a read: the client asked for this value or a newer value.
     details: dict = field(default_factory=dict, compare=False)
 
     def __str__(self):
@@ -40,7 +44,8 @@ class Violation:
     message: str
     read: Operation
     other: Operation | None = None
-    is_missing: bool = False  # The read should have reflected `other`.
+    # True if the read should have reflected the operation `other`, but did not.
+    is_missing: bool = False
 
 
 def check_origin(read, put):
@@ -56,7 +61,7 @@ def check_origin(read, put):
 
 @dataclass
 class Lifetime:
-    """The certain bounds of the period in which a change was current."""
+    """The period in which a change was certainly the key's current state."""
     change: Operation
     known: float
     seen: float
@@ -156,7 +161,8 @@ class _Checker:
         return min(found, key=lambda each: (self.is_excused(each, read), -each.begin), default=None)
 
     def since(self, lifetime, read):
-        # When lost writes return, reads may see one value, then another, then the first again.
+        # When temporarily lost writes return, reads may see one value, then another, then the first
+        # value again. The start of the change is then the only safe bound.
         return lifetime.seen if read.strict and not self.lost else lifetime.change.begin
 
     def is_removal_undone(self, read):

@@ -239,7 +239,10 @@ class Cluster:
 
 
 class Daemon:
-    """A daemon of the cluster. `node` is its process. A fault holds `lock` while it is down."""
+    """One daemon of the cluster.
+
+    `node` controls the process. A fault holds `lock` for as long as it keeps the daemon down.
+    """
 
     def __init__(self, cluster, stores, home, data_dir):
         """Prepares a daemon for `stores`. `home` is a new directory for the config and the log."""
@@ -280,7 +283,8 @@ class Daemon:
         if options.gateway:
             group = re.sub(r"(?m)^\s*mode\s*=.*", "", group) + f'\nmode = "{self.mode}"\n'
             group += GATEWAY.format(port=self.s3_port)
-            # With one store of each kind, this makes the bucket receive the uploads.
+            # Use the last store's region. With one store of each kind, that store is the bucket, so
+            # the bucket receives the multipart uploads.
             region = f'region = "{self.names[-1]}"'
         stores = "".join(STORE.format(name=store.name, url=store.url)
                          + (KEYS if store.kind == "s3" else "") for store in self.stores)

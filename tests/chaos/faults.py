@@ -33,7 +33,7 @@ LARGE = 40_000_000  # Bytes. Large enough for a multipart upload.
 @dataclass(frozen=True)
 class Fault:
     run: Callable
-    applies: Callable  # Takes the command-line options.
+    applies: Callable  # Returns True if the fault is possible with the given command-line options.
 
 
 FAULTS = {}
@@ -52,7 +52,7 @@ def without_primary(options):
 
 
 def may_partition(options):
-    """Excludes runs whose S3 clients rely on all stores having each write (see gateway_mode)."""
+    """Returns False if the S3 clients rely on every store having each write (see gateway_mode)."""
     return without_primary(options) and not (options.gateway and gateway_mode(options) == "sync")
 
 

@@ -21,7 +21,7 @@ from chaos.load import REQUIRED_ACKS, HOT, Client, make_body, name_of
 from chaos.primaries import LeaderlessRound, MultiPrimaryRound, writers
 from chaos.rounds import PrimaryRound
 
-MIN_PART_SIZE = 5 << 20  # Bytes. Does not apply to the last part.
+MIN_PART_SIZE = 5 << 20  # Minimum size of every part except the last, in bytes.
 # All requests are valid, so any other 4xx error is a violation.
 REFUSALS = {"NoSuchKey", "NoSuchUpload", "PreconditionFailed", "RequestTimeTooSkewed",
             "RequestTimeout"}

@@ -17,7 +17,8 @@ CLIENTS = 6
 HOT = [f"hot/{number:02}" for number in range(50)]
 COLD = [f"cold/{number:03}" for number in range(200)]
 SIZES = (10, 100, 1000, 5000, 60_000)
-REQUIRED_ACKS = {"async": 0, "semi_sync": 1, "sync": TARGETS}  # Number of targets, by mode.
+# Number of targets that must acknowledge a write, by mode.
+REQUIRED_ACKS = {"async": 0, "semi_sync": 1, "sync": TARGETS}
 
 
 def make_body(name, size):

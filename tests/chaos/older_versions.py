@@ -34,7 +34,7 @@ class OlderVersions:
     """Tracks all rounds of a cluster, because a version outlives the round that replaced it."""
 
     def __init__(self, keep):
-        self.keep = keep                              # Seconds.
+        self.keep = keep                              # The retention period, in seconds.
         self.changes = collections.defaultdict(list)  # The puts and removals of each key.
         self.clock_steps = []                         # A list of (begin, end, seconds).
         self.losers_lost = -math.inf                  # When a conflict archive may have been lost.

@@ -22,7 +22,7 @@ SWEEP_TIME = 20  # Seconds from the start of a sweep until all expired versions 
 
 class Round:
     client = Client
-    claim = {}  # Operation fields for the reads in check_claims().
+    claim = {}  # Extra Operation fields for the reads that check_claims() records.
 
     def __init__(self, cluster, seed, plan, initial):
         """`plan` is a list of (start, fault, seconds). `initial` holds the value of each key."""
@@ -164,8 +164,8 @@ class Round:
     def wait_for_recovery(self):
         """Waits until the group has recovered without help from an operator.
 
-        First lets late writes land that a restored data_dir has no record of, and gives the daemon
-        time to detect a replaced store.
+        First waits for in-flight writes that a restored data_dir has no record of, and gives the
+        daemon time to detect a replaced store.
         """
         quiet = max(self.rolled_back + self.options.window, self.last_replaced) + DETECTION_TIME
         time.sleep(max(0, quiet - self.cluster.now()))

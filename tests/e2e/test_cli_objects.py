@@ -139,7 +139,7 @@ def test_restore_brings_back_a_key_by_version_or_by_time(daemon, tmp_path):
 @pytest.mark.slow
 def test_restore_brings_back_a_prefix_in_every_store(daemon, godwit, tmp_path):
     cli = daemon.configure(group='keep_versions = "1h"\n').start().cli
-    keys = [f"reports/{number}" for number in range(130)]  # More than one API call restores.
+    keys = [f"reports/{number}" for number in range(130)]  # More keys than one API call restores.
     for key in (*keys, "other"):
         daemon.put(key, key.encode())
     then = instant_between_writes().astimezone(datetime.timezone(datetime.timedelta(hours=2)))

@@ -728,7 +728,8 @@ def test_postgres_servers_are_shown(page, daemon, postgres_servers):
         )
         page.wait_text("primary\nhealthy", primary)
         page.wait_text("standby\nhealthy\nLag\n0", standby)
-        page.wait_text("orders: no server accepts writes", "#attention")  # No Patroni names a leader.
+        # Patroni is not running, so no server is the leader.
+        page.wait_text("orders: no server accepts writes", "#attention")
         with socket.create_connection(("127.0.0.1", port)):
             page.wait_text("Sessions\n1", "#postgres li[data-key=clients]")
         page.wait_text("Sessions\n0", "#postgres li[data-key=clients]")

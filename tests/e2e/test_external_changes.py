@@ -56,7 +56,7 @@ def test_multi_primary_replicates_changes_at_every_store(daemon, tmp_path):
         for store in "abc":
             wait_for_file(tmp_path / store / f"file{number}", origin)
     daemon.wait_settled()
-    # Lifecycle rules in two regions would remove objects like this.
+    # Remove objects directly from the stores, as bucket lifecycle rules in two regions would.
     for origin, name in (("b", "file0"), ("c", "file1"), ("c", "file2")):
         (tmp_path / origin / name).unlink()
         for store in "abc":
@@ -166,7 +166,7 @@ def test_an_emptied_primary_does_not_empty_the_targets(daemon, tmp_path):
         (tmp_path / "a" / name).unlink()
     eventually(lambda: "removals_held" in daemon.log())
     eventually(lambda: remaining() == daemon.status()["removals_held"])
-    # A scan may hold back all removals before the first five are accepted.
+    # A scan that exceeds the limit holds all its removals, so up to all 20 may be held.
     held = remaining()
     assert held >= 15
 

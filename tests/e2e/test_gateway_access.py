@@ -53,7 +53,8 @@ def test_malformed_http_closes_the_connection(gateway):
              "Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n",
              "Transfer-Encoding: chunked\r\n\r\nzz\r\n",
              "Content-Length: 0\r\nFolded: a\r\n b\r\n\r\n"]
-    with ThreadPoolExecutor(len(cases)) as pool:  # The daemon lingers before it closes.
+    # Send the cases concurrently, because the daemon waits before it closes each connection.
+    with ThreadPoolExecutor(len(cases)) as pool:
         responses = pool.map(lambda rest: raw_put(gateway, headers, rest), cases)
     for rest, response in zip(cases, responses):
         assert response.startswith(b"HTTP/1.1 400"), rest

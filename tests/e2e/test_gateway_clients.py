@@ -165,7 +165,7 @@ def test_a_client_round_trips_a_tree(request, gateway, tmp_path, client, version
 
 
 def test_recent_clients_cannot_upload_to_ceph_directly_over_https(recent, ceph, tmp_path):
-    """This shows that the gateway is the reason why they can in the test above."""
+    """Control for the previous test: the same uploads fail without the gateway."""
     certificate, key = make_certificate(tmp_path, "s3")
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(certificate, key)

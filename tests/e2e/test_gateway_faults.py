@@ -26,7 +26,7 @@ def primary(request, gateway, monkeypatch):
         monkeypatch.delenv("AWS_CA_BUNDLE", raising=False)
     with FakeS3(upstream) as s3:
         gateway.stores = {"s3": s3.url(bucket), "dir": gateway.stores["dir"]}
-        # The long window shows that the tests' writes do not depend on its expiry.
+        # With a one-hour late_write_window, a write that waited for the window would hang the test.
         gateway.start("s3", group='late_write_window = "1h"\n')
         yield s3
 

@@ -62,7 +62,7 @@ def test_an_upload_survives_sigkill_and_completes_only_with_valid_parts(gateway)
             complete(*numbers)
     with raises_s3_error(404, "NoSuchUpload"):
         complete(1, 7, Key="another")
-    if gateway.primary == "ceph":  # Ceph cannot omit an uploaded part.
+    if gateway.primary == "ceph":  # Ceph rejects a completion that omits an uploaded part.
         parts[3] = noise(5 * MIB, 3)
         etags[3] = gateway.upload_part(upload, 3, parts[3])
     else:
@@ -103,7 +103,8 @@ def test_a_part_still_in_flight_does_not_change_the_completed_object(gateway, tm
     gateway.assert_replicated("k", body, etag)
 
 
-# A primary that compresses or encrypts cannot write parts in place, so it stages them.
+# The tests below use an encrypting primary, which stores each part as a temporary object and joins
+# the parts on completion.
 
 @pytest.fixture
 def encryption(tmp_path):

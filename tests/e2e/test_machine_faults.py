@@ -100,7 +100,8 @@ def test_full_data_dir_refuses_writes_until_space_is_freed(mount_small_disk, dae
     with WriteLoad(daemon, threads=1) as load:
         load.wait_for_writes()
     daemon.wait_settled()
-    # Release the space that each catalog preallocates after its log, which is slow to use up.
+    # RocksDB preallocates space at the end of each catalog's log. Release that space, because the
+    # test would take long to use it up.
     for log in disk.glob("g/catalog-*/*.log"):
         subprocess.run(["fallocate", "--punch-hole", "--offset", str(log.stat().st_size + 16384),
                         "--length", "1G", log], check=True)

@@ -79,7 +79,7 @@ def test_alerts_mention_only_existing_commands(godwit):
 
 @pytest.mark.tools
 def test_metrics_page_passes_promtool(daemon):
-    # The aliases come from the genesis guide and do not follow the Prometheus conventions.
+    # Leave out the genesis_replication_* aliases, whose names break Prometheus's conventions.
     lines = metrics_page(daemon).splitlines(keepends=True)
     page = "".join(line for line in lines if "genesis_replication_" not in line)
     assert run(require("promtool"), "check", "metrics", input=page) == ""

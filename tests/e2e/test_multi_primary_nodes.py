@@ -192,7 +192,8 @@ def test_a_small_write_overtakes_a_large_object_whose_transfer_resumes_after_a_c
             relay.drop_connections()
             relay.resume()
         eventually(lambda: nyc3.get("large") == large)
-        # Only the parts that were in flight are sent twice. Starting again would take 270 MiB.
+        # Only the parts that were in flight are sent twice. A copy that restarted from the
+        # beginning would transfer 270 MiB in total.
         assert relay.delivered_bytes < 240 * MIB
 
 

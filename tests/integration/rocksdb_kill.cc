@@ -19,7 +19,7 @@ namespace {
 constexpr int kKeys = 40;
 constexpr int kSizes = 5;
 constexpr std::size_t kStep = 150'000;
-constexpr int kLongestRound = 400'000;  // microseconds
+constexpr int kLongestRound = 400'000;  // maximum time before the writer is killed, in microseconds
 
 std::string key_of(int version) { return "k" + std::to_string(version % kKeys); }
 

@@ -28,7 +28,7 @@ foreach(kind mover primaries failover)
   add_test(NAME simulation_${kind}_long
            COMMAND godwit_sim --seeds 1 50 ${${kind}_scenarios}
                    --coverage-marks ${CMAKE_CURRENT_SOURCE_DIR}/coverage_marks_${kind}.txt)
-  # CTest starts the costliest tests first.
+  # A high COST makes CTest start these slow tests first.
   set_tests_properties(simulation_${kind} PROPERTIES COST 1000)
   set_tests_properties(simulation_${kind}_long PROPERTIES LABELS long)
 endforeach()

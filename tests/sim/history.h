@@ -71,7 +71,7 @@ class History {
   std::uint64_t last_version_ = 0;
   bool forgiving_ = false;
   std::map<std::string, ObjectState> source_;
-  // By key: the logical time of the last such event.
+  // By key: the logical time at which the source's object last changed, was created or was deleted.
   std::map<std::string, std::uint64_t> changed_;
   std::map<std::string, std::uint64_t> appeared_;
   std::map<std::string, std::uint64_t> lost_;
@@ -113,7 +113,7 @@ class Parts {
     std::uint64_t version = 0;
     std::map<std::uint32_t, std::uint64_t> done_in_run;
     std::uint64_t in_flight = 0;
-    std::uint64_t max_in_flight = 0;  // in this run
+    std::uint64_t max_in_flight = 0;  // maximum during the current sync
   };
   struct Count {
     std::uint64_t sent_again = 0;

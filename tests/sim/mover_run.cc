@@ -30,7 +30,7 @@ using namespace std::chrono_literals;
 using namespace transfer;
 
 constexpr std::uint64_t kMaxViolations = 5;
-/// Another process changes the source during one in this many disk calls.
+/// On average, another process changes the source once per this many disk calls.
 constexpr std::uint64_t kCallsPerHiddenChange = 60;
 
 struct RunningProcess : Process {
@@ -165,7 +165,8 @@ class MoverRun {
   void roll_disk(const std::string& path, const DiskFaults& most) {
     DiskFaults& faults = world_.disk().faults(path);
     faults = most;
-    // A file system property rather than a transient fault. It makes Tree take another code path.
+    // Half of the file systems have no unnamed temporary files (O_TMPFILE), which makes the file
+    // store take another code path.
     faults.no_unnamed = below(2) == 0;
     for (const auto share :
          {&DiskFaults::read_error, &DiskFaults::write_error, &DiskFaults::sync_error,

@@ -1,11 +1,15 @@
 #!/usr/bin/env python3
-"""Shows that the simulation finds mistakes. All mutants go into one build of a clone, and an environment variable
-chooses one. With each of them the histories of the model are replayed, and the simulation runs, until something breaks.
+"""Checks that the simulator detects planted bugs (mutants).
 
-    tests/sim/mutants.py [NAME]...     only these, e.g. no_intent
-    tests/sim/mutants.py --check       only whether each row still fits the working tree
-    LIMIT=600                    seconds for each
-By hand or at night, not in CI. The last commit is mutated; the clone stays in build/mutants.
+    tests/sim/mutants.py [NAME]...   runs the named mutants, such as no_intent, or all mutants
+    tests/sim/mutants.py --check     only checks that each mutant still applies to the working tree
+
+All mutants are compiled into one build, and an environment variable enables one at a time. The
+catalog model's histories and the simulation then run until a check fails, for at most $LIMIT
+seconds (600) per mutant.
+
+The build uses a clone of the last commit, which is kept in build/mutants. CI does not run the
+mutants.
 """
 import os
 import subprocess
@@ -28,8 +32,9 @@ TREE, UPLOADS, LISTING, RECORDS, UNFLUSHED, FILES = [f"src/store/file/file_{name
     "tree", "uploads", "listing", "records", "unflushed", "store")]
 EXTRAS, GC, PARTS, VERIFY = [f"src/transfer/{name}.cc" for name in ("extras", "gc", "parts_copy", "verify")]
 
-# Name, file, what is there once, what takes its place. BUG is true when this mutant is chosen.
-# Rows of the same name are one mutant.
+# Each row is (name, file, original text, replacement). The original text must occur exactly once in
+# the file. In the replacement, BUG is true while this mutant is enabled. Rows with the same name
+# form one mutant.
 MUTANTS = [
     ("write_replaces_all", RULES, "return context.covers(version.dot);", "return BUG || context.covers(version.dot);"),
     ("stale_offer_unheard", RULES, "merged.is_stale = true;", "merged.is_stale = !BUG;"),
@@ -128,7 +133,7 @@ MUTANTS = [
     ("stops_without_handing_over", LEASE, "if (may_switch &&",
      "if (!BUG && may_switch &&"),
 
-    # Of the mover and its stores.
+    # Mutants of the copy engine and the stores.
     ("attribute_error_ignored", TREE, "if (!attribute && attribute.error()", "if (!BUG && !attribute && attribute.error()"),
     ("record_by_name", TREE, "auto attribute = opened.file->attribute(kAttribute);",
      "auto attribute = opened.file->attribute(kAttribute); if (BUG) { attribute = std::nullopt;"
@@ -230,14 +235,14 @@ def run(*command, **options):
 
 
 def mutate(root):
-    """The new text of each file. Ends the program if a row does not fit."""
+    """Returns the mutated text of each file. Exits if a row no longer matches the source."""
     texts, stale = {}, []
     for name, file, old, new in MUTANTS:
         if file not in texts:
             with open(os.path.join(root, file), encoding="utf-8") as source:
                 texts[file] = '#include "base/mutant.h"\n' + source.read()
         if texts[file].count(old) != 1:
-            stale.append(f"{name}: {file} has changed; this is not there once: {old}")
+            stale.append(f"{name}: {file} has changed; this text must occur exactly once: {old}")
         texts[file] = texts[file].replace(old, new.replace("BUG", f"mutant({NAMES.index(name)})"))
     if stale:
         sys.exit("\n".join(stale))
@@ -270,7 +275,10 @@ def kind_that_finds(name):
 
 
 def found(name, limit):
-    """How long it took, and what broke. None: nothing did."""
+    """Runs a mutant for about `limit` seconds.
+
+    Returns the elapsed time and the failure that exposed the mutant, or None if it survived.
+    """
     kind = kind_that_finds(name)
     scenarios = sorted(each for each in os.listdir(CLONE + "/tests/sim/scenarios") if kind_of(each) == kind)
     begun, first, seeds = time.monotonic(), 1, 4 if kind == "failover" else 20
@@ -284,7 +292,7 @@ def found(name, limit):
                 ["timeout", str(limit), "build/release/tests/sim/godwit_sim", "--scenario", "tests/sim/scenarios/" + scenario,
                  "--seeds", str(first), str(first + seeds - 1)], **options)
             if done.returncode != 0:
-                line = next((each for each in done.stdout.splitlines() if "seed" in each), " it has crashed, or hangs")
+                line = next((each for each in done.stdout.splitlines() if "seed" in each), " the simulator crashed or hung")
                 return f"{time.monotonic() - begun:.0f} s, {scenario},{line}"
         first += seeds
     return None

@@ -9,7 +9,7 @@ namespace {
 
 /// Timeout of a request to a partitioned node.
 constexpr Duration kSilence = std::chrono::seconds(5);
-constexpr std::uint64_t kLongestWay = 40'000'000;  ///< nanoseconds
+constexpr std::uint64_t kLongestWay = 40'000'000;  ///< maximum one-way latency, in nanoseconds
 
 std::unexpected<Error> broken() {
   return fail(Error(Code::unavailable, "the connection broke").with(Retry::later));

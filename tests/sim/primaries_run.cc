@@ -34,7 +34,8 @@ constexpr Duration kTimeout = std::chrono::seconds(90);
 /// Part size, and the threshold for multipart uploads.
 constexpr Bytes kPart = 32;
 constexpr Bytes kLarge = 20 * kPart;
-/// Transfer time of one part. A whole object stays within a follower's timeout per key.
+/// Transfer time of one part. Short enough that a whole object arrives within the timeout of a
+/// copy.
 constexpr Duration kWay = std::chrono::seconds(10);
 /// Time within which a small write must reach all regions in the absence of faults.
 constexpr Duration kSoon = std::chrono::seconds(30);
@@ -45,7 +46,7 @@ struct Write {
   VersionVector context;  ///< covers the versions that the write replaces
   bool is_removal = false;
   bool is_acknowledged = false;
-  std::string md5 = {};  ///< of the body; "" if unknown
+  std::string md5 = {};  ///< MD5 of the body; "" if unknown
 };
 
 /// A machine and the successive processes that run on it.
@@ -62,7 +63,7 @@ struct Node {
   std::string directory;
   kv::SimEngine engine;
   Process process = {};
-  std::unique_ptr<peers::Links> links = {};  ///< to other nodes
+  std::unique_ptr<peers::Links> links = {};  ///< connections to the other nodes
   std::unique_ptr<group::Group> group = {};
   std::unique_ptr<peers::PeerServer> server = {};
   std::optional<kv::SimEngine> saved = {};
@@ -141,7 +142,8 @@ class PrimariesRun {
         .land = [this](asio::awaitable<void> landing) { landings_.spawn(std::move(landing)); },
         .way_of_part = kWay,
         .region = region.store.get()};
-    // The border is inside the chaos layer, so a put is recorded even if its response is lost.
+    // The recording wrapper (Border) sits below the fault injection, so a put is recorded even if
+    // its response is lost.
     return with_chaos(with_border(open_disk(region), std::move(border)), &faults_);
   }
 
@@ -248,7 +250,8 @@ class PrimariesRun {
     co_await clients.join();
     const bool all_live =
         std::ranges::none_of(nodes_, [](auto& each) { return each->process.dead; });
-    // Choose any process, including the last, because later writes would hide resurrected data.
+    // The loss may follow any process, including the last one. After the last process, no later
+    // write can hide a deleted object that wrongly reappears.
     const std::uint64_t left = scenario_.processes + 1 - ++ended_;
     const bool is_due = is_saved_ && !ruined_ && all_live && world_.random() % left == 0;
     const bool is_ruined = is_due && strikes(scenario_.ruins);
@@ -320,7 +323,7 @@ class PrimariesRun {
         node.engine = *node.saved;
         (void)replace_file(world_.disk(), node.markers(), as_bytes(node.saved_markers));
         break;
-      case 3:  // as if the process had exited after marking another store first
+      case 3:  // roll back the catalogs, and lose the node's record of its markers
         node.engine = *node.saved;
         (void)world_.disk().remove_file(node.markers());
         break;
@@ -700,7 +703,7 @@ class PrimariesRun {
     for (const auto& [dot, write] : writes_) {
       if (write.key != key) continue;
       const auto replaces = [&](const auto& other) {
-        // Losing a write is not a delete: a version replaced only by a lost write must return.
+        // A version whose only replacement was lost with its store must become current again.
         const bool is_lost = lost_.contains(other.first) && !holds(record, other.first);
         return other.second.key == key && other.first != dot && other.second.context.covers(dot) &&
                !is_lost;

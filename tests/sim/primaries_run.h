@@ -11,13 +11,13 @@ struct PrimariesScenario {
   std::string about;
   ConflictPolicy conflicts = ConflictPolicy::last_write_wins;
   bool leaderless = false;  ///< reads and writes need a majority
-  bool nodes = false;       ///< each region has its own node
+  bool nodes = false;       ///< each region has its own node, instead of one node for all regions
   std::uint64_t regions = 3;
   std::uint64_t keys = 4;
   std::uint64_t clients = 3;
-  std::uint64_t calls = 25;     ///< per client and process
-  std::uint64_t processes = 3;  ///< run in sequence on the same disk
-  double removals = 0.3;        ///< fraction of calls
+  std::uint64_t calls = 25;     ///< number of calls per client and process
+  std::uint64_t processes = 3;  ///< number of processes that run in sequence on the same disk
+  double removals = 0.3;        ///< fraction of calls that are deletes
   double reads = 0.2;
   double conditions = 0;  ///< fraction of writes conditional on a prior read; single node only
   double others = 0;      ///< fraction of calls accompanied by an external put or delete

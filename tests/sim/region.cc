@@ -21,7 +21,8 @@ asio::awaitable<void> land_put(Context context, Store* region, Duration after, s
 asio::awaitable<void> land_copy(Context context, Store* region, Duration after, std::string key,
                                 CopySource source, PutOptions options) {
   (void)co_await context.sleep(after);
-  source.store = region;  // the process's store object may no longer exist
+  // Copy from the region's own store, because the process's wrapper may no longer exist.
+  source.store = region;
   (void)co_await region->copy(context, key, source, options);
 }
 

@@ -48,7 +48,7 @@ class S3Workload {
   World& world_;
   const double multipart_share_;
   const ReportViolation report_;
-  std::map<std::string, std::string> multipart_etags_;  ///< by body
+  std::map<std::string, std::string> multipart_etags_;  ///< expected ETags, by object body
 };
 
 }  // namespace godwit::sim

@@ -1,10 +1,11 @@
-# What tests and benchmarks stand on. It knows nothing of src/: a peer must be independent.
+# Helpers for tests and benchmarks. The relay does not depend on src/, so that it cannot share a bug
+# with the code under test.
 add_library(godwit_relay STATIC relay.cc)
 target_include_directories(godwit_relay PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 target_link_libraries(godwit_relay PUBLIC Threads::Threads)
 add_executable(relay relay_main.cc)
 target_link_libraries(relay PRIVATE godwit_relay)
-# base only for its precompiled header, which all tests share.
+# Depends on `base` only for the precompiled header, which all tests share.
 godwit_add_test(relay_test SOURCES relay_test.cc DEPS base LINK godwit_relay)
 
 # The S3 client without sockets, shared by the gateway's unit tests and the simulator.

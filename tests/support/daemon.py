@@ -131,7 +131,7 @@ class Daemon:
         self.token = None  # The bearer token that request() sends.
         self.tls = None  # The SSLContext that request() uses; see trust().
         self.process = None
-        self.log_paths = []  # One file per launch.
+        self.log_paths = []  # One log file per launch.
 
     def __enter__(self):
         return self

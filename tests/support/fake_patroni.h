@@ -188,7 +188,7 @@ class FakeMachines final : public patroni::Machines {
   std::function<void()> on_ask;
   Result<void> fence_result;
   int fences = 0;
-  int held = 0;  ///< connections
+  int held = 0;  ///< number of connections currently held open
 };
 
 }  // namespace godwit::test

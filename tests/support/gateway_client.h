@@ -34,8 +34,10 @@ struct ConnectionBehavior {
   Bytes piece_size = 64 * kKiB;  ///< maximum number of request bytes that arrive together
   /// Duration of each read or write of the gateway. ServerOptions::idle_timeout applies.
   Duration piece_delay = std::chrono::milliseconds(1);
-  Bytes close_after_sending = kNever;    ///< bytes of the request body
-  Bytes close_after_receiving = kNever;  ///< bytes of a streamed response body
+  /// Close after sending this many bytes of the request body.
+  Bytes close_after_sending = kNever;
+  /// Close after receiving this many bytes of a streamed response body.
+  Bytes close_after_receiving = kNever;
   std::optional<Duration> close_after = {};
 };
 
@@ -47,8 +49,9 @@ struct S3Request {
   Signing signing = Signing::header;
   http::Headers::Field trailer = {};  ///< checksum that follows an aws-chunked body
   std::string host = "s3.test";
-  std::optional<http::Credentials> credentials = {};  ///< default: those of the client
-  Duration clock_skew{};                              ///< added to the time of the signature
+  /// If absent, the client's credentials are used.
+  std::optional<http::Credentials> credentials = {};
+  Duration clock_skew{};  ///< added to the time of the signature
   ConnectionBehavior connection = {};
   /// Modifies the head or the encoded body after the request has been signed.
   std::function<void(http::RequestHead& head, std::string& body)> tamper = {};

@@ -26,10 +26,11 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
 
-/// Faults of a store. They spare the keys below `.godwit/`, so health checks still succeed.
+/// Faults of a store. Keys below `.godwit/` are exempt, so health checks still succeed.
 struct StoreFaults {
-  Duration delay{};                      ///< of each HEAD, GET, PUT, DELETE and completion
-  std::optional<Code> error = {};        ///< result of those calls, after the delay
+  /// Delay of each HEAD, GET, PUT, DELETE and upload completion.
+  Duration delay{};
+  std::optional<Code> error = {};        ///< error that those calls return after the delay
   std::optional<Bytes> break_body = {};  ///< a GET body fails after this many bytes
 };
 
@@ -116,7 +117,7 @@ class FaultyStore final : public ForwardingStore {
 /// Each group has the stores GROUP-primary and GROUP-target. The default key has all rights.
 class GatewayTest : public testing::Test {
  protected:
-  static constexpr Duration kTimeout = 60s;  ///< of each call to a group
+  static constexpr Duration kTimeout = 60s;  ///< timeout of each call to a group
   static constexpr Duration kHang = 24h;     ///< a delay that outlasts every test
 
   GatewayTest() {
@@ -215,8 +216,8 @@ class GatewayTest : public testing::Test {
   const AccessKey admin_{"admin", "admin-secret", {"*"}, {"*"}, {"*"}, {"*"}};
   SimWorld world_{1};
   Context context_{world_};
-  StoreFaults faults_;   ///< of the primary stores
-  int open_bodies_ = 0;  ///< GET bodies of the primary stores
+  StoreFaults faults_;   ///< faults of the primary stores
+  int open_bodies_ = 0;  ///< number of open GET bodies of the primary stores
 
  private:
   std::unique_ptr<Store> open_store(const std::string& name) {

@@ -39,8 +39,8 @@ inline constexpr Duration kStalledRequestTimeout = std::chrono::minutes(1);
 /// Counts the requests to a store.
 struct Requests {
   std::size_t heads = 0;
-  std::size_t gets = 0;  ///< excluding the store's marker
-  std::size_t puts = 0;  ///< excluding the store's marker
+  std::size_t gets = 0;  ///< GETs, excluding those of the store's marker
+  std::size_t puts = 0;  ///< PUTs, excluding those of the store's marker
 };
 
 /// A store that does not respond during an outage.
@@ -251,7 +251,7 @@ class PrimaryReplicaTest : public testing::Test {
   std::map<std::string, Outage> outages_;
   PrimaryReplicaOptions options_;
   std::map<std::string, TargetRole> roles_;
-  bool is_primary_hidden_ = false;  ///< applies to the next open
+  bool is_primary_hidden_ = false;  ///< makes the primary unreachable from the next open on
   Duration settling_ = 3s;          ///< time to wait after each open
   Mode mode_ = Mode::async;
   OnInsufficientAcks on_insufficient_acks_ = OnInsufficientAcks::fail;

@@ -43,8 +43,9 @@ struct Flow {
   bool ended = false;     // the source will send no more
   bool finished = false;  // the end was forwarded to the target
   std::uint64_t unacknowledged = 0;
-  std::deque<std::string> arrived;  // an empty string is the end
-  std::size_t offset = 0;           // of arrived.front(), already written
+  // Chunks that have crossed the link; an empty string marks the end of the stream.
+  std::deque<std::string> arrived;
+  std::size_t offset = 0;  // bytes of arrived.front() that are already written
 };
 
 /// flows[s] reads from fds[s] and writes to the other.
@@ -378,7 +379,7 @@ class Relay::Loop {
   int wake_ = -1;
   int listener_ = -1;
   std::uint16_t port_ = 0;
-  std::uint64_t last_id_ = 0;  // so the tags of connections begin at 2
+  std::uint64_t last_id_ = 0;  // IDs start at 1, so the epoll tags of connections start at 2
   std::unordered_map<std::uint64_t, Connection> connections_;
   std::deque<Opening> openings_;
   std::array<Direction, 2> ways_;

@@ -20,7 +20,7 @@ struct Asked {
   http::Headers headers;
   std::string body;
 
-  /// "METHOD http://host/target".
+  /// Returns the request in the form "METHOD http://host/target".
   [[nodiscard]] std::string line() const { return method + " " + endpoint.to_string() + target; }
   /// Returns the value of a header, or "" if the header is absent.
   [[nodiscard]] std::string header(std::string_view name) const {

@@ -27,7 +27,8 @@ class Lines final : public LogSink {
   std::atomic<int> count = 0;
 };
 
-/// A primary in a directory, a target in a database and one in a directory.
+/// A fixture with a group of three stores: a primary directory, a RocksDB target and a directory
+/// target.
 class StoreTest : public testing::Test {
  protected:
   StoreTest() {

@@ -28,7 +28,8 @@ struct Identity {
 
 struct CertificateOptions {
   std::string alternative_names = "DNS:localhost,IP:127.0.0.1";  ///< empty for a CA
-  long valid_from = -3600;                                       ///< seconds from now
+  /// Start of validity, in seconds from now.
+  long valid_from = -3600;
   long valid_until = 3600;
 };
 

@@ -1,4 +1,4 @@
-"""The only way for a test to wait."""
+"""eventually(): polls for a condition. Tests use this function instead of sleeping."""
 import time
 
 # This limit only ends a test that would otherwise hang. It does not measure speed.

@@ -247,7 +247,8 @@ class Lab:
         }
         with open(f"{self.data(name)}/pg_hba.conf", "w") as file:
             file.writelines(f"{line}\n" for line in TRUST)
-        open(f"{self.data(name)}/postgresql.auto.conf", "w").close()  # It would override Patroni.
+        # Clear postgresql.auto.conf, which would override Patroni's settings.
+        open(f"{self.data(name)}/postgresql.auto.conf", "w").close()
         if follows:
             settings["primary_conninfo"] = (
                 f"host={ADDRESSES[follows]} user=postgres application_name={name}"

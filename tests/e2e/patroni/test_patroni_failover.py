@@ -36,7 +36,7 @@ def check(lab, fault, leader_changes=None, **options):
 
 @pytest.mark.xdist_group("patroni-proof")
 class TestProofOfDeath:
-    """The lease lasts an hour, so any failover is caused by proof that the leader is dead."""
+    """The lease lasts an hour, so a failover shows that godwit proved the leader dead."""
 
     options = {"ttl": 3600}
     godwit_machines = ["proxy"]
@@ -63,7 +63,10 @@ class TestProofOfDeath:
 
 @pytest.mark.xdist_group("patroni-lease")
 class TestLeaseExpiry:
-    """Silence is no proof, so these faults outlast the lease. Clients write on both sides."""
+    """A silent leader is not provably dead, so these faults last until its lease expires.
+
+    Clients write on both sides of each partition.
+    """
 
     options = SHORT_LEASE
     godwit_machines = ["proxy", "a", "b", "c"]

@@ -72,27 +72,30 @@ def cut_off_leader(lab, leader, _):
 
 
 def cut_off_leader_with_standby(lab, leader, _):
-    """Neither side can lead: the leader has no etcd, and the other standby has no quorum."""
+    """Partitions the leader and one standby from etcd and from the other standby.
+
+    Neither side can lead: the leader has no etcd, and the other standby has no quorum.
+    """
     lab.cut_off(leader, next(name for name in "abc" if name != leader))
     time.sleep(lab.dynamic["ttl"] + 5)
     lab.heal()
 
 
 def cut_off_leader_from_etcd(lab, leader, _):
-    """All members still reach each other, so Patroni's failsafe mode keeps the leader."""
+    """Partitions the leader from etcd only. Patroni's failsafe mode keeps the leader."""
     lab.cut_off(leader, of=["etcd"])
     time.sleep(lab.dynamic["ttl"] + 5)
     lab.heal()
 
 
 def freeze_patroni(lab, leader, _):
-    """The old leader's PostgreSQL continues to accept writes while a standby is promoted."""
+    """Suspends Patroni on the leader, whose PostgreSQL accepts writes throughout the failover."""
     lab.freeze(leader, "patroni")
     wait_for_another(lab, leader)
 
 
 def freeze_proxy(lab, leader, _):
-    """The proxy resumes after a failover, while its former leader still accepts writes."""
+    """Suspends the proxy until after a failover, while the former leader still accepts writes."""
     lab.freeze("proxy")
     lab.freeze(leader, "patroni")
     wait_for_another(lab, leader)
@@ -137,7 +140,7 @@ def wait_for_another(lab, leader):
 class Outcome:
     """What the clients observed during one trial."""
 
-    seconds: float  # from the end of the fault to the first commit that began after it
+    seconds: float  # time from the end of the fault to the first commit that began after it
     pause: float  # the longest time without a commit
     lost: list  # acknowledged ids that are gone
     by_two: list  # commits that a former leader acknowledged after its successor's first commit
@@ -196,7 +199,8 @@ def main():
         if options.proxy == "haproxy":
             lab.start_haproxy()
         else:
-            # Clients write on both sides of a cut.
+            # For partitions and freezes, also run godwit on each member, so that clients write on
+            # both sides of the fault.
             lab.start_godwit(
                 "proxy", *("abc" if options.fault.startswith(("cut_off", "freeze")) else "")
             )

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 
 @dataclass
 class Commit:
-    """An acknowledged id."""
+    """The id of a row whose commit a server acknowledged."""
 
     id: int
     server: str

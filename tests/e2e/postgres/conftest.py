@@ -21,7 +21,8 @@ def start_servers(postgres_servers):
     """Returns a function that starts a primary `a` and the standbys `b` and `c`."""
     from godwit.postgres import _cluster
 
-    # All tests use copies of one cluster, so an earlier test's last write would apply to this test.
+    # The package remembers this thread's last write per cluster ID. All tests use copies of one
+    # cluster, so forget the write of the previous test.
     _cluster._own_writes.set({})
     with contextlib.ExitStack() as stack:
         yield lambda **options: stack.enter_context(postgres_servers(**options))

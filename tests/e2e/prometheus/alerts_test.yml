@@ -1,4 +1,4 @@
-# What each alert rings on, and what it does not: `promtool test rules`.
+# Tests when each alert fires and when it stays silent. Run with `promtool test rules`.
 rule_files: [../../../packaging/prometheus/godwit-alerts.yml]
 evaluation_interval: 1m
 tests:

@@ -20,14 +20,14 @@ constexpr std::array kDeviations = {
     Row{kRgw, Law::complete_keeps_conditions,
         "the service ignores the conditions of CompleteMultipartUpload"},
     Row{kRgw, Law::complete_knows_its_uploads,
-        "the service answers 500, 'already in progress', so that the outcome is unknown"},
+        "the service responds with 500 'already in progress', so the outcome is unknown"},
     Row{kRgw, Law::copy_knows_the_version,
-        "the service ignores x-amz-copy-source-if-match: what was copied is told by its token "
+        "the service ignores x-amz-copy-source-if-match: the token identifies the copied data "
         "only"},
     Row{kRgw, Law::removal_knows_the_version,
-        "the service ignores If-Match of DeleteObject; a group tries that before it relies on it"},
+        "the service ignores If-Match of DeleteObject; a group tests the header before using it"},
     Row{kRgw, Law::metadata_keep_spaces_at_their_ends,
-        "metadata travel in HTTP headers, whose ends are trimmed on the way"},
+        "metadata is sent in HTTP headers, which lose surrounding spaces"},
     Row{kRgw, Law::metadata_names_keep_underscores, "the service turns '_' into '-'"}};
 
 constexpr std::size_t kMaxComponentLength = 255;
@@ -58,7 +58,7 @@ testing::AssertionResult keeps(Kind store, Law law, bool kept) {
          << "lists a deviation: " << declared->reason;
 }
 
-// Ceph RGW 16 responds to most losers with HTTP 500.
+// Ceph RGW 16 responds with HTTP 500 to most conditional puts that lose a race.
 bool may_leave_losers_in_doubt(Kind store) { return std::ranges::find(kRgw, store) != kRgw.end(); }
 
 std::string_view refusal_of(Kind store, std::string_view key) {

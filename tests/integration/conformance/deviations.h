@@ -8,12 +8,13 @@ namespace godwit::conformance {
 
 /// Contract rules that at least one store violates. All other rules are asserted directly.
 enum class Law {
-  complete_keeps_conditions,           ///< completing an upload honours PutOptions::condition
-  complete_knows_its_uploads,          ///< completing an unknown upload returns not_found
-  copy_knows_the_version,              ///< CopySource::if_match is honoured
-  removal_knows_the_version,           ///< RemoveOptions::if_match is honoured
-  metadata_keep_spaces_at_their_ends,  ///< or the put is rejected
-  metadata_names_keep_underscores,     ///< or the put is rejected
+  complete_keeps_conditions,   ///< completing an upload honours PutOptions::condition
+  complete_knows_its_uploads,  ///< completing an unknown upload returns not_found
+  copy_knows_the_version,      ///< CopySource::if_match is honoured
+  removal_knows_the_version,   ///< RemoveOptions::if_match is honoured
+  /// Leading and trailing spaces in values are kept, or the put is rejected.
+  metadata_keep_spaces_at_their_ends,
+  metadata_names_keep_underscores,  ///< underscores in names are kept, or the put is rejected
 };
 
 /// Succeeds if `kept` agrees with the table of known deviations. An obsolete table row is a

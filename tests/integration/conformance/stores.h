@@ -18,14 +18,14 @@ enum class Kind {
   layers,  ///< all layers over memory, with injected faults
   file,
   rocksdb,
-  rocksdb_sim,    ///< the same store on the simulated engine
+  rocksdb_sim,    ///< the RocksDB store on the simulated database engine
   coded_memory,   ///< zstd over memory, including small objects
   coded_file,     ///< gzip over a directory
   sealed_file,    ///< zstd and encryption over a directory
   sealed_layers,  ///< encryption over all layers, with injected faults
   s3_a,  ///< the services whose endpoints are in GODWIT_TEST_S3_A and _B (tests/support/rgw.sh)
   s3_b,
-  s3_signed,  ///< s3_a with payload=signed: bodies in chunks, each signed
+  s3_signed,  ///< s3_a with payload=signed, which sends bodies in individually signed chunks
   postgres,   ///< the servers of GODWIT_TEST_POSTGRES and GODWIT_TEST_REDIS
               ///< (tests/integration/test_servers.py)
   redis

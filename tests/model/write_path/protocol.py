@@ -19,7 +19,7 @@ FORWARD_TIMEOUT = 3.0
 QUERY_TIMEOUT = 1.0
 RETRY_INTERVAL = 0.25
 CATCH_UP_INTERVAL = 1.0
-DRIFT_MARGIN = 0.9  # every monotonic clock runs at least this fast, relative to any other
+DRIFT_MARGIN = 0.9  # minimum rate of any monotonic clock, relative to any other
 
 LARGE_KEY = "large"  # the only key whose objects are too large to push
 LARGE_COPY_TIME = 20.0
@@ -384,7 +384,8 @@ class Primary:
         theirs, offer = response
         ours = self.replica.current(key)
         self.replica.take(key, *offer)
-        is_ours_safe = self.is_inherited(key) or theirs == ours  # published, or on two replicas
+        # Our version is safe if it is already published or is on two replicas.
+        is_ours_safe = self.is_inherited(key) or theirs == ours
         self.fetched_from[key].add(target)
         if self.replica.current(key) != ours or not is_ours_safe:
             self.recommit(key)
