@@ -118,7 +118,7 @@ def _modules() -> list[Path]:
         "GODWIT_TESTS": "OFF",
         "GODWIT_PYTHON": "ON",
         "Python_EXECUTABLE": sys.executable,
-        "CMAKE_MODULE_LINKER_FLAGS": "-s",  # stripping reduces the size to a seventh
+        "CMAKE_MODULE_LINKER_FLAGS": "-s",  # stripping shrinks the module to a seventh of its size
     }
     chosen = [f"-D{name}={value}" for name, value in options.items()]
     for command in (

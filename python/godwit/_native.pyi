@@ -81,10 +81,10 @@ class RestoreReport(TypedDict):
 
 class PrimarySpec(TypedDict, total=False):
     name: str
-    url: str  # "" if `store` is given
+    url: str  # the store's URL, or "" if `store` is given
     store: OwnStore
     region: str
-    secrets: dict[str, str]  # access_key, secret_key, session_token
+    secrets: dict[str, str]  # keys: access_key, secret_key, session_token
 
 class TargetSpec(PrimarySpec, total=False):
     priority: int
@@ -209,16 +209,17 @@ class ReplicatedStore:
 
     # External changes to the primary.
     def replicate(self, key: str, urgent: bool = False) -> Job: ...
-    def sync_all(self, timeout: float = 3600) -> str: ...  # SyncAllReport
+    def sync_all(self, timeout: float = 3600) -> str: ...  # the C++ SyncAllReport as JSON
     def verify(
         self, target: str, level: Literal["listing", "checksum", "content"] = "checksum", timeout: float = 3600
     ) -> tuple[str, builtins.list[tuple[str, str]]]: ...  # VerifyReport; (kind, key) of each finding
 
     # Status and monitoring.
-    def status(self) -> str: ...  # GroupStatus
-    def probe(self) -> dict[str, GodwitError | None]: ...  # error by store; takes up to 10 s
-    def metrics(self) -> str: ...  # ReplicationMetrics
-    def replication_status(self) -> str: ...  # ReplicationStatus; also works after close()
+    def status(self) -> str: ...  # the C++ GroupStatus as JSON
+    # Checks every store, and returns the error of each store or None. Takes up to 10 s.
+    def probe(self) -> dict[str, GodwitError | None]: ...
+    def metrics(self) -> str: ...  # the C++ ReplicationMetrics as JSON
+    def replication_status(self) -> str: ...  # ReplicationStatus as JSON; also works after close()
     def events(self) -> builtins.list[str]: ...  # Event
     def on_event(self, handler: Callable[[str], None]) -> int: ...  # runs on a dedicated thread
     def remove_handler(self, handler: int) -> None: ...
@@ -227,5 +228,5 @@ class ReplicatedStore:
 class Job:
     """Tracks the replication of one object to all targets."""
 
-    def status(self) -> str: ...  # JobStatus
+    def status(self) -> str: ...  # the C++ JobStatus as JSON
     def wait(self, timeout: float = 300) -> str: ...  # raises if the job failed

@@ -35,7 +35,7 @@ class ReviewItem:
     key: str
     store: str  # the affected store; for a conflict, the first store with the losing version
     reason: str
-    size: int  # of the affected version, in bytes
+    size: int  # size of the affected version, in bytes
     region: str  # where the version was written
     written: datetime
     since: datetime  # when the item entered the list

@@ -22,7 +22,7 @@ class ObjectVersion:
     """A version of a key: either the current version or a version retained by `keep_versions`."""
 
     key: str
-    id: str  # the same in every region
+    id: str  # identifies the version; the same in every region
     size: int  # in bytes
     written: datetime
     replaced: datetime | None  # when overwritten or deleted; None for the current version
@@ -33,7 +33,7 @@ class RestoreStep:
     """The action that a restore takes for one key."""
 
     key: str
-    version: ObjectVersion | None  # rewritten as a new version; None if the key is deleted
+    version: ObjectVersion | None  # the version to restore; None if the key is to be deleted
 
 
 def seconds_to_keep(keep_versions: timedelta | None) -> float:

@@ -118,7 +118,8 @@ StoreConfig primary_of(const std::string& name, const py::dict& spec) {
 }  // namespace
 
 WallTime to_wall_time(double seconds) {
-  constexpr double kLast = 9e9;  // near the maximum WallTime, in the year 2255
+  // Latest supported Unix time in seconds: the year 2255, close to the maximum WallTime.
+  constexpr double kLast = 9e9;
   if (!(seconds >= 0)) raise(Error(Code::invalid_argument, "a time must not be before 1970"));
   const std::chrono::duration<double> since(std::min(seconds, kLast));
   // Round, because a double may be up to a microsecond below the time that it represents.

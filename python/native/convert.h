@@ -40,8 +40,8 @@ void quietly(F work) noexcept {
   }
 }
 
-/// Marks a scope in which one of a store's threads calls Python. If Python releases the store
-/// within this scope, the store cannot join its threads.
+/// Marks a scope in which one of a store's threads calls Python. If Python drops its last reference
+/// to the store within this scope, the store's threads cannot be joined from here.
 class CallsPython {
  public:
   CallsPython() : before_(std::exchange(is_here_, true)) {}

@@ -20,7 +20,7 @@ void raise(const Error& error) {
 Error error_of(const py::error_already_set& thrown) { return {Code::unavailable, thrown.what()}; }
 
 Duration to_duration(double seconds) {
-  constexpr double kLongest = 1e9;  // seconds: 30 years
+  constexpr double kLongest = 1e9;  // longer durations are capped at 30 years (in seconds)
   if (!(seconds >= 0)) raise(Error(Code::invalid_argument, "a duration must be 0 or more seconds"));
   const std::chrono::duration<double> bounded(std::min(seconds, kLongest));
   return std::chrono::duration_cast<Duration>(bounded);

@@ -58,7 +58,7 @@ class OneProcess {
     leave_out_end();
   }
 
-  static inline int forks_ = 0;  ///< number of forks since the original process
+  static inline int forks_ = 0;  ///< forks between the original process and this process
   int forks_before_ = forks_;
 };
 
@@ -76,7 +76,7 @@ class InFlightCall {
     if (is_over_) raise(Error(Code::precondition_failed, "the interpreter is shutting down"));
   }
   [[nodiscard]] static int count() { return count_; }
-  /// Rejects all further calls. Requires the GIL, as does `refused`.
+  /// Makes `refused` reject all further calls. Both functions require the GIL.
   static void refuse() { is_over_ = true; }
   [[nodiscard]] static bool refused() { return is_over_; }
   /// Counts a previously uncounted thread before it reacquires the GIL. Never returns if the
@@ -105,7 +105,7 @@ auto without_gil(F work) {
   return value_of(std::move(result));
 }
 
-int long_calls = 0;  ///< `at_length` calls in flight; guarded by the GIL
+int long_calls = 0;  ///< number of `at_length` calls in flight; guarded by the GIL
 
 /// Like `without_gil`, for calls that may take minutes. Interpreter shutdown does not wait for
 /// them.
@@ -275,7 +275,8 @@ class NativeReplicatedStore {
       if (store->process_.is_here()) quietly([store] { store->close(0); });
     }
     InFlightCall::refuse();
-    if (long_calls > 0) OneProcess::leave_out_end();  // their threads are still running
+    // The threads of those calls are still running.
+    if (long_calls > 0) OneProcess::leave_out_end();
     constexpr auto kLook = std::chrono::milliseconds(10);
     constexpr int kMaxPolls = 1000;
     const py::gil_scoped_release released;

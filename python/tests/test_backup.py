@@ -120,7 +120,8 @@ async def test_new_backup_is_replicated_automatically(manager, primary, nyc3, du
 
 
 async def test_queue_survives_a_restart(manager, primary, nyc3):
-    # Cut before the start, because an interrupted PUT would stay in doubt for a minute.
+    # Cut the link before the manager starts. A PUT interrupted by the cut would block its key for a
+    # minute, because its outcome would be unknown.
     nyc3.link.cut()
     await manager.start()
     backup = await primary.upload(b"1", "one")
@@ -161,7 +162,7 @@ async def test_calls_do_not_block_the_event_loop(manager, primary, sgp1, nyc3):
         # Only this coroutine ends the hang, so the call succeeds only if the loop keeps running.
         sgp1.link.hang()
         task = asyncio.create_task(call())
-        await asyncio.to_thread(nyc3.keys)  # A round trip, during which the call starts.
+        await asyncio.to_thread(nyc3.keys)  # This round trip gives the call time to start.
         assert not task.done()
         sgp1.link.heal()
         await task
@@ -241,7 +242,7 @@ async def test_call_to_a_hung_primary_does_not_block_failover(manager, primary, 
     await manager.sync_all_backups()
     sgp1.link.hang()
     hung_call = asyncio.create_task(manager.replicate_backup(backup))
-    await manager.failover(dry_run=True)  # A round trip, during which the call starts.
+    await manager.failover(dry_run=True)  # This round trip gives the call time to start.
     await manager.failover()
     assert not hung_call.done()
     with pytest.raises(TimedOutError):
@@ -295,7 +296,7 @@ async def test_missing_bucket_is_not_retried_until_a_timeout(home, cleanup, sgp1
         await store.save_async({"id": "x"})
 
 
-@pytest.mark.slow  # Waits for a built-in timeout.
+@pytest.mark.slow  # This test waits for one of godwit's built-in timeouts.
 async def test_unreachable_primary_raises_network_error(home):
     endpoint = f"http://127.0.0.1:{reserve_port()}"
     clients = (S3Client(endpoint, "key", "secret", name, name) for name in ("sgp1", "nyc3"))

@@ -34,11 +34,12 @@ def test_blocked_event_handler_does_not_prevent_exit(home):
     assert (result.returncode, result.stderr) == (0, "")
 
 
-@pytest.mark.slow  # Waits for a built-in timeout.
+@pytest.mark.slow  # This test waits for one of godwit's built-in timeouts.
 def test_recreated_stores_are_refused_with_a_remedy(home, open_store, directory):
     with open_store(directory("copy")) as store:
         store.save({"id": "x"})
-        store.full_sync("t0")  # An unreached target would count as new and could take over.
+        # Contact the target once. Otherwise it would count as a new store, and could be promoted.
+        store.full_sync("t0")
     for name in ("primary", "copy"):
         shutil.rmtree(f"{home}/{name}")
     store = open_store(directory("copy"))
@@ -107,7 +108,7 @@ def test_sync_write_reports_the_error_of_the_target(open_store):
     eventually(error_names_the_cause)
 
 
-@pytest.mark.slow  # Waits for a built-in timeout.
+@pytest.mark.slow  # This test waits for one of godwit's built-in timeouts.
 def test_wait_for_a_killed_process_is_logged_and_interruptible(home):
     run_python(
         """

@@ -230,7 +230,7 @@ def test_node_catches_up_on_writes_and_deletes_after_its_disk_returns(home, open
     eventually(lambda: db.status()["sgp1"]["has_all"])
 
 
-@pytest.mark.slow  # Waits for a built-in timeout.
+@pytest.mark.slow  # This test waits for one of godwit's built-in timeouts.
 def test_hung_node_does_not_block_calls(home, open_db):
     with socket.create_server(("127.0.0.1", 0)) as hole:
         url = f"s3://results?region=r&endpoint=http://127.0.0.1:{hole.getsockname()[1]}"

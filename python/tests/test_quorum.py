@@ -105,7 +105,7 @@ def test_one_dead_node_is_tolerated(open_db, dead):
     assert db.read("k") is None
 
 
-@pytest.mark.slow  # Waits for a built-in timeout.
+@pytest.mark.slow  # This test waits for one of godwit's built-in timeouts.
 def test_two_dead_nodes_fail_writes_and_reads(open_db):
     nodes = [Node(), Node(), Node()]
     db = open_db(*nodes)

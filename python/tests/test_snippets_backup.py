@@ -340,7 +340,8 @@ async def test_verification_names_missing_backups(guide):
 
 
 async def test_status_counts_and_times_replicated_backups(guide):
-    await guide.manager.sync_all_backups()  # A new region lags until its first comparison.
+    # A new region counts as lagging until it has been compared with the primary once.
+    await guide.manager.sync_all_backups()
     await guide.names["replicate_backup"](await guide.back_up())
     guide.names["avg_size_mb"] = 1
     await guide.run("Replication Lag")

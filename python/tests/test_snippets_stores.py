@@ -314,7 +314,7 @@ def check_replication(store):
     for target in targets:
         assert target.store.get("run-1") == {"run_id": "run-1", "passed": False}
         assert target.store.list_ids() == ids
-        # A new target lags until its first comparison.
+        # A new target counts as lagging until it has been compared with the primary once.
         eventually(lambda: target.replication_lag_ms == 0)
         assert store.metrics.get_replica_success_rate(target.name) == 100
     assert store.metrics.writes_to_primary == len(ids)

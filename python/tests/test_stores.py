@@ -77,7 +77,7 @@ def test_s3_store_connects_lazily():
     assert store.url == "s3://results/ci/?endpoint=http://127.0.0.1:9&region=eu-west-1"
 
 
-@pytest.mark.slow  # Waits for a built-in timeout.
+@pytest.mark.slow  # This test waits for one of godwit's built-in timeouts.
 def test_region_endpoint_variable_overrides_the_url():
     with mock.patch.dict(os.environ, GODWIT_S3_ENDPOINT_EU_WEST_1="http://127.0.0.1:9"):
         store = godwit.open("s3://results?region=eu-west-1&endpoint=http://127.0.0.1:8")

@@ -154,7 +154,8 @@ class ReplicationManager:
         """
         first = await self._ask(_replicated)
         await self._first_comparison()
-        copied = await self._ask(_replicated) - first  # copied by the initial sync
+        # Number of backups that the initial sync copied.
+        copied = await self._ask(_replicated) - first
         report = json.loads(await self._ask(lambda store: store.sync_all()))["targets"][0]
         _check_whole(report)
         copied = min(copied, report["skipped"])

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from .._native import Job
 
-_SHORTEST_PAUSE, _LONGEST_PAUSE = 0.01, 1.0  # seconds
+_SHORTEST_PAUSE, _LONGEST_PAUSE = 0.01, 1.0  # bounds of the polling interval, in seconds
 
 
 class ReplicationStatus:

@@ -23,10 +23,10 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-_PROBE_SECONDS = 5.0  # interval and timeout of health checks
+_PROBE_SECONDS = 5.0  # interval and timeout of health checks, in seconds
 _PATIENCE = 15.0  # seconds before an unresponsive node is skipped
 _SLOWEST = 1 << 20  # minimum expected transfer rate, in bytes per second
-_LONGEST_MEETING = 2.0  # seconds
+_LONGEST_MEETING = 2.0  # maximum seconds that `meet` waits for the nodes
 _MOST_LAST = 100_000
 # Errors that every node would return. Any other error is specific to one node.
 _FINAL = ("invalid_argument", "precondition_failed", "cancelled", "limit_exceeded")
@@ -45,12 +45,14 @@ class Group:
         self._names = names
         self._home = home
         self._lock = threading.Lock()
-        self._last: dict[str, str] = {}  # by key: the node of the last write, if not obvious
+        # Maps a key to the node that accepted its last write. The entry is omitted if that node is
+        # `home` and no node lags.
+        self._last: dict[str, str] = {}
         self._failed: dict[str, float] = {}  # by node: the time of the last failed call
         self._behind = set(names)  # nodes that may be missing writes
 
-    # `to` is the node to try first. "" selects the node of the key's last write, which can detect
-    # an outdated timestamp.
+    # In the write methods below, `to` is the node to try first. "" selects the node that accepted
+    # the key's last write, because that node can detect an outdated timestamp.
 
     def put(
         self,
@@ -211,7 +213,8 @@ def open_engine(
     """Opens the engine for `nodes`. `how` holds the topology and other group settings."""
     replicas: list[PrimarySpec] = []
     for each, node in nodes.items():
-        replicas.append({"name": each, "region": each})  # lets a write select its node by region
+        # Each node is its own region, so that a write can select a node by region.
+        replicas.append({"name": each, "region": each})
         replicas[-1].update(node_spec(node))
     urls = [url_of(replica) for replica in replicas]
     name = name or group_name("nodes", urls, urls, data_dir)

@@ -67,7 +67,7 @@ def _name_of(node: Any) -> str:
 def _last_name(store: OwnStore) -> str:
     try:
         return str(json.loads(store.get(".godwit/group") or b"{}").get("target", ""))
-    except Exception:  # an unreachable custom node may raise anything
+    except Exception:  # a custom node may raise any exception while unreachable
         return ""
 
 
@@ -82,7 +82,7 @@ def _takes_times(node: Any) -> bool:
         inspect.signature(node.put).bind("key", "value", 0.0)
     except TypeError:
         return False
-    except ValueError:  # no signature: not implemented in Python
+    except ValueError:  # built-in callables have no signature to inspect
         return True
     return True
 

@@ -17,9 +17,9 @@ from ._target import ReplicaTarget
 class ReplicationMode(Word):
     """Determines when a write is acknowledged."""
 
-    SYNC = "sync"  # once every target holds the write
-    ASYNC = "async"  # once the primary holds the write; replication survives a crash
-    SEMI_SYNC = "semi_sync"  # once `min_sync_replicas` targets hold the write
+    SYNC = "sync"  # acknowledge once every target holds the write
+    ASYNC = "async"  # acknowledge once the primary holds the write; replication survives a crash
+    SEMI_SYNC = "semi_sync"  # acknowledge once `min_sync_replicas` targets hold the write
 
 
 class OnInsufficientAcks(Word):
@@ -52,7 +52,7 @@ class ConflictResolution(Word):
 
 
 class TargetsInUse(list[ReplicaTarget]):
-    """A target list that rejects changes, because the store would not see them."""
+    """The target list of a store in use. Rejects changes, because the store would not see them."""
 
     def _refuse(self, *arguments: Any) -> NoReturn:
         raise InvalidArgumentError(

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from ..._native import GroupSpec, PrimarySpec, TargetSpec
 
 DRAIN_SECONDS = 10.0
-CALL_SECONDS = 60.0  # longer than a failover takes
+CALL_SECONDS = 60.0  # default call timeout; must outlast a failover
 _SELDOM = 24 * 3600.0  # check interval if checks are disabled; failing targets are still probed
 
 
@@ -38,7 +38,8 @@ def open_group(
 ) -> _native.ReplicatedStore:
     spec = group_spec(primary, config)
     urls = [url_of(store) for store in (spec["primary"], *spec["targets"])]
-    spec["name"] = name or group_name("items", urls[:1], urls, data_dir)  # the targets may change
+    # The default name derives from the primary alone, because the targets may change.
+    spec["name"] = name or group_name("items", urls[:1], urls, data_dir)
     spec["data_dir"] = data_dir or own_data_dir(spec["name"], urls, closing)
     engine = _native.ReplicatedStore(spec)
     note_urls(spec["data_dir"], urls)

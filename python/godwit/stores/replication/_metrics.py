@@ -45,8 +45,8 @@ class ReplicationMetrics:
         self._engine = engine
         self._lock = threading.Lock()
         self._counts: Counter[str] = Counter()
-        self._arrived: Counter[str] = Counter()  # by target
-        self._failed: Counter[str] = Counter()  # by target
+        self._arrived: Counter[str] = Counter()  # successful writes by target
+        self._failed: Counter[str] = Counter()  # failed writes by target
         self._lag_ms: dict[str, float] = {}
         self._time_ms = 0.0
 

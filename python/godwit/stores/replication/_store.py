@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 _T = TypeVar("_T")
 
 
-_LONGEST_LOOK = 2.0  # seconds
+_LONGEST_LOOK = 2.0  # maximum seconds to wait for the first health checks
 
 
 def _see_all(engine: _native.ReplicatedStore) -> None:

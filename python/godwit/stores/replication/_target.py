@@ -87,7 +87,8 @@ class ReplicaTarget:
             "replication_lag_ms": 0.0,
             "last_sync_time": None,
         }
-        self._seen_then: dict[str, Any] | None = None  # the engine's view at the last assignment
+        # The engine's status of this target when the program last assigned `health` or `state`.
+        self._seen_then: dict[str, Any] | None = None
         self._engine: Lazy[ReplicatedStore] | None = None
         self._most_lag_ms = 0.0
 
