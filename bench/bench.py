@@ -364,7 +364,7 @@ def outage_case():
 
 
 def poison_case():
-    """Compares throughput with and without 1 % of objects that the target always rejects."""
+    """Compares throughput when the target accepts every object and when it rejects 1 % of them."""
     objects = int(os.environ.get("GODWIT_BENCH_OBJECTS", "20000"))
     trouble_bench("poison", tempfile.mkdtemp(dir=LAB), objects, ROUNDS)
 

@@ -20,7 +20,7 @@ using godwit::test::must;
 using godwit::test::seconds_since;
 using Clock = std::chrono::steady_clock;
 
-constexpr int kCalls = 500;  // per round
+constexpr int kCalls = 500;  // calls per round
 constexpr int kCallRounds = 100;
 constexpr int kAtOnce = 5'000;
 constexpr int kRounds = 5;

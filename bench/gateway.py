@@ -48,7 +48,9 @@ SMALL, LARGE = 4096, 64 * MIB
 CLIENTS, KEYS, IDLE = 16, 1000, 1000
 NOISE = random.Random(1).randbytes(4 * MIB)  # random source of bodies, which no server can compress
 TICK = 1 / os.sysconf("SC_CLK_TCK")
-REST = 0.1  # seconds after a turn that still count, because servers keep working after responding
+# Seconds after a server's turn that still count toward its CPU time, because servers keep working
+# after they respond.
+REST = 0.1
 
 NGINX = """
 daemon off;
@@ -259,7 +261,7 @@ class Server:
 
 
 class Library:
-    """A contender that writes to an in-process group with 16 writers."""
+    """Benchmarks the C++ library without a server: 16 writers put to an in-process group."""
     name = "the library"
 
     def __init__(self, process, rgw_bucket):
@@ -378,7 +380,7 @@ def measure(contender, load):
 
 
 class Figures:
-    """The results of one contender on one workload."""
+    """The measurements of one server or library on one workload."""
 
     def __init__(self, turns):
         self.turns, self.count = turns, sum(turn.count for turn in turns)
@@ -395,7 +397,10 @@ class Figures:
 
 
 def compare(work, contenders):
-    """Returns the results by contender. Round 0 is a warm-up, and the order rotates each round."""
+    """Measures each contender on `work`, and returns the results by contender.
+
+    Round 0 is a warm-up, and the order rotates each round.
+    """
     turns = {each.name: [] for each in contenders}
     for number in range(ROUNDS + 1):
         first = number % len(contenders)
@@ -544,7 +549,7 @@ def memory_case():
     with godwit([new_rgw_bucket().url, "file://{home}/b", "rocksdb://{home}/c"], "sync") as daemon:
         idle_connections(daemon)
         work = Work("PUT", SMALL, CLIENTS)
-        # One PUT, and one GET for each target.
+        # Each write should cost one PUT, plus one GET for each target that copies the object.
         turn = measure(daemon, daemon.prepare_turn(work, 500))
         judge_requests(f"{words_for(work)}, three regions, `sync`", Figures([turn]), 3)
 

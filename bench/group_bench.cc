@@ -46,7 +46,7 @@ using test::seconds_since;
 constexpr int kWriters = 16;
 constexpr std::size_t kSmall = 4096;
 
-int all_puts = 4000;  // per run; set at startup
+int all_puts = 4000;  // puts per run; set at startup
 
 std::string key_of(int number) {
   std::array<char, 32> text{};

@@ -16,7 +16,7 @@ from pathlib import Path
 from godwit import _native
 from godwit._engine import answered
 
-CALLS = 500  # per round
+CALLS = 500  # calls per round
 CALL_ROUNDS = 100
 AT_ONCE = 5_000
 GIB = 1 << 30
@@ -90,7 +90,8 @@ def main():
     before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     bare, ours = asyncio.run(awaitables(store))
     grown = (resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before) / 1024
-    added = (ours - cc_callback / 1e6) / bare  # CPU time, excluding the engine's own work
+    # CPU time that Python adds, as a multiple of one event loop wake-up.
+    added = (ours - cc_callback / 1e6) / bare
     report(f"awaitable overhead, relative to a bare wake-up ({bare * 1e6:.1f} us)", added, "x", "1.2 x", added <= 1.2)
     report(f"memory of {AT_ONCE} concurrent awaitables", grown, "MiB", "64 MiB", grown <= 64)
     put = GIB / 1e6 / timed(lambda: store.upload(str(body), "large"))
