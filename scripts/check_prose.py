@@ -12,9 +12,9 @@ import subprocess
 import sys
 
 # Maximum percentages. leveldb, Garage and Litestream stay below half of each limit.
-MAX_FRAGMENTS = 2.0  # of passages: openings without a subject, such as "Of the primary."
-MAX_PRONOUNS = 4.0  # of words: pronouns where a noun would be clearer
-MAX_HOUSE_WORDS = 0.2  # of words: everyday words in the place of a technical term
+MAX_FRAGMENTS = 2.0  # percentage of passages that open without a subject, such as "Of the primary."
+MAX_PRONOUNS = 4.0  # percentage of words that are pronouns
+MAX_HOUSE_WORDS = 0.2  # percentage of words that are everyday substitutes for a technical term
 MIN_WORDS = 1000  # a smaller area counts as part of "other", because its percentages are noisy
 
 FRAGMENT = re.compile(r"(Of|As|What|Who|Where|The same|Until|So|Else|That|Those|One that|But|And)\b")
