@@ -34,7 +34,7 @@ int write_concurrently(godwit::ReplicatedStore& store) {
       done.count_down();
     };
     const auto begun = store.put_async("key-" + std::to_string(i), "body", {}, callback);
-    if (!begun) callback(std::unexpected(begun.error()));  // overloaded or closed
+    if (!begun) callback(std::unexpected(begun.error()));  // the store is overloaded or closed
   }
   done.wait();
   return failed;
@@ -46,7 +46,7 @@ void write_in_pieces(godwit::ReplicatedStore& store) {
     const std::size_t count = std::min(into.size(), left);
     std::ranges::fill(into.first(count), std::byte{'x'});
     left -= count;
-    return count;  // 0 signals the end
+    return count;  // returning 0 ends the body
   };
   (void)store.put("large", source).value();
 }
