@@ -56,13 +56,13 @@ TEST(Locations, options_are_allowed_only_in_urls) {
             "a%20b");
   EXPECT_EQ(parse_destination("file:///d/?fsync=never", "f", config, "/w")->spec.prefix, "/d");
   // Otherwise the options would become part of the name, and the copy would not be encrypted.
-  for (const std::string place : {"prod:", "d/", "./"}) {
+  for (const std::string folder : {"prod:", "d/", "./"}) {
     for (const std::string key : {"a?encryption_key_file=k", "a?encryption_key_file", "?sse=x"}) {
-      const auto refused = parse_location(place + key, LocationKind::tree, config, "/w");
-      EXPECT_EQ(refused.error().code(), Code::invalid_argument) << place << key;
-      EXPECT_EQ(parse_location(place + key + "?", LocationKind::object, config, "/w")->key, key);
+      const auto refused = parse_location(folder + key, LocationKind::tree, config, "/w");
+      EXPECT_EQ(refused.error().code(), Code::invalid_argument) << folder << key;
+      EXPECT_EQ(parse_location(folder + key + "?", LocationKind::object, config, "/w")->key, key);
     }
-    EXPECT_EQ(parse_location(place + "what?.txt", LocationKind::object, config, "/w")->key,
+    EXPECT_EQ(parse_location(folder + "what?.txt", LocationKind::object, config, "/w")->key,
               "what?.txt");
   }
   EXPECT_EQ(parse_destination("d?fsync=x/?", "f", config, "/w")->spec.prefix, "/w/d?fsync=x");
@@ -144,7 +144,7 @@ TEST(Config, reads_s3_and_local_rclone_remotes_only) {
 
 TEST(Config, bad_rclone_config_fails_only_its_own_remotes) {
   test::FakeWorld world;
-  const auto refusal = [&world](const std::string& rclone, const std::string& location) {
+  const auto error_of = [&world](const std::string& rclone, const std::string& location) {
     world.write("rclone.conf", rclone);
     world.variables["RCLONE_CONFIG"] = world.path("rclone.conf");
     const Config config = load_config(world, "", "/").value();
@@ -152,10 +152,10 @@ TEST(Config, bad_rclone_config_fails_only_its_own_remotes) {
     return parse_location(location, LocationKind::tree, config, "/").error().to_string();
   };
   const std::string encrypted = "# Encrypted rclone configuration File\n\nRCLONE_ENCRYPT_V0:\nx1/=";
-  EXPECT_NE(refusal(encrypted, "mine:b").find("rclone.conf is encrypted"), std::string::npos);
-  EXPECT_NE(refusal("no setting", "mine:b").find("'no setting'"), std::string::npos);
+  EXPECT_NE(error_of(encrypted, "mine:b").find("rclone.conf is encrypted"), std::string::npos);
+  EXPECT_NE(error_of("no setting", "mine:b").find("'no setting'"), std::string::npos);
   const std::string crypt = "[safe]\ntype = crypt\nremote = mine:b\n";
-  EXPECT_NE(refusal(crypt, "safe:x").find("'safe' is of type 'crypt'"), std::string::npos);
+  EXPECT_NE(error_of(crypt, "safe:x").find("'safe' is of type 'crypt'"), std::string::npos);
 }
 
 TEST(Output, unprintable_keys_are_escaped) {
@@ -181,15 +181,16 @@ TEST(Progress, shows_a_bar_only_once_the_total_is_known_and_fits_the_line) {
   EXPECT_EQ(progress_text(progress, 1s, 30).size(), 30);
 }
 
-struct Ended {
+/// The exit code and the output of a command.
+struct RunResult {
   int code;
   std::string out;
   std::string err;
 };
 
 /// If `out` is set, it receives the command's standard output.
-Ended run(std::vector<std::string> arguments, std::streambuf* in = nullptr,
-          std::streambuf* out = nullptr) {
+RunResult run(std::vector<std::string> arguments, std::streambuf* in = nullptr,
+              std::streambuf* out = nullptr) {
   std::stringbuf empty;
   std::stringbuf printed;
   std::istream input(in != nullptr ? in : &empty);
@@ -199,6 +200,13 @@ Ended run(std::vector<std::string> arguments, std::streambuf* in = nullptr,
       .in = input, .out = output, .err = err, .working_directory = "/nonexistent"};
   const int code = run_app(std::move(arguments), streams);
   return {code, printed.str(), err.str()};
+}
+
+/// Expects a command to exit with `code` and to print an error that contains `text`.
+void expect_error(const std::vector<std::string>& arguments, int code, const std::string& text) {
+  const RunResult result = run(arguments);
+  EXPECT_EQ(result.code, code) << testing::PrintToString(arguments);
+  EXPECT_TRUE(result.err.contains(text)) << result.err << " lacks: " << text;
 }
 
 TEST(App, usage_errors_are_one_line_and_exit_2) {
@@ -212,10 +220,10 @@ TEST(App, usage_errors_are_one_line_and_exit_2) {
                                                     {"ls", "s4://b"},
                                                     {"ls", "s3://b?x=y"},
                                                     {"sync", "memory:a", "memory:a"}}) {
-    const Ended ended = run(arguments);
-    EXPECT_EQ(ended.code, kUsage) << arguments[0] << ended.err;
-    EXPECT_EQ(std::ranges::count(ended.err, '\n'), 1) << ended.err;
-    EXPECT_TRUE(ended.err.starts_with("godwit: ")) << ended.err;
+    const RunResult result = run(arguments);
+    EXPECT_EQ(result.code, kUsage) << arguments[0] << result.err;
+    EXPECT_EQ(std::ranges::count(result.err, '\n'), 1) << result.err;
+    EXPECT_TRUE(result.err.starts_with("godwit: ")) << result.err;
   }
 }
 
@@ -226,10 +234,10 @@ TEST(App, help_and_version_exit_0) {
 }
 
 TEST(App, prints_help_when_run_without_arguments) {
-  const Ended ended = run({});
-  EXPECT_EQ(ended.code, kUsage);
-  EXPECT_EQ(ended.out, run({"--help"}).out);
-  EXPECT_EQ(ended.err, "");
+  const RunResult result = run({});
+  EXPECT_EQ(result.code, kUsage);
+  EXPECT_EQ(result.out, run({"--help"}).out);
+  EXPECT_EQ(result.err, "");
 }
 
 TEST(App, prints_each_document_and_the_completions_of_each_shell) {
@@ -277,8 +285,8 @@ class ObjectCommands : public testing::Test {
  protected:
   std::string put(const std::string& key, const std::string& text) {
     world.write("file", text);
-    const Ended ended = run({"put", "--metadata", "Colour=red", world.path("file"), at(key)});
-    EXPECT_EQ(ended.code, kDone) << ended.err;
+    const RunResult result = run({"put", "--metadata", "Colour=red", world.path("file"), at(key)});
+    EXPECT_EQ(result.code, kDone) << result.err;
     return at(key);
   }
   [[nodiscard]] std::string at(const std::string& key) const { return world.path("store/" + key); }
@@ -292,9 +300,9 @@ TEST_F(ObjectCommands, an_object_round_trips_unchanged) {
   EXPECT_EQ(run({"get", object, "-"}).out, "hello");
   EXPECT_EQ(run({"get", object, world.path("copy")}).code, kDone);
   EXPECT_EQ(run({"cat", world.path("copy")}).out, "hello");
-  const std::string shown = run({"head", object}).out;
-  EXPECT_NE(shown.find("size: 5\n"), std::string::npos) << shown;
-  EXPECT_NE(shown.find("\"colour\":\"red\""), std::string::npos) << shown;
+  const std::string printed = run({"head", object}).out;
+  EXPECT_NE(printed.find("size: 5\n"), std::string::npos) << printed;
+  EXPECT_NE(printed.find("\"colour\":\"red\""), std::string::npos) << printed;
 }
 
 TEST_F(ObjectCommands, ls_lists_one_level_or_recursively) {
@@ -319,9 +327,7 @@ TEST_F(ObjectCommands, recursive_rm_requires_confirmation) {
 TEST_F(ObjectCommands, error_names_the_missing_object) {
   put("a", "1");
   for (const char* command : {"cat", "get", "head", "rm"}) {
-    const Ended ended = run({command, at("b")});
-    EXPECT_EQ(ended.code, kFatal) << command;
-    EXPECT_NE(ended.err.find("'b'"), std::string::npos) << command << ended.err;
+    expect_error({command, at("b")}, kFatal, "'b'");
   }
   EXPECT_EQ(run({"put", world.path("nothing"), at("b")}).code, kFatal);
   EXPECT_EQ(run({"put", "--metadata", "colour", world.path("file"), at("b")}).code, kUsage);
@@ -335,10 +341,10 @@ class AnyKeys : public ObjectCommands {
   }
   void put_as(const std::string& key, const std::string& text) {
     std::stringbuf bytes(text);
-    const Ended ended = run({"put", "-", in_base(key)}, &bytes);
-    ASSERT_EQ(ended.code, kDone) << ended.err;
+    const RunResult result = run({"put", "-", in_database(key)}, &bytes);
+    ASSERT_EQ(result.code, kDone) << result.err;
   }
-  [[nodiscard]] std::string in_base(const std::string& key) const {
+  [[nodiscard]] std::string in_database(const std::string& key) const {
     return "rocksdb://" + world.path("base") + "//" + key;
   }
   std::vector<std::string> with_state(std::vector<std::string> arguments) const {
@@ -351,25 +357,26 @@ TEST_F(AnyKeys, keys_printed_by_ls_are_valid_arguments) {
   const std::vector<std::string> keys = {"100%.txt", "a b",         "a%20b",    "a+b",
                                          "a\\b",     "page?id=3&x", "what?.txt"};
   put_all(keys);
-  const std::string all = run({"ls", in_base("")}).out;
+  const std::string all = run({"ls", in_database("")}).out;
   std::istringstream lines(all);
   std::string line;
   for (const std::string& key : keys) {
     ASSERT_TRUE(std::getline(lines, line)) << all;
     EXPECT_EQ(line, key);
-    EXPECT_EQ(run({"cat", in_base(line)}).out, "of " + key);
-    EXPECT_EQ(run({"cat", in_base(line) + "?missing=error"}).out, "of " + key);
+    EXPECT_EQ(run({"cat", in_database(line)}).out, "of " + key);
+    EXPECT_EQ(run({"cat", in_database(line) + "?missing=error"}).out, "of " + key);
   }
-  EXPECT_EQ(run({"rm", in_base("a%20b")}).code, kDone);
-  EXPECT_EQ(run({"cat", in_base("a b")}).out, "of a b") << "the other key is unaffected";
+  EXPECT_EQ(run({"rm", in_database("a%20b")}).code, kDone);
+  EXPECT_EQ(run({"cat", in_database("a b")}).out, "of a b") << "the other key is unaffected";
 }
 
 TEST_F(AnyKeys, ls_appends_a_question_mark_to_option_like_keys) {
   put_as("page", "another");
   put_as("page?missing=2?", "it");
-  EXPECT_EQ(run({"ls", in_base("")}).out, "page\npage?missing=2?\n");
-  EXPECT_EQ(run({"cat", in_base("page?missing=2?")}).out, "it");
-  EXPECT_NE(run({"--json", "ls", in_base("")}).out.find("\"page?missing=2\""), std::string::npos);
+  EXPECT_EQ(run({"ls", in_database("")}).out, "page\npage?missing=2?\n");
+  EXPECT_EQ(run({"cat", in_database("page?missing=2?")}).out, "it");
+  EXPECT_NE(run({"--json", "ls", in_database("")}).out.find("\"page?missing=2\""),
+            std::string::npos);
 }
 
 TEST_F(AnyKeys, recursive_rm_removes_the_folder_marker) {
@@ -381,7 +388,7 @@ TEST_F(AnyKeys, recursive_rm_removes_the_folder_marker) {
     const auto client = http::make_client(real, {});
     StoreRegistry registry;
     add_schemes(registry, *client, engine);
-    const StoreSpec spec = parse_store_url(in_base(""), "/").value();
+    const StoreSpec spec = parse_store_url(in_database(""), "/").value();
     const auto store = registry.open(real, spec).value();
     const Context context(real);
     const std::string marker = "f/";
@@ -390,17 +397,17 @@ TEST_F(AnyKeys, recursive_rm_removes_the_folder_marker) {
     const Upload empty{&nothing, 0};
     ASSERT_TRUE(test::run_task(real, store->put(context, marker, empty, none)));
   }
-  EXPECT_EQ(run({"rm", "-r", "-n", in_base("f")}).out, "would_delete a\nwould_delete f/\n");
-  EXPECT_EQ(run({"rm", "-r", "--yes", in_base("f")}).code, kDone);
-  EXPECT_EQ(run({"ls", "-r", in_base("")}).out, "fg\n");
+  EXPECT_EQ(run({"rm", "-r", "-n", in_database("f")}).out, "would_delete a\nwould_delete f/\n");
+  EXPECT_EQ(run({"rm", "-r", "--yes", in_database("f")}).code, kDone);
+  EXPECT_EQ(run({"ls", "-r", in_database("")}).out, "fg\n");
 }
 
 TEST_F(AnyKeys, an_object_is_listed_by_its_name) {
   put_as("d/x", "1");
-  EXPECT_EQ(run({"ls", in_base("d/x")}).out, "x\n");
-  EXPECT_NE(run({"ls", "-l", in_base("d/x")}).out.find(" 1  20"), std::string::npos);
+  EXPECT_EQ(run({"ls", in_database("d/x")}).out, "x\n");
+  EXPECT_NE(run({"ls", "-l", in_database("d/x")}).out.find(" 1  20"), std::string::npos);
   EXPECT_EQ(run({"ls", put("a/y", "1")}).out, "y\n");
-  EXPECT_EQ(run({"ls", in_base("d/none")}).out, "");
+  EXPECT_EQ(run({"ls", in_database("d/none")}).out, "");
 }
 
 TEST_F(AnyKeys, unwritable_home_only_disables_checkpoints) {
@@ -408,11 +415,11 @@ TEST_F(AnyKeys, unwritable_home_only_disables_checkpoints) {
   world.write("file", "");
   const std::string state = world.path("file/state");
   ASSERT_EQ(::setenv("XDG_STATE_HOME", state.c_str(), 1), 0);
-  const Ended ended = run({"sync", in_base(""), world.path("copy")});
-  const Ended named = run({"sync", "--state-dir", state, in_base(""), world.path("copy")});
+  const RunResult result = run({"sync", in_database(""), world.path("copy")});
+  const RunResult named = run({"sync", "--state-dir", state, in_database(""), world.path("copy")});
   ::unsetenv("XDG_STATE_HOME");
-  EXPECT_EQ(ended.code, kDone) << ended.err;
-  EXPECT_NE(ended.out.find("is not writable"), std::string::npos) << ended.out;
+  EXPECT_EQ(result.code, kDone) << result.err;
+  EXPECT_NE(result.out.find("is not writable"), std::string::npos) << result.out;
   EXPECT_EQ(run({"cat", world.path("copy/a")}).out, "1");
   EXPECT_EQ(named.code, kFatal) << "an explicit --state-dir must be writable";
   EXPECT_NE(named.err.find("--state-dir"), std::string::npos) << named.err;
@@ -421,15 +428,15 @@ TEST_F(AnyKeys, unwritable_home_only_disables_checkpoints) {
 TEST_F(AnyKeys, a_copy_into_a_directory_keeps_the_name) {
   put_as("a/x", "it");
   std::filesystem::create_directory(world.path("d"));
-  const std::vector<std::string> copy = with_state({"copy", in_base("a/x"), world.path("d")});
+  const std::vector<std::string> copy = with_state({"copy", in_database("a/x"), world.path("d")});
   std::vector<std::string> dry = copy;
   dry.emplace_back("-n");
-  const Ended shown = run(dry);
-  EXPECT_TRUE(shown.out.starts_with("would_copy x\n1 objects: 1 would be replicated")) << shown.out;
+  const RunResult plan = run(dry);
+  EXPECT_TRUE(plan.out.starts_with("would_copy x\n1 objects: 1 would be replicated")) << plan.out;
   EXPECT_EQ(run({"ls", world.path("d")}).out, "");
   EXPECT_TRUE(run(copy).out.starts_with("1 objects: 1 replicated"));
   EXPECT_EQ(run({"cat", world.path("d/x")}).out, "it");
-  EXPECT_EQ(run({"get", in_base("a/x"), world.path("d")}).code, kDone);
+  EXPECT_EQ(run({"get", in_database("a/x"), world.path("d")}).code, kDone);
   EXPECT_EQ(run({"put", world.path("d/x"), world.path("store")}).code, kDone) << "a new file";
   EXPECT_EQ(run({"cat", world.path("store")}).out, "it");
 }
@@ -438,60 +445,49 @@ TEST_F(AnyKeys, copy_fails_if_the_source_is_missing_or_refused) {
   put_as("a/x", "it");
   for (const char* key : {"a/y", "b", "b/"}) {
     for (const char* flag : {"-q", "-n"}) {
-      const Ended ended = run(with_state({"copy", flag, in_base(key), world.path("d")}));
-      EXPECT_EQ(ended.code, kFatal) << key;
-      EXPECT_NE(ended.err.find("no such object"), std::string::npos) << ended.err;
+      expect_error(with_state({"copy", flag, in_database(key), world.path("d")}), kFatal,
+                   "no such object");
     }
   }
   std::filesystem::create_directories(world.path("d/x"));
   world.write("d/x/in-the-way", "theirs");
-  const Ended refused = run(with_state({"copy", in_base("a/x"), world.path("d")}));
-  EXPECT_EQ(refused.code, kUsage);
-  EXPECT_NE(refused.err.find("a directory has this name"), std::string::npos) << refused.err;
-  EXPECT_EQ(run(with_state({"copy", in_base("a"), world.path("d")})).code, kPartial);
+  expect_error(with_state({"copy", in_database("a/x"), world.path("d")}), kUsage,
+               "a directory has this name");
+  EXPECT_EQ(run(with_state({"copy", in_database("a"), world.path("d")})).code, kPartial);
   std::filesystem::create_directory(world.path("empty"));
-  EXPECT_EQ(run(with_state({"copy", world.path("empty"), in_base("e")})).code, kDone);
+  EXPECT_EQ(run(with_state({"copy", world.path("empty"), in_database("e")})).code, kDone);
 }
 
 TEST_F(AnyKeys, sync_of_a_single_object_suggests_copy) {
   put_as("x", "it");
-  for (const std::string& object : {in_base("x"), put("file", "it")}) {
-    const Ended ended = run(with_state({"sync", object, world.path("d")}));
-    EXPECT_EQ(ended.code, kUsage) << ended.err;
-    EXPECT_NE(ended.err.find("godwit copy"), std::string::npos) << ended.err;
+  for (const std::string& object : {in_database("x"), put("file", "it")}) {
+    expect_error(with_state({"sync", object, world.path("d")}), kUsage, "godwit copy");
   }
 }
 
 TEST_F(AnyKeys, get_of_a_folder_suggests_copy) {
   put_as("docs/x", "it");
   put("docs/x", "it");
-  for (const std::string& folder : {in_base("docs"), at("docs")}) {
-    const Ended ended = run({"get", folder, world.path("d")});
-    EXPECT_EQ(ended.code, kFatal);
-    EXPECT_NE(ended.err.find("godwit copy"), std::string::npos) << ended.err;
+  for (const std::string& folder : {in_database("docs"), at("docs")}) {
+    expect_error({"get", folder, world.path("d")}, kFatal, "godwit copy");
   }
 }
 
 TEST_F(ObjectCommands, a_remote_without_its_colon_is_not_made_a_directory) {
   world.write("godwit.toml", "[stores.sgp1]\nurl = \"" + world.path("base") + "\"\n");
   put("a", "1");
-  for (const std::vector<std::string>& arguments : {std::vector<std::string>{"ls", "sgp1"},
-                                                    {"sync", at(""), "sgp1"},
-                                                    {"put", at("a"), "sgp1"}}) {
-    std::vector<std::string> all = {"-c", world.path("godwit.toml")};
-    all.insert(all.end(), arguments.begin(), arguments.end());
-    const Ended ended = run(all);
-    EXPECT_EQ(ended.code, kUsage) << arguments[0];
-    EXPECT_NE(ended.err.find("'sgp1:'"), std::string::npos) << ended.err;
-  }
+  const std::string config = world.path("godwit.toml");
+  expect_error({"-c", config, "ls", "sgp1"}, kUsage, "'sgp1:'");
+  expect_error({"-c", config, "sync", at(""), "sgp1"}, kUsage, "'sgp1:'");
+  expect_error({"-c", config, "put", at("a"), "sgp1"}, kUsage, "'sgp1:'");
 }
 
 /// Owns a file descriptor for the duration of a test.
-class Opened {
+class OpenFile {
  public:
-  Opened(const char* path, int mode) : descriptor_(::open(path, mode)) {}
-  Opened(Opened&&) = delete;
-  ~Opened() { ::close(descriptor_); }
+  OpenFile(const char* path, int mode) : descriptor_(::open(path, mode)) {}
+  OpenFile(OpenFile&&) = delete;
+  ~OpenFile() { ::close(descriptor_); }
   [[nodiscard]] int get() const { return descriptor_; }
 
  private:
@@ -504,11 +500,11 @@ TEST_F(ObjectCommands, fail_if_output_cannot_be_written) {
                                                     {"cat", object},
                                                     {"ls", at("")},
                                                     {"--help"}}) {
-    const Opened full("/dev/full", O_WRONLY);
+    const OpenFile full("/dev/full", O_WRONLY);
     DescriptorBuffer out(full.get());
-    const Ended ended = run(arguments, nullptr, &out);
-    EXPECT_EQ(ended.code, kFatal) << arguments[0];
-    EXPECT_NE(ended.err.find("standard output: No space left"), std::string::npos) << ended.err;
+    const RunResult result = run(arguments, nullptr, &out);
+    EXPECT_EQ(result.code, kFatal) << arguments[0];
+    EXPECT_NE(result.err.find("standard output: No space left"), std::string::npos) << result.err;
   }
 }
 
@@ -518,18 +514,18 @@ TEST_F(ObjectCommands, do_not_fail_on_a_closed_pipe) {
   ASSERT_EQ(::pipe(ends.data()), 0);
   ::close(ends[0]);
   DescriptorBuffer out(ends[1]);
-  const Ended ended = run({"cat", object}, nullptr, &out);
+  const RunResult result = run({"cat", object}, nullptr, &out);
   ::close(ends[1]);
-  EXPECT_EQ(ended.code, kDone) << ended.err;
+  EXPECT_EQ(result.code, kDone) << result.err;
 }
 
 TEST_F(ObjectCommands, store_nothing_if_reading_input_fails) {
   const std::string object = put("a", "old");
-  const Opened directory("/", O_RDONLY);
+  const OpenFile directory("/", O_RDONLY);
   DescriptorBuffer in(directory.get());
-  const Ended ended = run({"put", "-", object}, &in);
-  EXPECT_EQ(ended.code, kFatal);
-  EXPECT_NE(ended.err.find("standard input: Is a directory"), std::string::npos) << ended.err;
+  const RunResult result = run({"put", "-", object}, &in);
+  EXPECT_EQ(result.code, kFatal);
+  EXPECT_NE(result.err.find("standard input: Is a directory"), std::string::npos) << result.err;
   EXPECT_EQ(run({"cat", object}).out, "old");
 }
 
@@ -551,10 +547,11 @@ TEST(App, verify_with_unproven_objects_does_not_exit_0) {
   world.write("a/f", "1234");
   EXPECT_EQ(run({"sync", "--state-dir", state, world.path("a"), world.path("b")}).code, kDone);
   for (const char* command : {"verify", "repair"}) {
-    const Ended listing = run({command, "--state-dir", state, world.path("a"), world.path("b")});
+    const RunResult listing =
+        run({command, "--state-dir", state, world.path("a"), world.path("b")});
     EXPECT_EQ(listing.code, kUnproven) << command;
     EXPECT_NE(listing.out.find("0 same, 1 unproven, "), std::string::npos) << listing.out;
-    const Ended proven = run(
+    const RunResult proven = run(
         {command, "--state-dir", state, "--level", "checksum", world.path("a"), world.path("b")});
     EXPECT_EQ(proven.code, kDone) << command;
   }
@@ -563,19 +560,16 @@ TEST(App, verify_with_unproven_objects_does_not_exit_0) {
 }
 
 TEST(App, the_last_line_of_json_is_the_summary) {
-  std::string state = testing::TempDir() + "godwit-cli-XXXXXX";
-  ASSERT_NE(::mkdtemp(state.data()), nullptr);
-  const Ended ended = run({"--json", "sync", "--state-dir", state, "memory:a", "memory:b"});
-  std::filesystem::remove_all(state);
-  EXPECT_EQ(ended.code, kDone) << ended.err;
-  EXPECT_TRUE(ended.out.starts_with("{\"event\":\"summary\",\"total\":0,")) << ended.out;
+  const test::FakeWorld world;
+  const std::string state = world.path("state");
+  const RunResult result = run({"--json", "sync", "--state-dir", state, "memory:a", "memory:b"});
+  EXPECT_EQ(result.code, kDone) << result.err;
+  EXPECT_TRUE(result.out.starts_with("{\"event\":\"summary\",\"total\":0,")) << result.out;
 }
 
 TEST(App, removed_commands_suggest_review) {
   for (const char* command : {"conflicts", "dead-letters", "rescued"}) {
-    const Ended ended = run({command, "list"});
-    EXPECT_EQ(ended.code, kUsage);
-    EXPECT_TRUE(ended.err.contains("(see godwit review --kind ")) << ended.err;
+    expect_error({command, "list"}, kUsage, "(see godwit review --kind ");
   }
 }
 
@@ -589,11 +583,7 @@ TEST(App, review_and_restore_validate_arguments_locally) {
       {{"restore", "--prefix", "", "--at", "2h"}, "the prefix is empty"},
       {{"restore", "k"}, "either --at TIME or --version ID"},
       {{"restore", "--prefix", "d/", "--version", "v"}, "--prefix needs --at"}};
-  for (const auto& [arguments, why] : wrong) {
-    const Ended ended = run(arguments);
-    EXPECT_EQ(ended.code, kUsage) << why;
-    EXPECT_TRUE(ended.err.contains(why)) << ended.err;
-  }
+  for (const auto& [arguments, message] : wrong) expect_error(arguments, kUsage, message);
 }
 
 }  // namespace

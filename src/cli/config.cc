@@ -6,7 +6,6 @@
 
 #include "base/text.h"
 #include "config/config.h"
-#include "daemon/request.h"
 #include "world/disk.h"
 
 namespace godwit::cli {

@@ -24,6 +24,17 @@ ServiceJson drill(const char* result, std::vector<ServiceJson> stores) {
             {"stores", std::move(stores)}}}};
 }
 
+/// Returns a job of the group "g" with additional `fields`. An empty `target` means all targets.
+ServiceJson job_of(const char* kind, const char* target, const ServiceJson& fields) {
+  ServiceJson job{{"kind", kind},
+                  {"group", "g"},
+                  {"target", target},
+                  {"state", "completed"},
+                  {"elapsed_ms", 2000}};
+  job.update(fields);
+  return job;
+}
+
 TEST(JobView, a_drill_is_a_table_of_stores) {
   const ServiceJson job =
       drill("proven", {store("sgp1", "primary", "proven"), store("nyc3", "target", "proven")});
@@ -64,45 +75,13 @@ TEST(JobView, drill_that_did_not_run_prints_the_error) {
 }
 
 TEST(JobView, job_list_prints_progress_and_outcome) {
-  const ServiceJson jobs = {{{"id", 4},
-                             {"kind", "drill"},
-                             {"group", "g"},
-                             {"target", ""},
-                             {"state", "running"},
-                             {"done", 3},
-                             {"total", 6},
-                             {"percent", 50},
-                             {"elapsed_ms", 100}},
-                            {{"id", 6},
-                             {"kind", "sync"},
-                             {"group", "g"},
-                             {"target", ""},
-                             {"state", "running"},
-                             {"done", 1200},
-                             {"elapsed_ms", 100}},
-                            {{"id", 3},
-                             {"kind", "verify"},
-                             {"group", "g"},
-                             {"target", "b"},
-                             {"state", "running"},
-                             {"cancelling", true},
-                             {"elapsed_ms", 100}},
-                            {{"id", 2},
-                             {"kind", "verify"},
-                             {"group", "g"},
-                             {"target", "b"},
-                             {"state", "completed"},
-                             {"findings_count", 7},
-                             {"all_well", false},
-                             {"elapsed_ms", 2000}},
-                            {{"id", 1},
-                             {"kind", "sync"},
-                             {"group", "g"},
-                             {"target", ""},
-                             {"state", "completed"},
-                             {"findings_count", 0},
-                             {"all_well", true},
-                             {"elapsed_ms", 2000}}};
+  ServiceJson jobs = {
+      job_of("drill", "", {{"id", 4}, {"done", 3}, {"total", 6}, {"percent", 50}}),
+      job_of("sync", "", {{"id", 6}, {"done", 1200}}),
+      job_of("verify", "b", {{"id", 3}, {"cancelling", true}}),
+      job_of("verify", "b", {{"id", 2}, {"findings_count", 7}, {"all_well", false}}),
+      job_of("sync", "", {{"id", 1}, {"findings_count", 0}, {"all_well", true}})};
+  for (std::size_t i = 0; i < 3; ++i) jobs[i].update({{"state", "running"}, {"elapsed_ms", 100}});
   EXPECT_EQ(jobs_view(jobs),
             "  JOB  KIND    GROUP  TARGET  STATE                TIME\n"
             "  4    drill   g              running 50%, 3 of 6  100ms\n"
@@ -114,9 +93,7 @@ TEST(JobView, job_list_prints_progress_and_outcome) {
 }
 
 TEST(JobView, verify_reports_unproven_objects) {
-  ServiceJson job{{"kind", "verify"},     {"group", "g"},     {"target", "b"},
-                  {"state", "completed"}, {"all_well", true}, {"report", {{"unproven", 2}}},
-                  {"elapsed_ms", 2000}};
+  ServiceJson job = job_of("verify", "b", {{"all_well", true}, {"report", {{"unproven", 2}}}});
   EXPECT_TRUE(job_view(job).starts_with("verify of g at b: 2 unproven, ")) << job_view(job);
   EXPECT_EQ(exit_code_of_job(job), kUnproven);
   job["report"]["unproven"] = 0;
@@ -130,16 +107,12 @@ TEST(JobView, verify_reports_unproven_objects) {
 }
 
 TEST(JobView, finished_job_lists_its_findings) {
-  ServiceJson job{{"kind", "verify"},
-                  {"group", "g"},
-                  {"target", "b"},
-                  {"state", "completed"},
-                  {"findings_count", 3},
-                  {"findings",
-                   {{{"finding", "missing"}, {"key", "k1"}},
-                    {{"finding", "unreadable"}, {"key", "k2"}, {"error", "why"}}}},
-                  {"all_well", false},
-                  {"elapsed_ms", 2000}};
+  ServiceJson job = job_of("verify", "b",
+                           {{"findings_count", 3},
+                            {"findings",
+                             {{{"finding", "missing"}, {"key", "k1"}},
+                              {{"finding", "unreadable"}, {"key", "k2"}, {"error", "why"}}}},
+                            {"all_well", false}});
   EXPECT_EQ(job_view(job),
             "missing k1\nunreadable k2  why\nand 1 more\nverify of g at b: 3 found, in 2.0s\n");
   EXPECT_EQ(exit_code_of_job(job), kDifferences);
@@ -151,14 +124,8 @@ TEST(JobView, finished_job_lists_its_findings) {
 }
 
 TEST(JobView, verify_reports_writes_in_flight) {
-  ServiceJson job{{"kind", "verify"},
-                  {"group", "g"},
-                  {"target", "b"},
-                  {"state", "completed"},
-                  {"findings_count", 0},
-                  {"all_well", false},
-                  {"report", {{"in_flight", 3}}},
-                  {"elapsed_ms", 2000}};
+  ServiceJson job = job_of(
+      "verify", "b", {{"findings_count", 0}, {"all_well", false}, {"report", {{"in_flight", 3}}}});
   EXPECT_EQ(job_view(job), "verify of g at b: 3 in flight, in 2.0s\n");
   EXPECT_EQ(exit_code_of_job(job), kPartial);
   job["findings_count"] = 1;
@@ -166,18 +133,16 @@ TEST(JobView, verify_reports_writes_in_flight) {
 }
 
 TEST(JobView, incomplete_job_prints_the_cause) {
-  ServiceJson job{{"kind", "sync"},        {"group", "g"},     {"target", ""},
-                  {"state", "failed"},     {"elapsed_ms", 50}, {"findings_count", 0},
-                  {"error", "b is paused"}};
-  EXPECT_EQ(job_view(job), "sync of g: b is paused, in 50ms\n");
+  ServiceJson job = job_of("sync", "", {{"state", "failed"}, {"error", "b is paused"}});
+  EXPECT_EQ(job_view(job), "sync of g: b is paused, in 2.0s\n");
   EXPECT_EQ(exit_code_of_job(job), kFatal);
   job.erase("error");
   job["all_well"] = false;
   job["report"]["targets"] = {{{"target", "b"}, {"error", "paused"}}, {{"target", "c"}}};
-  EXPECT_EQ(job_view(job), "sync of g: problems remain, in 50ms\nb: paused\n");
+  EXPECT_EQ(job_view(job), "sync of g: problems remain, in 2.0s\nb: paused\n");
   job["report"] = {{"unchanged", 0}, {"failed", 2}, {"pending", 1}, {"error", "cut"}};
   EXPECT_EQ(job_view(job),
-            "sync of g: problems remain, in 50ms\n2 failed; see `godwit review --kind dead_letter "
+            "sync of g: problems remain, in 2.0s\n2 failed; see `godwit review --kind dead_letter "
             "--group g`\n1 pending\naborted: cut\n");
   EXPECT_EQ(exit_code_of_job(job), kPartial);
 }

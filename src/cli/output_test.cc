@@ -26,6 +26,13 @@ struct Screen {
   Output output;
 };
 
+/// A screen on which `Output::summary` has been called with `arguments`.
+struct Summary : Screen {
+  Summary(Format format, const auto&... arguments) : Screen(format) {
+    output.summary(arguments...);
+  }
+};
+
 const StoreMetrics kNoCalls;
 const Traffic kTraffic{7, kNoCalls};
 
@@ -46,10 +53,10 @@ TEST(Output, prints_failures_always_and_copies_only_if_verbose) {
     for (const Event& event : {failed, copied, resumed}) screen.output.on_event(event);
     EXPECT_TRUE(screen.err.str().starts_with("failed a\\nb: ")) << screen.err.str();
     EXPECT_NE(screen.err.str().find("the line is cut"), std::string::npos);
-    const std::string known = "resumed d (1 MiB already transferred): why\n";
+    const std::string resumed_line = "resumed d (1 MiB already transferred): why\n";
     const std::string wanted = detail == Detail::quiet    ? ""
-                               : detail == Detail::normal ? known
-                                                          : "copied c\n" + known;
+                               : detail == Detail::normal ? resumed_line
+                                                          : "copied c\n" + resumed_line;
     EXPECT_EQ(screen.out.str(), wanted);
     EXPECT_EQ(lines, 1 + std::ranges::count(wanted, '\n')) << "each line erases the progress bar";
   }
@@ -98,14 +105,12 @@ TEST(Output, sync_summary_reports_failures) {
   summary.listing_error = broken();
   summary.delete_refused = Error(Code::precondition_failed, "the source is empty");
   summary.interrupted = Error(Code::cancelled, "cancelled");
-  Screen text(Format::text);
-  text.output.summary(summary, kTraffic, transfer::Run::real);
+  const Summary text(Format::text, summary, kTraffic, transfer::Run::real);
   EXPECT_EQ(text.out.str(),
             "3 objects: 2 replicated, 0 skipped, 0 failed, 1 deleted, 4 deletes failed; 2 MiB in "
             "2.0s (1 MiB/s), 7 requests; interrupted: run the command again to resume\n");
   EXPECT_EQ(std::ranges::count(text.err.str(), '\n'), 3) << text.err.str();
-  Screen json(Format::json);
-  json.output.summary(summary, kTraffic, transfer::Run::real);
+  const Summary json(Format::json, summary, kTraffic, transfer::Run::real);
   EXPECT_EQ(json.json()["delete_failed"], 4);
   EXPECT_EQ(json.json()["requests"], 7);
   EXPECT_EQ(json.json()["listing_error"]["code"], "unavailable");
@@ -120,13 +125,11 @@ TEST(Output, verify_summary_suggests_a_stronger_level) {
   found.same = 1;
   found.unproven = 1;
   found.interrupted = Error(Code::timed_out, "late");
-  Screen text(Format::text);
-  text.output.summary(found, kTraffic);
+  const Summary text(Format::text, found, kTraffic);
   EXPECT_NE(text.out.str().find("2 objects: 1 same, 1 unproven, 0 missing, "), std::string::npos);
   EXPECT_NE(text.out.str().find("equal content; use --level checksum"), std::string::npos);
   EXPECT_NE(text.err.str().find("late"), std::string::npos);
-  Screen json(Format::json);
-  json.output.summary(found, kTraffic);
+  const Summary json(Format::json, found, kTraffic);
   EXPECT_EQ(json.json()["unproven"], 1);
   EXPECT_EQ(json.json()["interrupted"]["code"], "timed_out");
 }
@@ -137,12 +140,10 @@ TEST(Output, repair_summary_reports_findings_and_interruption) {
   summary.found.interrupted = Error(Code::cancelled, "cancelled");
   summary.progress.replicated = 1;
   summary.delete_refused = Error(Code::limit_exceeded, "too many");
-  Screen text(Format::text);
-  text.output.summary(summary, kTraffic, transfer::Run::real);
+  const Summary text(Format::text, summary, kTraffic, transfer::Run::real);
   EXPECT_TRUE(text.out.str().ends_with("1 repaired, 0 deleted, 0 failed\n")) << text.out.str();
   EXPECT_NE(text.err.str().find("too many"), std::string::npos);
-  Screen json(Format::json);
-  json.output.summary(summary, kTraffic, transfer::Run::real);
+  const Summary json(Format::json, summary, kTraffic, transfer::Run::real);
   EXPECT_EQ(json.json()["found"]["missing"], 2);
   EXPECT_EQ(json.json()["replicated"], 1);
   EXPECT_EQ(json.json()["delete_refused"]["code"], "limit_exceeded");
@@ -152,34 +153,28 @@ TEST(Output, repair_summary_reports_findings_and_interruption) {
 TEST(Output, dry_run_summary_uses_conditional_wording) {
   transfer::SyncSummary sync;
   sync.progress = {.total = 3, .replicated = 2, .deleted = 1};
-  Screen synced(Format::text);
-  synced.output.summary(sync, kTraffic, transfer::Run::dry);
+  const Summary synced(Format::text, sync, kTraffic, transfer::Run::dry);
   EXPECT_TRUE(synced.out.str().starts_with(
       "3 objects: 2 would be replicated, 0 skipped, 0 failed, 1 would be deleted; "))
       << synced.out.str();
   transfer::RepairSummary repair;
   repair.progress = sync.progress;
-  Screen repaired(Format::text);
-  repaired.output.summary(repair, kTraffic, transfer::Run::dry);
+  const Summary repaired(Format::text, repair, kTraffic, transfer::Run::dry);
   EXPECT_TRUE(repaired.out.str().ends_with("2 would be repaired, 1 would be deleted, 0 failed\n"))
       << repaired.out.str();
-  Screen json(Format::json);
-  json.output.summary(sync, kTraffic, transfer::Run::dry);
+  const Summary json(Format::json, sync, kTraffic, transfer::Run::dry);
   EXPECT_EQ(json.json()["dry_run"], true);
 }
 
 TEST(Output, dry_gc_summary_uses_conditional_wording) {
   const transfer::GcSummary summary{.found = 3, .removed = 2, .failed = 0};
-  Screen dry(Format::text);
-  dry.output.summary(summary, transfer::Run::dry);
+  const Summary dry(Format::text, summary, transfer::Run::dry);
   EXPECT_EQ(dry.out.str(),
             "3 unfinished uploads, 2 would be removed, 0 failed, 1 younger than --older-than\n");
-  Screen real(Format::text);
-  real.output.summary(summary, transfer::Run::real);
+  const Summary real(Format::text, summary, transfer::Run::real);
   EXPECT_EQ(real.out.str(),
             "3 unfinished uploads, 2 removed, 0 failed, 1 younger than --older-than\n");
-  Screen json(Format::json);
-  json.output.summary(summary, transfer::Run::real);
+  const Summary json(Format::json, summary, transfer::Run::real);
   EXPECT_EQ(json.json()["removed"], 2);
 }
 
@@ -194,9 +189,9 @@ TEST(Output, list_entry_prints_as_key_row_or_json) {
   Screen keys(Format::text);
   Screen rows(Format::text);
   Screen json(Format::json);
-  for (const ListEntry& one : {entry, folder}) {
-    keys.output.entry(one, Detail::normal);
-    rows.output.entry(one, Detail::verbose);
+  for (const ListEntry& listed : {entry, folder}) {
+    keys.output.entry(listed, Detail::normal);
+    rows.output.entry(listed, Detail::verbose);
   }
   json.output.entry(entry, Detail::normal);
   EXPECT_EQ(keys.out.str(), "a\nd/\n");

@@ -11,36 +11,7 @@
 namespace godwit::cli {
 namespace {
 
-/// If no servers are configured, uses the members registered in etcd.
-void add_servers(PatroniCluster& cluster) {
-  if (!cluster.config.servers.empty()) return;
-  for (const patroni::Member& member : cluster.state.members) {
-    cluster.config.servers.push_back(
-        fmt::format("host={} port={} dbname=postgres", member.host, member.port));
-  }
-}
-
-}  // namespace
-
-void add_cluster_options(CLI::App& command, ClusterChoice& choice) {
-  command.add_option("CLUSTER", choice.name,
-                     "NAME of [postgres.NAME] in godwit.toml (default: the only cluster)");
-  command
-      .add_option("--etcd", choice.etcd,
-                  "etcd endpoints as URL,URL,..., used instead of godwit.toml")
-      ->delimiter(',')
-      ->expected(1);
-  command.add_option("--scope", choice.scope, "with --etcd: Patroni scope (default: CLUSTER)");
-  command.add_option("--namespace", choice.name_space, "with --etcd: Patroni namespace")
-      ->capture_default_str();
-}
-
-Result<std::vector<patroni::ClusterConfig>> known_clusters(Session& session) {
-  GODWIT_TRY(config::Config read, config::load_config(session.world(), session.config().file,
-                                                      session.streams().working_directory));
-  return std::move(read.postgres);
-}
-
+/// Resolves `choice`. Errors: invalid_argument if it is unknown or ambiguous.
 Result<patroni::ClusterConfig> find_cluster(Session& session, const ClusterChoice& choice) {
   if (!choice.etcd.empty()) {
     patroni::ClusterConfig config{.name = choice.name,
@@ -64,6 +35,27 @@ Result<patroni::ClusterConfig> find_cluster(Session& session, const ClusterChoic
                      fmt::format("known clusters: {}", fmt::join(names, ", ")));
 }
 
+}  // namespace
+
+void add_cluster_options(CLI::App& command, ClusterChoice& choice) {
+  command.add_option("CLUSTER", choice.name,
+                     "NAME of [postgres.NAME] in godwit.toml (default: the only cluster)");
+  command
+      .add_option("--etcd", choice.etcd,
+                  "etcd endpoints as URL,URL,..., used instead of godwit.toml")
+      ->delimiter(',')
+      ->expected(1);
+  command.add_option("--scope", choice.scope, "with --etcd: Patroni scope (default: CLUSTER)");
+  command.add_option("--namespace", choice.name_space, "with --etcd: Patroni namespace")
+      ->capture_default_str();
+}
+
+Result<std::vector<patroni::ClusterConfig>> known_clusters(Session& session) {
+  GODWIT_TRY(config::Config read, config::load_config(session.world(), session.config().file,
+                                                      session.streams().working_directory));
+  return std::move(read.postgres);
+}
+
 Task<PatroniCluster> fetch_cluster(Session& session, ClusterChoice choice) {
   PatroniCluster cluster;
   GODWIT_CO_TRY(cluster.config, find_cluster(session, choice));
@@ -71,7 +63,11 @@ Task<PatroniCluster> fetch_cluster(Session& session, ClusterChoice choice) {
   const patroni::ClusterConfig& config = cluster.config;
   GODWIT_CO_TRY(cluster.state, co_await patroni::read_state(session.context(), *cluster.etcd,
                                                             config.name_space, config.scope));
-  add_servers(cluster);
+  if (!config.servers.empty()) co_return cluster;
+  for (const patroni::Member& member : cluster.state.members) {
+    cluster.config.servers.push_back(
+        fmt::format("host={} port={} dbname=postgres", member.host, member.port));
+  }
   co_return cluster;
 }
 

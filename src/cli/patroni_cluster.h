@@ -34,10 +34,8 @@ void add_cluster_options(CLI::App& command, ClusterChoice& choice);
 
 /// Returns the clusters in godwit.toml. Errors: see `config::load_config`.
 [[nodiscard]] Result<std::vector<patroni::ClusterConfig>> known_clusters(Session& session);
-/// Resolves `choice`. Errors: invalid_argument if it is unknown or ambiguous.
-[[nodiscard]] Result<patroni::ClusterConfig> find_cluster(Session& session,
-                                                          const ClusterChoice& choice);
-/// Resolves `choice` and reads its state. Errors: see `find_cluster` and `patroni::read_state`.
+/// Resolves `choice` and reads its state. If no servers are configured, uses the members in etcd.
+/// Errors: invalid_argument if `choice` is unknown or ambiguous; those of `patroni::read_state`.
 [[nodiscard]] Task<PatroniCluster> fetch_cluster(Session& session, ClusterChoice choice);
 
 }  // namespace godwit::cli

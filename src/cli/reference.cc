@@ -264,11 +264,9 @@ std::string config_page() {
           "An unknown key is reported with its line and the nearest match. `godwit config check` "
           "validates the file without starting anything.\n\n"
           "Durations are written as `\"250ms\"`, `\"30s\"`, `\"5m\"`, `\"2h\"` or `\"7d\"`, and "
-          "sizes "
-          "as `\"8MiB\"` or `\"100MB\"`. A key of `[node]`,\n"
+          "sizes as `\"8MiB\"` or `\"100MB\"`. A key of `[node]`,\n"
           "`[api]` or `[log]` that the file omits is read from the environment (`{}` is `listen` "
-          "of "
-          "`[api]`). `godwit run --set api.listen=...` overrides both.\n",
+          "of `[api]`). `godwit run --set api.listen=...` overrides both.\n",
           code_list(config::config_search_path()), config::variable_of("api", "listen"));
   for (const config::SectionInfo& section : config::config_sections()) {
     add_section(out, section);

@@ -63,18 +63,18 @@ TEST(VersionsView, marks_the_current_version_or_says_that_there_is_none) {
 }
 
 TEST(RestoreView, names_each_step_and_counts_them) {
-  const ServiceJson back{
+  const ServiceJson restoration{
       {"key", "k"}, {"action", "restore"}, {"version", {{"size", 3}, {"written", "first"}}}};
-  const ServiceJson away{{"key", "new"}, {"action", "remove"}};
-  ServiceJson failed = back;
+  const ServiceJson removal{{"key", "new"}, {"action", "remove"}};
+  ServiceJson failed = restoration;
   failed["error"] = "no room";
   RestoreCounts counts{.at = "noon"};
-  for (const ServiceJson& step : {back, away, failed}) counts.add(step);
-  EXPECT_EQ(step_view(back, counts), "restored  k  (3 B, written first)");
+  for (const ServiceJson& step : {restoration, removal, failed}) counts.add(step);
+  EXPECT_EQ(step_view(restoration, counts), "restored  k  (3 B, written first)");
   EXPECT_EQ(step_view(failed, counts), "FAILED to restore  k: no room");
   EXPECT_EQ(restore_view(counts), "restored 1 object (3 B) as of noon, removed 1, 1 FAILED");
   counts.dry_run = true;
-  EXPECT_EQ(step_view(away, counts), "would remove  new");
+  EXPECT_EQ(step_view(removal, counts), "would remove  new");
   EXPECT_TRUE(restore_view(counts).starts_with("would restore 1 object"));
 }
 

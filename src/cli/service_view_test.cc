@@ -88,11 +88,11 @@ TEST(StatusView, unreachable_daemon_is_not_reported_as_well) {
 }
 
 TEST(StatusView, lists_problems_and_remedies_first) {
-  ServiceJson away = target("nyc3");
-  away["health"] = "unhealthy";
-  away["note"] = "is unreachable; 1234 writes pending";
-  away["lag_ms"] = 723'000;
-  ServiceJson groups = group({away, target("lon1")});
+  ServiceJson unreachable = target("nyc3");
+  unreachable["health"] = "unhealthy";
+  unreachable["note"] = "is unreachable; 1234 writes pending";
+  unreachable["lag_ms"] = 723'000;
+  ServiceJson groups = group({unreachable, target("lon1")});
   groups[0]["attention"] = {
       {{"kind", "primary_away"}, {"message", "primary sgp1 is unreachable"}},
       {{"kind", "away"}, {"target", "nyc3"}, {"message", "is unreachable; 1234 writes pending"}},
@@ -175,8 +175,8 @@ TEST(MoveView, lists_writes_at_risk_and_flags_an_inexact_list) {
   for (int i = 0; i < 25; ++i) {
     report["at_risk"].push_back({{"key", "key-" + std::to_string(i)}, {"version", "v"}});
   }
-  const ServiceJson away{{"primary_health", "unhealthy"}};
-  const std::string text = move_view(report, away);
+  const ServiceJson unreachable{{"primary_health", "unhealthy"}};
+  const std::string text = move_view(report, unreachable);
   EXPECT_TRUE(
       text.starts_with("failover: a -> b (plan)\n"
                        "  b is missing 30 keys; 5 of them can be copied from other stores.\n"
@@ -187,13 +187,14 @@ TEST(MoveView, lists_writes_at_risk_and_flags_an_inexact_list) {
   EXPECT_NE(text.find("and 5 more"), std::string::npos);
   EXPECT_NE(text.find("NOT EXACT"), std::string::npos);
   report["kind"] = "switchover";
-  EXPECT_EQ(move_view(report, away).find("NOT EXACT"), std::string::npos) << "no data is lost";
+  EXPECT_EQ(move_view(report, unreachable).find("NOT EXACT"), std::string::npos)
+      << "no data is lost";
 }
 
 TEST(MoveView, suggests_switchover_if_the_primary_is_reachable) {
-  const ServiceJson well{{"primary_health", "healthy"}};
+  const ServiceJson healthy{{"primary_health", "healthy"}};
   ServiceJson report{{"from", "a"}, {"to", "b"}, {"kind", "failover"}, {"dry_run", true}};
-  EXPECT_EQ(move_view(report, well),
+  EXPECT_EQ(move_view(report, healthy),
             "failover: a -> b (plan)\n"
             "  a is reachable. A switchover loses nothing; a failover does not wait for writes "
             "in flight.\n"
@@ -201,7 +202,7 @@ TEST(MoveView, suggests_switchover_if_the_primary_is_reachable) {
             "  At risk: nothing.\n"
             "  Writes wait until the failover completes.\n");
   report["kind"] = "switchover";
-  EXPECT_EQ(move_view(report, well),
+  EXPECT_EQ(move_view(report, healthy),
             "switchover: a -> b (plan)\n"
             "  b has every write made through godwit.\n"
             "  At risk: nothing.\n"
@@ -209,7 +210,7 @@ TEST(MoveView, suggests_switchover_if_the_primary_is_reachable) {
   report["dry_run"] = false;
   report["lacking"] = 1;
   report["backfilled"] = 1;
-  EXPECT_EQ(move_view(report, well),
+  EXPECT_EQ(move_view(report, healthy),
             "switchover: a -> b done\n"
             "  b was missing 1 key; 1 of them were copied from other stores.\n"
             "  At risk: nothing.\n");

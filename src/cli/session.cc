@@ -11,7 +11,6 @@
 #include "world/disk.h"
 
 namespace godwit::cli {
-
 namespace {
 
 /// Creates `directory` and returns true if it is writable. Cron jobs and containers often have no
@@ -91,9 +90,9 @@ Result<Location> Session::locate(const std::string& text, LocationKind kind) {
 Result<Location> Session::locate_destination(const std::string& text, const std::string& name) {
   GODWIT_TRY(Location directory, locate(text, LocationKind::tree));
   if (directory.spec.scheme == "file") {
-    const Result<FileStat> there = world_.disk().stat(directory.spec.prefix);
+    const Result<FileStat> existing = world_.disk().stat(directory.spec.prefix);
     directory.key = name;
-    if (there && there->type == FileType::directory) return directory;
+    if (existing && existing->type == FileType::directory) return directory;
   }
   return parse_destination(text, name, config_, streams_.working_directory);
 }

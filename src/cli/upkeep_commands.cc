@@ -61,9 +61,7 @@ Task<int> run_drill(Session& session, const UpkeepArguments& a) {
 Task<int> run_doctor(Session& session, const UpkeepArguments& a) {
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
   ServiceCall call{.method = a.no_probe ? "GET" : "POST", .path = "/api/v1/doctor"};
-  if (!a.service.group.empty()) {
-    call.path += "?group=" + url_encode(a.service.group);
-  }
+  if (!a.service.group.empty()) call.path += "?group=" + url_encode(a.service.group);
   auto found = co_await client.call(call);
   if (!found && found.error().code() == Code::permission_denied && !a.no_probe) {
     co_return fail(std::move(found).error().with_hint("with a read token, use --no-probe"));
@@ -80,9 +78,7 @@ Task<int> list_jobs(Session& session, ServiceClient& client) {
 }
 
 Task<int> cancel_job(ServiceClient& client, const std::string& job) {
-  if (job.empty()) {
-    co_return usage_error("no job specified", "godwit jobs lists the jobs");
-  }
+  if (job.empty()) co_return usage_error("no job specified", "godwit jobs lists the jobs");
   const ServiceCall call{.method = "DELETE", .path = job_path(job)};
   GODWIT_CO_CHECK(co_await client.call(call));
   co_return kDone;

@@ -20,28 +20,33 @@ class FailoverTest : public testing::Test {
     machines.leader = "10.0.0.1";
   }
 
-  using Story = asio::awaitable<void> (*)(FailoverTest&);
-  void play(Story story, Failover::Options options = {.prefix = kPrefix}) {
-    failover.emplace(world, watch, etcd, api, machines, std::move(options),
+  using Scenario = asio::awaitable<void> (*)(FailoverTest&);
+  void play(Scenario scenario) {
+    failover.emplace(world, watch, etcd, api, machines, options,
                      [this](const Event& event) { events.push_back(event); });
-    ASSERT_TRUE(world.run(tell(*this, story)));
+    ASSERT_TRUE(world.run(run_scenario(*this, scenario)));
   }
-  static asio::awaitable<void> tell(FailoverTest& test, Story story) {
+  static asio::awaitable<void> run_scenario(FailoverTest& test, Scenario scenario) {
     test.watch.start();
     test.failover->start();
     co_await test.pass(100ms);
-    co_await story(test);
+    co_await scenario(test);
     co_await test.failover->stop();
     co_await test.watch.stop();
   }
   asio::awaitable<void> pass(Duration time) {
     (void)co_await world.sleep_until(world.mono_now() + time, CancelToken());
   }
-  void die() {
+  void kill_leader() {
     machines.postgres = Port::refused;
     machines.api = Port::refused;
     machines.wal = WalStream::ended;
   }
+  void give_key_to(const char* member) {
+    etcd.grant(8, 30s);
+    etcd.put(kPrefix + "leader", member, 8);
+  }
+  void become_unreachable() { machines.postgres = machines.api = Port::silent; }
   asio::awaitable<void> end_connection() {
     machines.postgres = Port::silent;
     co_await pass(6ms);
@@ -53,26 +58,26 @@ class FailoverTest : public testing::Test {
 
   test::StallingWorld world;
   test::FakeEtcd etcd{world};
-  std::string patroni_says = R"({"role": "master", "state": "running"})";
+  std::string patroni_report = R"({"role": "master", "state": "running"})";
   test::ScriptedTransport transport{
       world, [this](const test::Asked&) -> Result<test::ScriptedResponse> {
-        return test::ScriptedResponse{.headers = {}, .body = patroni_says};
+        return test::ScriptedResponse{.headers = {}, .body = patroni_report};
       }};
   MemberApi api{transport, {}};
   LeaderWatch watch{world, {.etcd = &etcd, .prefix = kPrefix, .api = &api, .members = {}}};
   test::FakeMachines machines;
   std::vector<Event> events;
+  Failover::Options options{.prefix = kPrefix, .fence_timeout = 10s};
   std::optional<Failover> failover;
 };
 
 TEST_F(FailoverTest, revokes_the_lease_of_a_dead_leader_immediately) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
-    test.die();
+    test.kill_leader();
     co_await test.pass(100ms);
     EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
     test.machines.leader = "";
-    test.etcd.grant(8, 30s);
-    test.etcd.put(kPrefix + "leader", "b", 8);
+    test.give_key_to("b");
     co_await test.pass(1100ms);
     EXPECT_EQ(test.count(EventType::failover_triggered), 1);
     EXPECT_EQ(test.count(EventType::primary_moved), 1);
@@ -82,7 +87,7 @@ TEST_F(FailoverTest, revokes_the_lease_of_a_dead_leader_immediately) {
 
 TEST_F(FailoverTest, a_leader_that_streams_to_a_standby_keeps_its_lease) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
-    test.die();
+    test.kill_leader();
     test.machines.wal = WalStream::streaming;
     co_await test.pass(10s);
     EXPECT_TRUE(test.etcd.revoked.empty());
@@ -95,22 +100,22 @@ TEST_F(FailoverTest, a_leader_that_streams_to_a_standby_keeps_its_lease) {
 
 TEST_F(FailoverTest, evidence_that_changes_between_two_checks_is_not_proof) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
-    test.die();
-    int asked = 0;
+    test.kill_leader();
+    int queries = 0;
     // Each check polls both standbys, and every second check finds WAL streaming.
     test.machines.on_ask = [&] {
-      test.machines.wal = asked++ / 2 % 2 == 0 ? WalStream::ended : WalStream::streaming;
+      test.machines.wal = queries++ / 2 % 2 == 0 ? WalStream::ended : WalStream::streaming;
     };
     co_await test.pass(10s);
     test.machines.on_ask = nullptr;
-    EXPECT_GT(asked, 20);
+    EXPECT_GT(queries, 20);
     EXPECT_TRUE(test.etcd.revoked.empty());
   });
 }
 
 TEST_F(FailoverTest, stale_evidence_is_not_proof) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
-    test.die();
+    test.kill_leader();
     test.machines.on_ask = [&] { test.world.stall(2s); };
     co_await test.pass(20s);
     test.machines.on_ask = nullptr;
@@ -120,7 +125,7 @@ TEST_F(FailoverTest, stale_evidence_is_not_proof) {
 
 TEST_F(FailoverTest, standbys_with_unknown_wal_status_prove_nothing) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
-    test.die();
+    test.kill_leader();
     test.machines.wal = WalStream::unknown;
     co_await test.pass(10s);
     EXPECT_TRUE(test.etcd.revoked.empty());
@@ -128,14 +133,14 @@ TEST_F(FailoverTest, standbys_with_unknown_wal_status_prove_nothing) {
 }
 
 TEST_F(FailoverTest, asks_the_standbys_patroni_if_login_is_denied) {
-  patroni_says = R"({"role": "replica", "state": "running", "replication_state": "streaming",
+  patroni_report = R"({"role": "replica", "state": "running", "replication_state": "streaming",
                      "patroni": {"version": "4.0.7"}})";
   play([](FailoverTest& test) -> asio::awaitable<void> {
-    test.die();
+    test.kill_leader();
     test.machines.wal = WalStream::unknown;
     co_await test.pass(1s);
     EXPECT_TRUE(test.etcd.revoked.empty());
-    test.patroni_says =
+    test.patroni_report =
         R"({"role": "replica", "state": "running", "patroni": {"version": "4.0.7"}})";
     co_await test.pass(1s);
     EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
@@ -144,7 +149,7 @@ TEST_F(FailoverTest, asks_the_standbys_patroni_if_login_is_denied) {
 
 TEST_F(FailoverTest, a_cascading_standby_is_not_evidence_of_a_live_leader) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
-    test.die();
+    test.kill_leader();
     test.machines.wal = WalStream::streaming;
     test.machines.sender = "10.0.0.2:5432";
     co_await test.pass(100ms);
@@ -157,13 +162,13 @@ TEST_F(FailoverTest, a_server_that_shuts_down_need_not_wait_for_us) {
     EXPECT_EQ(test.machines.held, 1);
     test.machines.postgres = Port::silent;
     co_await test.pass(10ms);
-    test.patroni_says = R"({"role": "master", "state": "restarting"})";
+    test.patroni_report = R"({"role": "master", "state": "restarting"})";
     test.machines.postgres = Port::open;
     for (int i = 0; i < 1000; ++i) {
       co_await test.pass(5ms);
       EXPECT_EQ(test.machines.held, 0);
     }
-    test.patroni_says = R"({"role": "master", "state": "running"})";
+    test.patroni_report = R"({"role": "master", "state": "running"})";
     co_await test.pass(2s);
     EXPECT_EQ(test.machines.held, 1);
   });
@@ -172,20 +177,20 @@ TEST_F(FailoverTest, a_server_that_shuts_down_need_not_wait_for_us) {
 TEST_F(FailoverTest, a_server_that_stops_gets_no_new_clients) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
     const auto leads = [&] { return test.watch.leader() != nullptr; };
-    test.patroni_says = R"({"role": "master", "state": "restarting"})";
+    test.patroni_report = R"({"role": "master", "state": "restarting"})";
     // PostgreSQL may close silent connections after a few seconds.
     co_await test.end_connection();
     EXPECT_TRUE(leads());
-    test.patroni_says = R"({"role": "master", "state": "running"})";
+    test.patroni_report = R"({"role": "master", "state": "running"})";
     co_await test.pass(15s);
     EXPECT_TRUE(leads());
-    test.patroni_says = R"({"role": "master", "state": "restarting"})";
+    test.patroni_report = R"({"role": "master", "state": "restarting"})";
     co_await test.end_connection();
     EXPECT_FALSE(leads());
-    test.patroni_says = R"({"role": "master", "state": "running"})";
+    test.patroni_report = R"({"role": "master", "state": "running"})";
     co_await test.pass(2s);
     EXPECT_TRUE(leads());
-    test.patroni_says = R"({"role": "master", "state": "stopping"})";
+    test.patroni_report = R"({"role": "master", "state": "stopping"})";
     co_await test.end_connection();
     co_await test.pass(1s);
     EXPECT_FALSE(leads());
@@ -194,8 +199,8 @@ TEST_F(FailoverTest, a_server_that_stops_gets_no_new_clients) {
 
 TEST_F(FailoverTest, a_server_that_was_stopped_is_replaced_at_once_where_commits_are_synchronous) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
-    test.patroni_says = R"({"role": "master", "state": "stopping"})";
-    test.die();
+    test.patroni_report = R"({"role": "master", "state": "stopping"})";
+    test.kill_leader();
     test.machines.api = Port::open;
     co_await test.pass(5s);
     EXPECT_TRUE(test.etcd.revoked.empty());
@@ -208,7 +213,7 @@ TEST_F(FailoverTest, a_server_that_was_stopped_is_replaced_at_once_where_commits
 TEST_F(FailoverTest, a_paused_cluster_is_left_alone) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
     test.etcd.put(kPrefix + "config", R"({"pause": true})");
-    test.die();
+    test.kill_leader();
     co_await test.pass(10s);
     EXPECT_TRUE(test.etcd.revoked.empty());
   });
@@ -216,10 +221,9 @@ TEST_F(FailoverTest, a_paused_cluster_is_left_alone) {
 
 TEST_F(FailoverTest, a_live_leader_reacquires_its_key) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
-    test.die();
+    test.kill_leader();
     co_await test.pass(100ms);
-    test.etcd.grant(8, 30s);
-    test.etcd.put(kPrefix + "leader", "a", 8);
+    test.give_key_to("a");
     co_await test.pass(5s);
     // Patroni decides whether the leader stays: its lease is not revoked again soon.
     EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
@@ -229,11 +233,10 @@ TEST_F(FailoverTest, a_live_leader_reacquires_its_key) {
 
 TEST_F(FailoverTest, the_next_leader_may_die_soon_after) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
-    test.die();
+    test.kill_leader();
     co_await test.pass(100ms);
     test.machines.leader = "10.0.0.2";
-    test.etcd.grant(8, 30s);
-    test.etcd.put(kPrefix + "leader", "b", 8);
+    test.give_key_to("b");
     co_await test.pass(1500ms);
     EXPECT_EQ(test.etcd.revoked, (std::vector<std::int64_t>{7, 8}));
   });
@@ -243,7 +246,7 @@ TEST_F(FailoverTest, waits_for_lease_expiry_without_permission_to_revoke) {
   etcd.may_write = false;
   play([](FailoverTest& test) -> asio::awaitable<void> {
     EXPECT_EQ(test.count(EventType::failover_failed), 1);
-    test.die();
+    test.kill_leader();
     co_await test.pass(10s);
     EXPECT_TRUE(test.etcd.revoked.empty());
     EXPECT_EQ(test.count(EventType::failover_failed), 2);
@@ -251,47 +254,35 @@ TEST_F(FailoverTest, waits_for_lease_expiry_without_permission_to_revoke) {
 }
 
 TEST_F(FailoverTest, an_unreachable_machine_must_be_fenced) {
-  const Failover::Options options{
-      .prefix = kPrefix, .has_fence_command = true, .fence_timeout = 10s};
-  play(
-      [](FailoverTest& test) -> asio::awaitable<void> {
-        test.machines.postgres = Port::silent;
-        test.machines.api = Port::silent;
-        co_await test.pass(4s);
-        EXPECT_EQ(test.machines.fences, 1);
-        EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
-      },
-      options);
+  options.has_fence_command = true;
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    test.become_unreachable();
+    co_await test.pass(4s);
+    EXPECT_EQ(test.machines.fences, 1);
+    EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
+  });
 }
 
 TEST_F(FailoverTest, an_unreachable_machine_that_still_streams_is_not_fenced) {
-  const Failover::Options options{
-      .prefix = kPrefix, .has_fence_command = true, .fence_timeout = 10s};
-  play(
-      [](FailoverTest& test) -> asio::awaitable<void> {
-        test.machines.postgres = Port::silent;
-        test.machines.api = Port::silent;
-        test.machines.last_message_age = 100ms;
-        co_await test.pass(4s);
-        EXPECT_EQ(test.machines.fences, 0);
-      },
-      options);
+  options.has_fence_command = true;
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    test.become_unreachable();
+    test.machines.last_message_age = 100ms;
+    co_await test.pass(4s);
+    EXPECT_EQ(test.machines.fences, 0);
+  });
 }
 
 TEST_F(FailoverTest, a_fence_command_that_fails_proves_nothing) {
-  const Failover::Options options{
-      .prefix = kPrefix, .has_fence_command = true, .fence_timeout = 10s};
+  options.has_fence_command = true;
   machines.fence_result = fail(Code::unavailable, "failed with exit code 3: no such machine");
-  play(
-      [](FailoverTest& test) -> asio::awaitable<void> {
-        test.machines.postgres = Port::silent;
-        test.machines.api = Port::silent;
-        co_await test.pass(10s);
-        EXPECT_EQ(test.machines.fences, 1);
-        EXPECT_TRUE(test.etcd.revoked.empty());
-        EXPECT_THAT(test.events.back().message, testing::HasSubstr("no such machine"));
-      },
-      options);
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    test.become_unreachable();
+    co_await test.pass(10s);
+    EXPECT_EQ(test.machines.fences, 1);
+    EXPECT_TRUE(test.etcd.revoked.empty());
+    EXPECT_THAT(test.events.back().message, testing::HasSubstr("no such machine"));
+  });
 }
 
 }  // namespace

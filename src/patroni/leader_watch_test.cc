@@ -3,7 +3,6 @@
 #include <gtest/gtest.h>
 
 #include "support/fake_patroni.h"
-#include "support/run_task.h"
 
 namespace godwit::patroni {
 namespace {
@@ -17,41 +16,45 @@ class LeaderWatchTest : public testing::Test {
  public:
   LeaderWatchTest() { test::fill(etcd, kOrders); }
 
-  using Story = asio::awaitable<void> (*)(LeaderWatchTest&);
-  void play(Story story) { ASSERT_TRUE(world.run(tell(*this, story))); }
-  static asio::awaitable<void> tell(LeaderWatchTest& test, Story story) {
+  using Scenario = asio::awaitable<void> (*)(LeaderWatchTest&);
+  void play(Scenario scenario) { ASSERT_TRUE(world.run(run_scenario(*this, scenario))); }
+  static asio::awaitable<void> run_scenario(LeaderWatchTest& test, Scenario scenario) {
     test.watch.start();
     co_await test.pass(100ms);
     EXPECT_EQ(test.leader(), "a");
-    co_await story(test);
+    co_await scenario(test);
     co_await test.watch.stop();
     EXPECT_EQ(test.leader(), "");
   }
   asio::awaitable<void> pass(Duration time) {
     (void)co_await world.sleep_until(world.mono_now() + time, CancelToken());
   }
-  /// Returns true if `a` stops being the leader at any time.
-  asio::awaitable<void> notice_others(bool& noticed, CancelToken until) {
+  /// Sets `noticed` if `a` stops being the leader at any time before `until` is cancelled.
+  asio::awaitable<void> watch_for_change(bool& noticed, CancelToken until) {
     while (!until.cancelled()) {
       noticed = noticed || leader() != "a";
       co_await pass(5ms);
     }
   }
+  void give_key_to(const char* member) {
+    etcd.grant(8, 30s);
+    etcd.put(kOrders + "leader", member, 8);
+  }
   std::string leader() const { return watch.leader() == nullptr ? "" : watch.leader()->name; }
-  Result<test::ScriptedResponse> answer(const test::Asked& asked) {
-    if (patroni_says.status == 0) return fail(Code::unavailable, "refused");
-    EXPECT_EQ(asked.target, "/leader");
-    if (asked.endpoint.host == with_key) return patroni_says;
+  Result<test::ScriptedResponse> respond(const test::Asked& request) {
+    if (patroni_response.status == 0) return fail(Code::unavailable, "refused");
+    EXPECT_EQ(request.target, "/leader");
+    if (request.endpoint.host == key_holder) return patroni_response;
     return test::ScriptedResponse{
         .status = 503, .headers = {}, .body = R"({"role": "replica", "state": "running"})"};
   }
 
   test::StallingWorld world;
   test::FakeEtcd etcd{world};
-  std::string with_key = "10.0.0.1";  ///< the host that responds with `patroni_says`
-  test::ScriptedResponse patroni_says{.status = 0, .headers = {}, .body = ""};
-  test::ScriptedTransport transport{world,
-                                    [this](const test::Asked& asked) { return answer(asked); }};
+  std::string key_holder = "10.0.0.1";  ///< the host that responds with `patroni_response`
+  test::ScriptedResponse patroni_response{.status = 0, .headers = {}, .body = ""};
+  test::ScriptedTransport transport{
+      world, [this](const test::Asked& request) { return respond(request); }};
   MemberApi api{transport, {}};
   LeaderWatch watch{world, {.etcd = &etcd, .prefix = kOrders, .api = &api, .members = {}}};
 };
@@ -62,9 +65,8 @@ TEST_F(LeaderWatchTest, there_is_no_leader_as_soon_as_the_key_is_gone) {
     test.etcd.end(7);
     co_await test.watch.changed(CancelToken());
     EXPECT_EQ(test.leader(), "");
-    test.etcd.grant(8, 30s);
     test.etcd.put(kOrders + "members/b", test::member_json("b", "primary"));
-    test.etcd.put(kOrders + "leader", "b", 8);
+    test.give_key_to("b");
     co_await test.pass(1100ms);
     EXPECT_EQ(test.leader(), "b");
   });
@@ -94,61 +96,59 @@ TEST_F(LeaderWatchTest, without_etcd_and_patroni_the_leader_is_valid_until_its_l
 TEST_F(LeaderWatchTest, without_etcd_a_leader_stays_while_its_patroni_has_the_key) {
   play([](LeaderWatchTest& test) -> asio::awaitable<void> {
     test.etcd.is_away = true;
-    test.patroni_says = {.headers = {}, .body = R"({"role": "master", "state": "running"})"};
+    test.patroni_response = {.headers = {}, .body = R"({"role": "master", "state": "running"})"};
     co_await test.pass(60s);
     EXPECT_EQ(test.leader(), "a");
-    test.patroni_says.status = 503;
+    test.patroni_response.status = 503;
     co_await test.pass(600ms);
     EXPECT_EQ(test.leader(), "");
   });
 }
 
 /// etcd returns after the leases of `a` have expired, while `a` has remained the leader.
-asio::awaitable<void> outlive_session(LeaderWatchTest& test) {
+asio::awaitable<void> outlive_lease(LeaderWatchTest& test) {
   test.etcd.put(kOrders + "members/a", test::member_json("a", "master"), 7);
   test.etcd.is_away = true;
-  test.patroni_says = {.headers = {}, .body = R"({"role": "master", "state": "running"})"};
+  test.patroni_response = {.headers = {}, .body = R"({"role": "master", "state": "running"})"};
   co_await test.pass(60s);
   test.etcd.is_away = false;
   co_await test.pass(5s);
 }
 
-TEST_F(LeaderWatchTest, a_leader_that_outlives_its_session_without_etcd_stays) {
+TEST_F(LeaderWatchTest, a_leader_that_outlives_its_lease_without_etcd_stays) {
   play([](LeaderWatchTest& test) -> asio::awaitable<void> {
     bool was_interrupted = false;
     CancelSource over;
-    TaskGroup looks(test.world.executor());
-    looks.spawn(test.notice_others(was_interrupted, over.token()));
-    co_await outlive_session(test);
-    test.etcd.grant(8, 30s);
-    test.etcd.put(kOrders + "leader", "a", 8);
+    TaskGroup observer(test.world.executor());
+    observer.spawn(test.watch_for_change(was_interrupted, over.token()));
+    co_await outlive_lease(test);
+    test.give_key_to("a");
     co_await test.pass(200ms);
     test.etcd.put(kOrders + "members/a", test::member_json("a", "master"), 8);
     co_await test.pass(2s);
-    test.patroni_says.status = 0;
+    test.patroni_response.status = 0;
     co_await test.pass(10s);
     over.cancel();
-    co_await looks.join();
+    co_await observer.join();
     EXPECT_FALSE(was_interrupted);
   });
 }
 
-TEST_F(LeaderWatchTest, a_leader_that_outlives_its_session_leads_until_another_has_the_key) {
+TEST_F(LeaderWatchTest, a_leader_that_outlives_its_lease_leads_until_another_has_the_key) {
   play([](LeaderWatchTest& test) -> asio::awaitable<void> {
-    co_await outlive_session(test);
+    co_await outlive_lease(test);
     EXPECT_EQ(test.leader(), "a");
-    test.etcd.grant(8, 30s);
-    test.etcd.put(kOrders + "leader", "b", 8);
+    test.give_key_to("b");
     co_await test.pass(20ms);
     EXPECT_EQ(test.leader(), "");
   });
 }
 
-TEST_F(LeaderWatchTest, a_leader_that_outlives_its_session_leads_while_its_patroni_says_so) {
+TEST_F(LeaderWatchTest, a_leader_that_outlives_its_lease_leads_while_its_patroni_says_so) {
   play([](LeaderWatchTest& test) -> asio::awaitable<void> {
-    co_await outlive_session(test);
+    co_await outlive_lease(test);
     EXPECT_EQ(test.leader(), "a");
-    test.patroni_says.status = 503;
+    test.patroni_response.status = 503;
     co_await test.pass(600ms);
     EXPECT_EQ(test.leader(), "");
   });
@@ -156,12 +156,12 @@ TEST_F(LeaderWatchTest, a_leader_that_outlives_its_session_leads_while_its_patro
 
 TEST_F(LeaderWatchTest, a_suspected_leader_is_restored_when_patroni_reports_it_running) {
   play([](LeaderWatchTest& test) -> asio::awaitable<void> {
-    test.patroni_says = {.headers = {}, .body = R"({"role": "master", "state": "stopping"})"};
+    test.patroni_response = {.headers = {}, .body = R"({"role": "master", "state": "stopping"})"};
     test.watch.doubt_leader();
     EXPECT_EQ(test.leader(), "");
     co_await test.pass(1s);
     EXPECT_EQ(test.leader(), "");
-    test.patroni_says.body = R"({"role": "master", "state": "running"})";
+    test.patroni_response.body = R"({"role": "master", "state": "running"})";
     co_await test.pass(150ms);
     EXPECT_EQ(test.leader(), "a");
   });
@@ -179,14 +179,13 @@ TEST_F(LeaderWatchTest, a_suspected_leader_is_restored_if_its_patroni_is_unreach
 
 TEST_F(LeaderWatchTest, the_key_holder_becomes_leader_once_it_accepts_writes) {
   play([](LeaderWatchTest& test) -> asio::awaitable<void> {
-    test.with_key = "10.0.0.2";
-    test.patroni_says = {.headers = {}, .body = R"({"role": "replica", "state": "running"})"};
+    test.key_holder = "10.0.0.2";
+    test.patroni_response = {.headers = {}, .body = R"({"role": "replica", "state": "running"})"};
     test.etcd.end(7);
-    test.etcd.grant(8, 30s);
-    test.etcd.put(kOrders + "leader", "b", 8);
+    test.give_key_to("b");
     co_await test.pass(2s);
     EXPECT_EQ(test.leader(), "");
-    test.patroni_says.body = R"({"role": "primary", "state": "running"})";
+    test.patroni_response.body = R"({"role": "primary", "state": "running"})";
     co_await test.pass(50ms);
     EXPECT_EQ(test.leader(), "b");
   });
@@ -195,11 +194,11 @@ TEST_F(LeaderWatchTest, the_key_holder_becomes_leader_once_it_accepts_writes) {
 TEST_F(LeaderWatchTest, without_etcd_the_key_holder_is_the_leader) {
   play([](LeaderWatchTest& test) -> asio::awaitable<void> {
     test.etcd.is_away = true;
-    test.with_key = "10.0.0.3";
-    test.patroni_says = {.headers = {}, .body = R"({"role": "master", "state": "running"})"};
+    test.key_holder = "10.0.0.3";
+    test.patroni_response = {.headers = {}, .body = R"({"role": "master", "state": "running"})"};
     co_await test.pass(5s);
     EXPECT_EQ(test.leader(), "c");
-    test.patroni_says.status = 0;
+    test.patroni_response.status = 0;
     co_await test.pass(5s);
     EXPECT_EQ(test.leader(), "");
     test.etcd.is_away = false;
@@ -209,12 +208,12 @@ TEST_F(LeaderWatchTest, without_etcd_the_key_holder_is_the_leader) {
 }
 
 TEST_F(LeaderWatchTest, where_patroni_uses_no_etcd_only_patroni_is_asked) {
-  patroni_says = {.headers = {}, .body = R"({"role": "primary", "state": "running",
+  patroni_response = {.headers = {}, .body = R"({"role": "primary", "state": "running",
                                              "patroni": {"name": "a"}})"};
   const Member a{.name = "10.0.0.1:5432", .host = "10.0.0.1", .api = "http://10.0.0.1:8008"};
   const Member b{.name = "10.0.0.2:5432", .host = "10.0.0.2", .api = "http://10.0.0.2:8008"};
   LeaderWatch alone(world, {.prefix = "", .api = &api, .members = {a, b}});
-  const auto story = [](LeaderWatchTest& test, LeaderWatch& used) -> asio::awaitable<void> {
+  const auto scenario = [](LeaderWatchTest& test, LeaderWatch& used) -> asio::awaitable<void> {
     used.start();
     co_await test.pass(100ms);
     EXPECT_NE(used.leader(), nullptr);
@@ -222,7 +221,7 @@ TEST_F(LeaderWatchTest, where_patroni_uses_no_etcd_only_patroni_is_asked) {
     EXPECT_EQ(used.standbys().size(), 1U);
     co_await used.stop();
   };
-  EXPECT_TRUE(world.run(story(*this, alone)));
+  EXPECT_TRUE(world.run(scenario(*this, alone)));
 }
 
 }  // namespace

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "patroni/command.h"
-#include "patroni/socket.h"
 #include "postgres/connection.h"
 #include "postgres/number.h"
 

@@ -9,7 +9,6 @@
 #include <future>
 #include <thread>
 
-#include "patroni/startup_message.h"
 #include "support/eventually.h"
 #include "support/random_bytes.h"
 #include "support/reserved_port.h"
@@ -22,7 +21,7 @@ using namespace std::chrono_literals;
 
 const std::string kStart("\0\0\0\x0f\0\3\0\0user\0a\0", 15);
 const std::string kCancel("\0\0\0\x10\x04\xd2\x16\x2e\0\0\0\7key!", 16);
-const std::string kAskForTls("\0\0\0\x08\x04\xd2\x16\x2f", 8);
+const std::string kTlsRequest("\0\0\0\x08\x04\xd2\x16\x2f", 8);
 
 sockaddr_in loopback(std::uint16_t port) {
   sockaddr_in address{};
@@ -36,8 +35,8 @@ sockaddr_in loopback(std::uint16_t port) {
 class Peer {
  public:
   explicit Peer(int socket) : socket_(socket) {
-    const timeval longest{.tv_sec = 60};
-    (void)::setsockopt(socket_, SOL_SOCKET, SO_RCVTIMEO, &longest, sizeof longest);
+    const timeval timeout{.tv_sec = 60};
+    (void)::setsockopt(socket_, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
   }
   Peer(Peer&& other) noexcept : socket_(std::exchange(other.socket_, -1)) {}
   ~Peer() { close(); }
@@ -53,8 +52,8 @@ class Peer {
     if (socket_ >= 0) ::close(std::exchange(socket_, -1));
   }
   void reset() {
-    const linger at_once{.l_onoff = 1, .l_linger = 0};
-    (void)::setsockopt(socket_, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+    const linger no_linger{.l_onoff = 1, .l_linger = 0};
+    (void)::setsockopt(socket_, SOL_SOCKET, SO_LINGER, &no_linger, sizeof no_linger);
     close();
   }
   void finish() const { ::shutdown(socket_, SHUT_WR); }
@@ -109,7 +108,7 @@ class FakeServer {
 
   [[nodiscard]] const ServerAddress& address() const { return address_; }
   [[nodiscard]] Peer accept() const { return Peer(::accept(listener_, nullptr, nullptr)); }
-  void take_little_at_once() const {
+  void shrink_receive_buffer() const {
     const int least = 1;
     (void)::setsockopt(listener_, SOL_SOCKET, SO_RCVBUF, &least, sizeof least);
   }
@@ -125,24 +124,30 @@ class FakeServer {
 class FakeLeadership final : public Leadership {
  public:
   explicit FakeLeadership(World& world) : changed_(world.executor()) {}
-  [[nodiscard]] const ServerAddress* leader() const override { return leads ? &*leads : nullptr; }
-  [[nodiscard]] const std::vector<ServerAddress>& standbys() const override { return follow; }
+  [[nodiscard]] const ServerAddress* leader() const override {
+    return current_leader ? &*current_leader : nullptr;
+  }
+  [[nodiscard]] const std::vector<ServerAddress>& standbys() const override {
+    return current_standbys;
+  }
   [[nodiscard]] asio::awaitable<void> changed(CancelToken cancel) override {
     const CancelRegistration stop = cancel.on_cancel([this] { changed_.notify_all(); });
     if (!cancel.cancelled()) co_await changed_.wait();
   }
-  void tell() { changed_.notify_all(); }
+  void notify() { changed_.notify_all(); }
 
-  std::optional<ServerAddress> leads;
-  std::vector<ServerAddress> follow;
+  std::optional<ServerAddress> current_leader;
+  std::vector<ServerAddress> current_standbys;
 
  private:
   Signal changed_;
 };
 
 /// Runs the proxy on a separate thread. The test acts as the clients and the servers.
+/// Server `a_` is the initial leader.
 class ProxyTest : public testing::Test {
  protected:
+  ProxyTest() { leadership_.current_leader = a_.address(); }
   void TearDown() override { stop(); }
 
   void start(ProxyOptions options = {}) {
@@ -151,7 +156,7 @@ class ProxyTest : public testing::Test {
     auto proxy = Proxy::listen(world_, leadership_, options);
     ASSERT_TRUE(proxy) << proxy.error().to_string();
     proxy_ = *std::move(proxy);
-    thread_ = std::thread([this] { world_.run(live(*this)); });
+    thread_ = std::thread([this] { world_.run(serve_until_stopped(*this)); });
   }
   void stop() {
     if (!thread_.joinable()) return;
@@ -159,22 +164,25 @@ class ProxyTest : public testing::Test {
     thread_.join();
     proxy_.reset();
   }
-  static asio::awaitable<void> live(ProxyTest& test) {
+  static asio::awaitable<void> serve_until_stopped(ProxyTest& test) {
     (void)co_await Context(test.world_).with_cancel(test.stop_.token()).sleep(1h);
     co_await test.proxy_->close();
   }
   /// Runs a function on the proxy's thread and waits for it to finish.
   template <class Action>
-  auto there(Action action) {
+  auto on_proxy_thread(Action action) {
     std::packaged_task<std::invoke_result_t<Action>()> task(std::move(action));
     auto done = task.get_future();
     asio::post(world_.executor(), [&task] { task(); });
     return done.get();
   }
+  ProxyCounts counts() {
+    return on_proxy_thread([&] { return proxy_->counts(); });
+  }
   void lead(const FakeServer& server) {
-    there([&] {
-      leadership_.leads = server.address();
-      leadership_.tell();
+    on_proxy_thread([&] {
+      leadership_.current_leader = server.address();
+      leadership_.notify();
     });
   }
   /// Both ends of a session that the server has accepted.
@@ -200,7 +208,6 @@ class ProxyTest : public testing::Test {
 };
 
 TEST_F(ProxyTest, passes_a_session_on_to_the_leader_and_not_from_loopback) {
-  leadership_.leads = a_.address();
   start();
   const auto [client, server] = begin(read_write_, a_);
   EXPECT_FALSE(server.address_of_client().starts_with("127.")) << server.address_of_client();
@@ -215,73 +222,68 @@ TEST_F(ProxyTest, passes_a_session_on_to_the_leader_and_not_from_loopback) {
 }
 
 TEST_F(ProxyTest, relays_nothing_to_a_former_leader_even_before_notification) {
-  leadership_.leads = a_.address();
   start();
   const auto [client, server] = begin(read_write_, a_);
-  there([&] { leadership_.leads = b_.address(); });
+  on_proxy_thread([&] { leadership_.current_leader = b_.address(); });
   client.send("insert");
   EXPECT_EQ(server.read_all(), "");
   EXPECT_EQ(client.read_all(), "");
 }
 
 TEST_F(ProxyTest, relays_no_response_from_a_former_leader) {
-  leadership_.leads = a_.address();
   start();
   const auto [client, server] = begin(read_write_, a_);
-  there([&] { leadership_.leads.reset(); });
+  on_proxy_thread([&] { leadership_.current_leader.reset(); });
   server.send("committed");
   EXPECT_EQ(client.read_all(), "");
 }
 
 TEST_F(ProxyTest, closes_idle_sessions_when_the_leader_changes) {
-  leadership_.leads = a_.address();
   start();
   const auto [client, server] = begin(read_write_, a_);
   lead(b_);
   EXPECT_EQ(client.read_all(), "");
   EXPECT_EQ(server.read_all(), "");
-  EXPECT_EQ(there([&] { return proxy_->counts().cut; }), 1);
+  EXPECT_EQ(counts().cut, 1);
 }
 
 TEST_F(ProxyTest, discards_unsent_data_for_a_former_leader) {
-  leadership_.leads = a_.address();
-  a_.take_little_at_once();
+  a_.shrink_receive_buffer();
   start();
   const auto [client, server] = begin(read_write_, a_);
-  constexpr std::size_t kMuch = 100'000;
-  client.send(std::string(kMuch, 'x'));
-  ASSERT_TRUE(
-      test::eventually([&] { return there([&] { return proxy_->counts().bytes; }) >= kMuch; }));
+  constexpr std::size_t kSize = 100'000;
+  client.send(std::string(kSize, 'x'));
+  ASSERT_TRUE(test::eventually([&] { return counts().bytes >= kSize; }));
   lead(b_);
-  EXPECT_LT(server.read_all().size(), kMuch);
+  EXPECT_LT(server.read_all().size(), kSize);
 }
 
 TEST_F(ProxyTest, holds_a_new_session_until_there_is_a_leader) {
+  leadership_.current_leader.reset();
   start({.server_timeout = test::kNever});
   const Peer client = Peer::connect(read_write_);
   client.send(kStart);
-  ASSERT_TRUE(
-      test::eventually([&] { return there([&] { return proxy_->counts().waiting; }) > 0; }));
+  ASSERT_TRUE(test::eventually([&] { return counts().waiting > 0; }));
   lead(a_);
   const Peer server = a_.accept();
   EXPECT_EQ(server.read(kStart.size()), kStart);
 }
 
 TEST_F(ProxyTest, says_why_it_refuses_a_session_in_the_clients_protocol) {
+  leadership_.current_leader.reset();
   start({.server_timeout = 10ms});
   const Peer client = Peer::connect(read_write_);
-  client.send(kAskForTls);
+  client.send(kTlsRequest);
   EXPECT_EQ(client.read(1), "N");
   client.send(kStart);
-  const std::string answer = client.read_all();
-  EXPECT_TRUE(answer.starts_with("E")) << answer;
-  EXPECT_NE(answer.find("C57P03"), std::string::npos) << answer;
-  EXPECT_NE(answer.find("has no leader"), std::string::npos) << answer;
+  const std::string response = client.read_all();
+  EXPECT_TRUE(response.starts_with("E")) << response;
+  EXPECT_NE(response.find("C57P03"), std::string::npos) << response;
+  EXPECT_NE(response.find("has no leader"), std::string::npos) << response;
 }
 
 TEST_F(ProxyTest, forwards_a_cancel_request_to_the_leader_or_to_all_servers) {
-  leadership_.leads = a_.address();
-  leadership_.follow = {b_.address(), c_.address()};
+  leadership_.current_standbys = {b_.address(), c_.address()};
   start();
   for (const auto& [port, servers] :
        {std::pair(read_write_, std::vector{&a_}), std::pair(read_only_, std::vector{&b_, &c_})}) {
@@ -296,14 +298,15 @@ TEST_F(ProxyTest, forwards_a_cancel_request_to_the_leader_or_to_all_servers) {
 }
 
 TEST_F(ProxyTest, forwards_a_cancel_request_to_all_servers_after_tls_is_declined) {
-  leadership_.follow = {b_.address()};
+  leadership_.current_leader.reset();
+  leadership_.current_standbys = {b_.address()};
   start();
   const Peer client = Peer::connect(read_only_);
-  client.send(kAskForTls);
-  const Peer asked = b_.accept();
-  EXPECT_EQ(asked.read(kAskForTls.size()), kAskForTls);
-  there([&] { leadership_.follow = {b_.address(), c_.address()}; });
-  asked.send("N");
+  client.send(kTlsRequest);
+  const Peer server = b_.accept();
+  EXPECT_EQ(server.read(kTlsRequest.size()), kTlsRequest);
+  on_proxy_thread([&] { leadership_.current_standbys = {b_.address(), c_.address()}; });
+  server.send("N");
   EXPECT_EQ(client.read(1), "N");
   client.send(kCancel);
   EXPECT_EQ(b_.accept().read(kCancel.size()), kCancel);
@@ -311,11 +314,10 @@ TEST_F(ProxyTest, forwards_a_cancel_request_to_all_servers_after_tls_is_declined
 }
 
 TEST_F(ProxyTest, passes_on_why_the_server_has_ended_the_session) {
-  leadership_.leads = a_.address();
   start();
   std::pair<Peer, Peer> session = begin(read_write_, a_);
   // The proxy does not run until all of these steps are complete.
-  there([&session] {
+  on_proxy_thread([&session] {
     session.first.send("a query that the server does not read");
     session.second.send("I go");
     session.second.reset();
@@ -324,28 +326,24 @@ TEST_F(ProxyTest, passes_on_why_the_server_has_ended_the_session) {
 }
 
 TEST_F(ProxyTest, finds_a_server_by_its_name) {
-  ServerAddress named = a_.address();
-  named.host = "localhost";
-  leadership_.leads = named;
+  leadership_.current_leader->host = "localhost";
   start();
   const auto session = begin(read_write_, a_);
   EXPECT_FALSE(session.second.address_of_client().starts_with("127."));
 }
 
 TEST_F(ProxyTest, routes_readers_to_the_standby_with_the_fewest_sessions) {
-  leadership_.leads = a_.address();
-  leadership_.follow = {b_.address()};
+  leadership_.current_standbys = {b_.address()};
   start();
   const auto first = begin(read_only_, b_);
   const auto second = begin(read_only_, b_);
-  there([&] { leadership_.follow = {b_.address(), c_.address()}; });
+  on_proxy_thread([&] { leadership_.current_standbys = {b_.address(), c_.address()}; });
   const auto third = begin(read_only_, c_);
   const auto fourth = begin(read_only_, c_);
 }
 
 TEST_F(ProxyTest, skips_a_refusing_standby_and_falls_back_to_the_leader) {
-  leadership_.leads = a_.address();
-  leadership_.follow = {b_.address(), c_.address()};
+  leadership_.current_standbys = {b_.address(), c_.address()};
   start();
   b_.stop();
   const auto first = begin(read_only_, c_);
@@ -355,8 +353,7 @@ TEST_F(ProxyTest, skips_a_refusing_standby_and_falls_back_to_the_leader) {
 }
 
 TEST_F(ProxyTest, closes_read_only_sessions_on_a_former_leader) {
-  leadership_.leads = a_.address();
-  leadership_.follow = {b_.address()};
+  leadership_.current_standbys = {b_.address()};
   start();
   const auto [client, server] = begin(read_only_, b_);
   lead(b_);
@@ -367,20 +364,18 @@ TEST_F(ProxyTest, closes_read_only_sessions_on_a_former_leader) {
 }
 
 TEST_F(ProxyTest, applies_backpressure_to_a_fast_sender) {
-  leadership_.leads = a_.address();
   start();
   const auto [client, server] = begin(read_write_, a_);
-  const std::string much = test::random_bytes(30'000'000, 1);
+  const std::string payload = test::random_bytes(30'000'000, 1);
   for (const auto& [from, to] : {std::pair(&client, &server), std::pair(&server, &client)}) {
-    std::thread sender(&Peer::send, from, std::string_view(much));
-    const std::string got = to->read(much.size());
+    std::thread sender(&Peer::send, from, std::string_view(payload));
+    const std::string got = to->read(payload.size());
     sender.join();
-    EXPECT_TRUE(got == much);
+    EXPECT_TRUE(got == payload);
   }
 }
 
 TEST_F(ProxyTest, rejects_sessions_over_the_limit) {
-  leadership_.leads = a_.address();
   start({.max_sessions = 1});
   const auto first = begin(read_write_, a_);
   const Peer client = Peer::connect(read_write_);

@@ -47,12 +47,11 @@ void Sessions::begin(Socket client, Socket server, std::shared_ptr<Server> backe
   if (full) return end(*session);
   (void)send(*session, session->server, first);
   if (!session->server.socket.is_open()) return;
-  tasks_.spawn(relay(*this, session, session->client, session->server));
-  tasks_.spawn(relay(*this, session, session->server, session->client));
+  tasks_.spawn(relay(session, session->client, session->server));
+  tasks_.spawn(relay(session, session->server, session->client));
 }
 
-asio::awaitable<void> Sessions::relay(Sessions& sessions, std::shared_ptr<Session> session,
-                                      End& from, End& to) {
+asio::awaitable<void> Sessions::relay(std::shared_ptr<Session> session, End& from, End& to) {
   bool is_relaying = true;
   while (is_relaying) {
     const bool has_unsent = !to.unsent.empty();
@@ -64,9 +63,9 @@ asio::awaitable<void> Sessions::relay(Sessions& sessions, std::shared_ptr<Sessio
     if (ended || !next.socket.is_open()) co_return;
     if (has_unsent) {
       const std::string unsent = std::exchange(to.unsent, {});
-      is_relaying = sessions.send(*session, to, unsent);
+      is_relaying = send(*session, to, unsent);
     } else {
-      is_relaying = sessions.relay_block(*session, from, to);
+      is_relaying = relay_block(*session, from, to);
     }
   }
 }

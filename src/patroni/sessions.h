@@ -68,8 +68,7 @@ class Sessions {
   };
 
   /// Relays one direction of a session.
-  static asio::awaitable<void> relay(Sessions& sessions, std::shared_ptr<Session> session,
-                                     End& from, End& to);
+  asio::awaitable<void> relay(std::shared_ptr<Session> session, End& from, End& to);
   // These two return false when this direction is finished.
   [[nodiscard]] bool relay_block(Session& session, const End& from, End& to);
   [[nodiscard]] bool send(Session& session, End& to, std::string_view bytes);

@@ -9,10 +9,11 @@
 
 #include <boost/asio/ip/address.hpp>
 #include <cerrno>
-#include <charconv>
 #include <memory>
 #include <optional>
 #include <system_error>
+
+#include "base/integer.h"
 
 namespace godwit::patroni {
 namespace {
@@ -117,13 +118,11 @@ Result<SocketAddress> parse_socket_address(const std::string& text) {
   const std::size_t colon = text.rfind(':');
   std::string host = text.substr(0, colon);
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  std::uint16_t port = 0;
-  const char* const end = text.data() + text.size();
-  const char* const digits = colon == std::string::npos ? end : text.data() + colon + 1;
-  const auto [rest, not_a_port] = std::from_chars(digits, end, port);
+  const std::string digits = colon == std::string::npos ? "" : text.substr(colon + 1);
+  const auto port = parse_integer<std::uint16_t>(digits).value_or(0);
   boost::system::error_code not_an_address;
   const auto address = asio::ip::make_address(host, not_an_address);
-  if (not_an_address || not_a_port != std::errc() || rest != end || port == 0) {
+  if (not_an_address || port == 0) {
     return fail(
         Error(Code::invalid_argument, fmt::format("'{}' is not an IP address with a port", text))
             .with_hint("for example 0.0.0.0:5000 or [::]:5000"));

@@ -13,6 +13,7 @@ namespace godwit::postgres {
 namespace {
 
 using Settings = std::vector<std::pair<std::string, std::string>>;
+using LibpqOptions = std::unique_ptr<PQconninfoOption, void (*)(PQconninfoOption*)>;
 
 /// Splits a comma-separated list as libpq does: "" yields one empty element.
 std::vector<std::string> split(const std::string& list) {
@@ -29,8 +30,7 @@ std::vector<std::string> split(const std::string& list) {
 
 Result<Settings> parse(const std::string& text) {
   char* error_text = nullptr;
-  const std::unique_ptr<PQconninfoOption, void (*)(PQconninfoOption*)> options(
-      PQconninfoParse(text.c_str(), &error_text), &PQconninfoFree);
+  const LibpqOptions options(PQconninfoParse(text.c_str(), &error_text), &PQconninfoFree);
   if (!options) {
     const std::string why = trim_newlines(error_text == nullptr ? "out of memory" : error_text);
     PQfreemem(error_text);
@@ -47,8 +47,7 @@ Result<Settings> parse(const std::string& text) {
 
 /// Returns libpq's default for `keyword`, including values from the environment.
 std::string libpq_default(const std::string& keyword) {
-  const std::unique_ptr<PQconninfoOption, void (*)(PQconninfoOption*)> defaults(PQconndefaults(),
-                                                                                &PQconninfoFree);
+  const LibpqOptions defaults(PQconndefaults(), &PQconninfoFree);
   for (const PQconninfoOption* each = defaults.get(); each != nullptr && each->keyword != nullptr;
        ++each) {
     if (keyword == each->keyword && each->val != nullptr) return each->val;

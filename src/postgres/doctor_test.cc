@@ -1,6 +1,5 @@
 #include "postgres/doctor.h"
 
-#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 namespace godwit::postgres {

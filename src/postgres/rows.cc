@@ -1,7 +1,6 @@
 #include <libpq-fe.h>
 
-#include <charconv>
-
+#include "base/integer.h"
 #include "godwit/postgres.h"
 
 namespace godwit::postgres {
@@ -39,12 +38,10 @@ std::optional<std::string_view> Rows::at(std::size_t row, std::size_t column) co
 }
 
 std::uint64_t Rows::affected() const {
-  std::uint64_t count = 0;
-  if (!result_) return count;
+  if (!result_) return 0;
   // PQcmdTuples returns a string and takes a non-const result.
   const std::string_view text = PQcmdTuples(static_cast<PGresult*>(result_.get()));
-  std::from_chars(text.data(), text.data() + text.size(), count);
-  return count;
+  return parse_integer<std::uint64_t>(text).value_or(0);
 }
 
 std::string_view Rows::command() const {

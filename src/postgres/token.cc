@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
-
+#include "base/integer.h"
 #include "base/result.h"
+#include "base/text.h"
 #include "godwit/postgres.h"
 
 namespace godwit::postgres {
@@ -13,18 +13,6 @@ namespace {
 constexpr std::uint64_t kPage = 8192;
 constexpr std::uint64_t kHeader = 24;         // WAL page header
 constexpr std::uint64_t kSegmentHeader = 40;  // header of a segment's first page
-
-/// Consumes a number and the delimiter `end` from `text`; '\0' means the end of the text.
-template <class T>
-bool read_number(std::string_view& text, T& value, int base, char end) {
-  const auto [rest, error] = std::from_chars(text.data(), text.data() + text.size(), value, base);
-  if (error != std::errc()) return false;
-  text.remove_prefix(static_cast<std::size_t>(rest - text.data()));
-  if (end == '\0') return text.empty();
-  if (!text.starts_with(end)) return false;
-  text.remove_prefix(1);
-  return true;
-}
 
 }  // namespace
 
@@ -41,12 +29,12 @@ std::string Token::to_string() const {
 }
 
 Result<Token> Token::parse(std::string_view text) {
-  Token token;
   std::string_view rest = text;
-  constexpr int kHex = 16;
-  if (read_number(rest, token.cluster, 10, '-') && read_number(rest, token.timeline, 10, '-') &&
-      read_number(rest, token.position, kHex, '\0') && token.cluster != 0 && token.timeline != 0) {
-    return token;
+  const auto cluster = parse_integer<std::uint64_t>(take_until(rest, '-')).value_or(0);
+  const auto timeline = parse_integer<std::uint32_t>(take_until(rest, '-')).value_or(0);
+  const auto position = parse_integer<std::uint64_t>(rest, 16);
+  if (cluster != 0 && timeline != 0 && position) {
+    return Token{.cluster = cluster, .timeline = timeline, .position = *position};
   }
   constexpr std::size_t kMaxQuotedLength = 60;
   return fail(Error(Code::invalid_argument, fmt::format("'{}' is not a valid write token",
