@@ -18,14 +18,19 @@ constexpr Duration kAbandonTimeout = std::chrono::milliseconds(500);
 /// its ID, without a commit.
 constexpr Duration kRecheckInterval = std::chrono::milliseconds(50);
 
+/// Waits for the next commit of a local `primary`, but at most for kRecheckInterval.
+Task<void> wait_for_progress(const Context& context, PrimaryLocation primary) {
+  if (primary.local == nullptr) return context.sleep(kRecheckInterval);
+  return primary.local->replica->catalog().wait_for_commit(context, kRecheckInterval);
+}
+
 /// Waits until `target` has applied everything that the primary has now.
-Task<void> until_caught_up(const Context& context, const Member& primary,
+Task<void> until_caught_up(const Context& context, PrimaryLocation primary,
                            const replica::Peer& target) {
-  replica::Replica& source = *primary.replica;
+  replica::Peer& source = primary.peer();
   GODWIT_CO_TRY(const auto feed, co_await source.read_feed(context, catalog::kEndOfFeed, 1));
   while (catalog::position_of(source.self().read_by, target.self().id) < feed.end) {
-    const Result<void> waited =
-        co_await primary.replica->catalog().wait_for_commit(context, kRecheckInterval);
+    const Result<void> waited = co_await wait_for_progress(context, primary);
     if (waited) continue;
     co_return fail(
         Error(waited.error().code(),
@@ -61,17 +66,17 @@ asio::awaitable<bool> has_applied(const Context& context, replica::Peer& store,
 
 Task<MoveReport> PrimaryMover::move(const Context& context, const MoveOptions& options) {
   GODWIT_CO_CHECK(replicas_.check_membership());
-  const bool is_switchover = options.kind == MoveKind::switchover;
-  const bool asks_primary = is_switchover || !options.automatic;
-  if (asks_primary) co_await lease_.refresh(context, role_.primary());
-  if (OtherNode* const node = lease_.locate_primary().remote; node != nullptr && asks_primary) {
+  // An automatic change is never forwarded, because the peer protocol does not carry `automatic`.
+  if (!options.automatic) co_await lease_.refresh(context, role_.primary());
+  OtherNode* const node = lease_.locate_primary().remote;
+  if (node != nullptr && !options.automatic) {
     Result<void> usable = check_remote_primary();
     if (usable) {
       auto moved = co_await node->move_primary(context, role_.state(), options);
       co_await lease_.refresh(context, node->replica().name());
       co_return moved;
     }
-    if (is_switchover) {
+    if (options.kind == MoveKind::switchover) {
       co_return fail(std::move(usable).error().with_hint(
           "`godwit failover` does not need the current primary"));
     }
@@ -97,8 +102,7 @@ Result<void> PrimaryMover::check_remote_primary() const {
   return fail(Code::unavailable, fmt::format("the primary {} cannot use etcd", role_.primary()));
 }
 
-/// Changes the primary. A switchover runs on the primary's node, and a failover on any node.
-/// Leaves writes blocked.
+/// Changes the primary from this node, and leaves writes blocked.
 Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOptions& options) {
   const bool is_failover = options.kind == MoveKind::failover;
   MoveReport report{.from = role_.primary(),
@@ -133,7 +137,7 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
   co_return report;
 }
 
-/// Returns `wanted`, or if it is empty the most up-to-date eligible target, then by priority.
+/// Returns `wanted`, or if it is empty the most up-to-date eligible target. Priority breaks ties.
 Result<replica::Peer*> PrimaryMover::choose_candidate(const std::string& wanted,
                                                       const StoreNames& unreachable) const {
   std::vector<replica::Peer*> stores = replicas_.peers();
@@ -177,10 +181,9 @@ std::string PrimaryMover::objection_to(const replica::Peer& target,
 }
 
 /// Blocks writes once `to` has nearly caught up, and returns when it has all writes.
-/// REQUIRES: the primary is local.
 Task<void> PrimaryMover::drain_to(const Context& context, const MoveOptions& options,
                                   const replica::Peer& to) {
-  const Member& primary = *lease_.locate_primary().local;
+  const PrimaryLocation primary = lease_.locate_primary();
   const auto still_in_flight = [](const Error& error) {
     return fail(Error(error.code(), "a write is still in flight: nothing was changed")
                     .with_hint("try again, or allow more time"));
@@ -193,8 +196,8 @@ Task<void> PrimaryMover::drain_to(const Context& context, const MoveOptions& opt
 
   limited = context.with_timeout(options.patience);
   drained = co_await role_.block_writes(limited);
-  while (drained && primary.replica->uncommitted_writes() > 0) {
-    drained = co_await primary.replica->catalog().wait_for_commit(limited, kRecheckInterval);
+  while (drained && primary.peer().uncommitted_writes() > 0) {
+    drained = co_await wait_for_progress(limited, primary);
   }
   if (!drained) co_return still_in_flight(drained.error());
   co_return co_await until_caught_up(limited, primary, to);

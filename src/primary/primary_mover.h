@@ -17,7 +17,7 @@ class PrimaryMover {
   PrimaryMover(ReplicaSet& replicas, PrimaryRole& role, PrimaryLease& lease, OnMoved on_moved)
       : replicas_(replicas), role_(role), lease_(lease), on_moved_(std::move(on_moved)) {}
 
-  /// See ReplicatedStore::move_primary. Forwards the call to the primary's node if it is reachable.
+  /// See ReplicatedStore::move_primary. Forwards a manual change to a reachable remote primary.
   [[nodiscard]] Task<MoveReport> move(const Context& context, const MoveOptions& options);
 
  private:

@@ -96,8 +96,7 @@ class PrimaryReplica final : public group::GroupInterface {
   [[nodiscard]] Task<NewestRecord> newest(const Context& context, const std::string& key) {
     return reads_.newest(context, key);
   }
-  /// Checks that a write pushed by `store` may be acknowledged. Errors: unavailable if it is
-  /// fenced.
+  /// Checks that a write from `store` may be acknowledged. Errors: unavailable if it is fenced.
   [[nodiscard]] Result<void> check_writer(const std::string& store) const;
 
  private:

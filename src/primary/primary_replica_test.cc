@@ -151,6 +151,19 @@ TEST_F(PrimaryReplicaTest, no_failover_happens_when_all_stores_are_unreachable) 
   EXPECT_FALSE(group_->status().failover_hold);
 }
 
+TEST_F(PrimaryReplicaTest, a_failover_hold_of_the_previous_epoch_does_not_stop_a_retry) {
+  open();
+  for (const std::string& store : kStores) outages_[store] = Outage::refuses;
+  wait(10s);
+  ASSERT_TRUE(group_->status().failover_hold);
+  only_fails("nyc3");
+  // The write fails at the new primary before the monitor's next tick clears the hold.
+  ASSERT_TRUE(group_->learn({.epoch = 2, .primary = "nyc3"}));
+  const auto written = put("k", "1");
+  ASSERT_TRUE(written) << written.error().to_string();
+  EXPECT_EQ(group_->status().epoch, 3U);
+}
+
 TEST_F(PrimaryReplicaTest, a_second_failover_waits_for_the_cooldown_or_an_operator) {
   options_.failover.cooldown = 5min;
   open();

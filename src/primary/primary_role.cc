@@ -116,6 +116,7 @@ PrimaryRole::WriteInFlight::WriteInFlight(PrimaryRole& role, const group::Client
 PrimaryRole::WriteInFlight::~WriteInFlight() {
   --role_.writes_;
   if (is_large_) --role_.large_writes_;
+  if (role_.blocks_writes_ && role_.writes_ == 0) role_.changed_.notify_all();
   if (role_.is_reconfiguring_) role_.availability_.notify_all();
 }
 

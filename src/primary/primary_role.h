@@ -52,10 +52,10 @@ class PrimaryRole {
                                 MoveKind kind);
 
   /// Paces a background loop: sleeps for `interval`, but returns early when the state changes,
-  /// writes are unblocked or `context` ends.
+  /// when `block_writes` has drained the writes, when writes are unblocked, or when `context` ends.
   [[nodiscard]] asio::awaitable<void> sleep(const Context& context, Duration interval);
   /// Returns the condition on which calls wait for the primary. It is notified when this object
-  /// changes, after each heartbeat, lease renewal and store check, and when a failover is held.
+  /// changes, after each heartbeat, lease renewal and store check, and when a failover is on hold.
   [[nodiscard]] ConditionVariable& availability() { return availability_; }
 
   /// Starts a switchover, a failover or a change of targets. These exclude each other, and delay

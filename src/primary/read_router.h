@@ -35,8 +35,7 @@ class ReadRouter {
  private:
   class RoutedListing;
 
-  // `Local` is called as Task<T>(const Context&, Member&), `Remote` as Task<T>(const Context&,
-  // OtherNode&).
+  // `Local` and `Remote` return Task<T>. They take a Context, and a Member or an OtherNode.
   template <class T, class Local, class Remote>
   [[nodiscard]] Task<T> read(const Context& context, const std::string& key,
                              const ReadOptions& options, const Local& local, const Remote& remote);

@@ -67,13 +67,11 @@ Task<void> Takeover::reconcile_if_renewed(const Context& context, const Member& 
   if (!is_pending(source) || member == nullptr) co_return Result<void>();
   // All local catalogs are renewed before any store opens, so wait for the primary to open.
   GODWIT_CO_CHECK(co_await primary.replica->trust().until_open(context));
-  replica::StoreTrust& verifier = member->replica->trust();
-  if (!verifier.is_renewed() || member->health.health() != Health::unknown)
-    co_return Result<void>();
+  const auto is_unchecked = [member] { return member->health.health() == Health::unknown; };
+  if (!member->replica->trust().is_renewed() || !is_unchecked()) co_return Result<void>();
   auto reconciled = co_await member->replica->reconciler().reconcile(context, key);
   // Skip a store that turned out to be unreachable.
-  if (member->health.health() != Health::unknown) co_return Result<void>();
-  co_return reconciled;
+  co_return is_unchecked() ? reconciled : Result<void>();
 }
 
 /// Returns the source's state of `key`. Returns nullopt if the source is not needed, or if it is
