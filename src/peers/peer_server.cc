@@ -82,8 +82,8 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
   if (!member) co_return co_await http::refuse_call(exchange, 404);
   const Context context = Context(world_).with_cancel(exchange.stopping());
   const std::string call = head.target.substr(end + 1);
-  const auto recognized = co_await verify_caller(context, head, call);
-  if (!recognized) co_return co_await http::refuse_call(exchange, recognized.error());
+  const auto verified = co_await verify_caller(context, head, call);
+  if (!verified) co_return co_await http::refuse_call(exchange, verified.error());
   constexpr std::string_view kPrimaryPrefix = "primary/";
   if (call.starts_with(kPrimaryPrefix) && served_.with_primary != nullptr) {
     const std::string name = call.substr(kPrimaryPrefix.size());
@@ -128,9 +128,9 @@ Task<void> PeerServer::verify_caller(const Context& context, const http::Request
   if (affects_correctness && refusal && refusal->code() == Code::invalid_argument) {
     co_return fail(Code::unavailable, "the nodes have different settings");
   }
-  auto recognized = co_await (*caller)->recognize(context, from.substr(space + 1));
-  const bool is_duplicate = !recognized && recognized.error().code() == Code::precondition_failed;
-  if (is_duplicate || affects_correctness) co_return recognized;
+  auto verified = co_await (*caller)->verify_process(context, from.substr(space + 1));
+  const bool is_duplicate = !verified && verified.error().code() == Code::precondition_failed;
+  if (is_duplicate || affects_correctness) co_return verified;
   co_return Result<void>();
 }
 

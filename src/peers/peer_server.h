@@ -43,7 +43,6 @@ class PeerServer {
                                                                  const Served& served);
   PeerServer(PeerServer&&) = delete;
 
-  [[nodiscard]] http::Endpoint endpoint() const { return server_->endpoint(); }
   /// Requires `token` from now on, and reloads the certificate, if any.
   /// Errors: as for http::Server::renew_certificate. Nothing changes on error.
   [[nodiscard]] Result<void> renew(const http::TlsOptions& own, std::string token);

@@ -9,7 +9,7 @@ namespace godwit::peers {
 namespace {
 
 /// Packs `call` with a shortened timeout, so that the primary's response arrives in time.
-std::string with_timeout(const Context& context, Forwarded call) {
+std::string pack_call(const Context& context, Forwarded call) {
   constexpr Duration kResponseAllowance = std::chrono::milliseconds(500);
   if (context.deadline() != kNoDeadline) {
     const Duration remaining = context.deadline() - context.world().mono_now();
@@ -29,7 +29,7 @@ Task<std::string> send_write(const Context& context, const http::RpcClient& node
     call.etag = body->rest.etag;
     buffered = body->begun;
   }
-  const std::string arguments = with_timeout(context, std::move(call));
+  const std::string arguments = pack_call(context, std::move(call));
   if (body != nullptr && body->rest.uploaded != nullptr) {
     name = "complete";
     buffered = uploaded = pack(*body->rest.uploaded);
@@ -62,7 +62,7 @@ Task<primary::Heartbeat> RemoteNode::exchange(const Context& context,
   if (peer_.refusal()) co_return fail(Error(*peer_.refusal()));
   auto response = co_await ask<primary::Heartbeat>(context, heartbeats_, "heartbeat", pack(own));
   refuses_ = !response && response.error().hint() == http::kConnectionRefused;
-  if (!response) peer_.note_refusal(response.error());
+  if (!response) peer_.record_refusal(response.error());
   co_return response;
 }
 
@@ -81,8 +81,7 @@ Task<Receipt> RemoteNode::write(const Context& context, const GroupState& state,
 
 Task<group::ReadResult> RemoteNode::get(const Context& context, const GroupState& state,
                                         const std::string& key, const ReadOptions& options) {
-  const std::string arguments =
-      with_timeout(context, {.state = state, .key = key, .read = options});
+  const std::string arguments = pack_call(context, {.state = state, .key = key, .read = options});
   GODWIT_CO_TRY(http::Response response, co_await calls_.begin(context, "get", arguments));
   GODWIT_CO_TRY(Head head, decode<Head>(object_head(response)));
   GetResult object{.info = std::move(head.info), .body = std::move(response.body)};
@@ -92,25 +91,25 @@ Task<group::ReadResult> RemoteNode::get(const Context& context, const GroupState
 Task<Head> RemoteNode::head(const Context& context, const GroupState& state, const std::string& key,
                             const ReadOptions& options) {
   return ask<Head>(context, calls_, "head",
-                   with_timeout(context, {.state = state, .key = key, .read = options}));
+                   pack_call(context, {.state = state, .key = key, .read = options}));
 }
 
 Task<primary::NewestRecord> RemoteNode::newest(const Context& context, const GroupState& state,
                                                const std::string& key) {
   return ask<primary::NewestRecord>(context, calls_, "newest",
-                                    with_timeout(context, {.state = state, .key = key}));
+                                    pack_call(context, {.state = state, .key = key}));
 }
 
 Task<std::vector<ListEntry>> RemoteNode::list(const Context& context, const GroupState& state,
                                               const ListOptions& range) {
   return ask<std::vector<ListEntry>>(context, calls_, "list",
-                                     with_timeout(context, {.state = state, .list = range}));
+                                     pack_call(context, {.state = state, .list = range}));
 }
 
 Task<MoveReport> RemoteNode::move_primary(const Context& context, const GroupState& state,
                                           const MoveOptions& options) {
   return ask<MoveReport>(context, calls_, "move",
-                         with_timeout(context, {.state = state, .move = options}));
+                         pack_call(context, {.state = state, .move = options}));
 }
 
 }  // namespace godwit::peers

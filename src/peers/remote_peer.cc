@@ -49,7 +49,7 @@ asio::awaitable<void> RemotePeer::run(Context context) {
 /// Validates a poll response, and records a rejection by either side until the next valid response.
 Result<ReplicaReport> RemotePeer::validate(Result<ReplicaReport> response) {
   if (!response) {
-    note_refusal(response.error());
+    record_refusal(response.error());
     return response;
   }
   refusal_.reset();
@@ -62,7 +62,7 @@ Result<ReplicaReport> RemotePeer::validate(Result<ReplicaReport> response) {
   return fail(Error(*refusal_));
 }
 
-Task<void> RemotePeer::recognize(const Context& context, const std::string& process) {
+Task<void> RemotePeer::verify_process(const Context& context, const std::string& process) {
   is_unresponsive_ = false;
   if (process == process_) co_return Result<void>();
   // The node may have restarted since the last poll.
@@ -101,10 +101,10 @@ Task<T> RemotePeer::call(const Context& context, std::string name, std::string a
 
 void RemotePeer::recheck(const std::string& key) {
   const bool is_new = !stopped_.token().cancelled() && rechecking_.insert(key).second;
-  if (is_new) tasks_.spawn(ask_to_recheck(key));
+  if (is_new) tasks_.spawn(request_recheck(key));
 }
 
-asio::awaitable<void> RemotePeer::ask_to_recheck(std::string key) {
+asio::awaitable<void> RemotePeer::request_recheck(std::string key) {
   const Context context = Context(world_).with_cancel(stopped_.token());
   // A lost request is harmless: the next failed copy of the key sends another.
   std::ignore = co_await ask<void>(context, client_, "recheck", pack(key));

@@ -68,10 +68,10 @@ class RemotePeer final : public replica::RemoteReplica {
 
   /// Checks that `process` is the process that responds at the node's URL.
   /// Errors: precondition_failed if another process responds there; the errors of the request.
-  [[nodiscard]] Task<void> recognize(const Context& context, const std::string& process);
+  [[nodiscard]] Task<void> verify_process(const Context& context, const std::string& process);
 
   /// Records `error` if it means that the remote node rejects this process.
-  void note_refusal(const Error& error) {
+  void record_refusal(const Error& error) {
     const Code code = error.code();
     if (code == Code::precondition_failed || code == Code::invalid_argument) refusal_ = error;
   }
@@ -81,7 +81,7 @@ class RemotePeer final : public replica::RemoteReplica {
   template <class T>
   [[nodiscard]] Task<T> call(const Context& context, std::string name, std::string arguments) const;
   void record_report(ReplicaReport report);
-  [[nodiscard]] asio::awaitable<void> ask_to_recheck(std::string key);
+  [[nodiscard]] asio::awaitable<void> request_recheck(std::string key);
 
   const NodeInfo& own_;
   const RemoteOptions options_;

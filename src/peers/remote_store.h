@@ -9,9 +9,8 @@
 
 namespace godwit::peers {
 
-/// Returns a read-only Store for the objects of a replica on another node. While `is_unresponsive`
-/// is true, gets and heads fail immediately, because a copy holds its key's lock through all
-/// retries.
+/// Returns a read-only Store for the objects of a replica on another node. Gets and heads fail fast
+/// while `is_unresponsive` is true, because a copy holds its key's lock through all retries.
 [[nodiscard]] std::unique_ptr<Store> make_remote_store(const http::RpcClient& client,
                                                        const bool& is_unresponsive);
 
