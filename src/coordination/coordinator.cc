@@ -5,15 +5,6 @@
 #include "clock/version.h"
 
 namespace godwit {
-namespace {
-
-Result<void> check_names(const GroupState& state) {
-  if (!state.primary.empty()) GODWIT_CHECK(check_name("a target", state.primary));
-  for (const std::string& target : state.fenced) GODWIT_CHECK(check_name("a target", target));
-  return {};
-}
-
-}  // namespace
 
 Result<void> check_name(std::string_view what, std::string_view name) {
   const Result<void> checked = check_region(name);
@@ -36,7 +27,9 @@ Result<void> check_succession(const GroupState& before, const GroupState& after)
     return fail(Code::invalid_argument,
                 fmt::format("a group cannot have more than {} targets", kMaxTargets));
   }
-  return check_names(after);
+  if (!after.primary.empty()) GODWIT_CHECK(check_name("a target", after.primary));
+  for (const std::string& target : after.fenced) GODWIT_CHECK(check_name("a target", target));
+  return {};
 }
 
 }  // namespace godwit

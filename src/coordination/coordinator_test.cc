@@ -6,10 +6,7 @@ namespace godwit {
 namespace {
 
 GroupState state(std::uint32_t epoch, std::string primary) {
-  GroupState made;
-  made.epoch = epoch;
-  made.primary = std::move(primary);
-  return made;
+  return {.epoch = epoch, .primary = std::move(primary)};
 }
 
 TEST(Succession, rejects_a_lower_epoch_and_a_new_primary_in_the_same_epoch) {

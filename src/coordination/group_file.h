@@ -16,7 +16,7 @@ struct GroupRecord {
   bool operator==(const GroupRecord&) const = default;
 };
 
-inline constexpr Bytes kLargestGroupFile = kMiB;
+inline constexpr Bytes kMaxGroupFileSize = kMiB;
 
 /// Encodes a record as the line "godwit-group FORMAT CRC32C", followed by the checksummed JSON.
 [[nodiscard]] std::string encode_group(const GroupRecord& record);

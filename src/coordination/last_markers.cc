@@ -55,7 +55,8 @@ LastMarkers::LastMarkers(World& world, Options options)
     : world_(world),
       options_(std::move(options)),
       path_(fmt::format("{}/markers-{}", options_.directory, options_.group)),
-      done_(world.executor()) {}
+      marking_(world),
+      save_ended_(world.executor()) {}
 
 Task<std::unique_ptr<LastMarkers>> LastMarkers::open(World& world, Options options) {
   std::unique_ptr<LastMarkers> markers(new LastMarkers(world, std::move(options)));
@@ -102,16 +103,9 @@ std::optional<LastMarker> LastMarkers::of(const std::string& store) const {
 }
 
 Task<void> LastMarkers::mark(NextMarker next) {
-  while (busy_.contains(next.store)) co_await done_.wait();
-  busy_.insert(next.store);
-  auto put = co_await this->put(next);
-  busy_.erase(next.store);
-  done_.notify_all();
-  co_return put;
-}
-
-Task<void> LastMarkers::put(NextMarker& next) {
   const std::string& store = next.store;
+  const Context unlimited(world_);
+  GODWIT_CO_TRY(const KeyLocks::Held lock, co_await marking_.acquire(unlimited, store));
   const std::uint64_t number = std::max(stores_[store].sent, next.above) + 1;
   stores_[store].sent = number;
   GODWIT_CO_CHECK(co_await save());
@@ -152,7 +146,7 @@ Task<void> LastMarkers::save() {
   const std::uint64_t wanted = ++changes_;
   while (saved_ < wanted) {
     if (is_saving_) {
-      co_await done_.wait();
+      co_await save_ended_.wait();
       continue;
     }
     is_saving_ = true;
@@ -163,7 +157,7 @@ Task<void> LastMarkers::save() {
     };
     const Result<void> written = co_await run_blocking(world_, std::move(work));
     is_saving_ = false;
-    done_.notify_all();
+    save_ended_.notify_all();
     if (!written && written.error().code() == Code::not_found) {
       co_return fail(
           Error(Code::precondition_failed, "data_dir was removed while it was in use")

@@ -5,10 +5,10 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 
 #include "world/context.h"
+#include "world/key_locks.h"
 #include "world/signal.h"
 
 namespace godwit {
@@ -17,8 +17,7 @@ namespace godwit {
 struct LastMarker {
   std::string location;         ///< the store's directory (see Root::name); empty for other stores
   std::uint64_t confirmed = 0;  ///< the store is known to hold this marker or a later one
-  /// The highest marker number sent. If it exceeds `confirmed`, the outcome of that write is
-  /// unknown.
+  /// The highest marker number sent. If it exceeds `confirmed`, that write is in doubt.
   std::uint64_t sent = 0;
   bool operator==(const LastMarker&) const = default;
 };
@@ -80,7 +79,6 @@ class LastMarkers {
  private:
   LastMarkers(World& world, Options options);
   [[nodiscard]] Task<void> load();
-  [[nodiscard]] Task<void> put(NextMarker& next);
   void mark_in_doubt(const std::string& store);
   [[nodiscard]] bool has_late_write(const std::string& store) const;
   [[nodiscard]] Task<void> save();
@@ -93,12 +91,12 @@ class LastMarkers {
   bool is_copy_ = false;
   bool is_closed_ = false;
   std::map<std::string, LastMarker> stores_;
-  std::set<std::string> busy_;                      ///< stores with a marker write in flight
+  KeyLocks marking_;                                ///< by store; held during a marker write
   std::map<std::string, MonoTime> in_doubt_until_;  ///< by store; see `late_write_window`
   std::uint64_t changes_ = 0;
   std::uint64_t saved_ = 0;  ///< the value of `changes_` that is on disk
   bool is_saving_ = false;
-  Signal done_;
+  Signal save_ended_;
 };
 
 }  // namespace godwit

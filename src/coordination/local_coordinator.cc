@@ -15,7 +15,7 @@ std::string parent_of(const std::string& path) {
   return slash == 0 || slash == std::string::npos ? "/" : path.substr(0, slash);
 }
 
-// Syncs `directory` and its possibly new ancestors: a file is durable only if its path is.
+/// Syncs `directory` and its possibly new ancestors: a file is durable only if its path is.
 Result<void> sync_path(Disk& disk, std::string directory) {
   const std::string own = directory;
   for (;;) {
@@ -42,7 +42,7 @@ Result<std::shared_ptr<void>> lock_directory(Disk& disk, const std::string& dire
 }
 
 Result<std::optional<std::string>> read_group(Disk& disk, const std::string& path) {
-  Result<std::optional<std::string>> text = read_file_if_there(disk, path, kLargestGroupFile);
+  Result<std::optional<std::string>> text = read_file_if_there(disk, path, kMaxGroupFileSize);
   const bool too_large = !text && text.error().code() == Code::invalid_argument;
   if (!too_large) return text;
   return fail(std::move(damaged_group("too large").error()).with_context(path));
@@ -65,32 +65,11 @@ Result<std::optional<GroupRecord>> load(Disk& disk, const std::string& path,
 
 }  // namespace
 
-/// A mutex guard that serializes calls, so that each call sees the previous call's durable state.
-class LocalCoordinator::Guard {
- public:
-  explicit Guard(LocalCoordinator& owner) : owner_(&owner) { owner.is_locked_ = true; }
-  Guard(Guard&& other) noexcept : owner_(std::exchange(other.owner_, nullptr)) {}
-  Guard& operator=(Guard&&) = delete;
-  ~Guard() {
-    if (owner_ == nullptr) return;
-    owner_->is_locked_ = false;
-    owner_->unlocked_.notify_one();
-  }
-
- private:
-  LocalCoordinator* owner_;
-};
-
-struct LocalCoordinator::LockedGroup {
-  Guard guard;
-  Group* group;
-};
-
 LocalCoordinator::LocalCoordinator(World& world, std::string directory, std::shared_ptr<void> lock)
     : world_(world),
       directory_(std::move(directory)),
       directory_lock_(std::move(lock)),
-      unlocked_(world.executor()) {}
+      locks_(world) {}
 
 Task<std::unique_ptr<LocalCoordinator>> LocalCoordinator::open(const Context& context,
                                                                const std::string& directory) {
@@ -110,8 +89,9 @@ Task<LocalCoordinator::LockedGroup> LocalCoordinator::lock_group(const Context& 
                                                                  const std::string& name) {
   GODWIT_CO_CHECK(context.check());
   GODWIT_CO_CHECK(check_name("a group", name));
-  while (is_locked_) co_await unlocked_.wait();
-  Guard guard(*this);
+  // All groups share one lock, because they share the directory.
+  const Context unlimited(world_);
+  GODWIT_CO_TRY(KeyLocks::Held lock, co_await locks_.acquire(unlimited, directory_));
   GODWIT_CO_CHECK(context.check());
   if (!groups_.contains(name) && groups_.size() == kMaxGroups) {
     co_return fail(Code::limit_exceeded, fmt::format("more than {} groups", kMaxGroups));
@@ -119,7 +99,7 @@ Task<LocalCoordinator::LockedGroup> LocalCoordinator::lock_group(const Context& 
   Group& group = groups_[name];
   group.record.group = name;
   if (!group.is_durable) GODWIT_CO_CHECK(co_await reload(group));
-  co_return LockedGroup{std::move(guard), &group};
+  co_return LockedGroup{std::move(lock), &group};
 }
 
 Task<void> LocalCoordinator::reload(Group& group) {
@@ -136,7 +116,7 @@ Task<void> LocalCoordinator::reload(Group& group) {
 Task<void> LocalCoordinator::save(Group& group, GroupRecord next) {
   auto work = [&disk = world_.disk(), path = path_of(next.group),
                text = encode_group(next)]() -> Result<void> {
-    if (text.size() > kLargestGroupFile) {
+    if (text.size() > kMaxGroupFileSize) {
       return fail(Code::limit_exceeded,
                   fmt::format("{} would grow to {}", path, format_bytes(text.size())));
     }
@@ -144,11 +124,8 @@ Task<void> LocalCoordinator::save(Group& group, GroupRecord next) {
     return {};
   };
   Result<void> saved = co_await run_blocking(world_, std::move(work));
-  if (!saved) {
-    group.is_durable = saved.error().outcome() == Outcome::not_applied;
-    co_return saved;
-  }
-  group.record = std::move(next);
+  group.is_durable = saved || saved.error().outcome() == Outcome::not_applied;
+  if (saved) group.record = std::move(next);
   co_return saved;
 }
 

@@ -6,7 +6,7 @@
 
 #include "coordination/coordinator.h"
 #include "coordination/group_file.h"
-#include "world/signal.h"
+#include "world/key_locks.h"
 
 namespace godwit {
 
@@ -51,8 +51,10 @@ class LocalCoordinator final : public Coordinator {
     Duration ttl{};
     MonoTime end{};
   };
-  class Guard;
-  struct LockedGroup;
+  struct LockedGroup {
+    KeyLocks::Held lock;
+    Group* group;
+  };
 
   LocalCoordinator(World& world, std::string directory, std::shared_ptr<void> lock);
 
@@ -66,8 +68,7 @@ class LocalCoordinator final : public Coordinator {
   std::shared_ptr<void> directory_lock_;
   std::map<std::string, Group> groups_;
   std::map<LeaseId, Lease> leases_;
-  Signal unlocked_;
-  bool is_locked_ = false;
+  KeyLocks locks_;  ///< serializes calls, so that each sees the previous call's durable state
 };
 
 }  // namespace godwit

@@ -54,7 +54,7 @@ TEST_F(LocalCoordination, does_not_treat_a_damaged_or_newer_file_as_a_fresh_star
   const std::string path = "data/coordination/backups.group";
   const std::string good = read_file(world_.disk(), world_.path(path), kMiB).value();
   for (const std::string& bad : {good.substr(0, good.size() / 2), std::string(), good + "x",
-                                 std::string(kLargestGroupFile + 1, 'x')}) {
+                                 std::string(kMaxGroupFileSize + 1, 'x')}) {
     world_.write(path, bad);
     restart();
     for (const auto& error : {read().error(), write(1, 0).error()}) {
