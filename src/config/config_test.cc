@@ -85,7 +85,10 @@ TEST(ServiceConfig, a_primary_with_nodes_needs_one_store_here_and_a_port) {
   EXPECT_EQ(message(listen + own + "primary = \"fra1\"\nprimary_node = \"http://f\"\n"), "fine");
   EXPECT_TRUE(says(message(here + "targets = [" + far), "nodes.listen is missing"));
   EXPECT_TRUE(says(message(listen + here + "targets = [{ store = \"nyc3\" }, " + far),
-                   "this node serves 2 stores"));
+                   "this node serves 2 stores (in a group with a primary, each node serves one"));
+  const std::string same_node = "{ name = \"lon1\", node = \"http://f:7071\" }, ";
+  EXPECT_TRUE(says(message(listen + here + "targets = [" + same_node + far),
+                   "each store needs its own node"));
   EXPECT_TRUE(says(message(listen + "primary = \"x\"\ntargets = [" + far), "add primary_node"));
   EXPECT_TRUE(says(message(here + "targets = [{ node = \"http://f\" }]\n"), "needs a 'name'"));
   EXPECT_TRUE(says(message(here + own + "etcd = [\"http://e\"]\n"), "a primary and several nodes"));

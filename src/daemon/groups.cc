@@ -100,8 +100,8 @@ asio::awaitable<void> Groups::publish_events(node::Host& host, const ServedGroup
                  co_await run_blocking(world_, persist));
 }
 
-/// Creates the group objects and assigns them round-robin to shared event loops, since max_loops
-/// groups are lightly loaded. Groups with S3 buckets share the first loop with the gateway.
+/// Creates the group objects and assigns them round-robin to shared event loops, since most groups
+/// are lightly loaded. Groups with S3 buckets share the first loop with the gateway.
 void Groups::prepare(const config::Config& config) {
   const std::size_t limit = config.node.event_loops;
   const std::size_t max_loops = limit > 0 ? limit : RealThread::hardware_threads();
@@ -125,7 +125,7 @@ void Groups::prepare(const config::Config& config) {
 }
 
 /// Makes the data directory private. Failure, as on a volume owned by another user, is ignored
-/// because configured group protects its own subdirectory.
+/// because each group protects its own subdirectory.
 asio::awaitable<void> Groups::make_data_dir_private() {
   std::vector<std::string> own;
   for (const auto& [name, group] : groups_) own.push_back(group.config->data_dir);

@@ -10,11 +10,8 @@ S3Code s3_code_of(Code code) {
     case Code::unsupported: return kNotImplemented;
     case Code::throttled: return kSlowDown;
     case Code::corrupted:
-    case Code::internal:
-      return kInternalError;
-      // Callers map the errors that concern the client's object. Here, not_found,
-      // precondition_failed
-      // and permission_denied describe a store.
+    case Code::internal: return kInternalError;
+    // These describe a store, because callers map the errors that concern the client's object.
     case Code::not_found:
     case Code::precondition_failed:
     case Code::permission_denied:

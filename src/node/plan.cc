@@ -148,7 +148,7 @@ Result<void> check_nodes(const ReplicationConfig& config) {
   for (const StoreConfig& store : remote) {
     if (has_primary && std::ranges::count(remote, store.node, &StoreConfig::node) > 1) {
       return invalid_config("targets: two stores have the node " + store.node,
-                            "target store needs its own node");
+                            "each store needs its own node");
     }
     const std::string name = (has_primary ? "targets." : "replicas.") + store.name;
     GODWIT_CHECK(
@@ -168,7 +168,7 @@ Result<void> check_nodes(const ReplicationConfig& config) {
     return invalid_config(
         fmt::format("targets: this node serves {} stores",
                     config.targets.size() + 1 - remote.size()),
-        "in a group with a primary, target node serves one store: give the other stores a "
+        "in a group with a primary, each node serves one store: give the other stores a "
         "`node`");
   }
   if (!listen.empty()) return {};
