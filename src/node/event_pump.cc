@@ -15,9 +15,8 @@ EventPump::~EventPump() {
 Result<std::uint64_t> EventPump::add(EventHandler handler) {
   const std::lock_guard lock(mutex_);
   if (stopped_) return fail(Code::precondition_failed, "the store is closed");
+  if (last_id_ == 0) thread_ = RealThread([this] { run(); });
   handlers_[++last_id_] = std::make_shared<EventHandler>(std::move(handler));
-  if (!started_) thread_ = RealThread([this] { run(); });
-  started_ = true;
   return last_id_;
 }
 

@@ -51,7 +51,6 @@ class EventPump {
   std::map<std::uint64_t, std::shared_ptr<EventHandler>> handlers_;
   std::uint64_t last_id_ = 0;
   std::uint64_t running_ = 0;  // the ID of the running handler
-  bool started_ = false;
   bool stopped_ = false;
   std::atomic<std::uint64_t> errors_ = 0;
   std::atomic<std::uint64_t> dropped_ = 0;

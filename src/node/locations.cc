@@ -30,10 +30,9 @@ struct LocatedStore {
 };
 
 Result<void> check_apart(const LocatedStore& first, const LocatedStore& other) {
-  auto apart = godwit::check_apart(first.identity, other.identity);
-  if (apart) return apart;
-  return fail(std::move(apart).error().with_context(fmt::format(
-      "'{}' of {} and '{}' of {}", first.store, first.group, other.store, other.group)));
+  return node::in_field(
+      fmt::format("'{}' of {} and '{}' of {}", first.store, first.group, other.store, other.group),
+      godwit::check_apart(first.identity, other.identity));
 }
 
 /// Requires a trailing '/'. With "s3://b/photos", the key "cat.jpg" would become "photoscat.jpg".
@@ -95,10 +94,9 @@ Result<void> check_places(std::span<const ReplicationConfig> groups, const std::
         GODWIT_CHECK(node::check_data_dir(world.disk(), member, directory));
       }
       GODWIT_CHECK(coding::take_coding(member.spec));
-      auto store = registry.open(world, member.spec);
-      if (!store) return fail(std::move(store).error().with_context(member.name));
+      GODWIT_TRY(const auto store, node::in_field(member.name, registry.open(world, member.spec)));
       LocatedStore located{
-          .group = group.name, .store = member.name, .identity = (*store)->identity()};
+          .group = group.name, .store = member.name, .identity = store->identity()};
       for (const LocatedStore& other : earlier) GODWIT_CHECK(check_apart(located, other));
       earlier.push_back(std::move(located));
     }

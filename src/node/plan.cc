@@ -21,13 +21,6 @@ std::unexpected<Error> invalid_config(const std::string& what, const std::string
   return fail(Error(Code::invalid_argument, what).with_hint(hint));
 }
 
-/// Names the config field in the error of `result`.
-template <class T>
-Result<T> in_field(const std::string& field, Result<T> result) {
-  if (result) return result;
-  return fail(std::move(result).error().with_context(field));
-}
-
 Result<std::string> absolute(const std::string& path) {
   std::error_code error;
   auto full = std::filesystem::absolute(path, error);
@@ -54,10 +47,8 @@ Result<Member> make_member(const std::string& field, const S& store) {
 Result<void> check_mergers(const ReplicationConfig& config) {
   Mergers mergers;
   for (const auto& [name, merger] : config.mergers) {
-    auto added = mergers.add(name, merger);
-    if (!added) {
-      return fail(Error(Code::invalid_argument, "mergers: " + added.error().message()));
-    }
+    const auto added = mergers.add(name, merger);
+    if (!added) return invalid_config("mergers: " + added.error().message());
   }
   if (config.conflict_resolution != ConflictPolicy::merge) return {};
   GODWIT_CHECK(in_field("merger", mergers.find(config.merger)));

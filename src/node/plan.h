@@ -24,7 +24,14 @@ struct Plan {
   std::string data_dir;         ///< absolute
 };
 
-/// Both functions fail with invalid_argument, naming the field.
+/// Prefixes the error of `result`, if any, with the config field or the store that it concerns.
+template <class T>
+[[nodiscard]] Result<T> in_field(const std::string& field, Result<T> result) {
+  if (result) return result;
+  return fail(std::move(result).error().with_context(field));
+}
+
+// These two functions validate a target. Errors: invalid_argument, naming the field.
 [[nodiscard]] Result<void> check_workers(const std::string& target, std::size_t workers);
 [[nodiscard]] Result<Member> member_of(const ReplicaTarget& target);
 /// Parses a store URL from a config. Paths are relative to the working directory.

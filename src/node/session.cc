@@ -25,9 +25,7 @@ Result<void> prepare_data_dir(Disk& disk, const Plan& plan) {
     GODWIT_CHECK(check_data_dir(disk, member, plan.data_dir));
   }
   const std::array own_files{plan.data_dir + "/coordinator"};
-  auto created = make_private_directory(disk, plan.data_dir, own_files);
-  if (created) return created;
-  return fail(std::move(created).error().with_context("data_dir"));
+  return in_field("data_dir", make_private_directory(disk, plan.data_dir, own_files));
 }
 
 CloseReport close_report_of(const GroupStatus& status) {
@@ -119,8 +117,7 @@ Task<void> Session::open_coordinator(const Context& context, const ReplicationCo
                                      const Plan& plan) {
   if (config.etcd.endpoints.empty()) {
     auto local = co_await LocalCoordinator::open(context, plan.data_dir + "/coordinator");
-    if (!local) co_return fail(std::move(local).error().with_context("data_dir"));
-    coordinator_ = *std::move(local);
+    GODWIT_CO_TRY(coordinator_, in_field("data_dir", std::move(local)));
     co_return Result<void>();
   }
   etcd::Options options{.endpoints = config.etcd.endpoints,
@@ -141,9 +138,7 @@ Result<void> Session::listen_to_nodes(const NodeLink& nodes) {
                                             .certificate_file = nodes.certificate_file,
                                             .key_file = nodes.key_file},
                                    .token = nodes.token};
-  auto listening = links_->listen(std::move(options), {*stores_, with_primary_});
-  if (!listening) return fail(std::move(listening).error().with_context("nodes.listen"));
-  return {};
+  return in_field("nodes.listen", links_->listen(std::move(options), {*stores_, with_primary_}));
 }
 
 Task<CloseReport> Session::close(Duration drain_for) {

@@ -26,14 +26,10 @@ Result<std::unique_ptr<Store>> StoreOpener::open(const Member& member) {
   StoreSpec spec = member.spec;
   if (spec.on_disk()) spec.options.try_emplace("missing", "empty");
   if (spec.scheme == "file") spec.options.try_emplace("odd_names", "skip");
-  const auto coding = coding::take_coding(spec);
-  if (!coding) return fail(Error(coding.error()).with_context(member.name));
-  auto store = registry_.open(world_, spec);
-  if (!store) return fail(std::move(store).error().with_context(member.name));
-  auto coded = coding::with_coding(world_, with_layers(*std::move(store), layers), *coding,
-                                   coding::Listed::often);
-  if (!coded) return fail(std::move(coded).error().with_context(member.name));
-  return coded;
+  GODWIT_TRY(const auto coding, in_field(member.name, coding::take_coding(spec)));
+  GODWIT_TRY(auto store, in_field(member.name, registry_.open(world_, spec)));
+  return in_field(member.name, coding::with_coding(world_, with_layers(std::move(store), layers),
+                                                   coding, coding::Listed::often));
 }
 
 asio::awaitable<void> StoreOpener::try_create(const Context& context, const Member& member,
