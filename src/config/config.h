@@ -38,6 +38,8 @@ struct ApiConfig {
   std::string metrics_alias;     ///< name prefix for additional series; see `metrics_text`
   std::string certificate_file;
   std::string key_file;
+
+  [[nodiscard]] bool has_tokens() const { return !read_token.empty() || !operate_token.empty(); }
 };
 
 /// [s3]: the endpoint for S3 clients.

@@ -33,7 +33,7 @@ Reply error_with_status(unsigned status, const Error& error, const std::string& 
 /// cross-origin requests, including those from another port of this machine.
 bool is_foreign_page(const Service& service, const http::RequestHead& head) {
   const config::ApiConfig& api = service.config().api;
-  if (!api.read_token.empty() || !api.operate_token.empty()) return false;
+  if (api.has_tokens()) return false;
   const auto host = head.headers.find("Host");
   const auto origin = head.headers.find("Origin");
   if (host && !is_loopback_host(*host)) return true;
@@ -62,24 +62,23 @@ Result<RouteMatch> find_route(const std::string& method, const std::string& path
   return found;
 }
 
-enum class Hook : std::uint8_t { accepted, unknown, refused };
+/// The result of `check_hook`. With `undecided`, the request's token decides.
+enum class Hook : std::uint8_t { accepted, undecided, refused };
 
 /// Checks a webhook request against its group's hook secret.
 Hook check_hook(Service& service, const http::RequestHead& head, const RouteMatch& found,
                 const std::map<std::string, std::string>& query) {
-  if (found.route->access != Access::hook) return Hook::unknown;
+  if (found.route->access != Access::hook) return Hook::undecided;
   const auto& groups = service.groups().all();
   const auto group = groups.find(found.path.at("group"));
-  if (group == groups.end() || group->second.detect.hook_secret.empty()) return Hook::unknown;
+  if (group == groups.end() || group->second.detect.hook_secret.empty()) return Hook::undecided;
   const std::string& secret = group->second.detect.hook_secret;
   for (const std::string& candidate :
        candidate_secrets(head.headers.find("Authorization").value_or(""), query)) {
     if (http::matches_token(candidate, secret)) return Hook::accepted;
   }
   // Without tokens, the normal access check admits everyone, so enforce the secret here.
-  const config::ApiConfig& api = service.config().api;
-  const bool has_tokens = !api.read_token.empty() || !api.operate_token.empty();
-  return has_tokens ? Hook::unknown : Hook::refused;
+  return service.config().api.has_tokens() ? Hook::undecided : Hook::refused;
 }
 
 Reply no_token(const Route& route, const std::string& id) {
@@ -101,9 +100,7 @@ std::optional<Reply> check_access(const Service& service, const http::RequestHea
         403, std::move(error).with_hint("connect to 127.0.0.1, or configure a token"), id);
   }
   if (route.access == Access::open) return std::nullopt;
-  const config::ApiConfig& api = service.config().api;
-  const auto access =
-      access_of(head.headers.find("Authorization").value_or(""), api.read_token, api.operate_token);
+  const auto access = granted_access(service, head);
   if (!access) return no_token(route, id);
   if (*access == Access::operate || route.access == Access::read) return std::nullopt;
   return error_with_status(
@@ -117,11 +114,8 @@ bool is_never_limited(const Route& route) {
 
 /// Returns the rate-limit key: the role of the caller's token, or else the caller's address.
 std::string caller_of(const Service& service, const http::RequestHead& head) {
-  const config::ApiConfig& api = service.config().api;
-  if (api.read_token.empty() && api.operate_token.empty()) return head.peer;
-  const auto access =
-      access_of(head.headers.find("Authorization").value_or(""), api.read_token, api.operate_token);
-  if (!access) return head.peer;
+  const auto access = granted_access(service, head);
+  if (!access || !service.config().api.has_tokens()) return head.peer;
   return *access == Access::operate ? "the operate token" : "the read token";
 }
 
@@ -145,9 +139,8 @@ std::optional<Reply> check_rate(Service& service, const http::RequestHead& head,
 Task<Reply> run_handler(Call& call, const Route& route) {
   GODWIT_CO_CHECK(check_query(call.query, route.query));
   if (route.input == Input::json) {
-    const auto body = co_await call.exchange.read_body(kMaxJsonBytes);
-    if (!body) co_return std::unexpected(body.error());
-    GODWIT_CO_TRY(call.body, parse_fields(*body, route.fields));
+    GODWIT_CO_TRY(const std::string body, co_await call.exchange.read_body(kMaxJsonBytes));
+    GODWIT_CO_TRY(call.body, parse_fields(body, route.fields));
   }
   co_return co_await route.handler(call);
 }
@@ -224,17 +217,23 @@ void log_request(Service& service, const RequestOutcome& outcome) {
   const LogLevel level = failed || slow ? LogLevel::warning : LogLevel::debug;
   if (!service.log().wants(level)) return;
   const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(outcome.took).count();
-  const std::array fields{LogField{"request_id", outcome.id},
-                          LogField{"peer", outcome.head.peer},
-                          LogField{"method", outcome.head.method},
-                          LogField{"target", without_secret(outcome.head.target)},
-                          LogField{"status", reply.status},
-                          LogField{"ms", ms},
-                          LogField{"error", error}};
-  service.log().line(level, slow ? "slow request" : "request", {}, fields);
+  service.log().write(level, slow ? "slow request" : "request",
+                      {{"request_id", outcome.id},
+                       {"peer", outcome.head.peer},
+                       {"method", outcome.head.method},
+                       {"target", without_secret(outcome.head.target)},
+                       {"status", reply.status},
+                       {"ms", ms},
+                       {"error", error}});
 }
 
 }  // namespace
+
+std::optional<Access> granted_access(const Service& service, const http::RequestHead& head) {
+  const config::ApiConfig& api = service.config().api;
+  const std::string_view authorization = head.headers.find("Authorization").value_or("");
+  return access_of(authorization, api.read_token, api.operate_token);
+}
 
 unsigned status_of(Code code) {
   switch (code) {
@@ -275,11 +274,11 @@ asio::awaitable<void> serve(Service& service, http::Exchange& exchange) {
   const std::string id = id_of(service, head);
   Reply reply = co_await reply_to(service, exchange, id);
   if (!reply.sent && !exchange.has_responded()) {
-    http::ServerResponse answer{.status = reply.status, .headers = std::move(reply.headers)};
-    answer.headers.set("X-Request-Id", id);
-    answer.headers.set("Content-Type", "application/json");
-    if (reply.status != 204) answer.body = dump(reply.body) + "\n";
-    (void)co_await exchange.respond(std::move(answer));
+    http::ServerResponse response{.status = reply.status, .headers = std::move(reply.headers)};
+    response.headers.set("X-Request-Id", id);
+    response.headers.set("Content-Type", "application/json");
+    if (reply.status != 204) response.body = dump(reply.body) + "\n";
+    (void)co_await exchange.respond(std::move(response));
   }
   log_request(service,
               {.id = id, .reply = reply, .head = head, .took = service.world().mono_now() - began});

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -81,6 +82,10 @@ struct Route {
 
 /// Returns the OpenAPI 3.0 document for all routes, indented.
 [[nodiscard]] std::string openapi();
+
+/// Returns the access that the request's token grants. See `access_of`.
+[[nodiscard]] std::optional<Access> granted_access(const Service& service,
+                                                   const http::RequestHead& head);
 
 /// Maps an engine error code to an HTTP status.
 [[nodiscard]] unsigned status_of(Code code);

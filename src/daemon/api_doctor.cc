@@ -2,7 +2,6 @@
 
 #include "daemon/api.h"
 #include "daemon/doctor.h"
-#include "daemon/request.h"
 #include "daemon/service.h"
 #include "node/admin.h"
 
@@ -17,7 +16,7 @@ NodeFacts node_facts(Service& service) {
   const MonoTime now = service.world().mono_now();
   NodeFacts node{.now = service.world().wall_now(),
                  .reachable = at && !at->is_loopback(),
-                 .has_tokens = !api.read_token.empty() || !api.operate_token.empty(),
+                 .has_tokens = api.has_tokens(),
                  .has_tls = !api.certificate_file.empty(),
                  .up = now - service.started_at()};
   if (const auto scraped = service.last_scrape()) node.since_scrape = now - *scraped;

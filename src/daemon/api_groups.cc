@@ -40,9 +40,8 @@ Task<Reply> list_groups(Call& call) {
 
 Task<Reply> group_status(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
-  Reply reply;
-  GODWIT_CO_TRY(reply.body, co_await json_of(*group));
-  co_return reply;
+  GODWIT_CO_TRY(Json body, co_await json_of(*group));
+  co_return Reply{.body = std::move(body)};
 }
 
 Task<Reply> group_history(Call& call) {
@@ -90,36 +89,29 @@ Task<Reply> group_events(Call& call) {
   co_return reply;
 }
 
-/// Parses the options of a failover, switchover or failback. An empty `to` picks the best target.
-Result<MoveOptions> move_options(const Call& call, MoveKind kind) {
-  MoveOptions options{
-      .kind = kind, .to = field(call, "to"), .dry_run = true, .request_id = call.id};
-  const auto dry_run = call.body.find("dry_run");
-  if (dry_run != call.body.end()) options.dry_run = dry_run->get<bool>();
-  GODWIT_TRY(const auto patience, duration_argument("patience", field(call, "patience")));
-  if (patience) options.patience = *patience;
-  return options;
-}
-
-Task<Reply> move(Call& call, MoveOptions options) {
+/// Moves the primary to the store `to`, or to the best target if `to` is empty.
+Task<Reply> move_primary_to(Call& call, MoveKind kind, std::string to) {
+  MoveOptions options{.kind = kind,
+                      .to = std::move(to),
+                      .dry_run = call.body.value("dry_run", true),
+                      .request_id = call.id};
+  GODWIT_CO_TRY(const auto timeout, duration_argument("patience", field(call, "patience")));
+  if (timeout) options.patience = *timeout;
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   if (!options.dry_run) {
-    const std::array fields{LogField{"to", options.to}, LogField{"request_id", call.id}};
     call.service.log().line(LogLevel::warning, "primary change requested", group->config->name,
-                            fields);
+                            {{"to", options.to}, {"request_id", call.id}});
   }
   GODWIT_CO_TRY(const MoveReport report, co_await group->host->call(node::move_primary, options));
   co_return Reply{.body = shape_of(report, options).json()};
 }
 
 Task<Reply> failover(Call& call) {
-  GODWIT_CO_TRY(MoveOptions options, move_options(call, MoveKind::failover));
-  co_return co_await move(call, std::move(options));
+  return move_primary_to(call, MoveKind::failover, field(call, "to"));
 }
 
 Task<Reply> switchover(Call& call) {
-  GODWIT_CO_TRY(MoveOptions options, move_options(call, MoveKind::switchover));
-  co_return co_await move(call, std::move(options));
+  return move_primary_to(call, MoveKind::switchover, field(call, "to"));
 }
 
 Task<Reply> pause_failover(Call& call) {
@@ -141,17 +133,13 @@ Task<Reply> store_role(Call& call) {
     co_return fail(Code::not_found,
                    fmt::format("the group has no store '{}'", call.path["target"]));
   }
-  Reply reply{.status = role == "primary" ? 200U : 503U};
-  reply.body = {{"role", role}};
-  co_return reply;
+  co_return Reply{.status = role == "primary" ? 200U : 503U, .body = {{"role", role}}};
 }
 
 /// Switches over to the configured primary.
 Task<Reply> failback(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
-  GODWIT_CO_TRY(MoveOptions options, move_options(call, MoveKind::switchover));
-  options.to = group->config->primary.name;
-  co_return co_await move(call, std::move(options));
+  co_return co_await move_primary_to(call, MoveKind::switchover, group->config->primary.name);
 }
 
 Task<Reply> replicate(Call& call) {

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "daemon/api.h"
-#include "daemon/request.h"
 #include "daemon/s3_events.h"
 #include "daemon/service.h"
 
@@ -87,20 +86,18 @@ Result<void> classify(const config::DetectConfig& detect, const std::string& pri
 
 /// Logs an SNS confirmation link for an operator to open. The daemon never fetches received URLs.
 Reply subscription(Call& call, const S3Notification& notification) {
-  const std::array fields{LogField{"topic", notification.topic},
-                          LogField{"link", notification.link}};
   call.service.log().line(LogLevel::warning,
                           "SNS requests a subscription confirmation: open the link if you expect "
                           "the request",
-                          call.path["group"], fields);
-  Reply reply;
-  reply.body = {
-      {"queued", 0},
-      {"subscription",
-       {{"topic", notification.topic},
-        {"confirm", notification.link},
-        {"what_to_do", "open the link to confirm; godwit never requests URLs that it receives"}}}};
-  return reply;
+                          call.path["group"],
+                          {{"topic", notification.topic}, {"link", notification.link}});
+  return Reply{
+      .body = {{"queued", 0},
+               {"subscription",
+                {{"topic", notification.topic},
+                 {"confirm", notification.link},
+                 {"what_to_do",
+                  "open the link to confirm; godwit never requests URLs that it receives"}}}}};
 }
 
 Task<Reply> s3_hook(Call& call) {

@@ -62,9 +62,7 @@ Task<Reply> start_job(Call& call) {
 }
 
 Task<Reply> list_jobs(Call& call) {
-  Reply reply;
-  reply.body["jobs"] = call.service.jobs().list();
-  co_return reply;
+  co_return Reply{.body = {{"jobs", call.service.jobs().list()}}};
 }
 
 Result<std::uint64_t> number_of(const Call& call) {
@@ -76,17 +74,15 @@ Result<std::uint64_t> number_of(const Call& call) {
 
 Task<Reply> get_job(Call& call) {
   GODWIT_CO_TRY(const std::uint64_t number, number_of(call));
-  Reply reply;
-  GODWIT_CO_TRY(reply.body, call.service.jobs().find(number));
-  co_return reply;
+  GODWIT_CO_TRY(Json body, call.service.jobs().find(number));
+  co_return Reply{.body = std::move(body)};
 }
 
 Task<Reply> cancel_job(Call& call) {
   GODWIT_CO_TRY(const std::uint64_t number, number_of(call));
   GODWIT_CO_CHECK(call.service.jobs().cancel(number));
-  Reply reply{.status = 202};
-  GODWIT_CO_TRY(reply.body, call.service.jobs().find(number));
-  co_return reply;
+  GODWIT_CO_TRY(Json body, call.service.jobs().find(number));
+  co_return Reply{.status = 202, .body = std::move(body)};
 }
 
 }  // namespace

@@ -198,7 +198,7 @@ Task<FoundObject> find_object(node::Session& session, const std::string& key,
   co_return co_await head_and_open(session, key, options, *requested, stop);
 }
 
-Reply no_byte_in_range(const Call& call, Bytes size) {
+Reply range_not_satisfiable(const Call& call, Bytes size) {
   Reply reply =
       error_reply(Error(Code::invalid_argument, "the range is outside the object"), call.id);
   reply.status = 416;
@@ -208,21 +208,21 @@ Reply no_byte_in_range(const Call& call, Bytes size) {
 
 http::ServerResponse object_response(const Call& call, const Head& head,
                                      const std::optional<ByteRange>& range) {
-  http::ServerResponse answer{.status = range ? 206U : 200U, .headers = headers_of(head)};
-  answer.headers.set("X-Request-Id", call.id);
-  answer.headers.set("Accept-Ranges", "bytes");
+  http::ServerResponse response{.status = range ? 206U : 200U, .headers = headers_of(head)};
+  response.headers.set("X-Request-Id", call.id);
+  response.headers.set("Accept-Ranges", "bytes");
   if (range) {
-    answer.headers.set("Content-Range",
-                       fmt::format("bytes {}-{}/{}", range->offset, range->offset + range->size - 1,
-                                   head.info.size));
+    response.headers.set("Content-Range",
+                         fmt::format("bytes {}-{}/{}", range->offset,
+                                     range->offset + range->size - 1, head.info.size));
   }
-  return answer;
+  return response;
 }
 
 /// Streams a body that is larger than its first buffer. Aborts the response if the body ends early.
-Task<void> stream_object(node::Host& host, http::Exchange& exchange, http::ServerResponse answer,
+Task<void> stream_object(node::Host& host, http::Exchange& exchange, http::ServerResponse response,
                          FoundObject& found) {
-  GODWIT_CO_CHECK(co_await exchange.begin(std::move(answer), {found.range.size}));
+  GODWIT_CO_CHECK(co_await exchange.begin(std::move(response), {found.range.size}));
   std::string& chunk = found.first_chunk;
   GODWIT_CO_CHECK(co_await exchange.send(as_bytes(chunk)));
   chunk.resize(node::kChunkSize);
@@ -251,19 +251,19 @@ Task<Reply> get_object(Call& call) {
   if (!opened && call.exchange.abandoned().cancelled()) {
     co_return fail(Code::timed_out, "no store responded within api.request_timeout");
   }
-  if (!opened) co_return std::unexpected(opened.error());
-  FoundObject& found = *opened;
+  GODWIT_CO_TRY(FoundObject found, std::move(opened));
   const Head& head = found.object.head;
-  if (requested && found.range.size == 0) co_return no_byte_in_range(call, head.info.size);
-  http::ServerResponse answer =
+  if (requested && found.range.size == 0) co_return range_not_satisfiable(call, head.info.size);
+  http::ServerResponse response =
       object_response(call, head, requested ? std::optional(found.range) : std::nullopt);
-  Reply reply{.status = answer.status, .sent = true};
+  Reply reply{.status = response.status, .sent = true};
   if (found.object.stream) {
-    GODWIT_CO_CHECK(co_await stream_object(*group->host, call.exchange, std::move(answer), found));
+    GODWIT_CO_CHECK(
+        co_await stream_object(*group->host, call.exchange, std::move(response), found));
     co_return reply;
   }
-  answer.body = std::move(found.first_chunk);
-  GODWIT_CO_CHECK(co_await call.exchange.respond(std::move(answer)));
+  response.body = std::move(found.first_chunk);
+  GODWIT_CO_CHECK(co_await call.exchange.respond(std::move(response)));
   co_return reply;
 }
 
@@ -272,23 +272,18 @@ Task<Reply> head_object_route(Call& call) {
   GODWIT_CO_TRY(const ReadOptions options, read_options(call));
   GODWIT_CO_TRY(const Head head,
                 co_await group->host->call(node::head_object, call.path["key"], options));
-  http::ServerResponse answer = object_response(call, head, std::nullopt);
-  Reply reply{.status = answer.status, .sent = true};
-  GODWIT_CO_CHECK(co_await call.exchange.begin(std::move(answer), {head.info.size}));
+  http::ServerResponse response = object_response(call, head, std::nullopt);
+  Reply reply{.status = response.status, .sent = true};
+  GODWIT_CO_CHECK(co_await call.exchange.begin(std::move(response), {head.info.size}));
   GODWIT_CO_CHECK(co_await call.exchange.end());
   co_return reply;
 }
 
 /// Builds the response to a write. If the write was applied but lacks acknowledgements, the error
 /// includes the receipt, which lists the stores that hold the write.
-Result<Reply> write_reply(const Call& call, const Result<Receipt>& written,
-                          const Receipt& receipt) {
-  Reply reply;
-  if (written) {
-    reply.body = shape_of(*written).json();
-    return reply;
-  }
-  reply = error_reply(written.error(), call.id);
+Reply write_reply(const Call& call, const Result<Receipt>& written, const Receipt& receipt) {
+  if (written) return {.body = shape_of(*written).json()};
+  Reply reply = error_reply(written.error(), call.id);
   const auto expected = expected_by(call);
   const bool conditional = expected && !expected->empty();
   if (conditional && written.error().code() == Code::precondition_failed) reply.status = 412;
@@ -364,8 +359,7 @@ Task<Receipt> put_body(Call& call, node::Host& host, Body& body, const WriteOpti
 
 Task<std::unique_ptr<Budget::Share>> take_memory(Call& call, std::optional<Bytes> size) {
   Service& service = call.service;
-  const bool is_buffered = size && *size <= kMaxBufferedBody;
-  if (is_buffered)
+  if (size && *size <= kMaxBufferedBody)
     co_return co_await service.bodies().take(service.world(), *size, kBufferedBodyBudget);
   co_return co_await service.uploads().take(service.world(), kMemoryPerUpload, kUploadBudget);
 }

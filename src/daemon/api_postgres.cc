@@ -1,4 +1,3 @@
-#include <utility>
 
 #include "daemon/api.h"
 #include "daemon/service.h"
@@ -32,9 +31,7 @@ Task<Reply> cluster_events(Call& call) {
 }
 
 Reply port_reply(const std::string& server) {
-  Reply reply{.status = server.empty() ? 503U : 200U};
-  reply.body = {{"server", server}};
-  return reply;
+  return Reply{.status = server.empty() ? 503U : 200U, .body = {{"server", server}}};
 }
 
 /// Health check for load balancers in front of several nodes, which read only the status code.

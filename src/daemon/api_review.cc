@@ -1,5 +1,4 @@
 #include <algorithm>
-#include <utility>
 
 #include "daemon/api.h"
 #include "daemon/service.h"
@@ -27,10 +26,9 @@ Task<Reply> resolve_item(Call& call) {
   GODWIT_CO_TRY(const ReviewAction action, parse_review_action(field(call, "action")));
   const std::string id = field(call, "id");
   GODWIT_CO_CHECK(co_await call_group(call, node::resolve, id, action));
-  const std::array fields{LogField{"id", id}, LogField{"action", std::string(to_string(action))},
-                          LogField{"request_id", call.id}};
-  call.service.log().line(LogLevel::info, "an operator resolved a review item", call.path["group"],
-                          fields);
+  call.service.log().line(
+      LogLevel::info, "an operator resolved a review item", call.path["group"],
+      {{"id", id}, {"action", std::string(to_string(action))}, {"request_id", call.id}});
   co_return Reply{.status = 204};
 }
 

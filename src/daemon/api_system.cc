@@ -5,9 +5,7 @@
 #include "daemon/api.h"
 #include "daemon/attention.h"
 #include "daemon/metrics_text.h"
-#include "daemon/request.h"
 #include "daemon/service.h"
-#include "daemon/shapes.h"
 
 namespace godwit::daemon {
 namespace {
@@ -15,20 +13,15 @@ namespace {
 /// Interval between keep-alive comments in an event stream.
 constexpr Duration kKeepAliveInterval = std::chrono::seconds(15);
 
-Task<void> respond(Call& call, const char* type, std::string text) {
-  http::ServerResponse answer{.body = std::move(text)};
-  answer.headers.set("Content-Type", type);
-  answer.headers.set("X-Request-Id", call.id);
-  co_return co_await call.exchange.respond(std::move(answer));
+Task<Reply> send_text(Call& call, const char* type, std::string text) {
+  http::ServerResponse response{.body = std::move(text)};
+  response.headers.set("Content-Type", type);
+  response.headers.set("X-Request-Id", call.id);
+  GODWIT_CO_CHECK(co_await call.exchange.respond(std::move(response)));
+  co_return Reply{.sent = true};
 }
 
 Task<Reply> healthz(Call&) { co_return Reply{.body = {{"status", "ok"}, {"version", kVersion}}}; }
-
-/// Returns true if at least one of the group's local stores is reachable.
-asio::awaitable<bool> is_usable(const ServedGroup& group) {
-  const auto status = co_await group.host->status();
-  co_return status.has_value() && has_store(*status);
-}
 
 Task<Reply> readyz(Call& call) {
   Service& service = call.service;
@@ -37,19 +30,17 @@ Task<Reply> readyz(Call& call) {
   for (const auto& [name, group] : service.groups().all()) {
     groups[name] = group.failure ? "not_served" : "opening";
     if (!group.host) continue;
-    const bool usable = co_await is_usable(group);
+    const Result<GroupStatus> status = co_await group.host->status();
+    const bool usable = status && has_store(*status);
     groups[name] = usable ? "open" : "no_store";
     ready = ready && usable;
   }
-  Reply reply{.status = ready ? 200U : 503U};
-  reply.body = {{"ready", ready}, {"groups", std::move(groups)}};
-  co_return reply;
+  co_return Reply{.status = ready ? 200U : 503U,
+                  .body = {{"ready", ready}, {"groups", std::move(groups)}}};
 }
 
 Task<Reply> role(Call& call) {
-  const config::ApiConfig& api = call.service.config().api;
-  const auto given = call.exchange.head().headers.find("Authorization").value_or("");
-  const auto access = access_of(given, api.read_token, api.operate_token);
+  const auto access = granted_access(call.service, call.exchange.head());
   co_return Reply{.body = {{"role", access == Access::operate ? "operate" : "read"}}};
 }
 
@@ -76,16 +67,10 @@ Task<Reply> metrics(Call& call) {
     if (served.cluster) clusters.push_back({.name = name, .status = served.cluster->status()});
   }
   std::string text = metrics_text(groups, clusters, process, service.config().api.metrics_alias);
-  GODWIT_CO_CHECK(
-      co_await respond(call, "text/plain; version=0.0.4; charset=utf-8", std::move(text)));
-  co_return Reply{.sent = true};
+  co_return co_await send_text(call, "text/plain; version=0.0.4; charset=utf-8", std::move(text));
 }
 
-Task<Reply> openapi_document(Call& call) {
-  std::string text = openapi();
-  GODWIT_CO_CHECK(co_await respond(call, "application/json", std::move(text)));
-  co_return Reply{.sent = true};
-}
+Task<Reply> openapi_document(Call& call) { return send_text(call, "application/json", openapi()); }
 
 /// Streams events until the service stops. Fails if the client disconnects.
 Task<void> send_events(Call& call, Subscription& subscription) {
@@ -107,22 +92,20 @@ Task<Reply> follow_events(Call& call) {
   const bool writes = call.argument("writes") != "false";
   const auto subscription = call.service.events().subscribe(
       {.group = group, .writes = writes ? Writes::all : Writes::none});
-  http::ServerResponse answer;
-  answer.headers.set("Content-Type", "text/event-stream");
-  answer.headers.set("Cache-Control", "no-cache");
-  answer.headers.set("X-Request-Id", call.id);
-  GODWIT_CO_CHECK(co_await call.exchange.begin(std::move(answer), {}));
+  http::ServerResponse response;
+  response.headers.set("Content-Type", "text/event-stream");
+  response.headers.set("Cache-Control", "no-cache");
+  response.headers.set("X-Request-Id", call.id);
+  GODWIT_CO_CHECK(co_await call.exchange.begin(std::move(response), {}));
   // A client disconnect is the normal end of the stream.
   (void)co_await send_events(call, *subscription);
   co_return Reply{.sent = true, .follows = true};
 }
 
 Task<Reply> reload(Call& call) {
-  const Result<ReloadReport> report = co_await call.service.reload();
-  if (!report) co_return std::unexpected(report.error());
-  Reply reply;
-  reply.body = {{"applied", report->applied}, {"refused", Json::array()}};
-  for (const ReloadReport::Refused& refused : report->refused) {
+  GODWIT_CO_TRY(const ReloadReport report, co_await call.service.reload());
+  Reply reply{.body = {{"applied", report.applied}, {"refused", Json::array()}}};
+  for (const ReloadReport::Refused& refused : report.refused) {
     reply.body["refused"].push_back({{"key", refused.key}, {"why", refused.why}});
   }
   co_return reply;

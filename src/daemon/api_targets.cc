@@ -16,10 +16,11 @@ namespace {
 /// Logs a successful operator action on a target and returns 204, or returns the action's error.
 Result<Reply> action_reply(Call& call, const Result<void>& result) {
   GODWIT_CHECK(result);
-  const std::array fields{
-      LogField{"target", call.path["target"]}, LogField{"method", call.exchange.head().method},
-      LogField{"path", call.exchange.head().target}, LogField{"request_id", call.id}};
-  call.service.log().line(LogLevel::info, "operator action", call.path["group"], fields);
+  call.service.log().line(LogLevel::info, "operator action", call.path["group"],
+                          {{"target", call.path["target"]},
+                           {"method", call.exchange.head().method},
+                           {"path", call.exchange.head().target},
+                           {"request_id", call.id}});
   return Reply{.status = 204};
 }
 
@@ -104,9 +105,7 @@ Task<Reply> add_target(Call& call) {
   GODWIT_CO_CHECK(co_await call.service.groups().add_target(*group, target_of(call, store, entry)));
   std::string note = "initial sync started; godwit status shows the progress";
   if (!entry) note += "\nalso add the target to the config, so that it remains after a restart";
-  Reply reply{.status = 201};
-  reply.body = {{"note", std::move(note)}};
-  co_return reply;
+  co_return Reply{.status = 201, .body = {{"note", std::move(note)}}};
 }
 
 }  // namespace

@@ -1,5 +1,4 @@
 #include <algorithm>
-#include <utility>
 
 #include "daemon/api.h"
 #include "daemon/request.h"
@@ -15,9 +14,7 @@ constexpr std::uint64_t kMaxSteps = 1000;
 Task<Reply> list_versions(Call& call) {
   GODWIT_CO_TRY(const auto versions,
                 co_await call_group(call, node::versions, call.argument("key")));
-  Reply reply;
-  reply.body["versions"] = JsonValue(versions).json;
-  co_return reply;
+  co_return Reply{.body = {{"versions", JsonValue(versions).json}}};
 }
 
 Result<RestoreOptions> restore_options(const Call& call) {
@@ -43,11 +40,11 @@ Task<Reply> restore_versions(Call& call) {
   GODWIT_CO_TRY(const RestoreOptions options, restore_options(call));
   GODWIT_CO_TRY(const RestoreReport report, co_await call_group(call, node::restore, options));
   if (!options.dry_run) {
-    const std::array fields{LogField{options.is_prefix ? "prefix" : "key", options.key},
-                            LogField{"steps", report.steps.size()},
-                            LogField{"request_id", call.id}};
     call.service.log().line(LogLevel::info, "an operator restored older versions",
-                            call.path["group"], fields);
+                            call.path["group"],
+                            {{options.is_prefix ? "prefix" : "key", options.key},
+                             {"steps", report.steps.size()},
+                             {"request_id", call.id}});
   }
   co_return Reply{.body = shape_of(report, options).json()};
 }

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "daemon/service.h"
-#include "world/context.h"
+#include "world/condition.h"
 #include "world/real/real_world.h"
 #include "world/real/service_manager.h"
 #include "world/signal.h"
@@ -40,84 +40,75 @@ class Daemon {
         service_(
             world, std::move(config), [&world, &options] { return read_config(world, options); },
             log),
-        reloads_(world.executor()),
         helpers_(world.executor()) {}
 
   [[nodiscard]] asio::awaitable<void> run();
   [[nodiscard]] DaemonEnd end() const { return end_; }
 
  private:
-  static asio::awaitable<void> feed_watchdog(Daemon& daemon, Duration interval);
-  static asio::awaitable<void> reload_when_asked(Daemon& daemon);
-  void interrupted();
+  [[nodiscard]] asio::awaitable<void> feed_watchdog(Duration interval);
+  [[nodiscard]] asio::awaitable<void> reload_loop();
+  void on_interrupt();
 
   RealWorld& world_;
   Service service_;
   CancelSource stop_;
-  Signal reloads_;
+  const Context context_ = Context(world_).with_cancel(stop_.token());
+  ConditionVariable reload_requested_;
   TaskGroup helpers_;
   int interrupts_ = 0;
   bool is_open_ = false;  ///< `Service::open` has returned, even if it failed
-  bool reload_ = false;
+  bool is_reload_due_ = false;
   DaemonEnd end_ = DaemonEnd::stopped;
 };
 
-void Daemon::interrupted() {
+void Daemon::on_interrupt() {
   // Exit immediately during startup: opening a group may wait a long time for another node.
   if (!is_open_) std::_Exit(EXIT_SUCCESS);
   if (++interrupts_ > 1) std::_Exit(kInterrupted);
   stop_.cancel();
 }
 
-asio::awaitable<void> Daemon::feed_watchdog(Daemon& daemon, Duration interval) {
-  const Context context(daemon.world_);
-  while (!daemon.stop_.token().cancelled()) {
-    notify_service_manager(daemon.world_, "WATCHDOG=1");
-    (void)co_await context.with_cancel(daemon.stop_.token()).sleep(interval / 2);
-  }
+asio::awaitable<void> Daemon::feed_watchdog(Duration interval) {
+  do {
+    notify_service_manager(world_, "WATCHDOG=1");
+  } while (co_await context_.sleep(interval / 2));
 }
 
-asio::awaitable<void> Daemon::reload_when_asked(Daemon& daemon) {
-  while (!daemon.stop_.token().cancelled()) {
-    if (!std::exchange(daemon.reload_, false)) {
-      co_await daemon.reloads_.wait();
-      continue;
+asio::awaitable<void> Daemon::reload_loop() {
+  const auto is_due = [this] { return is_reload_due_ && context_.check(); };
+  while (co_await reload_requested_.wait_until(context_, is_due)) {
+    is_reload_due_ = false;
+    notify_service_manager(world_, "RELOADING=1");
+    if (const auto report = co_await service_.reload(); !report) {
+      service_.log().write(LogLevel::error, "config reload failed",
+                           {{"error", report.error().to_string()}});
     }
-    notify_service_manager(daemon.world_, "RELOADING=1");
-    const Result<ReloadReport> report = co_await daemon.service_.reload();
-    if (!report) {
-      const std::array fields{LogField{"error", report.error().to_string()}};
-      daemon.service_.log().line(LogLevel::error, "config reload failed", {}, fields);
-    }
-    notify_service_manager(daemon.world_, "READY=1");
+    notify_service_manager(world_, "READY=1");
   }
 }
 
 asio::awaitable<void> Daemon::run() {
-  world_.on_interrupt([this] { interrupted(); });
+  world_.on_interrupt([this] { on_interrupt(); });
   world_.on_hangup([this] {
-    reload_ = true;
-    reloads_.notify_all();
+    is_reload_due_ = true;
+    reload_requested_.notify_all();
   });
-  if (const auto interval = watchdog_interval(world_)) {
-    helpers_.spawn(feed_watchdog(*this, *interval));
-  }
+  if (const auto interval = watchdog_interval(world_)) helpers_.spawn(feed_watchdog(*interval));
   const Result<void> opened = co_await service_.open();
   is_open_ = true;
   if (!opened) {
-    const std::array fields{LogField{"error", opened.error().to_string()}};
-    service_.log().line(LogLevel::error, "cannot start", {}, fields);
+    service_.log().write(LogLevel::error, "cannot start", {{"error", opened.error().to_string()}});
     end_ = end_of(opened.error());
     stop_.cancel();
   } else {
-    service_.log().line(LogLevel::info, "ready", {}, {});
+    service_.log().write(LogLevel::info, "ready", {});
     notify_service_manager(world_, "READY=1\nSTATUS=ready");
-    helpers_.spawn(reload_when_asked(*this));
+    helpers_.spawn(reload_loop());
     (void)co_await world_.sleep_until(kNoDeadline, stop_.token());
-    service_.log().line(LogLevel::info, "stopping", {}, {});
+    service_.log().write(LogLevel::info, "stopping", {});
   }
   notify_service_manager(world_, "STOPPING=1");
-  reloads_.notify_all();
   co_await service_.close();
   co_await helpers_.join();
 }

@@ -34,10 +34,10 @@ Task<Reply> send_asset(Call& call, std::string_view name) {
     co_return fail(Error(Code::not_found, fmt::format("the dashboard has no file '{}'", name))
                        .with_hint("open the dashboard at /"));
   }
-  http::ServerResponse answer = asset_response(*asset, call.exchange.head().headers);
-  answer.headers.set("X-Request-Id", call.id);
-  Reply reply{.status = answer.status, .sent = true};
-  GODWIT_CO_CHECK(co_await call.exchange.respond(std::move(answer)));
+  http::ServerResponse response = asset_response(*asset, call.exchange.head().headers);
+  response.headers.set("X-Request-Id", call.id);
+  Reply reply{.status = response.status, .sent = true};
+  GODWIT_CO_CHECK(co_await call.exchange.respond(std::move(response)));
   co_return reply;
 }
 
@@ -54,24 +54,24 @@ const Asset* find_asset(std::string_view name) {
 }
 
 http::ServerResponse asset_response(const Asset& asset, const http::Headers& request_headers) {
-  http::ServerResponse answer;
-  answer.headers.set("Content-Security-Policy", kContentSecurityPolicy);
-  answer.headers.set("X-Content-Type-Options", "nosniff");
-  answer.headers.set("Referrer-Policy", "no-referrer");
+  http::ServerResponse response;
+  response.headers.set("Content-Security-Policy", kContentSecurityPolicy);
+  response.headers.set("X-Content-Type-Options", "nosniff");
+  response.headers.set("Referrer-Policy", "no-referrer");
   // Always revalidate, so that a browser never runs cached scripts against another daemon version.
-  answer.headers.set("Cache-Control", "no-cache");
-  answer.headers.set("Vary", "Accept-Encoding");
+  response.headers.set("Cache-Control", "no-cache");
+  response.headers.set("Vary", "Accept-Encoding");
   // The ETag is weak because both encodings share it.
-  answer.headers.set("ETag", "W/" + std::string(asset.etag));
+  response.headers.set("ETag", "W/" + std::string(asset.etag));
   if (request_headers.find("If-None-Match").value_or("").contains(asset.etag)) {
-    answer.status = 304;
-    return answer;
+    response.status = 304;
+    return response;
   }
-  answer.headers.set("Content-Type", media_type_of(asset.name));
+  response.headers.set("Content-Type", media_type_of(asset.name));
   const bool gzip = accepts_gzip(request_headers.find("Accept-Encoding").value_or(""));
-  if (gzip) answer.headers.set("Content-Encoding", "gzip");
-  answer.body = gzip ? asset.gzip : asset.bytes;
-  return answer;
+  if (gzip) response.headers.set("Content-Encoding", "gzip");
+  response.body = gzip ? asset.gzip : asset.bytes;
+  return response;
 }
 
 std::vector<Route> dashboard_routes() {

@@ -2,8 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <utility>
-
 namespace godwit::daemon {
 namespace {
 
@@ -62,10 +60,8 @@ asio::awaitable<void> post_events(Context context, http::Transport& transport, L
       const std::string text = dump(event);
       const auto posted = co_await post_with_retries(context, transport, *url, text);
       if (posted || !context.check()) continue;
-      GroupLog(log, webhook.group)
-          .write(
-              LogLevel::warning, "cannot deliver an event to the webhook",
-              {{"event", event["event"].get<std::string>()}, {"error", posted.error().message()}});
+      log.line(LogLevel::warning, "cannot deliver an event to the webhook", webhook.group,
+               {{"event", event["event"].get<std::string>()}, {"error", posted.error().message()}});
     }
   }
 }

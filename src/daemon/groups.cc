@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "base/suggest.h"
@@ -142,10 +141,9 @@ Task<void> Groups::open(const config::Config& config) {
   prepare(config);
   for (const ReplicationConfig& group : config.groups) {
     for (const std::string& key : config::ineffective_keys(config, group)) {
-      const std::array fields{LogField{"key", key}};
       log_.line(LogLevel::warning,
                 "this setting has no effect in a group where all stores accept writes", group.name,
-                fields);
+                {{"key", key}});
     }
   }
   co_await make_data_dir_private();
@@ -159,8 +157,8 @@ Task<void> Groups::open(const config::Config& config) {
   }
   for (const auto& [name, group] : groups_) {
     if (!group.failure) continue;
-    const std::array fields{LogField{"error", group.failure->to_string()}};
-    log_.line(LogLevel::error, "group is not served", name, fields);
+    log_.line(LogLevel::error, "group is not served", name,
+              {{"error", group.failure->to_string()}});
   }
   co_return Result<void>();
 }

@@ -25,7 +25,7 @@ void LineLog::configure(const config::LogConfig& config) {
 }
 
 void LineLog::line(LogLevel level, std::string_view message, std::string_view group,
-                   std::span<const LogField> fields) {
+                   std::initializer_list<LogField> fields) {
   if (!wants(level)) return;
   std::string text;
   const std::string at = timestamp(world_.wall_now());

@@ -3,7 +3,6 @@
 #include <atomic>
 #include <mutex>
 #include <ostream>
-#include <span>
 #include <string>
 
 #include "config/config.h"
@@ -25,11 +24,11 @@ class LineLog final : public LogSink {
   [[nodiscard]] bool wants(LogLevel level) const override { return level >= level_; }
   void write(LogLevel level, std::string_view message,
              std::initializer_list<LogField> fields) override {
-    line(level, message, {}, std::span(fields.begin(), fields.size()));
+    line(level, message, {}, fields);
   }
   /// Like `write`, but adds a `group` field unless `group` is empty.
   void line(LogLevel level, std::string_view message, std::string_view group,
-            std::span<const LogField> fields);
+            std::initializer_list<LogField> fields);
 
  private:
   World& world_;
@@ -47,7 +46,7 @@ class GroupLog final : public LogSink {
   [[nodiscard]] bool wants(LogLevel level) const override { return log_.wants(level); }
   void write(LogLevel level, std::string_view message,
              std::initializer_list<LogField> fields) override {
-    log_.line(level, message, group_, std::span(fields.begin(), fields.size()));
+    log_.line(level, message, group_, fields);
   }
 
  private:

@@ -25,9 +25,8 @@ asio::awaitable<void> PostgresClusters::open(const config::Config& config) {
     };
     const auto loaded = co_await run_blocking(world_, std::move(load));
     if (!loaded) {
-      GroupLog(log_, cluster_config.name)
-          .write(LogLevel::warning, "cannot load earlier events",
-                 {{"error", loaded.error().to_string()}});
+      log_.line(LogLevel::warning, "cannot load earlier events", cluster_config.name,
+                {{"error", loaded.error().to_string()}});
     }
     const std::vector<Json> events = served.record->all();
     if (!events.empty()) served.last_event = events.back()["number"].get<std::uint64_t>();

@@ -65,7 +65,8 @@ asio::awaitable<ReloadReport> Reload::run() {
   apply_api();
   apply_certificate();
   co_await apply_s3();
-  apply_node();
+  running_.config.node.drain = new_config_.node.drain;
+  mark_applied("node.drain");
   apply_credential_files();
   apply_new_stores();
   for (const ReplicationConfig& group : new_config_.groups) {
@@ -140,11 +141,6 @@ asio::awaitable<void> Reload::apply_s3() {
   changed_.insert("s3.certificate_file");
   mark_result("s3.certificate_file", renewed);
   mark_result("s3.key_file", renewed);
-}
-
-void Reload::apply_node() {
-  running_.config.node.drain = new_config_.node.drain;
-  mark_applied("node.drain");
 }
 
 /// Reports rotated credential files as applied, since stores reread those files themselves.

@@ -51,7 +51,6 @@ class Reload {
   void apply_api();
   void apply_certificate();
   [[nodiscard]] asio::awaitable<void> apply_s3();
-  void apply_node();
   void apply_credential_files();
   void apply_new_stores();
   void drop_old_stores();

@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "daemon/request.h"
-
 namespace godwit::daemon {
 namespace {
 

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "daemon/event_webhook.h"
-#include "daemon/request.h"
 #include "world/context.h"
 #include "world/signal.h"
 
@@ -20,8 +19,8 @@ constexpr Rate kWrongTokens{.per_second = 10, .burst = 100};
 
 void log_closing(LineLog& log, const GroupClosing& closing) {
   if (!closing.report) {
-    const std::array fields{LogField{"error", closing.report.error().to_string()}};
-    log.line(LogLevel::error, "group did not close cleanly", closing.name, fields);
+    log.line(LogLevel::error, "group did not close cleanly", closing.name,
+             {{"error", closing.report.error().to_string()}});
     return;
   }
   const CloseReport& report = *closing.report;
@@ -30,15 +29,15 @@ void log_closing(LineLog& log, const GroupClosing& closing) {
     return;
   }
   for (const TargetBacklog& backlog : report.backlogs) {
-    const std::array fields{LogField{"target", backlog.target}, LogField{"tasks", backlog.tasks},
-                            LogField{"dead_letters", backlog.dead_letters}};
     log.line(LogLevel::warning, "undelivered writes remain; replication resumes at the next start",
-             closing.name, fields);
+             closing.name,
+             {{"target", backlog.target},
+              {"tasks", backlog.tasks},
+              {"dead_letters", backlog.dead_letters}});
   }
   if (report.in_doubt == 0) return;
-  const std::array fields{LogField{"writes", report.in_doubt}};
   log.line(LogLevel::warning, "in-doubt writes remain and are resolved at the next start",
-           closing.name, fields);
+           closing.name, {{"writes", report.in_doubt}});
 }
 
 asio::awaitable<void> stop_server(http::Server* server, Duration grace, CancelSource& stopped) {
@@ -69,7 +68,7 @@ Result<void> Service::listen() {
   GODWIT_CHECK(config::check_listen_security(api));
   GODWIT_TRY(const config::ListenAt at, config::parse_listen(api.listen));
   if (!at.is_loopback() && api.certificate_file.empty()) {
-    log_.line(LogLevel::warning, "tokens are sent unencrypted: no certificate_file is set", {}, {});
+    log_.write(LogLevel::warning, "tokens are sent unencrypted: no certificate_file is set", {});
   }
   http::ServerOptions options{.address = at.address,
                               .port = at.port,
@@ -81,10 +80,10 @@ Result<void> Service::listen() {
                       : status == 501 ? Code::unsupported
                       : status == 503 ? Code::throttled
                                       : Code::invalid_argument;
-    http::ServerResponse answer{
+    http::ServerResponse response{
         .status = status, .body = dump(error_json(Error(code, reason), new_request_id())) + "\n"};
-    answer.headers.set("Content-Type", "application/json");
-    return answer;
+    response.headers.set("Content-Type", "application/json");
+    return response;
   };
   GODWIT_TRY(server_, http::listen(world_, std::move(options), [this](http::Exchange& exchange) {
                return serve(*this, exchange);
@@ -93,11 +92,9 @@ Result<void> Service::listen() {
 }
 
 Task<void> Service::open() {
-  auto listening = listen();
-  if (!listening) co_return listening;
-  const std::array fields{LogField{"address", server_->endpoint().to_string()},
-                          LogField{"node", config_.node.name}};
-  log_.line(LogLevel::info, "listening", {}, fields);
+  GODWIT_CO_CHECK(listen());
+  log_.write(LogLevel::info, "listening",
+             {{"address", server_->endpoint().to_string()}, {"node", config_.node.name}});
   start_webhooks();
   GODWIT_CO_CHECK(co_await groups_.open(config_));
   if (config_.s3) GODWIT_CO_CHECK(co_await open_s3());
@@ -112,8 +109,7 @@ Task<void> Service::open_s3() {
   s3_ = std::make_unique<S3Endpoint>(config, groups_, log_);
   auto at = co_await s3_->listen(config);
   if (!at) co_return fail(std::move(at).error().with_context("[s3]"));
-  const std::array fields{LogField{"address", at->to_string()}};
-  log_.line(LogLevel::info, "listening for S3 clients", {}, fields);
+  log_.write(LogLevel::info, "listening for S3 clients", {{"address", at->to_string()}});
   co_return Result<void>();
 }
 
@@ -161,10 +157,7 @@ asio::awaitable<void> Service::close() {
   groups_.destroy_groups();
 }
 
-Task<config::Config> Service::read_config() {
-  Reader reader = reader_;
-  co_return co_await run_blocking(world_, std::move(reader));
-}
+Task<config::Config> Service::read_config() { return run_blocking(world_, reader_); }
 
 Task<ReloadReport> Service::reload() {
   GODWIT_CO_TRY(const config::Config fresh, co_await read_config());
@@ -177,12 +170,10 @@ Task<ReloadReport> Service::reload() {
                 fresh);
   ReloadReport report = co_await reload.run();
   for (const std::string& key : report.applied) {
-    const std::array fields{LogField{"key", key}};
-    log_.line(LogLevel::info, "reloaded", {}, fields);
+    log_.write(LogLevel::info, "reloaded", {{"key", key}});
   }
   for (const ReloadReport::Refused& refused : report.refused) {
-    const std::array fields{LogField{"key", refused.key}, LogField{"why", refused.why}};
-    log_.line(LogLevel::warning, "not reloaded", {}, fields);
+    log_.write(LogLevel::warning, "not reloaded", {{"key", refused.key}, {"why", refused.why}});
   }
   co_return report;
 }

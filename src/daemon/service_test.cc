@@ -3,7 +3,6 @@
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 
-#include "daemon/request.h"
 #include "support/service_fixture.h"
 
 namespace godwit::daemon {

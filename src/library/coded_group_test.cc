@@ -1,5 +1,4 @@
 // Tests a compressed and encrypted target through reads, failover and failback.
-#include <cstdlib>
 
 #include "support/random_bytes.h"
 #include "support/store_fixture.h"

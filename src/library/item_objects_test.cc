@@ -4,7 +4,6 @@
 #include <map>
 #include <mutex>
 #include <stdexcept>
-#include <thread>
 
 #include "support/store_fixture.h"
 

@@ -1,5 +1,4 @@
 // Tests nodes that each serve one store and replicate from each other over HTTP.
-#include <fstream>
 
 #include "support/reserved_port.h"
 #include "support/store_fixture.h"
