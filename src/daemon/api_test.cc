@@ -14,7 +14,7 @@ namespace {
 
 using ApiTest = ServiceTest;
 
-testing::AssertionResult is_error(const Answered& got, unsigned status, const std::string& code) {
+testing::AssertionResult is_error(const Response& got, unsigned status, const std::string& code) {
   const Json json = got.json();
   const bool shaped = json.is_object() && json.contains("request_id") && json.contains("error") &&
                       json["error"].contains("message");
@@ -27,14 +27,14 @@ testing::AssertionResult is_error(const Answered& got, unsigned status, const st
 TEST_F(ApiTest, unknown_resources_return_404) {
   open();
   EXPECT_TRUE(is_error(ask("GET", "/api/v1/nothing"), 404, "not_found"));
-  const Answered other = ask("PATCH", kGroup);
+  const Response other = ask("PATCH", kGroup);
   EXPECT_EQ(other.status, 405U);
   EXPECT_EQ(other.headers.find("Allow"), "GET");
 }
 
 TEST_F(ApiTest, an_object_is_written_and_read_from_the_preferred_store) {
   open();
-  const Answered put = ask("PUT", kGroup + "/objects/dir/a%20b?mode=sync", "hello world",
+  const Response put = ask("PUT", kGroup + "/objects/dir/a%20b?mode=sync", "hello world",
                            {{"Content-Type", "text/x"}, {"X-Godwit-Meta-Colour", "blue"}});
   ASSERT_EQ(put.status, 200U) << put.body;
   EXPECT_EQ(put.json()["targets"].size(), 2U);
@@ -43,23 +43,23 @@ TEST_F(ApiTest, an_object_is_written_and_read_from_the_preferred_store) {
   const std::string version = put.json()["version"];
   ASSERT_TRUE(settled());
 
-  const Answered got = ask("GET", kGroup + "/objects/dir/a%20b?preference=secondary");
+  const Response got = ask("GET", kGroup + "/objects/dir/a%20b?preference=secondary");
   EXPECT_EQ(got.body, "hello world");
   EXPECT_EQ(got.headers.find("Content-Type"), "text/x");
   EXPECT_EQ(got.headers.find("X-Godwit-Meta-Colour"), "blue");
   EXPECT_EQ(got.headers.find("X-Godwit-Version"), version);
   EXPECT_NE(got.headers.find("X-Godwit-From"), "a");
-  const Answered part = ask("GET", kGroup + "/objects/dir/a%20b", "", {{"Range", "bytes=6-8"}});
+  const Response part = ask("GET", kGroup + "/objects/dir/a%20b", "", {{"Range", "bytes=6-8"}});
   EXPECT_EQ(part.status, 206U);
   EXPECT_EQ(part.body, "wor");
   EXPECT_EQ(part.headers.find("Content-Range"), "bytes 6-8/11");
   EXPECT_EQ(ask("GET", kGroup + "/objects/dir/a%20b", "", {{"Range", "bytes=-3"}}).body, "rld");
   EXPECT_EQ(ask("GET", kGroup + "/objects/dir/a%20b", "", {{"Range", "bytes=50-"}}).status, 416U);
-  const Answered head = ask("HEAD", kGroup + "/objects/dir/a%20b");
+  const Response head = ask("HEAD", kGroup + "/objects/dir/a%20b");
   EXPECT_EQ(head.status, 200U);
   EXPECT_EQ(head.headers.find("Content-Length"), "11");
 
-  const Answered list = ask("GET", kGroup + "/objects?prefix=dir/");
+  const Response list = ask("GET", kGroup + "/objects?prefix=dir/");
   ASSERT_EQ(list.json()["objects"].size(), 1U);
   EXPECT_EQ(list.json()["objects"][0]["key"], "dir/a b");
   EXPECT_FALSE(list.json()["more"]);
@@ -74,7 +74,7 @@ TEST_F(ApiTest, an_object_is_written_and_read_from_the_preferred_store) {
 TEST_F(ApiTest, empty_and_multipart_objects_round_trip) {
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/empty").status, 200U);
-  const Answered empty = ask("GET", kGroup + "/objects/empty");
+  const Response empty = ask("GET", kGroup + "/objects/empty");
   EXPECT_EQ(empty.status, 200U);
   EXPECT_EQ(empty.body, "");
   const std::string large = test::random_bytes(9'000'001, 1);
@@ -97,11 +97,11 @@ TEST_F(ApiTest, a_constantly_rewritten_key_is_always_read_whole) {
   TaskGroup writer(world_.executor());
   writer.spawn(keep_rewriting(host(), ended));
   for (int i = 0; i < 300; ++i) {
-    const Answered whole = ask("GET", kGroup + "/objects/k");
+    const Response whole = ask("GET", kGroup + "/objects/k");
     EXPECT_EQ(whole.status, 200U) << whole.body;
     EXPECT_GE(whole.body.size(), 4U);
     EXPECT_EQ(whole.body, std::string(whole.body.size(), whole.body[0]));
-    const Answered part = ask("GET", kGroup + "/objects/k", "", {{"Range", "bytes=1-3"}});
+    const Response part = ask("GET", kGroup + "/objects/k", "", {{"Range", "bytes=1-3"}});
     EXPECT_EQ(part.status, 206U) << part.body;
     EXPECT_EQ(part.body.size(), 3U);
   }
@@ -109,23 +109,16 @@ TEST_F(ApiTest, a_constantly_rewritten_key_is_always_read_whole) {
   world_.run(writer.join());
 }
 
-Task<unsigned> send_half(http::Client& client, Context context, http::Request& request) {
-  // The client disconnects before it has sent the whole body.
-  const auto response = co_await client.send(context, request);
-  co_return response ? response->status : 0U;
-}
-
 TEST_F(ApiTest, a_truncated_large_body_writes_nothing) {
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/large", "before").status, 200U);
   const std::string half(6'000'000, 'x');
   ViewBody body(as_bytes(half));
-  http::Request request{.method = "PUT",
-                        .endpoint = service_->endpoint(),
-                        .target = kGroup + "/objects/large",
-                        .body = &body,
-                        .body_size = 12'000'000};
-  (void)test::run_task(world_, send_half(*client_, Context(world_), request));
+  http::Request request = request_for("PUT", kGroup + "/objects/large");
+  request.body = &body;
+  request.body_size = 12'000'000;
+  // The client disconnects before it has sent the whole body.
+  (void)test::run_task(world_, fetch(*client_, context(), request));
   EXPECT_EQ(ask("GET", kGroup + "/objects/large").body, "before");
   EXPECT_TRUE(is_error(ask("PUT", kGroup + "/objects/.godwit/x", half), 400, "invalid_argument"));
 }
@@ -133,7 +126,7 @@ TEST_F(ApiTest, a_truncated_large_body_writes_nothing) {
 TEST_F(ApiTest, writes_can_be_conditional) {
   open();
   const std::string key = kGroup + "/objects/k";
-  const Answered first = ask("PUT", key + "?expected=absent", "1");
+  const Response first = ask("PUT", key + "?expected=absent", "1");
   ASSERT_EQ(first.status, 200U) << first.body;
   EXPECT_TRUE(is_error(ask("PUT", key + "?expected=absent", "2"), 412, "precondition_failed"));
   const std::string version = first.json()["version"];
@@ -169,7 +162,7 @@ TEST_F(ApiTest, a_paused_target_waits_and_catches_up_when_resumed) {
   open();
   const std::string target = kGroup + "/targets/b";
   EXPECT_EQ(ask("POST", target + "/pause").status, 204U);
-  const Answered put = ask("PUT", kGroup + "/objects/k?mode=sync", "1");
+  const Response put = ask("PUT", kGroup + "/objects/k?mode=sync", "1");
   EXPECT_EQ(put.json()["targets"][0]["ack"], "excluded") << put.body;
   ASSERT_TRUE(eventually_responds(
       kGroup, [](const Json& json) { return json["targets"][1]["caught_up"]; }));
@@ -181,7 +174,7 @@ TEST_F(ApiTest, a_paused_target_waits_and_catches_up_when_resumed) {
   EXPECT_TRUE(settled());
   EXPECT_EQ(contents("b/k"), "1");
   EXPECT_EQ(ask("POST", target + "/resume").status, 204U) << "resume is idempotent";
-  const Answered unknown = ask("POST", kGroup + "/targets/d/pause");
+  const Response unknown = ask("POST", kGroup + "/targets/d/pause");
   EXPECT_TRUE(is_error(unknown, 404, "not_found"));
   EXPECT_EQ(ask("PUT", target + "/workers", R"({"workers": 3})").status, 204U);
   EXPECT_TRUE(eventually_responds(
@@ -196,7 +189,7 @@ TEST_F(ApiTest, targets_can_be_removed_and_added) {
   EXPECT_EQ(ask("GET", kGroup).json()["targets"].size(), 1U);
   EXPECT_TRUE(
       is_error(ask("POST", kGroup + "/targets", R"({"store": "d"})"), 400, "invalid_argument"));
-  const Answered added = ask("POST", kGroup + "/targets", R"({"store": "c", "region": "there"})");
+  const Response added = ask("POST", kGroup + "/targets", R"({"store": "c", "region": "there"})");
   EXPECT_EQ(added.status, 201U) << added.body;
   EXPECT_TRUE(settled());
   EXPECT_EQ(ask("GET", kGroup).json()["targets"].size(), 2U);
@@ -205,16 +198,16 @@ TEST_F(ApiTest, targets_can_be_removed_and_added) {
 TEST_F(ApiTest, a_primary_change_is_a_dry_run_by_default) {
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "1").status, 200U);
-  const Answered dry = ask("POST", kGroup + "/switchover", R"({"to": "b"})");
+  const Response dry = ask("POST", kGroup + "/switchover", R"({"to": "b"})");
   EXPECT_EQ(dry.status, 200U) << dry.body;
   EXPECT_TRUE(dry.json()["dry_run"]);
   EXPECT_EQ(ask("GET", kGroup).json()["primary"], "a");
-  const Answered moved = ask("POST", kGroup + "/switchover", R"({"to": "b", "dry_run": false})");
+  const Response moved = ask("POST", kGroup + "/switchover", R"({"to": "b", "dry_run": false})");
   EXPECT_EQ(moved.status, 200U) << moved.body;
   EXPECT_EQ(moved.json()["to"], "b");
   EXPECT_EQ(ask("GET", kGroup).json()["primary"], "b");
   EXPECT_EQ(ask("PUT", kGroup + "/objects/k2?mode=sync", "2").status, 200U);
-  const Answered back = ask("POST", kGroup + "/failback", R"({"dry_run": false})");
+  const Response back = ask("POST", kGroup + "/failback", R"({"dry_run": false})");
   EXPECT_EQ(back.status, 200U) << back.body;
   EXPECT_EQ(ask("GET", kGroup).json()["primary"], "a");
   EXPECT_EQ(ask("GET", kGroup + "/objects/k2?preference=primary").body, "2");
@@ -225,9 +218,9 @@ TEST_F(ApiTest, a_move_to_a_lost_primary_fails_with_the_reason) {
   open();
   ASSERT_TRUE(settled());
   lose("a");
-  const Answered moved = ask("POST", kGroup + "/failover", R"({"to": "b", "dry_run": false})");
+  const Response moved = ask("POST", kGroup + "/failover", R"({"to": "b", "dry_run": false})");
   ASSERT_EQ(moved.status, 200U) << moved.body;
-  const Answered back = ask("POST", kGroup + "/failback", R"({"dry_run": false})");
+  const Response back = ask("POST", kGroup + "/failback", R"({"dry_run": false})");
   EXPECT_TRUE(is_error(back, 409, "precondition_failed"));
   EXPECT_NE(back.body.find("'a' "), std::string::npos) << back.body;
 }
@@ -236,12 +229,7 @@ TEST_F(ApiTest, jobs_report_progress_and_findings) {
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "1").status, 200U);
   write("b/k", "damaged");
-  const Answered started = ask("POST", kGroup + "/jobs", R"({"kind": "verify", "target": "b"})");
-  ASSERT_EQ(started.status, 202U) << started.body;
-  const std::string job(started.headers.find("Location").value_or(""));
-  const auto ended = [](const Json& json) { return json["state"] != "running"; };
-  ASSERT_TRUE(eventually_responds(job, ended));
-  const Json verified = ask("GET", job).json();
+  const Json verified = run_job(R"({"kind": "verify", "target": "b"})");
   EXPECT_EQ(verified["state"], "completed");
   EXPECT_FALSE(verified["all_well"]);
   EXPECT_EQ(verified["findings_count"], 1);
@@ -250,23 +238,18 @@ TEST_F(ApiTest, jobs_report_progress_and_findings) {
   EXPECT_EQ(verified["total"], 1);
   EXPECT_EQ(verified["percent"], 100);
   EXPECT_FALSE(verified.contains("total_is_estimate"));
-  ask("POST", kGroup + "/jobs", R"({"kind": "repair", "target": "b"})");
-  ASSERT_TRUE(eventually_responds("/api/v1/jobs/2", ended));
-  EXPECT_TRUE(ask("GET", "/api/v1/jobs/2").json()["all_well"]) << ask("GET", "/api/v1/jobs/2").body;
+  const Json repaired = run_job(R"({"kind": "repair", "target": "b"})");
+  EXPECT_TRUE(repaired["all_well"]) << repaired;
   EXPECT_EQ(contents("b/k"), "1");
   write("a/behind", "our back");
-  ask("POST", kGroup + "/jobs", R"({"kind": "sync"})");
-  ASSERT_TRUE(eventually_responds("/api/v1/jobs/3", ended));
+  const Json synced = run_job(R"({"kind": "sync"})");
   EXPECT_EQ(contents("c/behind"), "our back");
   write("a/other", "our back");
-  ask("POST", kGroup + "/jobs", R"({"kind": "sync", "target": "b"})");
-  ASSERT_TRUE(eventually_responds("/api/v1/jobs/4", ended));
-  const Json one = ask("GET", "/api/v1/jobs/4").json()["report"];
+  const Json one = run_job(R"({"kind": "sync", "target": "b"})")["report"];
   EXPECT_EQ(one["targets"].size(), 1U) << one;
   EXPECT_EQ(one["replicated"], 1) << one;
   EXPECT_EQ(one["skipped"], 2) << one;
   EXPECT_EQ(contents("b/other"), "our back");
-  const Json synced = ask("GET", "/api/v1/jobs/3").json();
   EXPECT_EQ(synced["done"], 4) << "two keys at two targets: " << synced.dump();
   EXPECT_EQ(synced["percent"], 100);
   EXPECT_EQ(ask("GET", "/api/v1/jobs").json()["jobs"].size(), 4U);
@@ -285,15 +268,11 @@ TEST_F(ApiTest, verify_and_repair_can_be_limited_to_a_prefix) {
   ASSERT_EQ(ask("PUT", kGroup + "/objects/out/k", "1").status, 200U);
   ASSERT_TRUE(settled());
   for (const char* key : {"in/k", "out/k"}) std::filesystem::remove(path(std::string("b/") + key));
-  const auto ended = [](const Json& json) { return json["state"] != "running"; };
-  ask("POST", kGroup + "/jobs", R"({"kind": "verify", "target": "b", "prefix": "in/"})");
-  ASSERT_TRUE(eventually_responds("/api/v1/jobs/1", ended));
-  const Json verified = ask("GET", "/api/v1/jobs/1").json();
+  const Json verified = run_job(R"({"kind": "verify", "target": "b", "prefix": "in/"})");
   EXPECT_EQ(verified["prefix"], "in/");
   ASSERT_EQ(verified["findings"].size(), 1U) << verified;
   EXPECT_EQ(verified["findings"][0]["key"], "in/k");
-  ask("POST", kGroup + "/jobs", R"({"kind": "repair", "target": "b", "prefix": "in/"})");
-  ASSERT_TRUE(eventually_responds("/api/v1/jobs/2", ended));
+  run_job(R"({"kind": "repair", "target": "b", "prefix": "in/"})");
   EXPECT_EQ(contents("b/in/k"), "1");
   EXPECT_FALSE(std::filesystem::exists(path("b/out/k")));
   EXPECT_TRUE(is_error(ask("POST", kGroup + "/jobs", R"({"kind": "sync", "prefix": "in/"})"), 400,
@@ -304,7 +283,7 @@ TEST_F(ApiTest, an_object_is_read_from_the_store_that_is_named) {
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "1").status, 200U);
   for (const char* name : {"a", "b", "c"}) {
-    const Answered got = ask("GET", kGroup + "/objects/k?from=" + name);
+    const Response got = ask("GET", kGroup + "/objects/k?from=" + name);
     EXPECT_EQ(got.body, "1");
     EXPECT_EQ(got.headers.find("X-Godwit-From"), name);
   }
@@ -314,7 +293,7 @@ TEST_F(ApiTest, an_object_is_read_from_the_store_that_is_named) {
 TEST_F(ApiTest, an_external_write_is_replicated_on_request) {
   open();
   write("a/backup", "theirs");
-  const Answered asked = ask("POST", kGroup + "/replicate", R"({"key": "backup"})");
+  const Response asked = ask("POST", kGroup + "/replicate", R"({"key": "backup"})");
   EXPECT_EQ(asked.status, 202U) << asked.body;
   EXPECT_TRUE(eventually_responds(
       kGroup + "/replication", [this](const Json&) { return contents("b/backup") == "theirs"; }));
@@ -352,11 +331,8 @@ Task<std::string> follow_a_put(World& world, http::Client& client, http::Request
 
 TEST_F(ApiTest, events_are_streamed_and_recent_events_are_listed) {
   open();
-  client_ = http::make_client(world_);
-  http::Request events{
-      .method = "GET", .endpoint = service_->endpoint(), .target = "/api/v1/events?group=g"};
-  http::Request put{
-      .method = "PUT", .endpoint = service_->endpoint(), .target = kGroup + "/objects/k"};
+  http::Request events = request_for("GET", "/api/v1/events?group=g");
+  http::Request put = request_for("PUT", kGroup + "/objects/k");
   const auto all = test::run_task(world_, follow_a_put(world_, *client_, events, std::move(put)));
   ASSERT_TRUE(all) << all.error().to_string();
   EXPECT_NE(all->find("event: write_replicated\ndata: {\"group\":\"g\""), std::string::npos)
@@ -375,11 +351,8 @@ TEST_F(ApiTest, events_are_streamed_and_recent_events_are_listed) {
 TEST_F(ApiTest, a_disconnected_event_subscriber_logs_no_warning) {
   slow = "1ms";
   open();
-  client_ = http::make_client(world_);
-  http::Request events{
-      .method = "GET", .endpoint = service_->endpoint(), .target = "/api/v1/events"};
-  const Context context = Context(world_).with_timeout(test::kHangLimit);
-  ASSERT_TRUE(test::run_task(world_, follow(*client_, context, events, "following")));
+  http::Request events = request_for("GET", "/api/v1/events");
+  ASSERT_TRUE(test::run_task(world_, follow(*client_, context(), events, "following")));
   // The server notices the disconnect when it sends the next event.
   const std::string line = " target=/api/v1/events status=";
   ASSERT_TRUE(eventually_responds("/healthz", [&](const Json&) {
@@ -397,7 +370,7 @@ TEST_F(ApiTest, metrics_use_the_prometheus_format_with_optional_aliases) {
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "12345").status, 200U);
   ASSERT_TRUE(settled());
-  const Answered page = ask("GET", "/metrics");
+  const Response page = ask("GET", "/metrics");
   ASSERT_EQ(page.status, 200U);
   std::istringstream lines(page.body);
   std::string line;
@@ -508,7 +481,7 @@ TEST_F(ApiTest, calls_over_the_group_limit_get_a_retryable_error) {
       eventually_responds(kGroup + "/history", [](const Json& json) { return json["last"] == 1; }));
   TaskGroup waiting(world_.executor());
   waiting.spawn(wait_for_close(host()));
-  const Answered refused = ask("GET", kGroup);
+  const Response refused = ask("GET", kGroup);
   EXPECT_TRUE(test::run_task(world_, host().close({})));
   world_.run(waiting.join());
   EXPECT_TRUE(is_error(refused, 429, "limit_exceeded"));
@@ -568,10 +541,10 @@ TEST_F(ApiTest, cross_origin_requests_are_refused_if_no_token_is_configured) {
 
 TEST_F(ApiTest, the_request_id_appears_in_the_response_and_the_log) {
   open();
-  const Answered given = ask("GET", kGroup + "x", "", {{"X-Request-Id", "mine-1"}});
+  const Response given = ask("GET", kGroup + "x", "", {{"X-Request-Id", "mine-1"}});
   EXPECT_EQ(given.headers.find("X-Request-Id"), "mine-1");
   EXPECT_EQ(given.json()["request_id"], "mine-1");
-  const Answered made = ask("GET", kGroup, "", {{"X-Request-Id", "no good\\id"}});
+  const Response made = ask("GET", kGroup, "", {{"X-Request-Id", "no good\\id"}});
   EXPECT_EQ(made.headers.find("X-Request-Id").value_or("").size(), 16U);
   EXPECT_NE(log_.str().find("id=mine-1"), std::string::npos);
 }

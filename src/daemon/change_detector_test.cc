@@ -33,19 +33,25 @@ class CountingLog : public LogSink {
   std::map<std::string, std::size_t> counts_;
 };
 
-class ChangesTest : public ServiceTest {
+class ChangeDetectorTest : public ServiceTest {
  protected:
   bool becomes(const std::string& name, const std::string& text) {
     return test::eventually(world_, [&] { return contents(name) == text; });
   }
   void remove(const std::string& name) const { std::filesystem::remove_all(path(name)); }
+  /// Makes scans of the store "a" fail, by nesting "a/d" deeper than a listing allows.
+  void break_scans() const {
+    std::string too_deep = "a";
+    for (int i = 0; i < 600; ++i) too_deep += "/d";
+    std::filesystem::create_directories(path(too_deep));
+  }
   bool logged(const std::string& line, std::size_t times) {
     return test::eventually(world_, [&] { return lines_->count(line) >= times; });
   }
-  ~ChangesTest() override { stop_detector(); }
+  ~ChangeDetectorTest() override { stop_detector(); }
   /// Starts a detector in addition to the service's own.
   void start_detector() {
-    detector_.emplace(world_, host(), config::DetectConfig(), lines_, kTimes);
+    detector_.emplace(world_, host(), config::DetectConfig(), lines_, kDelays);
   }
   void stop_detector() {
     if (!detector_) return;
@@ -54,13 +60,13 @@ class ChangesTest : public ServiceTest {
     detector_.reset();
   }
 
-  static constexpr CheckDelays kTimes{std::chrono::milliseconds(1), std::chrono::milliseconds(1),
-                                      std::chrono::seconds(1)};
+  static constexpr CheckDelays kDelays{std::chrono::milliseconds(1), std::chrono::milliseconds(1),
+                                       std::chrono::seconds(1)};
   std::shared_ptr<CountingLog> lines_ = std::make_shared<CountingLog>();
   std::optional<ChangeDetector> detector_;
 };
 
-TEST_F(ChangesTest, a_file_written_directly_to_the_primary_is_replicated) {
+TEST_F(ChangeDetectorTest, a_file_written_directly_to_the_primary_is_replicated) {
   group = "detect_changes = \"inotify\"\npropagate_removals = true\n";
   open();
   ASSERT_TRUE(settled());
@@ -73,7 +79,7 @@ TEST_F(ChangesTest, a_file_written_directly_to_the_primary_is_replicated) {
   EXPECT_TRUE(becomes("b/dir/k", ""));
 }
 
-TEST_F(ChangesTest, every_directory_is_watched_in_a_multi_primary_group) {
+TEST_F(ChangeDetectorTest, every_directory_is_watched_in_a_multi_primary_group) {
   topology = "multi_primary";
   group = "detect_changes = \"inotify\"\npropagate_removals = true\n";
   open();
@@ -89,7 +95,7 @@ TEST_F(ChangesTest, every_directory_is_watched_in_a_multi_primary_group) {
   EXPECT_TRUE(becomes("a/two", ""));
 }
 
-TEST_F(ChangesTest, an_external_removal_from_one_of_several_primaries_is_undone) {
+TEST_F(ChangeDetectorTest, an_external_removal_from_one_of_several_primaries_is_undone) {
   topology = "multi_primary";
   group = "detect_changes = \"inotify\"\n";
   open();
@@ -99,7 +105,7 @@ TEST_F(ChangesTest, an_external_removal_from_one_of_several_primaries_is_undone)
   EXPECT_TRUE(becomes("b/k", "ours"));
 }
 
-TEST_F(ChangesTest, a_directory_move_is_replicated) {
+TEST_F(ChangeDetectorTest, a_directory_move_is_replicated) {
   group = "detect_changes = \"inotify\"\npropagate_removals = true\n";
   open();
   write("a/old/sub/k", "theirs");
@@ -109,7 +115,7 @@ TEST_F(ChangesTest, a_directory_move_is_replicated) {
   EXPECT_TRUE(becomes("b/old/sub/k", ""));
 }
 
-TEST_F(ChangesTest, changes_made_during_downtime_are_found_at_startup) {
+TEST_F(ChangeDetectorTest, changes_made_during_downtime_are_found_at_startup) {
   group = "detect_changes = \"webhook\"\n";
   open();
   ASSERT_TRUE(settled());
@@ -119,7 +125,7 @@ TEST_F(ChangesTest, changes_made_during_downtime_are_found_at_startup) {
   EXPECT_TRUE(becomes("b/k", "theirs"));
 }
 
-TEST_F(ChangesTest,
+TEST_F(ChangeDetectorTest,
        a_scan_finds_changes_at_its_interval_and_removals_only_where_the_config_says_so) {
   group = "detect_changes = \"scan\"\nscan_interval = \"300ms\"\n";
   open();
@@ -131,7 +137,7 @@ TEST_F(ChangesTest,
   EXPECT_EQ(contents("b/k"), "theirs");
 }
 
-TEST_F(ChangesTest, a_file_name_that_is_not_a_valid_key_blocks_nothing) {
+TEST_F(ChangeDetectorTest, a_file_name_that_is_not_a_valid_key_blocks_nothing) {
   group = "detect_changes = \"scan\"\nscan_interval = \"300ms\"\n";
   write("a/caf\xe9", "theirs");
   open();
@@ -141,13 +147,11 @@ TEST_F(ChangesTest, a_file_name_that_is_not_a_valid_key_blocks_nothing) {
   EXPECT_EQ(ask("GET", "/api/v1/groups/g").json()["attention"], Json::array());
 }
 
-TEST_F(ChangesTest, scan_failures_are_reported_until_a_scan_succeeds) {
+TEST_F(ChangeDetectorTest, scan_failures_are_reported_until_a_scan_succeeds) {
   group = "detect_changes = \"scan\"\nscan_interval = \"300ms\"\n";
   open();
   ASSERT_TRUE(settled());
-  std::string too_deep = "a";
-  for (int i = 0; i < 600; ++i) too_deep += "/d";
-  std::filesystem::create_directories(path(too_deep));
+  break_scans();
   const auto attention = [this] { return ask("GET", "/api/v1/groups/g").json()["attention"]; };
   EXPECT_TRUE(test::eventually(world_, [&] { return !attention().empty(); }));
   EXPECT_EQ(attention()[0]["kind"], "scan") << attention();
@@ -157,12 +161,10 @@ TEST_F(ChangesTest, scan_failures_are_reported_until_a_scan_succeeds) {
   EXPECT_TRUE(test::eventually(world_, [&] { return attention().empty(); }));
 }
 
-TEST_F(ChangesTest, only_a_repeated_scan_failure_is_a_warning) {
+TEST_F(ChangeDetectorTest, only_a_repeated_scan_failure_is_a_warning) {
   open();
   ASSERT_TRUE(settled());
-  std::string too_deep = "a";
-  for (int i = 0; i < 600; ++i) too_deep += "/d";
-  std::filesystem::create_directories(path(too_deep));
+  break_scans();
   start_detector();
   const std::string line = "scan may have missed external changes";
   EXPECT_TRUE(logged("warning: " + line, 1));
@@ -171,13 +173,11 @@ TEST_F(ChangesTest, only_a_repeated_scan_failure_is_a_warning) {
   remove("a/d");
 }
 
-TEST_F(ChangesTest, scan_failures_are_reported_in_a_multi_primary_group) {
+TEST_F(ChangeDetectorTest, scan_failures_are_reported_in_a_multi_primary_group) {
   topology = "multi_primary";
   group = "detect_changes = \"scan\"\nscan_interval = \"300ms\"\n";
   open();
-  std::string too_deep = "a";
-  for (int i = 0; i < 600; ++i) too_deep += "/d";
-  std::filesystem::create_directories(path(too_deep));
+  break_scans();
   std::string got;
   EXPECT_TRUE(test::eventually(world_, [&] {
     got = ask("GET", "/api/v1/groups/g").json()["attention"].dump();
@@ -187,7 +187,7 @@ TEST_F(ChangesTest, scan_failures_are_reported_in_a_multi_primary_group) {
   remove("a/d");
 }
 
-TEST_F(ChangesTest, our_own_writes_are_delivered_once) {
+TEST_F(ChangeDetectorTest, our_own_writes_are_delivered_once) {
   group = "detect_changes = \"inotify\"\n";
   open();
   ASSERT_EQ(ask("PUT", "/api/v1/groups/g/objects/k?mode=sync", "ours").status, 200U);
@@ -199,14 +199,14 @@ TEST_F(ChangesTest, our_own_writes_are_delivered_once) {
   for (const Json& target : json["targets"]) EXPECT_EQ(target["replicated"], 2);
 }
 
-TEST_F(ChangesTest, invalid_detection_settings_are_refused) {
+TEST_F(ChangeDetectorTest, invalid_detection_settings_are_refused) {
   group = "detect_changes = \"inotfy\"\n";
   const auto wrong = read_config();
   ASSERT_FALSE(wrong);
   EXPECT_NE(wrong.error().hint().find("inotify"), std::string::npos) << wrong.error().to_string();
 }
 
-TEST_F(ChangesTest, a_change_reported_before_it_is_visible_is_rechecked) {
+TEST_F(ChangeDetectorTest, a_change_reported_before_it_is_visible_is_rechecked) {
   open();
   ASSERT_TRUE(settled());
   start_detector();
@@ -217,7 +217,7 @@ TEST_F(ChangesTest, a_change_reported_before_it_is_visible_is_rechecked) {
   EXPECT_TRUE(becomes("b/k", "theirs"));
 }
 
-TEST_F(ChangesTest, a_missing_key_reported_as_written_is_not_a_removal) {
+TEST_F(ChangeDetectorTest, a_missing_key_reported_as_written_is_not_a_removal) {
   group = "propagate_removals = true\n";
   open();
   for (const char* key : {"k", "l"}) {
@@ -231,7 +231,7 @@ TEST_F(ChangesTest, a_missing_key_reported_as_written_is_not_a_removal) {
   ASSERT_TRUE(detector_->offer({{.key = "k", .absence = Absence::never_removal},
                                 {.key = "l", .absence = Absence::is_removal}}));
   EXPECT_TRUE(becomes("b/l", ""));
-  ASSERT_TRUE(logged("checked key k", kTimes.size()));
+  ASSERT_TRUE(logged("checked key k", kDelays.size()));
   ASSERT_TRUE(settled());
   EXPECT_EQ(contents("b/k"), "old");
   // Another detector would correctly treat the missing key as a removal.
@@ -302,7 +302,7 @@ class HookTest : public ServiceTest {
     return R"({"Records":[{"eventName":")" + name + R"(","s3":{"bucket":{"name":")" + bucket +
            R"("},"object":{"key":")" + key + R"("}}}]})";
   }
-  Answered tell(const std::string& body, const std::string& query = "?secret=sesame") {
+  Response notify(const std::string& body, const std::string& query = "?secret=sesame") {
     return ask("POST", "/api/v1/groups/g/hooks/s3" + query, body);
   }
 };
@@ -310,9 +310,9 @@ class HookTest : public ServiceTest {
 TEST_F(HookTest, a_notification_requires_the_secret) {
   open();
   const std::string body = event("ObjectCreated:Put", "x", "k");
-  EXPECT_EQ(tell(body, "").status, 401U);
-  EXPECT_TRUE(tell(body, "").headers.find("WWW-Authenticate"));
-  EXPECT_EQ(tell(body, "?secret=wrong").status, 401U);
+  EXPECT_EQ(notify(body, "").status, 401U);
+  EXPECT_TRUE(notify(body, "").headers.find("WWW-Authenticate"));
+  EXPECT_EQ(notify(body, "?secret=wrong").status, 401U);
   // "x:sesame" and "x:wrong".
   const std::string hook = "/api/v1/groups/g/hooks/s3";
   EXPECT_EQ(ask("POST", hook, body, {{"Authorization", "Basic eDpzZXNhbWU="}}).status, 400U);
@@ -324,10 +324,10 @@ TEST_F(HookTest, a_notification_requires_the_secret) {
 
 TEST_F(HookTest, invalid_notifications_are_refused_with_the_reason) {
   open();
-  EXPECT_EQ(tell("").status, 400U);
-  EXPECT_EQ(tell("{").status, 400U);
-  EXPECT_EQ(tell(std::string(std::size_t{2} << 20U, ' ')).status, 413U);
-  const Answered other = tell(event("ObjectCreated:Put", "others", "k"));
+  EXPECT_EQ(notify("").status, 400U);
+  EXPECT_EQ(notify("{").status, 400U);
+  EXPECT_EQ(notify(std::string(std::size_t{2} << 20U, ' ')).status, 413U);
+  const Response other = notify(event("ObjectCreated:Put", "others", "k"));
   EXPECT_EQ(other.status, 400U);
   EXPECT_NE(other.body.find("'others'"), std::string::npos) << other.body;
   EXPECT_EQ(ask("POST", "/api/v1/groups/gg/hooks/s3?secret=sesame", "{}").status, 404U);
@@ -335,8 +335,8 @@ TEST_F(HookTest, invalid_notifications_are_refused_with_the_reason) {
 
 TEST_F(HookTest, an_sns_subscription_needs_manual_confirmation) {
   open();
-  const Answered got =
-      tell(R"({"Type":"SubscriptionConfirmation","TopicArn":"t","SubscribeURL":"https://sns/x"})");
+  const Response got = notify(
+      R"({"Type":"SubscriptionConfirmation","TopicArn":"t","SubscribeURL":"https://sns/x"})");
   EXPECT_EQ(got.status, 200U);
   EXPECT_EQ(got.json()["subscription"]["confirm"], "https://sns/x");
   EXPECT_NE(log_.str().find("https://sns/x"), std::string::npos);
@@ -350,20 +350,20 @@ TEST_F(HookTest, events_of_a_target_bucket_count_only_in_a_multi_primary_group) 
       "\"x\"\nsecret_key = \"y\"\n";
   const std::string body = event("ObjectCreated:Put", "far", "in/k");
   open();
-  const Json ignored = tell(body).json();
+  const Json ignored = notify(body).json();
   EXPECT_EQ(ignored["queued"], 0) << ignored;
   EXPECT_EQ(ignored["ignored"].size(), 1U);
   close();
   for (const char* name : {"data", "a", "c"}) std::filesystem::remove_all(path(name));
   topology = "multi_primary";
   open();
-  EXPECT_EQ(tell(body).json()["queued"], 1);
+  EXPECT_EQ(notify(body).json()["queued"], 1);
 }
 
 TEST_F(HookTest, a_group_without_webhooks_refuses_notifications) {
   group.clear();
   open();
-  EXPECT_EQ(tell("{}", "").status, 409U);
+  EXPECT_EQ(notify("{}", "").status, 409U);
 }
 
 }  // namespace

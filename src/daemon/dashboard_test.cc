@@ -14,7 +14,7 @@ using DashboardTest = ServiceTest;
 TEST_F(DashboardTest, the_page_and_its_files_need_no_token_and_may_load_nothing_else) {
   api = "operate_token = \"act\"\n";
   open();
-  const Answered page = ask("GET", "/");
+  const Response page = ask("GET", "/");
   ASSERT_EQ(page.status, 200U);
   EXPECT_EQ(page.headers.find("Content-Type"), "text/html; charset=utf-8");
   const std::string policy(page.headers.find("Content-Security-Policy").value_or(""));
@@ -32,19 +32,19 @@ TEST_F(DashboardTest, the_page_and_its_files_need_no_token_and_may_load_nothing_
 TEST_F(DashboardTest, files_are_compressed_on_request_and_cacheable) {
   open();
   const std::string path = "/dashboard/dygraph.min.js";
-  const Answered plain = ask("GET", path);
-  const Answered packed = ask("GET", path, "", {{"Accept-Encoding", "gzip, deflate"}});
+  const Response plain = ask("GET", path);
+  const Response packed = ask("GET", path, "", {{"Accept-Encoding", "gzip, deflate"}});
   EXPECT_FALSE(plain.headers.find("Content-Encoding"));
   EXPECT_EQ(packed.headers.find("Content-Encoding"), "gzip");
   EXPECT_EQ(packed.headers.find("Vary"), "Accept-Encoding");
   EXPECT_LT(2 * packed.body.size(), plain.body.size());
   EXPECT_TRUE(packed.body.starts_with("\x1f\x8b"));
-  const Answered refused = ask("GET", path, "", {{"Accept-Encoding", "gzip;q=0"}});
+  const Response refused = ask("GET", path, "", {{"Accept-Encoding", "gzip;q=0"}});
   EXPECT_EQ(refused.body.size(), plain.body.size());
 
   const std::string etag(plain.headers.find("ETag").value_or(""));
   EXPECT_TRUE(etag.starts_with("W/\"")) << etag;
-  const Answered known = ask("GET", path, "", {{"If-None-Match", "\"x\", " + etag}});
+  const Response known = ask("GET", path, "", {{"If-None-Match", "\"x\", " + etag}});
   EXPECT_EQ(known.status, 304U);
   EXPECT_TRUE(known.body.empty());
   EXPECT_EQ(known.headers.find("ETag"), etag);
@@ -57,7 +57,7 @@ TEST_F(DashboardTest, nothing_but_its_files_is_served_whatever_the_path) {
        {"/dashboard/", "/dashboard", "/dashboard/nothing.js", "/dashboard/../etc/passwd",
         "/dashboard/..%2f..%2fetc%2fpasswd", "/dashboard/%2e%2e/x", "/dashboard/app.js/",
         "/dashboard/app.js%00", "/dashboard//app.js", "/dashboard/APP.JS", "//", "/index.html"}) {
-    const Answered got = ask("GET", path);
+    const Response got = ask("GET", path);
     EXPECT_EQ(got.status, 404U) << path;
     EXPECT_EQ(got.json()["error"]["code"], "not_found") << path << got.body;
   }

@@ -279,7 +279,7 @@ TEST_F(DoctorOfService, reports_a_store_that_rejects_writes) {
 TEST_F(DoctorOfService, an_unknown_group_is_refused_with_a_suggestion) {
   open();
   for (const char* method : {"GET", "POST"}) {
-    const Answered got = ask(method, "/api/v1/doctor?group=h");
+    const Response got = ask(method, "/api/v1/doctor?group=h");
     EXPECT_EQ(got.status, 404U);
     EXPECT_EQ(got.json()["error"]["code"], "not_found");
   }

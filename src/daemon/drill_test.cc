@@ -9,18 +9,15 @@ namespace {
 
 const std::string kJob = "/api/v1/jobs/1";
 
-bool has_ended(const Json& job) { return job["state"] != "running"; }
-
 class DrillTest : public ServiceTest {
  protected:
   /// Waits for the service's first drill to finish and returns the job.
   Json drill(const std::string& timeout = "1h") {
     begin(timeout);
-    EXPECT_TRUE(eventually_responds(kJob, has_ended));
-    return ask("GET", kJob).json();
+    return wait_for_job(kJob);
   }
   void begin(const std::string& timeout) {
-    const Answered begun =
+    const Response begun =
         ask("POST", kGroup + "/jobs", R"({"kind": "drill", "timeout": ")" + timeout + "\"}");
     EXPECT_EQ(begun.status, 202U) << begun.body;
     EXPECT_EQ(begun.headers.find("Location"), kJob);
@@ -169,8 +166,7 @@ TEST_F(DrillTest, a_cancelled_drill_removes_its_object_and_proves_nothing) {
   EXPECT_EQ(ask("POST", kGroup + "/jobs", R"({"kind": "drill"})").status, 409U)
       << "only one drill may run at a time";
   EXPECT_EQ(ask("DELETE", kJob).json()["cancelling"], true);
-  ASSERT_TRUE(eventually_responds(kJob, has_ended));
-  const Json job = ask("GET", kJob).json();
+  const Json job = wait_for_job(kJob);
   EXPECT_EQ(job["state"], "cancelled") << job;
   EXPECT_FALSE(job.contains("report"));
   EXPECT_TRUE(eventually_responds(

@@ -12,7 +12,7 @@ namespace {
 class ObjectsTest : public ServiceTest {
  protected:
   /// Returns the store operations that a request caused, one word per call.
-  [[nodiscard]] std::string asked_by(const std::string& id) const {
+  [[nodiscard]] std::string store_calls_of(const std::string& id) const {
     std::istringstream lines(log_.str());
     std::string found;
     for (std::string line; std::getline(lines, line);) {
@@ -36,31 +36,24 @@ TEST_F(ObjectsTest, a_read_costs_one_read_of_a_store) {
   const std::string large(5'000'000, 'x');
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "0123456789").status, 200U);
   EXPECT_EQ(read("whole"), "0123456789");
-  EXPECT_EQ(asked_by("whole"), "get");
+  EXPECT_EQ(store_calls_of("whole"), "get");
   EXPECT_EQ(read("part", "bytes=3-"), "3456789");
-  EXPECT_EQ(asked_by("part"), "get");
+  EXPECT_EQ(store_calls_of("part"), "get");
   EXPECT_EQ(read("end", "bytes=-2"), "89");
-  EXPECT_EQ(asked_by("end"), "head get") << "a suffix range needs the size";
+  EXPECT_EQ(store_calls_of("end"), "head get") << "a suffix range needs the size";
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", large).status, 200U);
   EXPECT_TRUE(read("large") == large);
-  EXPECT_EQ(asked_by("large"), "get");
+  EXPECT_EQ(store_calls_of("large"), "get");
 }
 
-/// A body that delivers its first byte only after all such bodies are being read.
-class CommonBody final : public Body {
+/// A body of `size` bytes that awaits `pause` once, when at most `pause_at` bytes remain.
+class PausingBody final : public Body {
  public:
-  struct Start {
-    std::size_t awaited;
-    Signal all;
-  };
-  CommonBody(Start& start, Bytes size) : start_(start), left_(size) {}
+  PausingBody(Bytes size, Bytes pause_at, asio::awaitable<void> pause)
+      : left_(size), pause_at_(pause_at), pause_(std::move(pause)) {}
 
   Task<std::size_t> read(MutableByteSpan into) override {
-    if (!begun_) {
-      begun_ = true;
-      if (--start_.awaited == 0) start_.all.notify_all();
-      while (start_.awaited > 0) co_await start_.all.wait();
-    }
+    if (left_ <= pause_at_ && !std::exchange(has_paused_, true)) co_await std::move(pause_);
     const std::size_t count = std::min<Bytes>(into.size(), left_);
     std::memset(into.data(), 'x', count);
     left_ -= count;
@@ -68,15 +61,27 @@ class CommonBody final : public Body {
   }
 
  private:
-  Start& start_;
-  bool begun_ = false;
   Bytes left_;
+  Bytes pause_at_;
+  asio::awaitable<void> pause_;
+  bool has_paused_ = false;
+};
+
+/// Makes each coroutine wait until `missing` coroutines have arrived.
+struct Barrier {
+  std::size_t missing;
+  Signal complete;
+
+  asio::awaitable<void> arrive() {
+    if (--missing == 0) complete.notify_all();
+    while (missing > 0) co_await complete.wait();
+  }
 };
 
 asio::awaitable<void> upload(http::Client& client, Context context, http::Request request,
-                             CommonBody::Start& start, unsigned& status) {
+                             Barrier& start, unsigned& status) {
   constexpr Bytes kSize = 4'500'000;
-  CommonBody body(start, kSize);
+  PausingBody body(kSize, kSize, start.arrive());
   request.body = &body;
   request.body_size = kSize;
   const auto response = co_await client.send(context, request);
@@ -86,67 +91,41 @@ asio::awaitable<void> upload(http::Client& client, Context context, http::Reques
 TEST_F(ObjectsTest, concurrent_uploads_can_outnumber_threads) {
   constexpr std::size_t kUploads = Service::kBlockingThreads + 4;
   open();
-  client_ = http::make_client(world_);
-  const Context context = Context(world_).with_timeout(test::kHangLimit);
-  CommonBody::Start start{.awaited = kUploads, .all = Signal(world_.executor())};
+  Barrier start{.missing = kUploads, .complete = Signal(world_.executor())};
   std::vector<unsigned> statuses(kUploads);
   TaskGroup uploads(world_.executor());
   for (std::size_t i = 0; i < kUploads; ++i) {
-    http::Request request{.method = "PUT",
-                          .endpoint = service_->endpoint(),
-                          .target = kGroup + "/objects/" + std::to_string(i)};
-    uploads.spawn(upload(*client_, context, std::move(request), start, statuses[i]));
+    http::Request request = request_for("PUT", kGroup + "/objects/" + std::to_string(i));
+    uploads.spawn(upload(*client_, context(), std::move(request), start, statuses[i]));
   }
   world_.run(uploads.join());
   EXPECT_EQ(statuses, std::vector<unsigned>(kUploads, 200));
 }
 
-/// A body that pauses near its end to close the group.
-class PausedBody final : public Body {
- public:
-  explicit PausedBody(node::Host& host) : host_(host) {}
-
-  Task<std::size_t> read(MutableByteSpan into) override {
-    if (left_ < kSize / 4 && !std::exchange(is_closed_, true)) {
-      EXPECT_TRUE(co_await host_.close(std::chrono::milliseconds(1)));
-    }
-    const std::size_t count = std::min<Bytes>(into.size(), left_);
-    std::memset(into.data(), 'x', count);
-    left_ -= count;
-    co_return count;
-  }
-
-  static constexpr Bytes kSize = 24'000'000;
-
- private:
-  node::Host& host_;
-  bool is_closed_ = false;
-  Bytes left_ = kSize;
-};
+asio::awaitable<void> close_host(node::Host& host) {
+  EXPECT_TRUE(co_await host.close(std::chrono::milliseconds(1)));
+}
 
 TEST_F(ObjectsTest, an_upload_in_flight_gets_an_error_when_the_group_closes) {
   open();
-  client_ = http::make_client(world_);
-  PausedBody body(host());
-  http::Request request{.method = "PUT",
-                        .endpoint = service_->endpoint(),
-                        .target = kGroup + "/objects/k",
-                        .body = &body,
-                        .body_size = PausedBody::kSize};
-  const Context context = Context(world_).with_timeout(test::kHangLimit);
-  const auto got = test::run_task(world_, fetch(*client_, context, request));
+  constexpr Bytes kSize = 24'000'000;
+  PausingBody body(kSize, kSize / 4, close_host(host()));
+  http::Request request = request_for("PUT", kGroup + "/objects/k");
+  request.body = &body;
+  request.body_size = kSize;
+  const auto got = test::run_task(world_, fetch(*client_, context(), request));
   ASSERT_TRUE(got) << got.error().to_string();
   EXPECT_EQ(got->status, 503U) << got->body;
 }
 
 Task<std::vector<http::Response>> begin_reads(http::Client& client, Context context,
                                               std::size_t count, http::Request& request) {
-  std::vector<http::Response> answers;
+  std::vector<http::Response> responses;
   for (std::size_t i = 0; i < count; ++i) {
-    GODWIT_CO_TRY(http::Response answer, co_await client.send(context, request));
-    answers.push_back(std::move(answer));
+    GODWIT_CO_TRY(http::Response response, co_await client.send(context, request));
+    responses.push_back(std::move(response));
   }
-  co_return answers;
+  co_return responses;
 }
 
 TEST_F(ObjectsTest, a_slow_reader_does_not_block_other_clients) {
@@ -156,11 +135,9 @@ TEST_F(ObjectsTest, a_slow_reader_does_not_block_other_clients) {
   large.resize(20'000'000, 'x');
   ASSERT_EQ(ask("PUT", kGroup + "/objects/large", large).status, 200U);
   ASSERT_EQ(ask("PUT", kGroup + "/objects/small", "1").status, 200U);
-  http::Request request{
-      .method = "GET", .endpoint = service_->endpoint(), .target = kGroup + "/objects/large"};
-  const Context context = Context(world_).with_timeout(test::kHangLimit);
+  http::Request request = request_for("GET", kGroup + "/objects/large");
   const auto slow_ones = test::run_task(
-      world_, begin_reads(*client_, context, Service::kBlockingThreads + 4, request));
+      world_, begin_reads(*client_, context(), Service::kBlockingThreads + 4, request));
   ASSERT_TRUE(slow_ones) << slow_ones.error().to_string();
   EXPECT_EQ(ask("GET", kGroup + "/objects/small").body, "1");
   EXPECT_EQ(ask("GET", kGroup + "/objects").json()["objects"].size(), 2U);

@@ -54,7 +54,7 @@ TEST_F(RateLimitOfService, excess_calls_are_refused_until_the_budget_refills) {
   api = "rate_limit = 2\nrate_burst = 4\n";
   open();
   const std::string path = "/api/v1/groups/g";
-  Answered got;
+  Response got;
   ASSERT_TRUE(test::eventually(world_, [&] {
     got = ask("GET", path);
     return got.status == 429;
@@ -74,7 +74,7 @@ TEST_F(RateLimitOfService, each_token_has_its_own_reloadable_limit) {
   open();
   const std::string path = "/api/v1/role";
   token = "look";
-  Answered got;
+  Response got;
   ASSERT_TRUE(test::eventually(world_, [&] {
     got = ask("GET", path);
     return got.status == 429;
@@ -91,7 +91,7 @@ TEST_F(RateLimitOfService, tokens_cannot_be_guessed_quickly) {
   api = "operate_token = \"act\"\n";
   open();
   token = "guess";
-  Answered got{.status = 401};
+  Response got{.status = 401};
   for (int i = 0; i < 1000 && got.status == 401; ++i) got = ask("GET", "/api/v1/role");
   EXPECT_EQ(got.status, 429U);
   token = "act";

@@ -9,49 +9,49 @@ namespace godwit::daemon {
 namespace {
 
 /// An invalid value of an argument or path parameter, and the expected rejection.
-struct Wrong {
+struct InvalidValue {
   Json value;
   unsigned status;
 };
 
 /// Invalid values by name, whether in a path, a query or a body. Every new parameter must be
 /// listed here or in kFree.
-const std::map<std::string, Wrong> kWrong = {{"after", {"x", 400}},
-                                             {"action", {"x", 400}},
-                                             {"at", {"x", 400}},
-                                             {"at_least", {"x", 400}},
-                                             {"cluster", {"nobody", 404}},
-                                             {"dry_run", {"x", 400}},
-                                             {"expected", {"x", 400}},
-                                             {"extra", {"x", 400}},
-                                             {"file", {"nothing", 404}},
-                                             {"id", {"dead_letter/b/nothing", 404}},
-                                             {"from", {"nobody", 400}},
-                                             {"group", {"nobody", 404}},
-                                             {"is_read_replica", {"x", 400}},
-                                             {"job", {"99", 404}},
-                                             {"merge", {"x", 400}},
-                                             {"key", {"nothing", 404}},
-                                             {"kind", {"x", 400}},
-                                             {"level", {"x", 400}},
-                                             {"limit", {"x", 400}},
-                                             {"max_delete", {"x", 400}},
-                                             {"mode", {"x", 400}},
-                                             {"patience", {"x", 400}},
-                                             {"preference", {"x", 400}},
-                                             {"priority", {"x", 400}},
-                                             {"remove_newer", {"x", 400}},
-                                             {"store", {"x", 400}},
-                                             {"target", {"nobody", 404}},
-                                             {"timeout", {"x", 400}},
-                                             {"to", {"nobody", 404}},
-                                             {"workers", {"x", 400}},
-                                             {"writes", {"x", 400}}};
+const std::map<std::string, InvalidValue> kInvalid = {{"after", {"x", 400}},
+                                                      {"action", {"x", 400}},
+                                                      {"at", {"x", 400}},
+                                                      {"at_least", {"x", 400}},
+                                                      {"cluster", {"nobody", 404}},
+                                                      {"dry_run", {"x", 400}},
+                                                      {"expected", {"x", 400}},
+                                                      {"extra", {"x", 400}},
+                                                      {"file", {"nothing", 404}},
+                                                      {"id", {"dead_letter/b/nothing", 404}},
+                                                      {"from", {"nobody", 400}},
+                                                      {"group", {"nobody", 404}},
+                                                      {"is_read_replica", {"x", 400}},
+                                                      {"job", {"99", 404}},
+                                                      {"merge", {"x", 400}},
+                                                      {"key", {"nothing", 404}},
+                                                      {"kind", {"x", 400}},
+                                                      {"level", {"x", 400}},
+                                                      {"limit", {"x", 400}},
+                                                      {"max_delete", {"x", 400}},
+                                                      {"mode", {"x", 400}},
+                                                      {"patience", {"x", 400}},
+                                                      {"preference", {"x", 400}},
+                                                      {"priority", {"x", 400}},
+                                                      {"remove_newer", {"x", 400}},
+                                                      {"store", {"x", 400}},
+                                                      {"target", {"nobody", 404}},
+                                                      {"timeout", {"x", 400}},
+                                                      {"to", {"nobody", 404}},
+                                                      {"workers", {"x", 400}},
+                                                      {"writes", {"x", 400}}};
 /// Parameters that accept any string.
 const std::set<std::string> kFree = {"name",   "prefix",      "region",
                                      "secret", "start_after", "version"};
 /// Valid values for the other parameters, so that a request has exactly one error.
-const Json kRight = {{"cluster", "p"}, {"file", "index.html"}, {"group", "g"},
+const Json kValid = {{"cluster", "p"}, {"file", "index.html"}, {"group", "g"},
                      {"job", "1"},     {"action", "retry"},    {"id", "dead_letter/b/k"},
                      {"key", "k"},     {"kind", "sync"},       {"workers", 1},
                      {"store", "c"},   {"target", "b"}};
@@ -92,7 +92,7 @@ struct Operation {
     for (const std::string name : parameters("path")) {
       const std::string braced = "{" + name + "}";
       filled.replace(filled.find(braced), braced.size(),
-                     name == but ? value : kRight[name].get<std::string>());
+                     name == but ? value : kValid[name].get<std::string>());
     }
     return filled;
   }
@@ -101,7 +101,7 @@ struct Operation {
     if (known.is_null()) return "";
     Json right = Json::object();
     for (const std::string name : known.value("required", Json::array()))
-      right[name] = kRight[name];
+      right[name] = kValid[name];
     // Each of these fields, or an alternative to it, is required.
     if (known["properties"].contains("at")) right.update({{"key", "k"}, {"at", "0s"}});
     return right.dump();
@@ -132,7 +132,7 @@ void add_names(const Operation& operation, Table& table) {
     table.push_back({"bad escape in " + name, operation.target(name, "%zz"), operation.body()});
     // A PUT creates a missing key, and a DELETE of a missing key succeeds.
     if (name == "key" && (operation.method == "PUT" || operation.method == "DELETE")) continue;
-    const Wrong& wrong = kWrong.at(name);
+    const InvalidValue& wrong = kInvalid.at(name);
     const std::string query = operation.parameters("query") == Json::array({"key"}) ? "?key=k" : "";
     table.push_back({"unknown " + name, operation.target(name, wrong.value) + query,
                      operation.body(), wrong.status});
@@ -145,7 +145,7 @@ void add_queries(const Operation& operation, Table& table) {
     if (kFree.contains(name)) continue;
     // An unknown key has an empty version list.
     if (name == "key") continue;
-    Wrong wrong = kWrong.at(name);
+    InvalidValue wrong = kInvalid.at(name);
     // Here the name refers to a store of the group, not of the config.
     if (name == "store") wrong.status = 404;
     table.push_back({"wrong " + name,
@@ -174,7 +174,7 @@ void add_bodies(const Operation& operation, Table& table) {
     other[name] = Json::array();
     table.push_back({"a list as " + name, target, other.dump()});
     if (kFree.contains(name)) continue;
-    const Wrong& wrong = kWrong.at(name);
+    const InvalidValue& wrong = kInvalid.at(name);
     other = right;
     other[name] = wrong.value;
     table.push_back({"wrong " + name, target, other.dump(), wrong.status});
@@ -185,7 +185,7 @@ class RoutesTest : public ServiceTest {
  protected:
   void expect_refusal(const Operation& operation, const Refused& refused) {
     token = refused.token;
-    const Answered got = ask(operation.method, refused.target, refused.body);
+    const Response got = ask(operation.method, refused.target, refused.body);
     const std::string where =
         operation.method + " " + refused.target + ": " + refused.why + "\n" + got.body;
     EXPECT_EQ(got.status, refused.status) << where;
@@ -226,11 +226,11 @@ TEST_F(RoutesTest, every_route_of_the_document_refuses_wrong_callers_names_argum
 }
 
 /// Sends valid requests. ServiceTest validates each response against the OpenAPI document.
-class AnswersTest : public ServiceTest {
+class ResponsesTest : public ServiceTest {
  protected:
-  Answered succeed(const std::string& method, const std::string& path,
+  Response succeed(const std::string& method, const std::string& path,
                    const std::string& body = "") {
-    Answered got = ask(method, path, body);
+    Response got = ask(method, path, body);
     EXPECT_EQ(got.status / 100, 2U) << method << " " << path << ": " << got.body;
     for (const Route& route : routes()) {
       const auto names = match(route.path, path.substr(0, path.find('?')));
@@ -243,72 +243,69 @@ class AnswersTest : public ServiceTest {
     const auto& all = routes();
     succeeded_.insert(&*std::ranges::find(all, "/api/v1/postgres/{cluster}/" + port, &Route::path));
   }
-  void look(const std::string& below, const std::vector<std::string>& paths) {
+  void get_all(const std::string& below, const std::vector<std::string>& paths) {
     for (const std::string& path : paths) succeed("GET", below + path);
   }
   /// Runs one job of each kind to completion.
   void do_jobs() {
-    const auto ended = [](const Json& json) { return json["state"] != "running"; };
-    const std::vector<std::string> orders = {
+    const std::vector<std::string> jobs = {
         R"({"kind": "verify", "target": "b"})", R"({"kind": "repair", "target": "b"})",
         R"({"kind": "sync", "target": "b"})", R"({"kind": "sync"})", R"({"kind": "drill"})"};
-    for (const std::string& order : orders) {
-      const Answered begun = succeed("POST", at + "/jobs", order);
-      ASSERT_TRUE(
-          eventually_responds(std::string(begun.headers.find("Location").value_or("")), ended))
-          << order;
+    for (const std::string& body : jobs) {
+      const Response begun = succeed("POST", kGroup + "/jobs", body);
+      wait_for_job(std::string(begun.headers.find("Location").value_or("")));
     }
-    look("/api/v1/jobs", {"", "/1"});
+    get_all("/api/v1/jobs", {"", "/1"});
   }
   /// Uses a job that cannot finish because a store is unreachable.
   void cancel_job() {
     lose("b");
-    const Answered begun = succeed("POST", at + "/jobs", R"({"kind": "drill", "timeout": "1h"})");
+    const Response begun =
+        succeed("POST", kGroup + "/jobs", R"({"kind": "drill", "timeout": "1h"})");
     succeed("DELETE", std::string(begun.headers.find("Location").value_or("")));
   }
 
-  const std::string at = "/api/v1/groups/g";
   std::set<const Route*> succeeded_;
 };
 
-TEST_F(AnswersTest, every_response_matches_the_openapi_document) {
+TEST_F(ResponsesTest, every_response_matches_the_openapi_document) {
   group =
       "detect_changes = \"webhook\"\nconflict_resolution = \"manual\"\nkeep_versions = \"1h\"\n";
   more = "[postgres.p]\nservers = \"127.0.0.1:1\"\netcd = \"http://127.0.0.1:1\"\n";
   open();
-  look("", {"/", "/dashboard/app.js", "/healthz", "/readyz", "/metrics"});
-  look("/api/v1", {"/openapi.json", "/role", "/doctor", "/groups"});
+  get_all("", {"/", "/dashboard/app.js", "/healthz", "/readyz", "/metrics"});
+  get_all("/api/v1", {"/openapi.json", "/role", "/doctor", "/groups"});
   succeed("POST", "/api/v1/doctor");
   succeed("POST", "/api/v1/reload");
   write("b/k", "theirs");
-  succeed("PUT", at + "/objects/k", "ours");
+  succeed("PUT", kGroup + "/objects/k", "ours");
   const Json conflicts = review_items(1);
-  look(at, {"", "/metrics", "/replication", "/kpis", "/history", "/events", "/objects",
-            "/objects/k", "/review"});
-  succeed("HEAD", at + "/objects/k");
-  const Json order{{"id", conflicts.at(0)["id"]}, {"action", "restore"}};
-  succeed("POST", at + "/review/resolve", order.dump());
-  succeed("GET", at + "/versions?key=k");
-  succeed("POST", at + "/restore", R"({"prefix": "", "at": "1m", "remove_newer": true})");
-  succeed("POST", at + "/replicate", R"({"key": "k"})");
-  succeed("POST", at + "/hooks/s3", R"({"Event": "s3:TestEvent"})");
-  succeed("DELETE", at + "/objects/k");
-  succeed("POST", at + "/targets/b/pause");
-  succeed("POST", at + "/targets/b/resume");
-  succeed("PUT", at + "/targets/b/workers", R"({"workers": 3})");
-  succeed("DELETE", at + "/targets/c");
-  succeed("POST", at + "/targets", R"({"store": "c"})");
+  get_all(kGroup, {"", "/metrics", "/replication", "/kpis", "/history", "/events", "/objects",
+                   "/objects/k", "/review"});
+  succeed("HEAD", kGroup + "/objects/k");
+  const Json body{{"id", conflicts.at(0)["id"]}, {"action", "restore"}};
+  succeed("POST", kGroup + "/review/resolve", body.dump());
+  succeed("GET", kGroup + "/versions?key=k");
+  succeed("POST", kGroup + "/restore", R"({"prefix": "", "at": "1m", "remove_newer": true})");
+  succeed("POST", kGroup + "/replicate", R"({"key": "k"})");
+  succeed("POST", kGroup + "/hooks/s3", R"({"Event": "s3:TestEvent"})");
+  succeed("DELETE", kGroup + "/objects/k");
+  succeed("POST", kGroup + "/targets/b/pause");
+  succeed("POST", kGroup + "/targets/b/resume");
+  succeed("PUT", kGroup + "/targets/b/workers", R"({"workers": 3})");
+  succeed("DELETE", kGroup + "/targets/c");
+  succeed("POST", kGroup + "/targets", R"({"store": "c"})");
   ASSERT_TRUE(settled());
   do_jobs();
-  look("/primary/g", {"/a"});
-  look("/api/v1/postgres", {"", "/p", "/p/events"});
+  get_all("/primary/g", {"/a"});
+  get_all("/api/v1/postgres", {"", "/p", "/p/events"});
   // No server listens at this address.
   for (const std::string port : {"read-write", "read-only"}) refuse_clients(port);
-  succeed("POST", at + "/failover/pause");
-  succeed("POST", at + "/failover/resume");
-  succeed("POST", at + "/failover");
-  succeed("POST", at + "/switchover", R"({"to": "b", "dry_run": false})");
-  succeed("POST", at + "/failback", R"({"dry_run": false})");
+  succeed("POST", kGroup + "/failover/pause");
+  succeed("POST", kGroup + "/failover/resume");
+  succeed("POST", kGroup + "/failover");
+  succeed("POST", kGroup + "/switchover", R"({"to": "b", "dry_run": false})");
+  succeed("POST", kGroup + "/failback", R"({"dry_run": false})");
   cancel_job();
   for (const Route& route : routes()) {
     // The endless event stream has its own test.

@@ -8,32 +8,27 @@
 namespace godwit::daemon {
 namespace {
 
-bool is_refused(const Answered& got, const std::string& why) {
-  return got.body.find(why) != std::string::npos;
-}
+bool mentions(const Response& got, const std::string& text) { return got.body.contains(text); }
 
 TEST_F(ServiceTest, the_service_is_ready_once_its_groups_are_open) {
   open();
-  const Answered ready = ask("GET", "/readyz");
+  const Response ready = ask("GET", "/readyz");
   EXPECT_EQ(ready.status, 200U);
   EXPECT_EQ(ready.json()["groups"]["g"], "open");
   EXPECT_EQ(ask("GET", "/healthz").status, 200U);
 }
 
 TEST_F(ServiceTest, a_non_loopback_address_requires_a_token) {
-  api = "";
   auto config = read_config();
   ASSERT_TRUE(config);
   config->api.listen = "0.0.0.0:0";
-  service_ = std::make_unique<Service>(world_, *config, [this] { return read_config(); }, log_);
-  const auto opened = test::run_task(world_, service_->open());
+  const auto opened = try_open(*config);
   ASSERT_FALSE(opened);
   EXPECT_EQ(opened.error().code(), Code::invalid_argument);
   EXPECT_NE(opened.error().to_string().find("operate_token"), std::string::npos);
   close();
   config->api.operate_token = "act";
-  service_ = std::make_unique<Service>(world_, *config, [this] { return read_config(); }, log_);
-  EXPECT_TRUE(test::run_task(world_, service_->open()));
+  EXPECT_TRUE(try_open(*config));
 }
 
 TEST_F(ServiceTest, a_port_or_data_dir_in_use_is_reported) {
@@ -67,14 +62,13 @@ TEST_F(ServiceTest, a_group_that_cannot_be_opened_leaves_the_others_served) {
   EXPECT_NE(ask("GET", "/metrics").body.find("godwit_ready 0"), std::string::npos);
   const Json groups = ask("GET", "/api/v1/groups").json()["groups"];
   EXPECT_EQ(groups[0]["attention"][0]["kind"], "not_served") << groups.dump();
-  const Answered refused = ask("GET", "/api/v1/groups/broken");
+  const Response refused = ask("GET", "/api/v1/groups/broken");
   EXPECT_EQ(refused.status, 503U);
-  EXPECT_TRUE(is_refused(refused, "data_dir")) << refused.body;
+  EXPECT_TRUE(mentions(refused, "data_dir")) << refused.body;
   EXPECT_NE(log_.str().find("group is not served group=broken"), std::string::npos) << log_.str();
 }
 
 TEST_F(ServiceTest, a_target_that_cannot_be_reached_at_the_start_is_no_failure) {
-  group = "";
   auto config = config::parse_config(
       home_,
       "[node]\ndata_dir = \"" + path("data") + "\"\n[api]\nlisten = \"127.0.0.1:0\"\n" +
@@ -84,15 +78,14 @@ TEST_F(ServiceTest, a_target_that_cannot_be_reached_at_the_start_is_no_failure) 
       "t");
   ASSERT_TRUE(config) << config.error().to_string();
   config->node.drain = {};
-  service_ = std::make_unique<Service>(world_, *config, [this] { return read_config(); }, log_);
-  const auto opened = test::run_task(world_, service_->open());
+  const auto opened = try_open(*config);
   ASSERT_TRUE(opened) << opened.error().to_string();
   EXPECT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);
   EXPECT_TRUE(eventually_responds(kGroup, [](const Json& json) {
     return json["targets"][0]["health"] != "healthy" && json["targets"][0]["tasks"] == 1;
   }));
   // The write is repeated if the primary misses the short timeout too.
-  Answered short_of;
+  Response short_of;
   EXPECT_TRUE(test::eventually(world_, [&] {
     short_of = ask("PUT", kGroup + "/objects/k2?mode=sync&timeout=300ms", "1");
     return short_of.json()["error"]["outcome"] == "applied";
@@ -140,7 +133,7 @@ TEST_F(ServiceTest, a_reload_applies_reloadable_keys_and_reports_the_rest) {
   open();
   api = "operate_token = \"act\"\nmax_connections = 7\nmax_body = \"1KiB\"\n";
   group = "mode = \"sync\"\n";
-  const Answered first = ask("POST", "/api/v1/reload");
+  const Response first = ask("POST", "/api/v1/reload");
   ASSERT_EQ(first.status, 200U) << first.body;
   EXPECT_EQ(first.json()["applied"], Json({"api.max_body", "api.operate_token"}));
   ASSERT_EQ(first.json()["refused"].size(), 2U) << first.body;
@@ -149,7 +142,7 @@ TEST_F(ServiceTest, a_reload_applies_reloadable_keys_and_reports_the_rest) {
   EXPECT_EQ(ask("GET", kGroup).status, 401U);
   token = "act";
   EXPECT_EQ(ask("PUT", kGroup + "/objects/k", std::string(1025, 'x')).status, 413U);
-  const Answered again = ask("POST", "/api/v1/reload");
+  const Response again = ask("POST", "/api/v1/reload");
   EXPECT_TRUE(again.json()["applied"].empty()) << again.body;
   EXPECT_EQ(again.json()["refused"].size(), 2U);
   group = "mode = \"nonsense\"\n";
@@ -212,9 +205,9 @@ TEST_F(ServiceTest, a_target_that_holds_the_data_dir_is_refused_when_it_is_added
   std::filesystem::create_directories(path("data"));
   std::filesystem::create_directory_symlink(path("data"), path("d"));
   open();
-  const Answered added = ask("POST", kGroup + "/targets", R"({"store": "d"})");
+  const Response added = ask("POST", kGroup + "/targets", R"({"store": "d"})");
   EXPECT_EQ(added.status, 400U);
-  EXPECT_TRUE(is_refused(added, "is the same directory as the store 'd'")) << added.body;
+  EXPECT_TRUE(mentions(added, "is the same directory as the store 'd'")) << added.body;
 }
 
 TEST_F(ServiceTest, the_first_primary_can_be_replaced_by_an_empty_store_and_take_over_again) {
@@ -226,15 +219,15 @@ TEST_F(ServiceTest, the_first_primary_can_be_replaced_by_an_empty_store_and_take
   ASSERT_EQ(ask("POST", kGroup + "/failover", R"({"to": "b", "dry_run": false})").status, 200U);
   ASSERT_EQ(ask("DELETE", kGroup + "/targets/a").status, 204U);
   std::filesystem::remove(path("a"));
-  const Answered added = ask("POST", kGroup + "/targets", R"({"store": "a"})");
+  const Response added = ask("POST", kGroup + "/targets", R"({"store": "a"})");
   ASSERT_EQ(added.status, 201U) << added.body;
   EXPECT_EQ(added.body.find("config"), std::string::npos)
       << "already in the config: " << added.body;
   ASSERT_TRUE(settled());
   EXPECT_EQ(contents("a/k"), "1");
   EXPECT_TRUE(
-      is_refused(ask("POST", kGroup + "/targets", R"({"store": "a"})"), "is already in the group"));
-  const Answered back = ask("POST", kGroup + "/failback", R"({"dry_run": false})");
+      mentions(ask("POST", kGroup + "/targets", R"({"store": "a"})"), "is already in the group"));
+  const Response back = ask("POST", kGroup + "/failback", R"({"dry_run": false})");
   EXPECT_EQ(back.status, 200U) << back.body;
   EXPECT_EQ(ask("GET", kGroup).json()["primary"], "a");
 }
@@ -244,7 +237,7 @@ TEST_F(ServiceTest, a_readded_target_uses_its_configured_settings) {
       R"({ store = "b" }, { store = "c", region = "far", is_read_replica = true, workers = 3 })";
   open();
   ASSERT_EQ(ask("DELETE", kGroup + "/targets/c").status, 204U);
-  const Answered added = ask("POST", kGroup + "/targets", R"({"store": "c", "priority": 7})");
+  const Response added = ask("POST", kGroup + "/targets", R"({"store": "c", "priority": 7})");
   ASSERT_EQ(added.status, 201U) << added.body;
   const auto config = service_->groups().find("g").value()->config;
   const ReplicaTarget& target = config->targets.back();
@@ -260,9 +253,9 @@ TEST_F(ServiceTest, a_store_moved_in_the_config_is_not_added_at_its_old_location
   ASSERT_EQ(ask("DELETE", kGroup + "/targets/c").status, 204U);
   stores = {"a", "b"};
   api = "[stores.c]\nurl = \"file://" + path("new") + "\"\n";
-  const Answered refused = ask("POST", kGroup + "/targets", R"({"store": "c"})");
+  const Response refused = ask("POST", kGroup + "/targets", R"({"store": "c"})");
   EXPECT_EQ(refused.status, 409U) << refused.body;
-  EXPECT_TRUE(is_refused(refused, "restart the daemon")) << refused.body;
+  EXPECT_TRUE(mentions(refused, "restart the daemon")) << refused.body;
 }
 
 TEST_F(ServiceTest, a_reload_picks_up_rotated_secrets) {
@@ -275,7 +268,7 @@ TEST_F(ServiceTest, a_reload_picks_up_rotated_secrets) {
   write("token", "new");
   write("key", "new");
   token = "old";
-  const Answered got = ask("POST", "/api/v1/reload");
+  const Response got = ask("POST", "/api/v1/reload");
   EXPECT_EQ(got.json()["applied"], Json({"api.operate_token_file", "stores.other.secret_key_file"}))
       << got.body;
   EXPECT_TRUE(got.json()["refused"].empty()) << got.body;
@@ -290,17 +283,16 @@ TEST_F(ServiceTest, a_reload_never_allows_remote_access_without_a_token) {
   auto config = read_config();
   ASSERT_TRUE(config);
   config->api.listen = "0.0.0.0:0";
-  service_ = std::make_unique<Service>(world_, *config, [this] { return read_config(); }, log_);
-  ASSERT_TRUE(test::run_task(world_, service_->open()));
+  ASSERT_TRUE(try_open(*config));
   token = "act";
   write("token", "");
-  const Answered rotating = ask("POST", "/api/v1/reload");
+  const Response rotating = ask("POST", "/api/v1/reload");
   EXPECT_EQ(rotating.status, 400U);
-  EXPECT_TRUE(is_refused(rotating, path("token") + " is empty")) << rotating.body;
+  EXPECT_TRUE(mentions(rotating, path("token") + " is empty")) << rotating.body;
   api = "";
-  const Answered removed = ask("POST", "/api/v1/reload");
+  const Response removed = ask("POST", "/api/v1/reload");
   EXPECT_EQ(removed.json()["refused"][0]["key"], "api.operate_token_file") << removed.body;
-  EXPECT_TRUE(is_refused(removed, "0.0.0.0:0 is reachable from other hosts")) << removed.body;
+  EXPECT_TRUE(mentions(removed, "0.0.0.0:0 is reachable from other hosts")) << removed.body;
   EXPECT_EQ(ask("GET", kGroup).status, 200U);
   token = "";
   EXPECT_EQ(ask("GET", kGroup).status, 401U);
@@ -312,7 +304,7 @@ TEST_F(ServiceTest, a_reload_finds_a_renewed_token_that_the_environment_names) {
   open();
   write("token", "new");
   token = "old";
-  const Answered got = ask("POST", "/api/v1/reload");
+  const Response got = ask("POST", "/api/v1/reload");
   EXPECT_EQ(got.json()["applied"], Json({"api.operate_token_file"})) << got.body;
   EXPECT_EQ(ask("GET", kGroup).status, 401U);
   token = "new";
@@ -326,7 +318,7 @@ TEST_F(ServiceTest, a_reload_adds_and_removes_targets_and_says_which_it_cannot) 
   stores = {"a", "b", "d"};
   targets = R"({ store = "b", priority = 3 }, { store = "d", workers = 3 })";
   group = "queue_alert = 7\nlag_alert = \"9s\"\n";
-  const Answered got = ask("POST", "/api/v1/reload");
+  const Response got = ask("POST", "/api/v1/reload");
   EXPECT_EQ(got.json()["applied"],
             Json({"groups.g.lag_alert", "groups.g.queue_alert", "groups.g.targets.c.store",
                   "groups.g.targets.d.store", "groups.g.targets.d.workers", "stores.c.url",
@@ -357,8 +349,8 @@ TEST_F(ServiceTest, a_store_inside_of_another_groups_is_refused_before_any_group
   close();
   api = inner + other + "targets = [{ store = \"e\" }]\n";
   open();
-  const Answered added = ask("POST", "/api/v1/groups/h/targets", R"({"store": "inner"})");
-  EXPECT_TRUE(is_refused(added, "the locations overlap")) << added.body;
+  const Response added = ask("POST", "/api/v1/groups/h/targets", R"({"store": "inner"})");
+  EXPECT_TRUE(mentions(added, "the locations overlap")) << added.body;
 }
 
 TEST_F(ServiceTest, a_reload_accepts_changes_already_made_by_an_operator) {
@@ -366,13 +358,13 @@ TEST_F(ServiceTest, a_reload_accepts_changes_already_made_by_an_operator) {
   stores = {"a", "b", "d"};
   targets = R"({ store = "b" })";
   ASSERT_EQ(ask("DELETE", kGroup + "/targets/c").status, 204U);
-  const Answered removed = ask("POST", "/api/v1/reload");
+  const Response removed = ask("POST", "/api/v1/reload");
   EXPECT_EQ(removed.json()["applied"],
             Json({"groups.g.targets.c.store", "stores.c.url", "stores.d.url"}))
       << removed.body;
   ASSERT_EQ(ask("POST", kGroup + "/targets", R"({"store": "d"})").status, 201U);
   targets = R"({ store = "b" }, { store = "d" })";
-  const Answered added = ask("POST", "/api/v1/reload");
+  const Response added = ask("POST", "/api/v1/reload");
   EXPECT_EQ(added.json()["applied"], Json({"groups.g.targets.d.store"})) << added.body;
   EXPECT_TRUE(added.json()["refused"].empty());
 }
@@ -383,7 +375,7 @@ TEST_F(ServiceTest, a_reload_replaces_a_required_target) {
   open();
   ASSERT_TRUE(settled());
   targets = R"({ store = "c" })";
-  const Answered got = ask("POST", "/api/v1/reload");
+  const Response got = ask("POST", "/api/v1/reload");
   EXPECT_TRUE(got.json()["refused"].empty()) << got.body;
   const Json status = ask("GET", kGroup).json();
   ASSERT_EQ(status["targets"].size(), 1U) << status.dump();
@@ -397,10 +389,10 @@ TEST_F(ServiceTest, a_reload_keeps_a_target_whose_store_was_renamed) {
   stores = {"a", "c"};
   api = "[stores.nyc3]\nurl = \"file://" + path("b") + "\"\n";
   targets = R"({ store = "nyc3" }, { store = "c" })";
-  const Answered renamed = ask("POST", "/api/v1/reload");
+  const Response renamed = ask("POST", "/api/v1/reload");
   ASSERT_EQ(renamed.json()["refused"].size(), 2U) << renamed.body;
-  EXPECT_TRUE(is_refused(renamed, "the store is already in this group as 'b'")) << renamed.body;
-  EXPECT_TRUE(is_refused(renamed, "the target is kept until 'nyc3' is a target")) << renamed.body;
+  EXPECT_TRUE(mentions(renamed, "the store is already in this group as 'b'")) << renamed.body;
+  EXPECT_TRUE(mentions(renamed, "the target is kept until 'nyc3' is a target")) << renamed.body;
   EXPECT_EQ(ask("GET", kGroup).json()["targets"].size(), 2U);
   close();
   open();
@@ -419,15 +411,15 @@ TEST_F(ServiceTest, a_reload_keeps_a_target_that_is_primary_or_needed) {
   ASSERT_TRUE(settled());
   targets = R"({ store = "b" })";
   EXPECT_EQ(ask("POST", "/api/v1/reload").status, 400U) << "the config contradicts itself";
-  EXPECT_TRUE(is_refused(ask("DELETE", kGroup + "/targets/c"), "min_sync_replicas"));
+  EXPECT_TRUE(mentions(ask("DELETE", kGroup + "/targets/c"), "min_sync_replicas"));
   group = "mode = \"semi_sync\"\nmin_sync_replicas = 1\n";
-  Answered got = ask("POST", "/api/v1/reload");
-  EXPECT_TRUE(is_refused(got, "min_sync_replicas")) << got.body;
+  Response got = ask("POST", "/api/v1/reload");
+  EXPECT_TRUE(mentions(got, "min_sync_replicas")) << got.body;
   targets = R"({ store = "b" }, { store = "c" })";
   ASSERT_EQ(ask("POST", kGroup + "/switchover", R"({"to": "c", "dry_run": false})").status, 200U);
   targets = R"({ store = "b" })";
   got = ask("POST", "/api/v1/reload");
-  EXPECT_TRUE(is_refused(got, "is the primary, not a target")) << got.body;
+  EXPECT_TRUE(mentions(got, "is the primary, not a target")) << got.body;
   EXPECT_EQ(ask("GET", kGroup).json()["primary"], "c");
 }
 

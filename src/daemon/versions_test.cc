@@ -18,7 +18,7 @@ class VersionsTest : public ServiceTest {
   Json versions(const std::string& key) {
     return ask("GET", kGroup + "/versions?key=" + key).json()["versions"];
   }
-  Answered restore(const Json& order) { return ask("POST", kGroup + "/restore", order.dump()); }
+  Response restore(const Json& order) { return ask("POST", kGroup + "/restore", order.dump()); }
   /// Returns a time after all previous writes and before the next write.
   std::string moment() {
     const auto await_next_millisecond = [this] {
@@ -92,7 +92,7 @@ TEST_F(VersionsTest, a_group_without_keep_versions_reports_that_none_are_kept) {
   group.clear();
   open();
   put("k", "1");
-  const Answered refused = restore({{"key", "k"}, {"at", "0s"}});
+  const Response refused = restore({{"key", "k"}, {"at", "0s"}});
   EXPECT_EQ(refused.status, 501U);
   EXPECT_TRUE(refused.body.contains("keep_versions")) << refused.body;
 }

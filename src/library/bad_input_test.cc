@@ -84,7 +84,7 @@ TEST_F(BadInput, a_catalog_that_cannot_be_written_is_refused_and_left_as_it_is) 
   make_writable("data/catalog-g-p", true);
   open();
   resume("b");
-  EXPECT_EQ(held("k"), "1") << "the target's backlog is delivered";
+  EXPECT_EQ(body_in_b("k"), "1") << "the target's backlog is delivered";
 }
 
 /// A file system of a few MiB. Absent if the process may not mount file systems.
@@ -144,10 +144,10 @@ TEST_F(BadInput, a_full_catalog_rejects_writes_keeps_acknowledged_data_and_recov
   disk.clear();
   ASSERT_TRUE(eventually([&] { return store_->put("after", "1").has_value(); }));
   ASSERT_TRUE(store_->resume("b"));
-  ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
-  EXPECT_EQ(held("before"), "2");
-  EXPECT_EQ(held("after"), "1");
-  for (int i = 0; i < taken; ++i) EXPECT_EQ(held(folders + std::to_string(i)), "1") << i;
+  ASSERT_TRUE(eventually([&] { return settled(); })) << diagnostics();
+  EXPECT_EQ(body_in_b("before"), "2");
+  EXPECT_EQ(body_in_b("after"), "1");
+  for (int i = 0; i < taken; ++i) EXPECT_EQ(body_in_b(folders + std::to_string(i)), "1") << i;
   ASSERT_TRUE(store_->close());
 }
 
@@ -186,7 +186,7 @@ TEST_F(BadInput, a_catalog_of_a_newer_format_is_refused_and_left_as_it_is) {
   }
   open();
   resume("b");
-  EXPECT_EQ(held("k"), "1");
+  EXPECT_EQ(body_in_b("k"), "1");
 }
 
 /// A local S3 service that responds to each PUT with 200 and the correct ETag, but stores only the
@@ -330,8 +330,7 @@ TEST_F(BadTarget, a_hung_target_does_not_block_other_targets) {
   store_ = *std::move(opened);
   for (int i = 0; i < 20; ++i) ASSERT_TRUE(store_->put("k" + std::to_string(i), "1"));
   ASSERT_TRUE(eventually([&] { return status("a").caught_up; })) << "the other target catches up";
-  ASSERT_TRUE(eventually([&] { return status("b").health == Health::unhealthy; }))
-      << what_is_known();
+  ASSERT_TRUE(eventually([&] { return status("b").health == Health::unhealthy; })) << diagnostics();
   EXPECT_FALSE(status("b").caught_up);
   EXPECT_GT(status("b").lag, 0s);
   Receipt receipt;

@@ -59,7 +59,7 @@ TEST_F(WrongClock, DISABLED_another_process) {
   open();
   const auto written = store_->put("k", body);
   EXPECT_TRUE(written) << written.error().to_string();
-  EXPECT_TRUE(eventually([&] { return settled(); })) << what_is_known();
+  EXPECT_TRUE(eventually([&] { return settled(); })) << diagnostics();
   const auto left = store_->close(kHangLimit);
   EXPECT_TRUE(left && left->drained);
   store_.reset();
@@ -83,8 +83,8 @@ TEST_F(WrongClock, an_hour_of_clock_skew_loses_no_write_and_keeps_versions_order
       << "the child's clock was an hour ahead";
   ASSERT_TRUE(store_->put("k", "now again"));
   EXPECT_LT(ahead, version_now()) << "versions keep increasing after the clock is corrected";
-  ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
-  EXPECT_EQ(held("k"), "now again");
+  ASSERT_TRUE(eventually([&] { return settled(); })) << diagnostics();
+  EXPECT_EQ(body_in_b("k"), "now again");
   EXPECT_EQ(status("b").lag, 0s);
   const Version now = version_now();
   ASSERT_TRUE(store_->close(kHangLimit));
@@ -94,7 +94,7 @@ TEST_F(WrongClock, an_hour_of_clock_skew_loses_no_write_and_keeps_versions_order
   open();
   EXPECT_EQ(get("k"), "back");
   EXPECT_LT(now, version_now());
-  EXPECT_EQ(held("k"), "back");
+  EXPECT_EQ(body_in_b("k"), "back");
 }
 
 }  // namespace

@@ -27,7 +27,7 @@ class CodedGroup : public StoreTest {
   void put(const std::string& key, const std::string& body) {
     const auto receipt = store_->put(key, body);
     ASSERT_TRUE(receipt) << receipt.error().to_string();
-    ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
+    ASSERT_TRUE(eventually([&] { return settled(); })) << diagnostics();
     bodies_[key] = body;
   }
   void expect_all(ReadPreference preference) {
@@ -45,22 +45,22 @@ TEST_F(CodedGroup, reads_failover_and_failback_work_with_small_and_large_bodies)
   put("text", text_of(3'000'000, 'a'));
   put("large", text_of(21'000'000, 'b'));
   put("noise", test::random_bytes(17'000'000, 1));
-  EXPECT_EQ(held("small").find("dawn"), std::string::npos);
-  EXPECT_LT(held("text").size(), 500'000U);
-  EXPECT_LT(held("large").size(), 5'000'000U);
-  EXPECT_EQ(held("large").find("line"), std::string::npos);
+  EXPECT_EQ(body_in_b("small").find("dawn"), std::string::npos);
+  EXPECT_LT(body_in_b("text").size(), 500'000U);
+  EXPECT_LT(body_in_b("large").size(), 5'000'000U);
+  EXPECT_EQ(body_in_b("large").find("line"), std::string::npos);
   expect_all(ReadPreference::secondary);
   const auto moved = store_->move_primary({.to = "b"});
   ASSERT_TRUE(moved) << moved.error().to_string();
   put("small", "attack at noon");
   put("after", text_of(19'000'000, 'c'));
-  EXPECT_EQ(held("after").find("line"), std::string::npos);
+  EXPECT_EQ(body_in_b("after").find("line"), std::string::npos);
   expect_all(ReadPreference::primary);
   expect_all(ReadPreference::secondary);
   reopen();
   const auto back = store_->move_primary({.to = "p"});
   ASSERT_TRUE(back) << back.error().to_string();
-  ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
+  ASSERT_TRUE(eventually([&] { return settled(); })) << diagnostics();
   expect_all(ReadPreference::primary);
   expect_all(ReadPreference::secondary);
 }

@@ -42,7 +42,7 @@ class MapStore final : public ItemStore {
     return ids;
   }
 
-  std::string held(const std::string& id) { return get(id).value().value_or("(nothing)"); }
+  std::string body_in_b(const std::string& id) { return get(id).value().value_or("(nothing)"); }
 
   std::atomic<bool> throws = false;
   std::atomic<bool> hangs = false;
@@ -75,8 +75,8 @@ TEST_F(ItemObjects, a_programs_own_store_is_a_target_like_any_other) {
   ASSERT_TRUE(store_->put("gone", "1"));
   ASSERT_TRUE(store_->remove("gone"));
   ASSERT_TRUE(eventually([&] { return settled(); }));
-  EXPECT_EQ(own_->held("k"), "1");
-  EXPECT_EQ(own_->held("gone"), "(nothing)");
+  EXPECT_EQ(own_->body_in_b("k"), "1");
+  EXPECT_EQ(own_->body_in_b("gone"), "(nothing)");
   const auto head = store_->head("k", {.from = config_.targets[0].name});
   ASSERT_TRUE(head);
   EXPECT_EQ(head->info.metadata.content_type, "text/x");
@@ -88,7 +88,7 @@ TEST_F(ItemObjects, a_programs_own_store_can_become_the_primary) {
   const auto moved = store_->move_primary({.to = config_.targets[0].name});
   ASSERT_TRUE(moved) << moved.error().to_string();
   ASSERT_TRUE(store_->put("k", "2"));
-  EXPECT_EQ(own_->held("k"), "2");
+  EXPECT_EQ(own_->body_in_b("k"), "2");
   ASSERT_TRUE(eventually([&] { return settled(); }));
 }
 
@@ -105,7 +105,7 @@ TEST_F(ItemObjects, a_custom_store_that_throws_or_hangs_is_an_isolated_outage) {
   EXPECT_TRUE(store_->put("k", "2"));
   own_->hangs = false;
   own_->hangs.notify_all();
-  EXPECT_TRUE(eventually([&] { return own_->held("k") == "2"; }));
+  EXPECT_TRUE(eventually([&] { return own_->body_in_b("k") == "2"; }));
 }
 
 TEST_F(ItemObjects, setting_both_url_and_store_is_rejected) {

@@ -32,7 +32,7 @@ TEST_F(Mishaps, a_restored_data_dir_is_distrusted_and_every_target_is_compared) 
   fs::rename(path("snapshot"), path("data"));
   open();
   resume("b");
-  EXPECT_EQ(held("k"), "missed by b");
+  EXPECT_EQ(body_in_b("k"), "missed by b");
 }
 
 TEST_F(Mishaps, a_removed_data_dir_is_reported) {
@@ -55,7 +55,7 @@ TEST_F(Mishaps, a_copied_data_dir_is_rejected_while_the_original_is_in_use) {
 TEST_F(Mishaps, nothing_is_written_beneath_a_target_that_is_not_mounted) {
   open();
   ASSERT_TRUE(store_->put("k", "1"));
-  ASSERT_TRUE(eventually([&] { return held("k") == "1"; }));
+  ASSERT_TRUE(eventually([&] { return body_in_b("k") == "1"; }));
   fs::rename(path("b"), path("b.disk"));
   fs::create_directory(path("b"));
   ASSERT_TRUE(store_->put("k", "2"));
@@ -63,7 +63,7 @@ TEST_F(Mishaps, nothing_is_written_beneath_a_target_that_is_not_mounted) {
   EXPECT_TRUE(fs::is_empty(path("b")));
   fs::remove(path("b"));
   fs::rename(path("b.disk"), path("b"));
-  EXPECT_TRUE(eventually([&] { return held("k") == "2"; })) << what_is_known();
+  EXPECT_TRUE(eventually([&] { return body_in_b("k") == "2"; })) << diagnostics();
 }
 
 TEST_F(Mishaps, a_target_missing_at_startup_is_not_recreated) {
@@ -77,21 +77,21 @@ TEST_F(Mishaps, a_target_missing_at_startup_is_not_recreated) {
   EXPECT_FALSE(status("b").caught_up);
   EXPECT_FALSE(fs::exists(path("b")));
   fs::rename(path("b.disk"), path("b"));
-  EXPECT_TRUE(eventually([&] { return held("k") == "2"; })) << what_is_known();
+  EXPECT_TRUE(eventually([&] { return body_in_b("k") == "2"; })) << diagnostics();
 }
 
 TEST_F(Mishaps, a_rolled_back_target_is_compared) {
   open();
   ASSERT_TRUE(store_->put("old", "1"));
-  ASSERT_TRUE(eventually([&] { return held("old") == "1"; }));
+  ASSERT_TRUE(eventually([&] { return body_in_b("old") == "1"; }));
   fs::copy(path("b"), path("b.copy"), kCopy);
   ASSERT_TRUE(store_->put("old", "2"));
   ASSERT_TRUE(store_->put("new", "1"));
-  ASSERT_TRUE(eventually([&] { return held("new") == "1" && settled(); }));
+  ASSERT_TRUE(eventually([&] { return body_in_b("new") == "1" && settled(); }));
   fs::rename(path("b"), path("b.disk"));
   fs::rename(path("b.copy"), path("b"));
-  EXPECT_TRUE(eventually([&] { return held("new") == "1" && held("old") == "2"; }))
-      << what_is_known();
+  EXPECT_TRUE(eventually([&] { return body_in_b("new") == "1" && body_in_b("old") == "2"; }))
+      << diagnostics();
 }
 
 TEST_F(Mishaps, a_brief_primary_outage_loses_no_write) {

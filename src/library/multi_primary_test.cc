@@ -21,7 +21,7 @@ class MultiPrimary : public StoreTest {
     ASSERT_TRUE(put) << put.error().to_string();
   }
   /// Returns each region's body of `key`, such as "1|1|-".
-  std::string shown(const std::string& key) {
+  std::string bodies(const std::string& key) {
     std::string all;
     for (const StoreConfig& replica : config_.replicas) {
       const auto got = store_->get(key, {.from = replica.name});
@@ -34,11 +34,11 @@ class MultiPrimary : public StoreTest {
     }
     return all;
   }
-  std::string held(const std::string& file) const {
+  std::string file_contents(const std::string& file) const {
     std::ifstream stream(path(file));
     return {std::istreambuf_iterator<char>(stream), {}};
   }
-  bool is_equal() {
+  bool is_caught_up() {
     const auto status = store_->status();
     return std::ranges::all_of(status->targets, &TargetStatus::caught_up);
   }
@@ -49,22 +49,22 @@ TEST_F(MultiPrimary, writes_in_each_region_reach_all_regions) {
   put("sgp1", "a", "1");
   put("nyc3", "b", "2");
   put("fra1", "c", "3");
-  EXPECT_TRUE(eventually([&] { return shown("a") == "1|1|1"; })) << shown("a");
-  EXPECT_TRUE(eventually([&] { return shown("b") == "2|2|2"; })) << shown("b");
-  EXPECT_TRUE(eventually([&] { return shown("c") == "3|3|3"; })) << shown("c");
-  EXPECT_TRUE(eventually([&] { return is_equal(); }));
+  EXPECT_TRUE(eventually([&] { return bodies("a") == "1|1|1"; })) << bodies("a");
+  EXPECT_TRUE(eventually([&] { return bodies("b") == "2|2|2"; })) << bodies("b");
+  EXPECT_TRUE(eventually([&] { return bodies("c") == "3|3|3"; })) << bodies("c");
+  EXPECT_TRUE(eventually([&] { return is_caught_up(); }));
 }
 
 TEST_F(MultiPrimary, a_delete_in_one_region_is_permanent_everywhere) {
   open();
   put("sgp1", "k", "1");
-  ASSERT_TRUE(eventually([&] { return shown("k") == "1|1|1"; })) << shown("k");
+  ASSERT_TRUE(eventually([&] { return bodies("k") == "1|1|1"; })) << bodies("k");
   ASSERT_TRUE(store_->remove("k", {.region = "fra1"}));
-  EXPECT_TRUE(eventually([&] { return shown("k") == "-|-|-"; })) << shown("k");
+  EXPECT_TRUE(eventually([&] { return bodies("k") == "-|-|-"; })) << bodies("k");
   ASSERT_TRUE(store_->close());
   store_ = ReplicatedStore::open(config_).value();
-  EXPECT_TRUE(eventually([&] { return is_equal(); }));
-  EXPECT_EQ(shown("k"), "-|-|-");
+  EXPECT_TRUE(eventually([&] { return is_caught_up(); }));
+  EXPECT_EQ(bodies("k"), "-|-|-");
 }
 
 TEST_F(MultiPrimary, a_read_of_a_version_is_served_by_a_store_that_holds_it) {
@@ -81,19 +81,19 @@ TEST_F(MultiPrimary, a_read_of_a_version_is_served_by_a_store_that_holds_it) {
 TEST_F(MultiPrimary, a_losing_version_is_kept_and_can_be_restored) {
   open();
   put("sgp1", "k", "0");
-  ASSERT_TRUE(eventually([&] { return is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return is_caught_up(); }));
   ASSERT_TRUE(store_->pause("fra1"));
   put("fra1", "k", "early");
   put("sgp1", "k", "late");
-  EXPECT_TRUE(eventually([&] { return shown("k") == "late|late|early"; })) << shown("k");
+  EXPECT_TRUE(eventually([&] { return bodies("k") == "late|late|early"; })) << bodies("k");
   ASSERT_TRUE(store_->resume("fra1"));
-  EXPECT_TRUE(eventually([&] { return shown("k") == "late|late|late"; })) << shown("k");
+  EXPECT_TRUE(eventually([&] { return bodies("k") == "late|late|late"; })) << bodies("k");
   const auto kept = review("fra1");
   ASSERT_EQ(kept.size(), 1U);
   EXPECT_EQ(kept.front().key, "k");
   EXPECT_EQ(kept.front().region, "fra1");
   ASSERT_TRUE(store_->resolve(kept.front().id, ReviewAction::restore));
-  EXPECT_TRUE(eventually([&] { return shown("k") == "early|early|early"; })) << shown("k");
+  EXPECT_TRUE(eventually([&] { return bodies("k") == "early|early|early"; })) << bodies("k");
   const auto replaced = review();
   ASSERT_EQ(replaced.size(), 1U) << "the replaced version is archived instead";
   EXPECT_EQ(replaced.front().region, "sgp1");
@@ -110,13 +110,13 @@ TEST_F(MultiPrimary, a_write_that_was_made_earlier_does_not_replace_a_newer_one)
   EXPECT_TRUE(put_of("sgp1", "3", now - 10s));
   EXPECT_TRUE(put_of("sgp1", "3", now - 10s + 1us));
   EXPECT_EQ(get("k", {.from = "sgp1"}), "2");
-  ASSERT_TRUE(eventually([&] { return shown("k") == "2|2|2"; })) << shown("k");
+  ASSERT_TRUE(eventually([&] { return bodies("k") == "2|2|2"; })) << bodies("k");
   // The same holds if the region does not know about the newer version yet.
   ASSERT_TRUE(store_->pause("fra1"));
   EXPECT_FALSE(put_of("sgp1", "4", now - 5s));
   EXPECT_FALSE(put_of("fra1", "5", now - 7s));
   ASSERT_TRUE(store_->resume("fra1"));
-  EXPECT_TRUE(eventually([&] { return shown("k") == "4|4|4"; })) << shown("k");
+  EXPECT_TRUE(eventually([&] { return bodies("k") == "4|4|4"; })) << bodies("k");
 }
 
 TEST_F(MultiPrimary, future_writes_and_deletes_with_a_time_are_rejected) {
@@ -139,9 +139,9 @@ TEST_F(MultiPrimary, stores_that_have_the_same_objects_already_copy_nothing) {
   }
   const auto written = std::filesystem::last_write_time(path("nyc3/same"));
   open();
-  EXPECT_TRUE(eventually([&] { return shown("more") == "2|2|2"; })) << shown("more");
-  EXPECT_TRUE(eventually([&] { return is_equal(); }));
-  EXPECT_EQ(shown("same"), "1|1|1");
+  EXPECT_TRUE(eventually([&] { return bodies("more") == "2|2|2"; })) << bodies("more");
+  EXPECT_TRUE(eventually([&] { return is_caught_up(); }));
+  EXPECT_EQ(bodies("same"), "1|1|1");
   EXPECT_EQ(std::filesystem::last_write_time(path("nyc3/same")), written);
   EXPECT_TRUE(review().empty());
 }
@@ -151,16 +151,16 @@ TEST_F(MultiPrimary, a_scan_finds_external_writes_including_in_place_edits) {
   put("sgp1", "edited", "1");
   put("sgp1", "removed", "1");
   ASSERT_TRUE(
-      eventually([&] { return shown("edited") == "1|1|1" && shown("removed") == "1|1|1"; }));
+      eventually([&] { return bodies("edited") == "1|1|1" && bodies("removed") == "1|1|1"; }));
   std::ofstream(path("nyc3/fresh")) << "2";
   std::ofstream(path("nyc3/edited"), std::ios::app) << "2";
   std::filesystem::remove(path("nyc3/removed"));
   const auto scanned = store_->scan();
   ASSERT_TRUE(scanned) << scanned.error().to_string();
   EXPECT_EQ(scanned->written, 2);
-  EXPECT_EQ(held("nyc3/removed"), "1");
-  EXPECT_TRUE(eventually([&] { return held("fra1/fresh") == "2"; }));
-  EXPECT_TRUE(eventually([&] { return held("fra1/edited") == "12"; }));
+  EXPECT_EQ(file_contents("nyc3/removed"), "1");
+  EXPECT_TRUE(eventually([&] { return file_contents("fra1/fresh") == "2"; }));
+  EXPECT_TRUE(eventually([&] { return file_contents("fra1/edited") == "12"; }));
   EXPECT_EQ(store_->scan()->written, 0);
 }
 
@@ -168,7 +168,7 @@ TEST_F(MultiPrimary, expiry_deletes_propagate_when_configured) {
   config_.detection.propagate_removals = true;
   open();
   put("sgp1", "k", "1");
-  ASSERT_TRUE(eventually([&] { return shown("k") == "1|1|1" && is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return bodies("k") == "1|1|1" && is_caught_up(); }));
   std::filesystem::remove(path("nyc3/k"));
   EXPECT_EQ(store_->import_change("k"), ExternalChange::removed);
   EXPECT_TRUE(
@@ -181,7 +181,7 @@ TEST_F(MultiPrimary, the_first_of_two_processes_serving_a_store_steps_down) {
   config_.health_check_interval = 200ms;
   open();
   put("sgp1", "k", "1");
-  ASSERT_TRUE(eventually([&] { return shown("k") == "1|1|1"; })) << shown("k");
+  ASSERT_TRUE(eventually([&] { return bodies("k") == "1|1|1"; })) << bodies("k");
   ReplicationConfig other = config_;
   other.data_dir = path("elsewhere");
   const auto second = ReplicatedStore::open(other).value();
@@ -199,70 +199,72 @@ TEST_F(MultiPrimary, the_first_of_two_processes_serving_a_store_steps_down) {
 TEST_F(MultiPrimary, nothing_is_written_beneath_a_store_that_is_not_mounted) {
   open();
   put("fra1", "k", "1");
-  ASSERT_TRUE(eventually([&] { return is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return is_caught_up(); }));
   fs::rename(path("fra1"), path("fra1.disk"));
   fs::create_directory(path("fra1"));
   EXPECT_FALSE(store_->put("k", "2", {.region = "fra1"}));
   put("sgp1", "k", "3");
-  EXPECT_TRUE(eventually([&] { return shown("k").starts_with("3|3|"); })) << shown("k");
+  EXPECT_TRUE(eventually([&] { return bodies("k").starts_with("3|3|"); })) << bodies("k");
   EXPECT_TRUE(fs::is_empty(path("fra1")));
   fs::remove(path("fra1"));
   fs::rename(path("fra1.disk"), path("fra1"));
-  EXPECT_TRUE(eventually([&] { return shown("k") == "3|3|3"; })) << shown("k");
+  EXPECT_TRUE(eventually([&] { return bodies("k") == "3|3|3"; })) << bodies("k");
 }
 
 TEST_F(MultiPrimary, an_emptied_or_rolled_back_store_is_refilled) {
   config_.health_check_interval = 1s;  // a second check confirms the store is intact
   open();
   put("sgp1", "old", "1");
-  ASSERT_TRUE(eventually([&] { return is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return is_caught_up(); }));
   fs::copy(path("nyc3"), path("copy"), fs::copy_options::recursive);
   put("sgp1", "old", "2");
   put("sgp1", "new", "1");
-  ASSERT_TRUE(eventually([&] { return is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return is_caught_up(); }));
   ASSERT_TRUE(store_->close());
   fs::remove_all(path("nyc3"));
   fs::rename(path("copy"), path("nyc3"));
   for (const auto& entry : fs::directory_iterator(path("fra1"))) fs::remove_all(entry);
   open();
-  EXPECT_TRUE(eventually([&] { return held("nyc3/old") == "2" && held("nyc3/new") == "1"; }));
-  EXPECT_TRUE(eventually([&] { return held("fra1/old") == "2" && held("fra1/new") == "1"; }))
-      << what_is_known();
+  EXPECT_TRUE(eventually(
+      [&] { return file_contents("nyc3/old") == "2" && file_contents("nyc3/new") == "1"; }));
+  EXPECT_TRUE(eventually([&] {
+    return file_contents("fra1/old") == "2" && file_contents("fra1/new") == "1";
+  })) << diagnostics();
 }
 
 TEST_F(MultiPrimary, a_data_dir_that_is_lost_or_an_old_copy_loses_no_write) {
   open();
   put("sgp1", "a", "1");
-  ASSERT_TRUE(eventually([&] { return is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return is_caught_up(); }));
   fs::copy(path("data"), path("snapshot"), fs::copy_options::recursive);
   put("nyc3", "a", "2");
   put("fra1", "b", "1");
-  ASSERT_TRUE(eventually([&] { return is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return is_caught_up(); }));
   ASSERT_TRUE(store_->close());
   fs::remove_all(path("data"));
   fs::rename(path("snapshot"), path("data"));
   open();
-  EXPECT_TRUE(eventually([&] { return is_equal() && shown("a") == "2|2|2"; })) << shown("a");
+  EXPECT_TRUE(eventually([&] { return is_caught_up() && bodies("a") == "2|2|2"; })) << bodies("a");
   ASSERT_TRUE(store_->close());
   fs::remove_all(path("data"));
   open();
   put("sgp1", "b", "2");
-  EXPECT_TRUE(eventually([&] { return is_equal() && shown("b") == "2|2|2"; })) << shown("b");
-  EXPECT_EQ(shown("a"), "2|2|2");
+  EXPECT_TRUE(eventually([&] { return is_caught_up() && bodies("b") == "2|2|2"; })) << bodies("b");
+  EXPECT_EQ(bodies("a"), "2|2|2");
 }
 
 TEST_F(MultiPrimary, a_restored_machine_reuses_no_sequence_number) {
   config_.health_check_interval = 1s;  // a second check confirms the store is intact
   open();
   put("sgp1", "old", "1");
-  ASSERT_TRUE(eventually([&] { return is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return is_caught_up(); }));
   ASSERT_TRUE(store_->close());
   for (const std::string each : {"data", "sgp1"}) {
     fs::copy(path(each), path(each + ".copy"), fs::copy_options::recursive);
   }
   open();
   for (int i = 0; i < 10; ++i) put("sgp1", "lost" + std::to_string(i), "1");
-  ASSERT_TRUE(eventually([&] { return is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return is_caught_up(); }));
   ASSERT_TRUE(store_->close());
   for (const std::string each : {"data", "sgp1"}) {
     fs::remove_all(path(each));
@@ -270,9 +272,9 @@ TEST_F(MultiPrimary, a_restored_machine_reuses_no_sequence_number) {
   }
   open();
   for (int i = 0; i < 20; ++i) put("sgp1", "new" + std::to_string(i), "2");
-  ASSERT_TRUE(eventually([&] { return is_equal(); })) << what_is_known();
-  for (int i = 0; i < 10; ++i) EXPECT_EQ(shown("lost" + std::to_string(i)), "1|1|1") << i;
-  for (int i = 0; i < 20; ++i) EXPECT_EQ(shown("new" + std::to_string(i)), "2|2|2") << i;
+  ASSERT_TRUE(eventually([&] { return is_caught_up(); })) << diagnostics();
+  for (int i = 0; i < 10; ++i) EXPECT_EQ(bodies("lost" + std::to_string(i)), "1|1|1") << i;
+  for (int i = 0; i < 20; ++i) EXPECT_EQ(bodies("new" + std::to_string(i)), "2|2|2") << i;
 }
 
 TEST_F(MultiPrimary, a_group_that_had_a_primary_compares_its_stores) {
@@ -285,32 +287,33 @@ TEST_F(MultiPrimary, a_group_that_had_a_primary_compares_its_stores) {
   }
   auto store = ReplicatedStore::open(before).value();
   ASSERT_TRUE(store->put("k", "1"));
-  ASSERT_TRUE(eventually([&] { return held("fra1/k") == "1" && held("nyc3/k") == "1"; }));
+  ASSERT_TRUE(
+      eventually([&] { return file_contents("fra1/k") == "1" && file_contents("nyc3/k") == "1"; }));
   ASSERT_TRUE(store->close());
   open();
   ASSERT_TRUE(store_->remove("k", {.region = "nyc3"}));
-  EXPECT_TRUE(eventually([&] { return shown("k") == "-|-|-"; })) << shown("k");
+  EXPECT_TRUE(eventually([&] { return bodies("k") == "-|-|-"; })) << bodies("k");
 }
 
 TEST_F(MultiPrimary, each_change_is_followed_by_a_marker_so_that_an_older_snapshot_is_noticed) {
   config_.health_check_interval = 1s;
   open();
-  const std::string before = held("sgp1/.godwit/group");
+  const std::string before = file_contents("sgp1/.godwit/group");
   put("sgp1", "k", "1");
-  EXPECT_TRUE(eventually([&] { return held("sgp1/.godwit/group") != before; }));
+  EXPECT_TRUE(eventually([&] { return file_contents("sgp1/.godwit/group") != before; }));
 }
 
 TEST_F(MultiPrimary, external_changes_are_imported_or_reverted) {
   open();
   put("sgp1", "k", "1");
-  ASSERT_TRUE(eventually([&] { return is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return is_caught_up(); }));
   fs::remove(path("nyc3/k"));
   std::ofstream(path("nyc3/k")) << "by hand";
   fs::remove(path("fra1/k"));
   EXPECT_EQ(get("k", {.from = "fra1"}), "1");
   EXPECT_EQ(get("k", {.from = "nyc3"}), "by hand");
-  EXPECT_TRUE(eventually([&] { return shown("k") == "by hand|by hand|by hand"; }))
-      << shown("k") << what_is_known();
+  EXPECT_TRUE(eventually([&] { return bodies("k") == "by hand|by hand|by hand"; }))
+      << bodies("k") << diagnostics();
 }
 
 TEST_F(MultiPrimary, a_leaderless_read_sees_earlier_writes_from_any_region) {
@@ -356,7 +359,7 @@ TEST_F(MultiPrimary, a_write_may_wait_for_the_other_regions) {
   ASSERT_TRUE(receipt) << receipt.error().to_string();
   EXPECT_GE(std::ranges::count(receipt->targets, Ack::acknowledged, &TargetAck::ack), 2);
   ASSERT_TRUE(store_->put("k", "2", {.mode = Mode::sync, .region = "nyc3"}));
-  EXPECT_EQ(shown("k"), "2|2|2");
+  EXPECT_EQ(bodies("k"), "2|2|2");
 }
 
 TEST_F(MultiPrimary, concurrent_changes_are_merged_on_read) {
@@ -368,8 +371,8 @@ TEST_F(MultiPrimary, concurrent_changes_are_merged_on_read) {
   put("sgp1", "visits", R"({"sgp1":5})");
   ASSERT_TRUE(store_->resume("fra1"));
   const std::string all = R"({"fra1":3,"sgp1":5})";
-  EXPECT_TRUE(eventually([&] { return shown("visits") == all + "|" + all + "|" + all; }))
-      << shown("visits");
+  EXPECT_TRUE(eventually([&] { return bodies("visits") == all + "|" + all + "|" + all; }))
+      << bodies("visits");
   EXPECT_EQ(store_->head("visits")->info.size, all.size());
   EXPECT_EQ(store_->get("visits", {.range = ByteRange{2, 4}})->body, "fra1");
   EXPECT_EQ(store_->get("visits", {.range = ByteRange{11, 4}})->body, "sgp1")
@@ -377,7 +380,7 @@ TEST_F(MultiPrimary, concurrent_changes_are_merged_on_read) {
   ASSERT_TRUE(store_->put("visits", R"({"sgp1":6})", {.region = "sgp1", .merge = true}));
   EXPECT_EQ(store_->get("visits")->body, R"({"fra1":3,"sgp1":6})");
   put("sgp1", "visits", "{}");
-  EXPECT_TRUE(eventually([&] { return shown("visits") == "{}|{}|{}"; })) << shown("visits");
+  EXPECT_TRUE(eventually([&] { return bodies("visits") == "{}|{}|{}"; })) << bodies("visits");
 }
 
 TEST_F(MultiPrimary, concurrent_merges_lose_no_change) {
@@ -394,8 +397,8 @@ TEST_F(MultiPrimary, concurrent_merges_lose_no_change) {
       all += (i > 100 ? "," : "") + element;
     }
     all += "]";
-    EXPECT_TRUE(eventually([&] { return shown("set") == all + "|" + all + "|" + all; }))
-        << shown("set");
+    EXPECT_TRUE(eventually([&] { return bodies("set") == all + "|" + all + "|" + all; }))
+        << bodies("set");
     ASSERT_TRUE(store_->close());
   }
 }
@@ -429,7 +432,7 @@ TEST_F(MultiPrimary, an_unmergeable_body_does_not_hide_other_versions) {
   put("fra1", "k", std::string(5'000'000, 'x'));
   put("sgp1", "k", "{}");
   ASSERT_TRUE(store_->resume("fra1"));
-  EXPECT_TRUE(eventually([&] { return shown("k") == "{}|{}|{}"; })) << shown("k").substr(0, 100);
+  EXPECT_TRUE(eventually([&] { return bodies("k") == "{}|{}|{}"; })) << bodies("k").substr(0, 100);
 }
 
 TEST_F(MultiPrimary, a_merging_put_requires_the_merge_policy) {

@@ -18,7 +18,7 @@ class Nodes : public StoreTest {
                              .data_dir = path("data-" + name),
                              .region = name,
                              .topology = topology_,
-                             .health_check_timeout = patience_,
+                             .health_check_timeout = health_check_timeout_,
                              .late_write_window = 1s};
     for (std::size_t i = 0; i < kNames.size(); ++i) {
       const std::string at = "127.0.0.1:" + std::to_string(ports_[i].number());
@@ -38,20 +38,16 @@ class Nodes : public StoreTest {
     EXPECT_TRUE(opened) << opened.error().to_string();
     return *std::move(opened);
   }
-  static std::string shown(const Node& node, const std::string& key) {
+  static std::string read(const Node& node, const std::string& key) {
     const auto got = node->get(key);
     return got ? got->body : std::string(to_string(got.error().code()));
   }
-  static TargetStatus seen_by(const Node& node, const std::string& store) {
-    const GroupStatus status = node->status().value();
-    return *std::ranges::find(status.targets, store, &TargetStatus::name);
-  }
-  static bool has_told(const Node& node, EventType type, const std::string& store) {
+  static bool has_event(const Node& node, EventType type, const std::string& store) {
     return std::ranges::any_of(node->events().value(), [&](const Event& event) {
       return event.type == type && event.target == store;
     });
   }
-  static bool has_all(const Node& node) {
+  static bool is_caught_up(const Node& node) {
     return std::ranges::all_of(node->status()->targets, &TargetStatus::caught_up);
   }
 
@@ -70,7 +66,7 @@ class Nodes : public StoreTest {
   }
 
   Topology topology_ = Topology::multi_primary;
-  Duration patience_ = 5s;
+  Duration health_check_timeout_ = 5s;
   std::array<test::ReservedPort, 3> ports_;
 };
 
@@ -82,14 +78,15 @@ TEST_F(Nodes, each_region_writes_locally_and_all_converge) {
   ASSERT_TRUE(sgp1->put("plan", "1"));
   ASSERT_TRUE(nyc3->put("photo", large, {.metadata = {.content_type = "image/jpeg"}}));
   for (const Node* const node : {&sgp1, &nyc3, &fra1}) {
-    EXPECT_TRUE(eventually([&] { return shown(*node, "plan") == "1"; })) << shown(*node, "plan");
-    EXPECT_TRUE(eventually([&] { return shown(*node, "photo") == large; }));
+    EXPECT_TRUE(eventually([&] { return read(*node, "plan") == "1"; })) << read(*node, "plan");
+    EXPECT_TRUE(eventually([&] { return read(*node, "photo") == large; }));
     EXPECT_EQ((*node)->head("photo")->info.metadata.content_type, "image/jpeg");
   }
   ASSERT_TRUE(fra1->remove("plan"));
-  EXPECT_TRUE(eventually([&] { return shown(sgp1, "plan") == "not_found"; }));
-  EXPECT_TRUE(eventually([&] { return shown(nyc3, "plan") == "not_found"; }));
-  EXPECT_TRUE(eventually([&] { return has_all(sgp1) && has_all(nyc3) && has_all(fra1); }));
+  EXPECT_TRUE(eventually([&] { return read(sgp1, "plan") == "not_found"; }));
+  EXPECT_TRUE(eventually([&] { return read(nyc3, "plan") == "not_found"; }));
+  EXPECT_TRUE(
+      eventually([&] { return is_caught_up(sgp1) && is_caught_up(nyc3) && is_caught_up(fra1); }));
 }
 
 TEST_F(Nodes, a_partitioned_region_keeps_working_and_converges_afterwards) {
@@ -97,19 +94,19 @@ TEST_F(Nodes, a_partitioned_region_keeps_working_and_converges_afterwards) {
   Node nyc3 = start("nyc3");
   ASSERT_TRUE(sgp1->put("both", "0"));
   ASSERT_TRUE(sgp1->put("removed", "0"));
-  ASSERT_TRUE(eventually([&] { return shown(nyc3, "both") + shown(nyc3, "removed") == "00"; }));
+  ASSERT_TRUE(eventually([&] { return read(nyc3, "both") + read(nyc3, "removed") == "00"; }));
   nyc3.reset();
   ASSERT_TRUE(sgp1->put("both", "early"));
   ASSERT_TRUE(sgp1->remove("removed"));
-  EXPECT_FALSE(has_all(sgp1)) << "no other node knows the write";
+  EXPECT_FALSE(is_caught_up(sgp1)) << "no other node knows the write";
   sgp1.reset();
   nyc3 = start("nyc3");
-  EXPECT_EQ(shown(nyc3, "both"), "0");
+  EXPECT_EQ(read(nyc3, "both"), "0");
   ASSERT_TRUE(nyc3->put("both", "late"));
   sgp1 = start("sgp1");
   for (const Node* const node : {&sgp1, &nyc3}) {
-    EXPECT_TRUE(eventually([&] { return shown(*node, "both") == "late"; })) << shown(*node, "both");
-    EXPECT_TRUE(eventually([&] { return shown(*node, "removed") == "not_found"; }));
+    EXPECT_TRUE(eventually([&] { return read(*node, "both") == "late"; })) << read(*node, "both");
+    EXPECT_TRUE(eventually([&] { return read(*node, "removed") == "not_found"; }));
   }
   EXPECT_TRUE(eventually([&] { return sgp1->review()->items.size() == 1; }))
       << "the losing version is kept";
@@ -117,43 +114,43 @@ TEST_F(Nodes, a_partitioned_region_keeps_working_and_converges_afterwards) {
 
 TEST_F(Nodes, every_node_reports_a_regions_outage_backlog_and_recovery) {
   const Node sgp1 = start("sgp1");
-  EXPECT_FALSE(seen_by(sgp1, "nyc3").is_known);
+  EXPECT_FALSE(status_of(sgp1, "nyc3").is_known);
   Node nyc3 = start("nyc3");
   const Node fra1 = start("fra1");
   ASSERT_TRUE(sgp1->put("k", "0"));
-  ASSERT_TRUE(eventually([&] { return has_all(sgp1) && has_all(fra1); }));
-  ASSERT_TRUE(eventually([&] { return has_told(sgp1, EventType::target_healthy, "nyc3"); }));
+  ASSERT_TRUE(eventually([&] { return is_caught_up(sgp1) && is_caught_up(fra1); }));
+  ASSERT_TRUE(eventually([&] { return has_event(sgp1, EventType::target_healthy, "nyc3"); }));
   nyc3.reset();
   for (int i = 0; i < 100; ++i) ASSERT_TRUE(sgp1->put("k" + std::to_string(i), "1"));
   for (const Node* const node : {&sgp1, &fra1}) {
-    EXPECT_TRUE(eventually([&] { return has_told(*node, EventType::target_unhealthy, "nyc3"); }));
-    EXPECT_TRUE(eventually([&] { return seen_by(*node, "nyc3").tasks == 100; }));
-    EXPECT_TRUE(seen_by(*node, "nyc3").is_known);
+    EXPECT_TRUE(eventually([&] { return has_event(*node, EventType::target_unhealthy, "nyc3"); }));
+    EXPECT_TRUE(eventually([&] { return status_of(*node, "nyc3").tasks == 100; }));
+    EXPECT_TRUE(status_of(*node, "nyc3").is_known);
   }
   nyc3 = start("nyc3");
-  EXPECT_TRUE(eventually([&] { return seen_by(fra1, "nyc3").health == Health::healthy; }));
-  EXPECT_TRUE(eventually([&] { return seen_by(fra1, "nyc3").tasks == 0; }));
+  EXPECT_TRUE(eventually([&] { return status_of(fra1, "nyc3").health == Health::healthy; }));
+  EXPECT_TRUE(eventually([&] { return status_of(fra1, "nyc3").tasks == 0; }));
 }
 
 TEST_F(Nodes, every_node_reports_the_error_of_a_region_with_an_unmounted_disk) {
   const Node sgp1 = start("sgp1");
   Node nyc3 = start("nyc3");
   ASSERT_TRUE(sgp1->put("k", "1"));
-  ASSERT_TRUE(eventually([&] { return shown(nyc3, "k") == "1"; }));
+  ASSERT_TRUE(eventually([&] { return read(nyc3, "k") == "1"; }));
   nyc3.reset();
   fs::rename(path("nyc3"), path("disk"));
   fs::create_directory(path("nyc3"));
   nyc3 = start("nyc3");
-  const std::array<const Node*, 2> tellers{&nyc3, &sgp1};
-  for (const Node* const node : tellers) {
-    ASSERT_TRUE(eventually([&] { return seen_by(*node, "nyc3").health == Health::unhealthy; }));
+  const std::array<const Node*, 2> reporters{&nyc3, &sgp1};
+  for (const Node* const node : reporters) {
+    ASSERT_TRUE(eventually([&] { return status_of(*node, "nyc3").health == Health::unhealthy; }));
     EXPECT_TRUE(eventually([&] {
-      return seen_by(*node, "nyc3").last_error.contains("another directory");
-    })) << seen_by(*node, "nyc3").last_error;
+      return status_of(*node, "nyc3").last_error.contains("another directory");
+    })) << status_of(*node, "nyc3").last_error;
   }
   fs::remove_all(path("nyc3"));
   fs::rename(path("disk"), path("nyc3"));
-  EXPECT_TRUE(eventually([&] { return seen_by(sgp1, "nyc3").health == Health::healthy; }));
+  EXPECT_TRUE(eventually([&] { return status_of(sgp1, "nyc3").health == Health::healthy; }));
 }
 
 TEST_F(Nodes, a_node_that_lost_its_data_dir_catches_up) {
@@ -161,16 +158,16 @@ TEST_F(Nodes, a_node_that_lost_its_data_dir_catches_up) {
   Node nyc3 = start("nyc3");
   ASSERT_TRUE(nyc3->put("own", "1"));
   ASSERT_TRUE(sgp1->put("removed", "1"));
-  ASSERT_TRUE(eventually([&] { return shown(sgp1, "own") + shown(nyc3, "removed") == "11"; }));
+  ASSERT_TRUE(eventually([&] { return read(sgp1, "own") + read(nyc3, "removed") == "11"; }));
   nyc3.reset();
   fs::remove_all(path("data-nyc3"));
   ASSERT_TRUE(sgp1->remove("removed"));
   ASSERT_TRUE(sgp1->put("new", "2"));
   nyc3 = start("nyc3");
-  EXPECT_TRUE(eventually([&] { return shown(nyc3, "new") == "2"; })) << shown(nyc3, "new");
-  EXPECT_TRUE(eventually([&] { return shown(nyc3, "removed") == "not_found"; }));
-  EXPECT_EQ(shown(nyc3, "own"), "1");
-  EXPECT_EQ(shown(sgp1, "removed"), "not_found") << "the deleted object does not reappear";
+  EXPECT_TRUE(eventually([&] { return read(nyc3, "new") == "2"; })) << read(nyc3, "new");
+  EXPECT_TRUE(eventually([&] { return read(nyc3, "removed") == "not_found"; }));
+  EXPECT_EQ(read(nyc3, "own"), "1");
+  EXPECT_EQ(read(sgp1, "removed"), "not_found") << "the deleted object does not reappear";
 }
 
 TEST_F(Nodes, a_write_waits_for_the_other_regions_on_request) {
@@ -182,7 +179,7 @@ TEST_F(Nodes, a_write_waits_for_the_other_regions_on_request) {
   EXPECT_EQ(receipt->targets.size(), 3U);
   EXPECT_TRUE(std::ranges::all_of(
       receipt->targets, [](const TargetAck& each) { return each.ack == Ack::acknowledged; }));
-  EXPECT_EQ(shown(nyc3, "k") + shown(fra1, "k"), "11");
+  EXPECT_EQ(read(nyc3, "k") + read(fra1, "k"), "11");
   nyc3.reset();
   EXPECT_TRUE(sgp1->put("k", "2", {.mode = Mode::semi_sync, .timeout = kHangLimit}));
   // The write is repeated if the node that is up misses the short timeout too.
@@ -204,10 +201,10 @@ TEST_F(Nodes, each_read_sees_what_any_node_has_acknowledged) {
       const Node& reader = nodes[(i + 1) % nodes.size()];
       const auto put = writer->put("k", value, {.timeout = kHangLimit});
       ASSERT_TRUE(put) << put.error().to_string();
-      EXPECT_EQ(shown(reader, "k"), value);
+      EXPECT_EQ(read(reader, "k"), value);
       if (i % 3 != 0) continue;
       ASSERT_TRUE(reader->remove("k", {.timeout = kHangLimit}));
-      EXPECT_EQ(shown(writer, "k"), "not_found");
+      EXPECT_EQ(read(writer, "k"), "not_found");
     }
   };
   try_all();
@@ -216,17 +213,17 @@ TEST_F(Nodes, each_read_sees_what_any_node_has_acknowledged) {
   nodes.pop_back();
   const auto refused = nodes[0]->put("k", "alone", {.timeout = 3s});
   EXPECT_EQ(refused.error().code(), Code::unavailable) << refused.error().to_string();
-  EXPECT_EQ(shown(nodes[0], "k"), "unavailable") << "another region may have a newer version";
+  EXPECT_EQ(read(nodes[0], "k"), "unavailable") << "another region may have a newer version";
 }
 
 TEST_F(Nodes, a_node_with_an_empty_disk_votes_only_after_initial_sync) {
   topology_ = Topology::leaderless;
-  patience_ = 1s;
+  health_check_timeout_ = 1s;
   Node sgp1 = start("sgp1");
   Node nyc3 = start("nyc3");
   Node fra1 = start("fra1");
   ASSERT_TRUE(eventually([&] { return sgp1->put("k", "old", {.mode = Mode::sync}).has_value(); }));
-  ASSERT_TRUE(eventually([&] { return seen_by(nyc3, "sgp1").caught_up; }))
+  ASSERT_TRUE(eventually([&] { return status_of(nyc3, "sgp1").caught_up; }))
       << "the node votes once it has caught up";
   fra1.reset();
   ASSERT_TRUE(eventually([&] { return nyc3->put("k", "new").has_value(); }));
@@ -244,10 +241,10 @@ TEST_F(Nodes, a_node_with_an_empty_disk_votes_only_after_initial_sync) {
   }
   EXPECT_EQ(fra1->remove("k").error().code(), Code::unavailable)
       << "the delete would miss the newest version";
-  const std::string told = status_of(sgp1, "sgp1").last_error;
-  EXPECT_NE(told.find("nyc3 has not responded"), std::string::npos) << told;
+  const std::string error = status_of(sgp1, "sgp1").last_error;
+  EXPECT_NE(error.find("nyc3 has not responded"), std::string::npos) << error;
   nyc3 = start("nyc3");
-  EXPECT_TRUE(eventually([&] { return shown(fra1, "k") + shown(sgp1, "k") == "newnew"; }));
+  EXPECT_TRUE(eventually([&] { return read(fra1, "k") + read(sgp1, "k") == "newnew"; }));
 }
 
 TEST_F(Nodes, a_cloned_machine_is_refused_and_named_everywhere) {
@@ -259,7 +256,7 @@ TEST_F(Nodes, a_cloned_machine_is_refused_and_named_everywhere) {
   Node sgp1 = ReplicatedStore::open(pair_of("sgp1")).value();
   const Node nyc3 = ReplicatedStore::open(pair_of("nyc3")).value();
   ASSERT_TRUE(sgp1->put("k0", "0"));
-  ASSERT_TRUE(eventually([&] { return shown(nyc3, "k0") == "0"; }));
+  ASSERT_TRUE(eventually([&] { return read(nyc3, "k0") == "0"; }));
   sgp1.reset();
   copy("sgp1", "clone");
   copy("data-sgp1", "data-clone");
@@ -271,7 +268,7 @@ TEST_F(Nodes, a_cloned_machine_is_refused_and_named_everywhere) {
   const Node clone = ReplicatedStore::open(config).value();
   EXPECT_TRUE(sgp1->put("k1", "1", {.mode = Mode::sync, .timeout = kHangLimit}));
   EXPECT_FALSE(clone->put("k2", "2", {.mode = Mode::sync, .timeout = 10s}));
-  EXPECT_EQ(shown(nyc3, "k2"), "not_found");
+  EXPECT_EQ(read(nyc3, "k2"), "not_found");
   EXPECT_TRUE(eventually([&] { return !clone->put("k3", "3"); }))
       << "no node would replicate from the clone";
   EXPECT_TRUE(eventually([&] { return !status_of(nyc3, "sgp1").last_error.empty(); }));
@@ -315,7 +312,7 @@ TEST_F(Nodes, a_node_with_the_wrong_token_receives_no_data) {
   const Node nyc3 = ReplicatedStore::open(config).value();
   ASSERT_TRUE(eventually([&] { return token_is_rejected(nyc3, "sgp1"); }))
       << status_of(nyc3, "sgp1").last_error;
-  EXPECT_EQ(shown(nyc3, "k"), "not_found");
+  EXPECT_EQ(read(nyc3, "k"), "not_found");
 }
 
 TEST_F(Nodes, a_token_is_rotated_during_writes) {
@@ -324,7 +321,7 @@ TEST_F(Nodes, a_token_is_rotated_during_writes) {
   const auto both_write = [&](const std::string& value) {
     ASSERT_TRUE(sgp1->put("a", value));
     ASSERT_TRUE(nyc3->put("b", value));
-    EXPECT_TRUE(eventually([&] { return shown(nyc3, "a") + shown(sgp1, "b") == value + value; }));
+    EXPECT_TRUE(eventually([&] { return read(nyc3, "a") + read(sgp1, "b") == value + value; }));
   };
   both_write("1");
   for (const std::string tokens : {"secret\nfresh", "fresh\r\nsecret", "fresh"}) {
@@ -336,7 +333,7 @@ TEST_F(Nodes, a_token_is_rotated_during_writes) {
   const Node fra1 = start("fra1");
   ASSERT_TRUE(eventually(
       [&] { return token_is_rejected(fra1, "sgp1") && token_is_rejected(fra1, "nyc3"); }));
-  EXPECT_EQ(shown(fra1, "a"), "not_found") << "the old token is still accepted";
+  EXPECT_EQ(read(fra1, "a"), "not_found") << "the old token is still accepted";
 }
 
 TEST_F(Nodes, a_certificate_and_its_ca_are_reloaded_from_their_files) {
@@ -364,10 +361,10 @@ TEST_F(Nodes, a_certificate_and_its_ca_are_reloaded_from_their_files) {
   renew_files();
   ASSERT_TRUE(sgp1->renew_nodes({.token = "secret", .certificate_file = path("own.pem")}));
   const Node nyc3 = start_secured("nyc3");
-  EXPECT_TRUE(eventually([&] { return shown(nyc3, "k") == "1"; }))
+  EXPECT_TRUE(eventually([&] { return read(nyc3, "k") == "1"; }))
       << "the node still presents the old certificate";
   ASSERT_TRUE(nyc3->put("k", "2"));
-  EXPECT_TRUE(eventually([&] { return shown(sgp1, "k") == "2"; }))
+  EXPECT_TRUE(eventually([&] { return read(sgp1, "k") == "2"; }))
       << "the node still trusts the old CA";
 }
 
@@ -377,13 +374,8 @@ TEST_F(Nodes, the_url_of_a_node_may_have_a_path_and_nothing_more) {
   const std::string url = config.replicas[0].node;
   config.replicas[0].node = url + "/godwit/";
   const Node nyc3 = ReplicatedStore::open(config).value();
-  const auto trouble = [&] {
-    const auto status = nyc3->status();
-    return std::ranges::find(status->targets, "sgp1", &TargetStatus::name)->last_error;
-  };
-  EXPECT_TRUE(eventually([&] {
-    return trouble().find(url + "/godwit/documents") != std::string::npos;
-  })) << trouble();
+  const auto error = [&] { return status_of(nyc3, "sgp1").last_error; };
+  EXPECT_TRUE(eventually([&] { return error().contains(url + "/godwit/documents"); })) << error();
   for (const std::string& wrong :
        {std::string("ftp://example.com"), url + "/godwit?x", url + "#x",
         std::string("https://user:secret@example.com"), std::string("nyc3.example.com:7071")}) {

@@ -26,7 +26,7 @@ TEST_F(StoreTest, put_get_head_list_and_remove_work_on_all_stores) {
   EXPECT_FALSE(store_->exists("a/none").value());
   EXPECT_EQ(store_->exists("a/k", {.from = "nobody"}).error().code(), Code::invalid_argument);
   ASSERT_TRUE(eventually([&] { return settled(); }));
-  EXPECT_EQ(held("a/k"), "body");
+  EXPECT_EQ(body_in_b("a/k"), "body");
   EXPECT_EQ(get("a/k", {.preference = ReadPreference::secondary}), "body");
   ASSERT_TRUE(store_->remove("a/k"));
   EXPECT_EQ(store_->get("a/k").error().code(), Code::not_found);
@@ -107,7 +107,7 @@ TEST_F(StoreTest, streaming_put_runs_on_the_callers_thread) {
   ASSERT_TRUE(store_->put("k", source));
   EXPECT_TRUE(get("k") == body);
   ASSERT_TRUE(eventually([&] { return settled(); }));
-  EXPECT_TRUE(held("k") == body);
+  EXPECT_TRUE(body_in_b("k") == body);
   given = body.size() - 10;
   ASSERT_TRUE(store_->put("small", source, 10));
   EXPECT_EQ(get("small"), body.substr(body.size() - 10));
@@ -164,7 +164,7 @@ TEST_F(StoreTest, a_paused_targets_backlog_survives_a_restart) {
   open();
   EXPECT_FALSE(fs::exists(path("b/k1"))) << "the target is still paused";
   resume("b");
-  EXPECT_EQ(held("k1"), "x");
+  EXPECT_EQ(body_in_b("k1"), "x");
   EXPECT_FALSE(fs::exists(path("b/k0")));
   EXPECT_TRUE(store_->close(kHangLimit)->drained);
 }
@@ -175,7 +175,7 @@ TEST_F(StoreTest, a_clean_close_drains_within_its_time) {
   const auto left = store_->close(kHangLimit);
   ASSERT_TRUE(left);
   EXPECT_TRUE(left->drained);
-  for (int i = 0; i < 100; ++i) EXPECT_EQ(held("k" + std::to_string(i)), "x");
+  for (int i = 0; i < 100; ++i) EXPECT_EQ(body_in_b("k" + std::to_string(i)), "x");
   EXPECT_EQ(store_->put("k", "x").error().code(), Code::precondition_failed);
   EXPECT_EQ(store_->close().error().code(), Code::precondition_failed);
   EXPECT_EQ(store_->status().error().code(), Code::precondition_failed);
@@ -225,7 +225,7 @@ TEST_F(StoreTest, a_missing_primary_is_treated_as_lost_not_empty) {
   config_.health_check_timeout = 1s;  // opening waits this long for the missing primary
   open();
   EXPECT_TRUE(eventually([&] { return get("k") == "1"; })) << "a target takes over";
-  EXPECT_EQ(held("k"), "1");
+  EXPECT_EQ(body_in_b("k"), "1");
 }
 
 TEST_F(StoreTest, an_unreachable_primary_is_replaced_and_writes_continue) {
@@ -306,7 +306,7 @@ TEST_F(StoreTest, a_full_sync_copies_what_a_target_has_lost) {
   ASSERT_TRUE(report) << report.error().to_string();
   EXPECT_EQ(report->items_synced, 1U);
   EXPECT_EQ(report->items_failed, 0U);
-  EXPECT_EQ(held("k1"), "x");
+  EXPECT_EQ(body_in_b("k1"), "x");
   ASSERT_TRUE(store_->pause("b"));
   EXPECT_EQ(store_->full_sync("b").error().code(), Code::precondition_failed);
 }
@@ -372,7 +372,7 @@ TEST_F(StoreTest, targets_can_be_added_and_removed_while_open) {
   ASSERT_TRUE(store_->put("k", "1"));
   ReplicaTarget more{.name = "c", .url = "file://" + path("c"), .region = "new"};
   ASSERT_TRUE(store_->add_target(more));
-  ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
+  ASSERT_TRUE(eventually([&] { return settled(); })) << diagnostics();
   EXPECT_TRUE(fs::exists(path("c/k")));
   EXPECT_FALSE(store_->add_target(more)) << "the target already exists";
   more = {.name = "d", .url = "fiel:///d", .region = "new"};
@@ -418,13 +418,13 @@ TEST_F(StoreTest, the_loser_of_a_conflict_is_kept_in_its_directory) {
   open();
   write_externally("k", "theirs");
   ASSERT_TRUE(store_->put("k", "ours"));
-  ASSERT_TRUE(eventually([&] { return settled() && held("k") == "ours"; })) << what_is_known();
+  ASSERT_TRUE(eventually([&] { return settled() && body_in_b("k") == "ours"; })) << diagnostics();
   std::vector<std::string> kept;
   for (const auto& entry : fs::recursive_directory_iterator(path("b/.godwit/conflicts"))) {
     if (entry.is_regular_file()) kept.push_back(fs::relative(entry.path(), path("b")).string());
   }
   ASSERT_EQ(kept.size(), 1U);
-  EXPECT_EQ(held(kept[0]), "theirs");
+  EXPECT_EQ(body_in_b(kept[0]), "theirs");
   EXPECT_EQ(fs::path(kept[0]).filename(), "k");
 }
 
@@ -434,7 +434,7 @@ TEST_F(StoreTest, the_loser_of_a_conflict_is_restored_or_dropped) {
   write_externally("k", "theirs");
   fs::last_write_time(path("b/k"), fs::file_time_type::clock::now() - 1000h);
   ASSERT_TRUE(store_->put("k", "ours"));
-  ASSERT_TRUE(eventually([&] { return settled() && held("k") == "ours"; })) << what_is_known();
+  ASSERT_TRUE(eventually([&] { return settled() && body_in_b("k") == "ours"; })) << diagnostics();
   const auto kept = review("b");
   ASSERT_EQ(kept.size(), 1U);
   EXPECT_EQ(kept[0].key, "k");
@@ -457,8 +457,8 @@ TEST_F(StoreTest, an_overwritten_object_is_restored_in_directories_and_databases
   const auto versions = store_->versions("dir/k").value();
   ASSERT_EQ(versions.size(), 2U);
   EXPECT_EQ(versions[1].size, 5U);
-  ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
-  EXPECT_EQ(held(".godwit/versions/dir/k/~" + versions[1].id), "first");
+  ASSERT_TRUE(eventually([&] { return settled(); })) << diagnostics();
+  EXPECT_EQ(body_in_b(".godwit/versions/dir/k/~" + versions[1].id), "first");
   ASSERT_TRUE(store_->move_primary({.to = "a"}));
   const auto restored = store_->restore({.key = "dir/k", .version = versions[1].id}).value();
   EXPECT_FALSE(restored.steps.at(0).error);
@@ -478,7 +478,7 @@ TEST_F(StoreTest, conflicts_are_merged_by_a_custom_merger) {
   write_externally("k", "the longer one");
   ASSERT_TRUE(store_->put("k", "short"));
   ASSERT_TRUE(eventually([&] { return get("k") == "the longer one" && settled(); }))
-      << what_is_known();
+      << diagnostics();
 }
 
 TEST_F(StoreTest, callbacks_run_once_and_may_start_further_calls) {
@@ -565,13 +565,13 @@ TEST_F(StoreTest, a_thousand_saves_at_once_are_all_kept) {
   for (std::thread& thread : threads) thread.join();
   EXPECT_EQ(wrong, 0);
   EXPECT_EQ(store_->metrics()->writes_to_primary, 1000U);
-  ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
+  ASSERT_TRUE(eventually([&] { return settled(); })) << diagnostics();
   for (int i = 0; i < kThreads; ++i) {
     if (i % 10 == 0) continue;
-    EXPECT_EQ(held("k" + std::to_string(i)), std::to_string(i));
+    EXPECT_EQ(body_in_b("k" + std::to_string(i)), std::to_string(i));
   }
   EXPECT_EQ(std::stoi(get("shared")) % 10, 0);
-  EXPECT_EQ(held("shared"), get("shared")) << "the same write wins in every store";
+  EXPECT_EQ(body_in_b("shared"), get("shared")) << "the same write wins in every store";
 }
 
 TEST_F(StoreTest, events_are_recorded_and_delivered_to_handlers) {

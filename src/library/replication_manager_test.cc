@@ -11,13 +11,12 @@ namespace {
 
 class ManagerTest : public StoreTest {
  protected:
-  void begin() {
+  /// Opens the store, writes the keys "k0", "k1", ..., and waits until all targets have them.
+  void open_with_objects(int count) {
     open();
     manager_.emplace(*store_);
-  }
-  void fill(int count) {
     for (int i = 0; i < count; ++i) ASSERT_TRUE(store_->put("k" + std::to_string(i), "body"));
-    ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
+    ASSERT_TRUE(eventually([&] { return settled(); })) << diagnostics();
   }
   /// Corrupts the file of `key` in target "b" without changing its name, size or attributes.
   void damage(const std::string& key) {
@@ -43,8 +42,7 @@ class ManagerTest : public StoreTest {
 };
 
 TEST_F(ManagerTest, verify_reports_how_each_object_differs) {
-  begin();
-  fill(6);
+  open_with_objects(6);
   EXPECT_TRUE(found("b", VerifyLevel::content).empty());
   EXPECT_TRUE(report_.is_consistent()) << to_json(report_);
   EXPECT_EQ(report_.same, 6U);
@@ -88,8 +86,7 @@ class ProgressLog {
 };
 
 TEST_F(ManagerTest, verify_repair_and_sync_report_progress_on_the_callers_thread) {
-  begin();
-  fill(6);
+  open_with_objects(6);
   fs::remove(path("b/k0"));
   ProgressLog verified;
   ASSERT_TRUE(manager_->verify("b", {.progress = verified.sink()}));
@@ -118,11 +115,11 @@ TEST(WorkProgress, reports_no_fraction_without_a_total_and_no_completion_from_an
 }
 
 TEST_F(ManagerTest, verify_and_repair_below_a_prefix_leave_the_rest_alone) {
-  begin();
+  open_with_objects(0);
   for (const char* key : {"a/1", "a/2", "a\xc3\xbf/1", "b/1", "b/2"}) {
     ASSERT_TRUE(store_->put(key, "body"));
   }
-  ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
+  ASSERT_TRUE(eventually([&] { return settled(); })) << diagnostics();
   for (const char* key : {"a/1", "b/1"}) fs::remove(path(std::string("b/") + key));
   std::vector<std::string> found;
   const auto note = [&](const Finding& finding) -> Result<void> {
@@ -141,14 +138,13 @@ TEST_F(ManagerTest, verify_and_repair_below_a_prefix_leave_the_rest_alone) {
   ASSERT_TRUE(repaired);
   EXPECT_TRUE(repaired->is_complete()) << to_json(*repaired);
   EXPECT_EQ(repaired->repaired, 1U);
-  EXPECT_EQ(held("a/1"), "body");
+  EXPECT_EQ(body_in_b("a/1"), "body");
   EXPECT_FALSE(fs::exists(path("b/b/1"))) << "the key is outside the prefix";
   EXPECT_EQ(manager_->verify("b")->missing, 1U);
 }
 
 TEST_F(ManagerTest, repair_copies_only_the_objects_that_verify_found) {
-  begin();
-  fill(6);
+  open_with_objects(6);
   fs::remove(path("b/k0"));
   write_externally("zombie", "x");
   damage("k1");
@@ -158,8 +154,8 @@ TEST_F(ManagerTest, repair_copies_only_the_objects_that_verify_found) {
   EXPECT_EQ(report->repaired, 3U) << to_json(*report);
   EXPECT_EQ(report->unchanged, 1U) << "the unmanaged object stays";
   EXPECT_EQ(report->failed + report->pending, 0U);
-  for (const char* key : {"k0", "k1", "k2"}) EXPECT_EQ(held(key), "body");
-  EXPECT_EQ(held("zombie"), "x");
+  for (const char* key : {"k0", "k1", "k2"}) EXPECT_EQ(body_in_b(key), "body");
+  EXPECT_EQ(body_in_b("zombie"), "x");
   EXPECT_EQ(found("b", VerifyLevel::content).size(), 1U);
   ASSERT_TRUE(manager_->repair("b", {.level = VerifyLevel::content, .extra = Extra::remove}));
   EXPECT_FALSE(fs::exists(path("b/zombie")));
@@ -168,23 +164,21 @@ TEST_F(ManagerTest, repair_copies_only_the_objects_that_verify_found) {
 }
 
 TEST_F(ManagerTest, repair_archives_the_replaced_object_if_either_side_may_be_corrupt) {
-  begin();
-  fill(1);
+  open_with_objects(1);
   damage("k0");
   ASSERT_TRUE(manager_->repair("b", {.level = VerifyLevel::content})->is_complete());
-  EXPECT_EQ(held("k0"), "body");
+  EXPECT_EQ(body_in_b("k0"), "body");
   std::vector<std::string> kept;
   for (const auto& entry : fs::recursive_directory_iterator(path("b/.godwit/conflicts"))) {
     if (entry.is_regular_file()) kept.push_back(fs::relative(entry.path(), path("b")).string());
   }
   ASSERT_EQ(kept.size(), 1U);
-  EXPECT_EQ(held(kept[0]), "Xody");
+  EXPECT_EQ(body_in_b(kept[0]), "Xody");
   EXPECT_TRUE(found("b", VerifyLevel::content).empty()) << "archived objects are not compared";
 }
 
 TEST_F(ManagerTest, pending_writes_count_as_in_flight_not_as_differences) {
-  begin();
-  fill(2);
+  open_with_objects(2);
   ASSERT_TRUE(store_->pause("b"));
   ASSERT_TRUE(store_->put("k0", "newer"));
   ASSERT_TRUE(store_->put("new", "x"));
@@ -201,8 +195,7 @@ TEST_F(ManagerTest, pending_writes_count_as_in_flight_not_as_differences) {
 }
 
 TEST_F(ManagerTest, writes_during_a_verify_are_not_reported_as_differences) {
-  begin();
-  fill(50);
+  open_with_objects(50);
   std::atomic<bool> stop = false;
   std::thread writer([&] {
     for (int i = 0; !stop; ++i) {
@@ -222,26 +215,25 @@ TEST_F(ManagerTest, writes_during_a_verify_are_not_reported_as_differences) {
 }
 
 TEST_F(ManagerTest, a_sink_that_fails_ends_the_verify) {
-  begin();
-  fill(3);
+  open_with_objects(3);
   for (const char* key : {"k0", "k1", "k2"}) fs::remove(path(std::string("b/") + key));
-  int heard = 0;
+  int delivered = 0;
   const auto sink = [&](const Finding&) -> Result<void> {
-    ++heard;
+    ++delivered;
     return std::unexpected(Error(Code::cancelled, "enough"));
   };
   EXPECT_EQ(manager_->verify("b", {}, sink).error().message(), "enough");
-  EXPECT_EQ(heard, 1);
+  EXPECT_EQ(delivered, 1);
 }
 
 TEST_F(ManagerTest, a_verify_ends_when_it_is_asked_to_stop) {
-  begin();
+  open_with_objects(0);
   constexpr int kMany = 3000;
   for (int i = 0; i < kMany; ++i) write_externally("x" + std::to_string(i), "");
   std::stop_source stop;
-  int heard = 0;
+  int delivered = 0;
   const auto sink = [&](const Finding&) -> Result<void> {
-    ++heard;
+    ++delivered;
     stop.request_stop();
     return {};
   };
@@ -250,12 +242,11 @@ TEST_F(ManagerTest, a_verify_ends_when_it_is_asked_to_stop) {
   ASSERT_TRUE(report.error);
   EXPECT_EQ(report.error->code(), Code::cancelled);
   EXPECT_FALSE(report.is_consistent());
-  EXPECT_LT(heard, kMany);
+  EXPECT_LT(delivered, kMany);
 }
 
 TEST_F(ManagerTest, syncs_end_when_they_are_asked_to_stop) {
-  begin();
-  fill(3);
+  open_with_objects(3);
   for (int i = 0; i < 1000; ++i) write_to_primary("theirs" + std::to_string(i), "body");
   std::stop_source stop;
   stop.request_stop();
@@ -268,7 +259,7 @@ TEST_F(ManagerTest, syncs_end_when_they_are_asked_to_stop) {
 }
 
 TEST_F(ManagerTest, all_findings_are_delivered_even_beyond_the_buffer_limit) {
-  begin();
+  open_with_objects(0);
   constexpr int kMany = 3000;
   for (int i = 0; i < kMany; ++i) write_externally("x" + std::to_string(i), "");
   EXPECT_EQ(found("b", VerifyLevel::listing).size(), static_cast<std::size_t>(kMany));
@@ -276,8 +267,7 @@ TEST_F(ManagerTest, all_findings_are_delivered_even_beyond_the_buffer_limit) {
 }
 
 TEST_F(ManagerTest, a_first_sync_copies_what_is_missing_and_a_second_one_skips_all) {
-  begin();
-  fill(20);
+  open_with_objects(20);
   fs::remove(path("b/k0"));
   fs::remove(path("b/k1"));
   write_to_primary("backup", "of another tool");
@@ -288,8 +278,8 @@ TEST_F(ManagerTest, a_first_sync_copies_what_is_missing_and_a_second_one_skips_a
   EXPECT_EQ(report->replicated, 4U) << to_json(*report);
   EXPECT_EQ(report->skipped, 38U);
   EXPECT_EQ(report->failed, 0U);
-  EXPECT_EQ(held("k0"), "body");
-  EXPECT_EQ(held("backup"), "of another tool");
+  EXPECT_EQ(body_in_b("k0"), "body");
+  EXPECT_EQ(body_in_b("backup"), "of another tool");
   EXPECT_EQ(manager_->sync_all(1h, {}, {}, "none").error().code(), Code::not_found);
   report = manager_->sync_all();
   ASSERT_TRUE(report);
@@ -298,7 +288,7 @@ TEST_F(ManagerTest, a_first_sync_copies_what_is_missing_and_a_second_one_skips_a
 }
 
 TEST_F(ManagerTest, an_object_of_another_tool_is_replicated_when_asked_for) {
-  begin();
+  open_with_objects(0);
   ASSERT_TRUE(store_->pause("b"));
   write_to_primary("backup", "of another tool");
   const auto job = manager_->replicate("backup");
@@ -313,7 +303,7 @@ TEST_F(ManagerTest, an_object_of_another_tool_is_replicated_when_asked_for) {
   ASSERT_TRUE(done) << done.error().to_string();
   EXPECT_EQ(done->state, JobState::completed) << to_json(*done);
   EXPECT_GT(done->completed_at, done->started_at);
-  EXPECT_EQ(held("backup"), "of another tool");
+  EXPECT_EQ(body_in_b("backup"), "of another tool");
   const auto again = manager_->replicate("backup")->wait();
   ASSERT_TRUE(again);
   EXPECT_EQ(status("b").counts.replicated, 1U) << "the object is already at the target";
@@ -322,7 +312,7 @@ TEST_F(ManagerTest, an_object_of_another_tool_is_replicated_when_asked_for) {
 }
 
 TEST_F(ManagerTest, a_requested_replication_survives_a_restart) {
-  begin();
+  open_with_objects(0);
   ASSERT_TRUE(store_->pause("a"));
   ASSERT_TRUE(store_->pause("b"));
   write_to_primary("backup", "of another tool");
@@ -335,12 +325,12 @@ TEST_F(ManagerTest, a_requested_replication_survives_a_restart) {
   store_.reset();
   open();
   for (const char* target : {"a", "b"}) resume(target);
-  EXPECT_EQ(held("backup"), "of another tool");
+  EXPECT_EQ(body_in_b("backup"), "of another tool");
 }
 
 TEST_F(ManagerTest, a_job_that_fails_says_why) {
   config_.targets[1].max_retry_attempts = 1;
-  begin();
+  open_with_objects(0);
   write_to_primary("dir", "x");
   fs::create_directories(path("b/dir/sub"));
   std::ofstream(path("b/dir/sub/file")) << "in the way";
@@ -352,8 +342,7 @@ TEST_F(ManagerTest, a_job_that_fails_says_why) {
 }
 
 TEST_F(ManagerTest, concurrent_syncs_copy_nothing_twice) {
-  begin();
-  fill(100);
+  open_with_objects(100);
   for (int i = 0; i < 100; ++i) fs::remove(path("b/k" + std::to_string(i)));
   auto other = std::async(std::launch::async, [&] { return manager_->sync_all(); });
   const auto one = manager_->sync_all();
@@ -367,8 +356,7 @@ TEST_F(ManagerTest, concurrent_syncs_copy_nothing_twice) {
 }
 
 TEST_F(ManagerTest, a_sync_reports_why_each_target_is_incomplete) {
-  begin();
-  fill(3);
+  open_with_objects(3);
   ASSERT_TRUE(store_->pause("b"));
   const auto report = manager_->sync_all();
   ASSERT_TRUE(report);
@@ -382,7 +370,7 @@ TEST_F(ManagerTest, a_sync_reports_why_each_target_is_incomplete) {
 
 TEST_F(ManagerTest, workers_change_under_load_and_no_write_is_lost_or_doubled) {
   config_.targets[1].workers = 3;
-  begin();
+  open_with_objects(0);
   EXPECT_EQ(status("b").workers, 3U);
   constexpr int kMany = 120;
   std::thread writer([&] {
@@ -396,19 +384,18 @@ TEST_F(ManagerTest, workers_change_under_load_and_no_write_is_lost_or_doubled) {
   ASSERT_TRUE(manager_->set_workers("b", 3));
   EXPECT_TRUE(eventually([&] { return status("b").workers == 3; }));
   writer.join();
-  ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
+  ASSERT_TRUE(eventually([&] { return settled(); })) << diagnostics();
   EXPECT_EQ(status("b").counts.replicated, static_cast<std::uint64_t>(kMany));
   EXPECT_EQ(status("b").counts.attempts, static_cast<std::uint64_t>(kMany));
   EXPECT_EQ(status("b").workers, 3U);
-  for (int i = 0; i < kMany; ++i) ASSERT_EQ(held("k" + std::to_string(i)), "body");
+  for (int i = 0; i < kMany; ++i) ASSERT_EQ(body_in_b("k" + std::to_string(i)), "body");
   EXPECT_EQ(manager_->set_workers("b", 0).error().code(), Code::invalid_argument);
   EXPECT_EQ(manager_->set_workers("b", 129).error().code(), Code::invalid_argument);
   EXPECT_EQ(manager_->set_workers("nobody", 1).error().code(), Code::not_found);
 }
 
 TEST_F(ManagerTest, reports_the_last_sync_time_of_a_target) {
-  begin();
-  fill(3);
+  open_with_objects(3);
   const auto first = status("b").last_sync_time();
   ASSERT_TRUE(first) << "a new target is compared";
   fs::remove(path("b/k0"));
@@ -422,9 +409,9 @@ TEST_F(ManagerTest, reports_the_last_sync_time_of_a_target) {
   const auto oldest = status("a").last_sync_time();
   EXPECT_EQ(manager_->status()->last_sync, oldest) << "the oldest";
   reopen();
-  const ReplicationStatus told = ReplicationManager(*store_).status().value();
-  EXPECT_EQ(told.last_sync, oldest) << "also after a restart";
-  EXPECT_EQ(told.healthy_count, 2U);
+  const ReplicationStatus restarted = ReplicationManager(*store_).status().value();
+  EXPECT_EQ(restarted.last_sync, oldest) << "also after a restart";
+  EXPECT_EQ(restarted.healthy_count, 2U);
   fs::remove(path("b/k0"));
   ASSERT_TRUE(ReplicationManager(*store_).verify("b"));
   EXPECT_EQ(to_json(ReplicationManager(*store_).status().value()).find("last_sync"),
@@ -449,7 +436,7 @@ TEST(Kpis, throughput_is_judged_only_under_load) {
 }
 
 TEST_F(ManagerTest, status_and_kpis_reflect_real_bytes_and_times) {
-  begin();
+  open_with_objects(0);
   auto kpis = manager_->kpis().value();
   EXPECT_TRUE(kpis.all_met());
   EXPECT_FALSE(kpis.bytes_per_second.has_data);

@@ -20,7 +20,7 @@ namespace godwit::daemon {
 inline const std::string kGroup = "/api/v1/groups/g";
 
 /// An HTTP response as received by the test client.
-struct Answered {
+struct Response {
   unsigned status = 0;
   http::Headers headers;
   std::string body;
@@ -54,6 +54,10 @@ class ServiceTest : public testing::Test {
 
   [[nodiscard]] Result<void> try_open() {
     GODWIT_TRY(config::Config config, read_config());
+    return try_open(std::move(config));
+  }
+  [[nodiscard]] Result<void> try_open(config::Config config) {
+    if (!client_) client_ = http::make_client(world_);
     service_ = std::make_unique<Service>(
         world_, std::move(config), [this] { return read_config(); }, log_);
     return test::run_task(world_, service_->open());
@@ -72,25 +76,28 @@ class ServiceTest : public testing::Test {
   /// Returns the host of the group "g".
   [[nodiscard]] node::Host& host() { return *service_->groups().find("g").value()->host; }
 
-  static Task<Answered> fetch(http::Client& client, Context context, http::Request& request) {
+  [[nodiscard]] http::Request request_for(const std::string& method, const std::string& target) {
+    return {.method = method, .endpoint = service_->endpoint(), .target = target};
+  }
+  /// Returns a context that expires only if the test hangs.
+  [[nodiscard]] Context context() { return Context(world_).with_timeout(test::kHangLimit); }
+  static Task<Response> fetch(http::Client& client, Context context, http::Request& request) {
     GODWIT_CO_TRY(http::Response response, co_await client.send(context, request));
-    Answered got{.status = response.status, .headers = response.headers};
+    Response got{.status = response.status, .headers = response.headers};
     GODWIT_CO_TRY(got.body, co_await read_all(*response.body, 64 * kMiB));
     co_return got;
   }
-  Answered ask(const std::string& method, const std::string& target, const std::string& body = "",
+  Response ask(const std::string& method, const std::string& target, const std::string& body = "",
                const std::vector<http::Headers::Field>& headers = {}) {
-    if (!client_) client_ = http::make_client(world_);
     ViewBody bytes(as_bytes(body));
-    http::Request request{.method = method, .endpoint = service_->endpoint(), .target = target};
+    http::Request request = request_for(method, target);
     for (const auto& [name, value] : headers) request.headers.add(name, value);
     if (!token.empty()) request.headers.set("Authorization", "Bearer " + token);
     if (!body.empty() || method == "PUT" || method == "POST") {
       request.body = &bytes;
       request.body_size = body.size();
     }
-    auto got = test::run_task(
-        world_, fetch(*client_, Context(world_).with_timeout(test::kHangLimit), request));
+    auto got = test::run_task(world_, fetch(*client_, context(), request));
     EXPECT_TRUE(got) << got.error().to_string();
     if (!got) return {};
     expect_documented(method, target, *got);
@@ -98,7 +105,7 @@ class ServiceTest : public testing::Test {
   }
   /// Checks that a response conforms to the OpenAPI document.
   static void expect_documented(const std::string& method, const std::string& target,
-                                const Answered& got) {
+                                const Response& got) {
     static const ResponseValidator check;
     const auto breach =
         check.answer(method, target.substr(0, target.find('?')), got.status,
@@ -109,6 +116,18 @@ class ServiceTest : public testing::Test {
   template <class Condition>
   bool eventually_responds(const std::string& target, Condition condition) {
     return test::eventually(world_, [&] { return condition(ask("GET", target).json()); });
+  }
+  /// Starts a job with the JSON `parameters`, waits until it has ended, and returns the job.
+  Json run_job(const std::string& parameters) {
+    const Response started = ask("POST", kGroup + "/jobs", parameters);
+    EXPECT_EQ(started.status, 202U) << started.body;
+    if (started.status != 202) return started.json();
+    return wait_for_job(std::string(started.headers.find("Location").value_or("")));
+  }
+  Json wait_for_job(const std::string& location) {
+    EXPECT_TRUE(
+        eventually_responds(location, [](const Json& job) { return job["state"] != "running"; }));
+    return ask("GET", location).json();
   }
   bool settled() {
     return eventually_responds("/api/v1/groups/g", [](const Json& json) {

@@ -55,7 +55,7 @@ class StoreTest : public testing::Test {
     auto opened = ReplicatedStore::open(config_);
     if (!opened) throw std::runtime_error(opened.error().to_string());
     store_ = *std::move(opened);
-    ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
+    ASSERT_TRUE(eventually([&] { return settled(); })) << diagnostics();
   }
   void reopen() {
     ASSERT_TRUE(store_->close());
@@ -64,7 +64,7 @@ class StoreTest : public testing::Test {
   }
   void resume(const std::string& target) {
     ASSERT_TRUE(store_->resume(target));
-    ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
+    ASSERT_TRUE(eventually([&] { return settled(); })) << diagnostics();
   }
   bool settled() {
     const auto status = store_->status().value();
@@ -73,7 +73,7 @@ class StoreTest : public testing::Test {
              (target.caught_up && target.health == Health::healthy);
     });
   }
-  std::string what_is_known() {
+  std::string diagnostics() {
     std::string all = to_json(store_->status().value());
     const auto events = store_->events().value();
     for (const Event& event : events) all += "\n" + to_json(event);
@@ -88,7 +88,7 @@ class StoreTest : public testing::Test {
     return object ? object->body : object.error().to_string();
   }
   /// Returns the body that the store of target "b" holds.
-  std::string held(const std::string& key) const {
+  std::string body_in_b(const std::string& key) const {
     std::ifstream file(path("b/" + key));
     return {std::istreambuf_iterator<char>(file), {}};
   }
