@@ -3,12 +3,15 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
+#include <tuple>
 #include <utility>
 
 #include "base/checksum.h"
 #include "transfer/part_layout.h"
-#include "transfer/part_upload.h"
+#include "transfer/part_tries.h"
 #include "transfer/staged_uploads.h"
+#include "world/condition.h"
 #include "world/signal.h"
 
 namespace godwit::transfer {
@@ -16,6 +19,8 @@ namespace {
 
 /// Timeout for one attempt to upload a part of `kDefaultPartSize` bytes.
 constexpr Duration kPartAttemptTimeout = std::chrono::minutes(2);
+constexpr Duration kAbortTimeout = std::chrono::seconds(5);
+constexpr std::size_t kMaxPartsInFlight = 4;
 
 std::unexpected<Error> wrong_size(const Incoming& incoming) {
   return fail(Error(Code::invalid_argument,
@@ -34,44 +39,115 @@ Result<Bytes> first_part(const Incoming& incoming, const Capabilities& store) {
                   .with(Outcome::not_applied));
 }
 
-/// Feeds the body to `upload` part by part, at the store's pace.
-Task<void> feed_parts(const Context& context, PartUpload& upload, PrefetchedBody& body, Bytes first,
-                      const Capabilities& store) {
-  Bytes size = 0;
-  for (std::uint32_t number = 1;; ++number) {
-    const Bytes part_size = body.rest.size ? first : part_of_unknown_body(first, number, store);
-    GODWIT_CO_TRY(std::string bytes,
-                  co_await read_up_to(*body.rest.body, std::move(body.begun), part_size));
-    body.begun.clear();
-    const bool is_last = bytes.size() < part_size;
-    if (bytes.empty()) break;
-    const PartPosition position{.number = number, .offset = size};
-    size += bytes.size();
-    upload.add({position, std::move(bytes)});
-    // Once the parts have grown, buffer only one at a time.
-    const std::size_t held = part_size > first ? 0 : PartUpload::kStreams;
-    GODWIT_CO_CHECK(co_await upload.wait_until_outstanding_at_most(context, held));
-    if (is_last) break;
+/// Uploads a body in parts while the body is still arriving. Sends several parts concurrently, and
+/// reads the body only as fast as the store accepts the parts.
+class PartUpload {
+ public:
+  PartUpload(const Context& context, Store& store, UploadId id)
+      : stop_(context.cancel()),
+        context_(context.with_cancel(stop_.token())),
+        store_(store),
+        id_(std::move(id)),
+        senders_(context.world().executor()) {}
+
+  /// Uploads all of `body`, starting with parts of `first` bytes, and returns the parts in order.
+  Task<std::vector<PartInfo>> run(PrefetchedBody& body, Bytes first) {
+    Result<void> sent = co_await send_all(body, first);
+    stop_.cancel();
+    co_await senders_.join();
+    GODWIT_CO_CHECK(std::move(sent));
+    std::vector<PartInfo> parts;
+    for (auto& [number, part] : parts_) parts.push_back(std::move(part));
+    co_return parts;
   }
-  if (body.rest.size && size != *body.rest.size) co_return wrong_size(body.rest);
-  upload.finish_input();
-  co_return co_await upload.until_sent(context);
+
+ private:
+  Task<void> send_all(PrefetchedBody& body, Bytes first) {
+    Bytes size = 0;
+    for (std::uint32_t number = 1;; ++number) {
+      const Bytes part_size =
+          body.rest.size ? first : part_of_unknown_body(first, number, store_.capabilities());
+      GODWIT_CO_TRY(std::string bytes,
+                    co_await read_up_to(*body.rest.body, std::move(body.begun), part_size));
+      body.begun.clear();
+      if (bytes.empty()) break;
+      const bool is_last = bytes.size() < part_size;
+      const PartPosition position{.number = number, .offset = size};
+      size += bytes.size();
+      GODWIT_CO_CHECK(co_await wait_for_parts(kMaxPartsInFlight - 1));
+      ++in_flight_;
+      senders_.spawn(send(position, std::move(bytes)));
+      if (is_last) break;
+      // Once the parts have grown, buffer only one at a time.
+      GODWIT_CO_CHECK(co_await wait_for_parts(part_size > first ? 0 : kMaxPartsInFlight));
+    }
+    if (body.rest.size && size != *body.rest.size) co_return wrong_size(body.rest);
+    co_return co_await wait_for_parts(0);
+  }
+
+  /// Waits until at most `limit` parts are in flight. Errors: the first error of any part.
+  Task<void> wait_for_parts(std::size_t limit) {
+    const auto is_over = [&] { return error_ || in_flight_ <= limit; };
+    GODWIT_CO_CHECK(co_await part_ended_.wait_until(context_, is_over));
+    if (error_) co_return fail(Error(*error_));
+    co_return Result<void>();
+  }
+
+  asio::awaitable<void> send(PartPosition position, std::string bytes) {
+    std::uint64_t retries = 0;
+    auto attempt = [&] { return send_once(position, bytes); };
+    Result<PartInfo> part = co_await send_with_tries(context_, attempt, retries);
+    if (part) {
+      parts_[position.number] = *std::move(part);
+    } else if (!error_) {
+      error_ = std::move(part).error();
+    }
+    --in_flight_;
+    part_ended_.notify_all();
+  }
+
+  Task<PartInfo> send_once(PartPosition position, const std::string& bytes) {
+    ViewBody body(as_bytes(bytes));
+    const Upload part{.body = &body, .size = bytes.size()};
+    const auto scale = static_cast<Duration::rep>(std::max<Bytes>(1, part.size / kDefaultPartSize));
+    const Context timed = context_.with_timeout(kPartAttemptTimeout * scale);
+    co_return co_await store_.multipart()->put_part(timed, id_, position, part);
+  }
+
+  CancelSource stop_;
+  Context context_;
+  Store& store_;
+  UploadId id_;
+  std::map<std::uint32_t, PartInfo> parts_;  // uploaded parts, by number
+  std::size_t in_flight_ = 0;
+  std::optional<Error> error_;
+  ConditionVariable part_ended_;
+  TaskGroup senders_;
+};
+
+/// Tries to abort `id`, even after a cancellation. `godwit gc` removes any leftovers.
+asio::awaitable<void> abandon_upload(World& world, Multipart& multipart, const UploadId& id) {
+  const Context timed = Context(world).with_timeout(kAbortTimeout);
+  std::ignore = co_await multipart.abort(timed, id);
 }
 
 Task<PutResult> put_parts(const Context& context, Store& store, const std::string& key,
                           PrefetchedBody& body, const PutOptions& options) {
   GODWIT_CO_TRY(const Bytes first, first_part(body.rest, store.capabilities()));
-  PartUpload upload(context, store, key, options, kPartAttemptTimeout);
-  TaskGroup sending(context.world().executor());
-  sending.spawn(upload.run());
-  auto fed = co_await feed_parts(context, upload, body, first, store.capabilities());
-  if (!fed) {
-    co_await upload.abandon();
-    co_await sending.join();
-    co_return fail(std::move(fed).error().with(Outcome::not_applied));
+  Multipart& multipart = *store.multipart();
+  Result<UploadId> id = co_await multipart.create(context, key, options);
+  if (!id) co_return fail(std::move(id).error().with(Outcome::not_applied));
+  PartUpload upload(context, store, *id);
+  Result<std::vector<PartInfo>> parts = co_await upload.run(body, first);
+  if (!parts) {
+    co_await abandon_upload(context.world(), multipart, *id);
+    co_return fail(std::move(parts).error().with(Outcome::not_applied));
   }
-  co_await sending.join();
-  co_return co_await upload.complete(context);
+  Result<PutResult> stored = co_await multipart.complete(context, *id, *parts, options);
+  if (!stored && stored.error().code() == Code::precondition_failed) {
+    co_await abandon_upload(context.world(), multipart, *id);
+  }
+  co_return stored;
 }
 
 }  // namespace

@@ -638,6 +638,18 @@ TEST_F(SyncTest, a_stream_of_unknown_length_respects_the_part_limit) {
   EXPECT_EQ(run(store.head(context, key))->size, 40 * kMiB);
 }
 
+TEST_F(SyncTest, a_stream_that_is_put_in_parts_respects_its_precondition) {
+  const std::string key = "stream";
+  put(*target, key, "old");
+  MemoryBody bytes(std::string(kMaxBufferedBody, 'x'));
+  PrefetchedBody body = run(prefetch_body({.body = &bytes, .size = {}})).value();
+  const auto stored = run(put_body(context, *target, key, body, {.condition = Condition::absent}));
+  ASSERT_FALSE(stored);
+  EXPECT_EQ(stored.error().code(), Code::precondition_failed);
+  EXPECT_EQ(get(*target, key), "old");
+  EXPECT_TRUE(run(target->multipart()->list(context, ""))->empty());
+}
+
 TEST_F(SyncTest, gc_frees_only_uploads_that_are_old_enough) {
   const std::string key = "big";
   const PutOptions none;
