@@ -85,8 +85,8 @@ Pool::Pool(World& world, ClientOptions options)
 Result<Host*> Pool::host(const Request& request) {
   static const TlsOptions kClientDefaults;
   const TlsOptions& requested_tls = request.tls == nullptr ? kClientDefaults : *request.tls;
-  std::vector<std::unique_ptr<Host>>& known = hosts_[request.endpoint];
-  for (const std::unique_ptr<Host>& server : known) {
+  std::vector<std::unique_ptr<Host>>& variants = hosts_[request.endpoint];
+  for (const std::unique_ptr<Host>& server : variants) {
     if (server->requested_tls == requested_tls && server->proxying == request.proxying)
       return server.get();
   }
@@ -97,7 +97,7 @@ Result<Host*> Pool::host(const Request& request) {
   if (request.proxying == Proxying::as_environment) {
     GODWIT_TRY(server->proxy, proxy_for(world_, request.endpoint));
   }
-  return known.emplace_back(std::move(server)).get();
+  return variants.emplace_back(std::move(server)).get();
 }
 
 std::unique_ptr<Connection> Pool::take_idle(Host& server) {

@@ -1,7 +1,5 @@
 #include "http/response_head.h"
 
-#include <algorithm>
-
 #include "base/integer.h"
 #include "base/text.h"
 
@@ -16,8 +14,8 @@ std::unexpected<Error> not_http(std::string_view why) {
 
 Result<void> parse_status_line(std::string_view line, ResponseHead& head) {
   // "HTTP/1.1 200 OK"
-  const bool known = line.starts_with("HTTP/1.1 ") || line.starts_with("HTTP/1.0 ");
-  if (!known || line.size() < 12 || !is_field_value(line)) {
+  const bool is_http1 = line.starts_with("HTTP/1.1 ") || line.starts_with("HTTP/1.0 ");
+  if (!is_http1 || line.size() < 12 || !is_field_value(line)) {
     return not_http("the first line is not a status line");
   }
   if (!parse_integer_into(line.substr(9, 3), head.status) || head.status < 100 ||

@@ -45,8 +45,8 @@ bool ServerConnection::finish_io(const error_code& error) {
   expires = kNoDeadline;
   const bool had_timed_out = std::exchange(has_timed_out, false);
   // An operation that succeeded just as its deadline passed counts as a success.
-  const bool was_cut = had_timed_out && error;
-  return !was_cut;
+  const bool was_interrupted = had_timed_out && error;
+  return !was_interrupted;
 }
 
 void ServerConnection::check_timeouts(MonoTime now) {
@@ -59,12 +59,12 @@ void ServerConnection::check_timeouts(MonoTime now) {
   if (only_waits && (response_deadline <= now || stream->peer_closed())) abandoned.cancel();
 }
 
-Task<std::size_t> ServerConnection::read_more(MonoTime deadline, std::size_t room) {
+Task<std::size_t> ServerConnection::read_more(MonoTime deadline, std::size_t space) {
   if (begin == end) begin = end = 0;
-  if (input.size() - end < room / 2) {
+  if (input.size() - end < space / 2) {
     input.erase(input.begin(), input.begin() + static_cast<std::ptrdiff_t>(begin));
     end -= std::exchange(begin, 0);
-    input.resize(end + room);
+    input.resize(end + space);
   }
   const MutableByteSpan space = std::as_writable_bytes(std::span(input)).subspan(end);
   error_code error;
@@ -153,8 +153,8 @@ bool ServerExchange::has_body(unsigned status) const {
   return head_.method != "HEAD" && status != 204 && status != 304;
 }
 
-Task<std::size_t> ServerExchange::read_piece(MutableByteSpan into, Duration most) {
-  const MonoTime deadline = connection_.world.mono_now() + most;
+Task<std::size_t> ServerExchange::read_piece(MutableByteSpan into, Duration limit) {
+  const MonoTime deadline = connection_.world.mono_now() + limit;
   parser_.body_into(into);
   while (!parser_.is_done() && parser_.body_count() == 0) {
     const Result<std::size_t> used = parser_.put(connection_.unread());
@@ -166,9 +166,9 @@ Task<std::size_t> ServerExchange::read_piece(MutableByteSpan into, Duration most
     if (connection_.unread().size() > connection_.options.max_head) {
       co_return fail(Code::invalid_argument, "a chunk header or the trailer is too long");
     }
-    const auto room = static_cast<std::size_t>(
+    const auto space = static_cast<std::size_t>(
         std::clamp<Bytes>(parser_.length().value_or(kReadSize), kIdleBufferSize, kReadSize));
-    GODWIT_CO_TRY(const std::size_t more, co_await connection_.read_more(deadline, room));
+    GODWIT_CO_TRY(const std::size_t more, co_await connection_.read_more(deadline, space));
     if (more == 0) co_return fail(Code::invalid_argument, "the body ended too early");
   }
   co_return parser_.body_count();
@@ -193,16 +193,16 @@ Task<std::size_t> ServerExchange::read(MutableByteSpan into) {
   co_return count;
 }
 
-Task<std::string> ServerExchange::read_body(Bytes most) {
-  const std::string too_large = "the body is larger than " + format_bytes(most);
-  if (parser_.length().value_or(0) > most) co_return fail(Code::limit_exceeded, too_large);
+Task<std::string> ServerExchange::read_body(Bytes limit) {
+  const std::string too_large = "the body is larger than " + format_bytes(limit);
+  if (parser_.length().value_or(0) > limit) co_return fail(Code::limit_exceeded, too_large);
   std::string body;
   std::string piece(kReadSize, '\0');
-  const MutableByteSpan room = std::as_writable_bytes(std::span(piece));
+  const MutableByteSpan space = std::as_writable_bytes(std::span(piece));
   for (;;) {
-    GODWIT_CO_TRY(const std::size_t count, co_await read(room));
+    GODWIT_CO_TRY(const std::size_t count, co_await read(space));
     if (count == 0) co_return body;
-    if (body.size() + count > most) co_return fail(Code::limit_exceeded, too_large);
+    if (body.size() + count > limit) co_return fail(Code::limit_exceeded, too_large);
     body.append(piece, 0, count);
   }
 }
@@ -269,10 +269,10 @@ asio::awaitable<void> ServerExchange::discard_body() {
   const MonoTime deadline =
       connection_.world.mono_now() + std::min(kMaxDrainTime, connection_.options.idle_timeout);
   std::string piece(kReadSize, '\0');
-  const MutableByteSpan room = std::as_writable_bytes(std::span(piece));
+  const MutableByteSpan space = std::as_writable_bytes(std::span(piece));
   for (Bytes discarded = 0; !parser_.is_done() && discarded < kMaxDrainedBytes;) {
     const Duration left = deadline - connection_.world.mono_now();
-    const Result<std::size_t> count = co_await read_piece(room, left);
+    const Result<std::size_t> count = co_await read_piece(space, left);
     // After a malformed chunk the end of the body is unknown, so drain the socket instead.
     if (!count && count.error().code() == Code::invalid_argument) co_await connection_.drain();
     if (!count) break;

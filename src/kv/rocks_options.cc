@@ -48,8 +48,8 @@ class NoMessages final : public rocksdb::Logger {
 };
 
 rocksdb::CompressionType fast_compression() {
-  const auto known = rocksdb::GetSupportedCompressions();
-  const bool lz4 = std::ranges::find(known, rocksdb::kLZ4Compression) != known.end();
+  const auto supported = rocksdb::GetSupportedCompressions();
+  const bool lz4 = std::ranges::find(supported, rocksdb::kLZ4Compression) != supported.end();
   return lz4 ? rocksdb::kLZ4Compression : rocksdb::kNoCompression;
 }
 

@@ -1,7 +1,6 @@
 #include "store/store.h"
 
 #include <algorithm>
-#include <functional>
 
 #include "base/utf8.h"
 #include "store/etag.h"

@@ -3,7 +3,6 @@
 #include <array>
 #include <optional>
 #include <string>
-#include <utility>
 
 #include "base/checksum.h"
 #include "store/byte_metadata.h"
@@ -48,13 +47,14 @@ Task<Xxh128Digest> fingerprint(const Context& context, Store& store, const std::
 Task<bool> same_bytes(const Context& context, const StorePair& stores, const std::string& key,
                       Bytes& bytes_read) {
   TaskGroup other(context.world().executor());
-  Result<Xxh128Digest> theirs;
-  other.spawn(store_result(fingerprint(context, stores.target, key, bytes_read), theirs));
-  const Result<Xxh128Digest> ours = co_await fingerprint(context, stores.source, key, bytes_read);
+  Result<Xxh128Digest> in_target;
+  other.spawn(store_result(fingerprint(context, stores.target, key, bytes_read), in_target));
+  const Result<Xxh128Digest> in_source =
+      co_await fingerprint(context, stores.source, key, bytes_read);
   co_await other.join();
-  if (!ours) co_return fail(Error(ours.error()));
-  if (!theirs) co_return fail(Error(theirs.error()));
-  co_return *ours == *theirs;
+  if (!in_source) co_return fail(Error(in_source.error()));
+  if (!in_target) co_return fail(Error(in_target.error()));
+  co_return *in_source == *in_target;
 }
 
 /// An object's content ETag, and the part size needed to recompute it.
@@ -165,45 +165,48 @@ Task<bool> same_time(const Context& context, const StorePair& stores, const List
 
 Task<bool> same_permissions(const Context& context, const StorePair& stores,
                             const std::string& key) {
-  const Result<ObjectInfo> ours = co_await stores.source.head(context, key);
-  const Result<ObjectInfo> theirs = co_await stores.target.head(context, key);
+  const Result<ObjectInfo> in_source = co_await stores.source.head(context, key);
+  const Result<ObjectInfo> in_target = co_await stores.target.head(context, key);
   // Report a difference. The copy will then fail with the actual error.
-  if (!ours || !theirs) co_return false;
-  if (!ours->permissions || !theirs->permissions) co_return true;
-  co_return replacing(*theirs->permissions, *ours->permissions) == *theirs->permissions;
+  if (!in_source || !in_target) co_return false;
+  if (!in_source->permissions || !in_target->permissions) co_return true;
+  co_return replacing(*in_target->permissions, *in_source->permissions) == *in_target->permissions;
 }
 
 Task<PairClass> check_objects(const Context& context, const StorePair& stores,
                               const std::string& key, VerifyLevel level, Bytes& bytes_read) {
   TaskGroup other(context.world().executor());
-  Result<ObjectInfo> theirs = ObjectInfo{};
-  other.spawn(store_result(stores.target.head(context, key), theirs));
-  const Result<ObjectInfo> ours = co_await stores.source.head(context, key);
+  Result<ObjectInfo> in_target = ObjectInfo{};
+  other.spawn(store_result(stores.target.head(context, key), in_target));
+  const Result<ObjectInfo> in_source = co_await stores.source.head(context, key);
   co_await other.join();
-  if (!ours) co_return fail(Error(ours.error()));
-  if (!theirs) co_return fail(Error(theirs.error()));
-  if (ours->size != theirs->size) co_return PairClass::different;
+  if (!in_source) co_return fail(Error(in_source.error()));
+  if (!in_target) co_return fail(Error(in_target.error()));
+  if (in_source->size != in_target->size) co_return PairClass::different;
   bool same = false;
   const Capabilities& from = stores.source.capabilities();
   const Capabilities& to = stores.target.capabilities();
   if (level == VerifyLevel::content) {
     GODWIT_CO_TRY(same, co_await same_bytes(context, stores, key, bytes_read));
   } else {
-    const bool has_uneven_parts = ours->part_size == Bytes{0} || theirs->part_size == Bytes{0};
+    const bool has_uneven_parts =
+        in_source->part_size == Bytes{0} || in_target->part_size == Bytes{0};
     const bool comparable = from.etag_is_md5 && to.etag_is_md5 && !has_uneven_parts;
-    const Verdict verdict =
-        comparable ? compare_etags(ours->etag, theirs->etag, ours->size) : Verdict::unproven;
+    const Verdict verdict = comparable
+                                ? compare_etags(in_source->etag, in_target->etag, in_source->size)
+                                : Verdict::unproven;
     same = verdict == Verdict::same;
     if (verdict == Verdict::unproven) {
       const std::array<ObjectVersion, 2> sides = {
-          ObjectVersion{ours->etag, ours->size, ours->part_size},
-          ObjectVersion{theirs->etag, theirs->size, theirs->part_size}};
+          ObjectVersion{in_source->etag, in_source->size, in_source->part_size},
+          ObjectVersion{in_target->etag, in_target->size, in_target->part_size}};
       GODWIT_CO_TRY(same, co_await compare_by_hashing(context, stores, key, sides, bytes_read));
     }
   }
   if (!same) co_return PairClass::different;
-  co_return same_metadata(from, to, ours->metadata, theirs->metadata) ? PairClass::same
-                                                                      : PairClass::metadata_only;
+  co_return same_metadata(from, to, in_source->metadata, in_target->metadata)
+      ? PairClass::same
+      : PairClass::metadata_only;
 }
 
 }  // namespace godwit::transfer

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <utility>
 
 #include "base/text.h"
@@ -126,10 +125,10 @@ ContentTypes::ContentTypes(const StorePair& stores)
 asio::awaitable<void> ContentTypes::keep(const Context& context, const std::string& key,
                                          const std::string& target_key) {
   if (!are_lacking_) co_return;
-  const Result<ObjectInfo> there = co_await target_.head(context, target_key);
+  const Result<ObjectInfo> existing = co_await target_.head(context, target_key);
   // Without read permission on the target, fall back to the extension.
-  if (!there) co_return;
-  const std::string& type = there->metadata.content_type;
+  if (!existing) co_return;
+  const std::string& type = existing->metadata.content_type;
   if (!type.empty() && !is_default_type(type)) kept_[key] = type;
 }
 

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <cmath>
 #include <optional>
 #include <utility>
 
@@ -114,11 +113,9 @@ struct Copier::Impl {
   Task<Copied> stream(const Context& context, const ListEntry& entry, const std::string& target_key,
                       const CopyGuard& guard) {
     const GetOptions get;
-    GODWIT_CO_TRY(const ObjectInfo layout, co_await layout_of(context, entry));
     GODWIT_CO_TRY(GetResult got, co_await stores.source.get(context, entry.key, get));
     if (guard.fits && !guard.fits(got.info))
       co_return fail(unexpected_version(stores.source, entry.key));
-    if (got.info.etag == layout.etag && layout.part_size) got.info.part_size = layout.part_size;
     if (got.info.etag == entry.etag && part_sizes.size() == 1)
       got.info.part_size = part_sizes.front();
     const SourceCheck check = source_check_for(stores, got.info);
@@ -133,15 +130,6 @@ struct Copier::Impl {
     const Upload upload{hashing ? static_cast<Body*>(&*hashing) : &metered, got.info.size};
     GODWIT_CO_TRY(PutResult stored, co_await stores.target.put(context, target_key, upload, put));
     co_return Copied{.source = std::move(got.info), .etag = std::move(stored.etag)};
-  }
-
-  /// Fetches a multipart object's part size, which only `head` reports. Call this before the get,
-  /// to avoid waiting for a connection while holding another.
-  Task<ObjectInfo> layout_of(const Context& context, const ListEntry& entry) {
-    const auto token = content_etag_of(stores.source, entry.etag);
-    const bool is_multipart = token && token->parts > 1;
-    if (!is_multipart || !stores.source.capabilities().part_layout) co_return ObjectInfo{};
-    co_return co_await stores.source.head(context, entry.key);
   }
 
   /// Returns the parameters for a multipart copy of the source version with the ETag `version`.
@@ -224,9 +212,9 @@ Task<Copied> Copier::copy_if(const Context& context, const ListEntry& entry,
   if (guard.fits && !guard.fits(info)) co_return fail(unexpected_version(source, entry.key));
   const PartsCopyParams params = impl_->parts_params(guard.target, info.etag);
   GODWIT_CO_CHECK(co_await copy_in_parts(context, params, entry.key, target_key));
-  auto there = co_await impl_->stores.target.head(context, target_key);
-  if (!there) co_return fail(std::move(there).error().with(Outcome::applied));
-  co_return Copied{.source = std::move(info), .etag = std::move(there->etag)};
+  auto stored = co_await impl_->stores.target.head(context, target_key);
+  if (!stored) co_return fail(std::move(stored).error().with(Outcome::applied));
+  co_return Copied{.source = std::move(info), .etag = std::move(stored->etag)};
 }
 
 }  // namespace godwit::transfer

@@ -158,15 +158,15 @@ asio::awaitable<void> Extras::drop_keys_in_source(std::vector<std::string>& keys
 
 /// Checks `key` at the source, and clears `key` if it must not be deleted. Releases one slot.
 asio::awaitable<void> Extras::confirm_absent(std::string& key) {
-  const Result<ObjectInfo> there = co_await stores_.source.head(context_, key);
-  const bool absent = !there && means_absent(there.error());
-  resources_.slots.release(there || absent ? TransferResult::ok : TransferResult::failed, 0);
+  const Result<ObjectInfo> in_source = co_await stores_.source.head(context_, key);
+  const bool absent = !in_source && means_absent(in_source.error());
+  resources_.slots.release(in_source || absent ? TransferResult::ok : TransferResult::failed, 0);
   if (absent) co_return;
-  if (there) {
+  if (in_source) {
     report(EventKind::note, key, nullptr, "not deleted: the source now has this key");
   } else if (context_.check()) {
     ++resources_.progress.delete_failed;
-    report(EventKind::failed, key, &there.error(), "delete");
+    report(EventKind::failed, key, &in_source.error(), "delete");
   }
   key.clear();
 }

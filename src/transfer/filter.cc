@@ -270,8 +270,8 @@ Result<std::vector<FilterRule>> parse_rules(std::string_view text) {
     line.remove_prefix(std::min(line.find_first_not_of(kBlank), line.size()));
     line = line.substr(0, line.find_last_not_of(kBlank) + 1);
     if (line.empty() || line[0] == '#' || line[0] == ';') continue;
-    const bool known = line.size() > 2 && (line[0] == '+' || line[0] == '-') && line[1] == ' ';
-    if (!known) {
+    const bool is_rule = line.size() > 2 && (line[0] == '+' || line[0] == '-') && line[1] == ' ';
+    if (!is_rule) {
       return fail(
           Error(Code::invalid_argument, fmt::format("line {}: '{}' is not a rule", number, line))
               .with_hint("write '+ GLOB' or '- GLOB'"));

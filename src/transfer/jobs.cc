@@ -116,8 +116,8 @@ Duration Jobs::pause_before_retry(std::size_t tries, const Error& error) const {
       std::min(kMaxRetryDelay, kFirstPause * (1U << std::min(tries, kMaxDoublings)));
   const auto jittered =
       Duration(context_.world().random() % static_cast<std::uint64_t>(ceiling.count()));
-  const Duration asked = error.retry_after().value_or(0ms);
-  return std::max(jittered, asked);
+  const Duration requested = error.retry_after().value_or(0ms);
+  return std::max(jittered, requested);
 }
 
 }  // namespace godwit::transfer

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
+#include <optional>
 #include <utility>
 
 #include "store/etag.h"
@@ -267,11 +269,11 @@ class PartsCopy {
     GetOptions options;
     if (plan_.layout.count() > 1) options.range = ByteRange{plan_.layout.offset(number), size};
     if (!may_be_appended_to()) options.if_match = source_.etag;
-    const MonoTime asked = params_.resources.world.mono_now();
+    const MonoTime requested_at = params_.resources.world.mono_now();
     GODWIT_CO_TRY(GetResult got, co_await get(options));
     const bool appended = may_be_appended_to() && got.info.size > source_.size;
     if (got.info.etag != source_.etag && !appended) co_return replaced();
-    add_streams(params_.resources.world.mono_now() - asked);
+    add_streams(params_.resources.world.mono_now() - requested_at);
     Bytes sent = 0;
     MeteredBody metered(*got.body, context_, params_.bandwidth, sent);
     HashingBody hashing(metered, std::nullopt, {});

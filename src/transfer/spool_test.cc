@@ -4,8 +4,6 @@
 
 #include <gtest/gtest.h>
 
-#include <set>
-
 #include "support/run_task.h"
 #include "world/sim/sim_world.h"
 

@@ -12,7 +12,6 @@
 #include <algorithm>
 #include <charconv>
 #include <memory>
-#include <optional>
 #include <utility>
 
 #include "store/errors.h"

@@ -10,6 +10,7 @@
 #include "store/memory/memory_store.h"
 #include "support/cut_uploads.h"
 #include "support/run_task.h"
+#include "support/store_calls.h"
 #include "transfer/gc.h"
 #include "transfer/incoming.h"
 #include "transfer/list_diff.h"
@@ -53,11 +54,8 @@ class SyncTest : public testing::Test {
   }
 
   void put(Store& store, const std::string& key, std::string bytes, Metadata metadata = {}) {
-    const Bytes size = bytes.size();
-    MemoryBody body(std::move(bytes));
-    PutOptions put_options;
-    put_options.metadata = std::move(metadata);
-    ASSERT_TRUE(run(store.put(context, key, {&body, size}, put_options)));
+    ASSERT_TRUE(
+        run(test::put_object(context, store, key, std::move(bytes), {std::move(metadata)})));
   }
   /// Uploads an object in three parts; the last part is short.
   void put_in_parts(Store& store, const std::string& key) {
@@ -66,21 +64,13 @@ class SyncTest : public testing::Test {
     std::vector<PartInfo> parts;
     for (std::uint32_t number = 1; number <= 3; ++number) {
       std::string bytes(number < 3 ? 5 * kMiB : 77, static_cast<char>('a' + number));
-      const Bytes size = bytes.size();
-      MemoryBody body(std::move(bytes));
-      parts.push_back(run(store.multipart()->put_part(
-                              context, upload, {number, (number - 1) * (5 * kMiB)}, {&body, size}))
-                          .value());
+      const PartPosition position{number, (number - 1) * (5 * kMiB)};
+      parts.push_back(run(test::put_part(context, store, upload, position, bytes)).value());
     }
     ASSERT_TRUE(run(store.multipart()->complete(context, upload, parts, none)));
   }
-  static Task<std::string> read(Context context, Store& store, std::string key) {
-    const GetOptions get;
-    GODWIT_CO_TRY(GetResult got, co_await store.get(context, key, get));
-    co_return co_await read_all(*got.body, kGiB);
-  }
   std::string get(Store& store, const std::string& key) {
-    const Result<std::string> bytes = run(read(context, store, key));
+    const Result<std::string> bytes = run(test::read_object(context, store, key));
     return bytes ? *bytes : "(" + std::string(to_string(bytes.error().code())) + ")";
   }
   SyncSummary sync_now() { return run(sync(context, *source, *target, options, notes)).value(); }

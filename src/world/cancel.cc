@@ -45,7 +45,7 @@ CancelRegistration::CancelRegistration() = default;
 CancelRegistration::CancelRegistration(CancelRegistration&&) noexcept = default;
 
 CancelRegistration& CancelRegistration::operator=(CancelRegistration&& other) noexcept {
-  CancelRegistration gone(std::move(*this));
+  CancelRegistration previous(std::move(*this));
   node_ = std::move(other.node_);
   return *this;
 }

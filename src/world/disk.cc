@@ -87,10 +87,10 @@ Result<void> make_private_directory(Disk& disk, const std::string& path,
   if (!is_open_to_others(stat.permissions.mode)) return {};
   const std::string hint = fmt::format("chmod 700 {}, or use a dedicated directory", path);
   GODWIT_TRY(const auto entries, disk.list(path));
-  const auto is_there = [&disk](const std::string& own_path) {
+  const auto exists = [&disk](const std::string& own_path) {
     return disk.stat(own_path).has_value();
   };
-  if (!entries.empty() && std::ranges::none_of(own_paths, is_there)) {
+  if (!entries.empty() && std::ranges::none_of(own_paths, exists)) {
     return fail(Error(Code::precondition_failed,
                       path + " is readable by other users and contains unrelated files")
                     .with_hint(hint));

@@ -37,8 +37,8 @@ Task<void> SocketWatch::wait(const Context& context, Ready ready) {
 }
 
 bool SocketWatch::is_closed() {
-  pollfd asked{.fd = socket_.native_handle(), .events = POLLRDHUP, .revents = 0};
-  return ::poll(&asked, 1, 0) != 0;
+  pollfd request{.fd = socket_.native_handle(), .events = POLLRDHUP, .revents = 0};
+  return ::poll(&request, 1, 0) != 0;
 }
 
 }  // namespace godwit

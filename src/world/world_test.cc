@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <span>
 
+#include "support/run_task.h"
 #include "world/body.h"
 #include "world/context.h"
 #include "world/real/no_links.h"
@@ -43,25 +44,17 @@ TEST(RealWorld, a_cancelled_sleep_ends_immediately_and_a_group_joins_it) {
   EXPECT_EQ(notes, (std::vector<std::string>{"woke", "cancelled"}));
 }
 
-asio::awaitable<void> read_whole(Body& body, Bytes most,
-                                 std::optional<Result<std::string>>& result) {
-  result = co_await read_all(body, most);
-}
-
-TEST(Body, read_whole_allocates_no_excess_memory_and_enforces_its_limit) {
+TEST(Body, read_all_allocates_no_excess_memory_and_enforces_its_limit) {
   RealWorld world;
   for (const std::size_t size : {0U, 1U, 100U, 4096U, 100'000U, 1'000'000U}) {
     MemoryBody body(std::string(size, 'x'));
-    std::optional<Result<std::string>> read;
-    world.run(read_whole(body, size, read));
-    ASSERT_TRUE(*read) << size;
-    EXPECT_EQ((*read)->size(), size);
-    EXPECT_LE((*read)->capacity(), std::max<std::size_t>(size, 15));
+    const Result<std::string> read = test::run_task(world, read_all(body, size));
+    ASSERT_TRUE(read) << size;
+    EXPECT_EQ(read->size(), size);
+    EXPECT_LE(read->capacity(), std::max<std::size_t>(size, 15));
   }
   MemoryBody longer(std::string(5, 'x'));
-  std::optional<Result<std::string>> read;
-  world.run(read_whole(longer, 4, read));
-  EXPECT_EQ(read->error().code(), Code::limit_exceeded);
+  EXPECT_EQ(test::run_task(world, read_all(longer, 4)).error().code(), Code::limit_exceeded);
 }
 
 asio::awaitable<void> answer_from_pool(World& world, int& answer) {

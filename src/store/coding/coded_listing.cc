@@ -13,7 +13,7 @@ constexpr std::size_t kConcurrentHeads = 32;
 /// A page whose entries are being resolved with HEAD requests.
 struct PendingPage {
   std::vector<ListEntry> entries;
-  std::vector<bool> gone;
+  std::vector<bool> is_deleted;
   std::size_t next = 0;
   std::optional<Error> error;
 };
@@ -38,7 +38,7 @@ asio::awaitable<void> resolve_entries(const Context& context, DecodingReader& re
       entry.modified = std::max(entry.modified, decoded->info.modified);
       if (cache != nullptr && is_listed(*decoded, row)) cache->insert(row, entry);
     } else if (decoded.error().code() == Code::not_found) {
-      page.gone[at] = true;
+      page.is_deleted[at] = true;
     } else if (!page.error) {
       page.error = decoded.error();
     }
@@ -64,7 +64,7 @@ class CodedListing final : public Listing {
 
  private:
   Task<std::vector<ListEntry>> described(const Context& context) {
-    PendingPage page{.entries = pending_, .gone = std::vector<bool>(pending_.size())};
+    PendingPage page{.entries = pending_, .is_deleted = std::vector<bool>(pending_.size())};
     TaskGroup workers(context.world().executor());
     const std::size_t concurrency = std::min(kConcurrentHeads, pending_.size());
     for (std::size_t i = 0; i < concurrency; ++i)
@@ -73,7 +73,7 @@ class CodedListing final : public Listing {
     if (page.error) co_return fail(*std::move(page.error));
     std::vector<ListEntry> decoded;
     for (std::size_t i = 0; i < page.entries.size(); ++i) {
-      if (!page.gone[i]) decoded.push_back(std::move(page.entries[i]));
+      if (!page.is_deleted[i]) decoded.push_back(std::move(page.entries[i]));
     }
     co_return decoded;
   }

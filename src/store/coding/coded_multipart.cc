@@ -376,9 +376,9 @@ Task<std::shared_ptr<CodedMultipart::OpenUpload>> CodedMultipart::resume(const C
                                                                          const UploadId& upload) {
   GODWIT_CO_CHECK(check_upload_limit());
   GODWIT_CO_TRY(const UploadEncoding begun, writer_.resumed_encoding(encoding_fields_of(upload)));
-  const UploadId there = inner_upload(upload);
+  const UploadId inner_id = inner_upload(upload);
   GODWIT_CO_TRY(const std::vector<PartInfo> arrived,
-                co_await inner_.multipart()->parts(context, there));
+                co_await inner_.multipart()->parts(context, inner_id));
   const UploadSoFar before = read_notes(upload.notes, arrived, begun.coding);
   co_return add(upload, begun, before);
 }
@@ -407,8 +407,8 @@ Task<void> CodedMultipart::abort(const Context& context, const UploadId& upload)
     open_.erase(upload.id);
     (*open)->end();
   }
-  const UploadId there = inner_upload(upload);
-  co_return co_await inner_.multipart()->abort(context, there);
+  const UploadId inner_id = inner_upload(upload);
+  co_return co_await inner_.multipart()->abort(context, inner_id);
 }
 
 /// For uploads open in this process, returns the full ID including the `EncodingInfo`.

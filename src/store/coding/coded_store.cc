@@ -25,7 +25,7 @@ class CodedStore final : public ForwardingStore {
         multipart_(world, inner(), writer_) {
     // Rule out server-side copies, because other stores cannot use the encoded bytes.
     identity_.service.insert(0, "coded ");
-    capabilities_.server_side_copy = capabilities_.part_layout = false;
+    capabilities_.server_side_copy = false;
     capabilities_.put_returns_md5 = capabilities_.remove_if_match = false;
     capabilities_.list_has_etag = true;
     // Out-of-order parts are buffered in memory, and an S3 client may never send the missing parts.

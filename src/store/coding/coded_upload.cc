@@ -35,9 +35,9 @@ Task<void> CodedUpload::add(const Context& context, std::string plain) {
   for (std::size_t at = 0; at < plain.size(); at += kPiece) {
     // Keep encoding after a failed send, because the caller does not add the data again.
     auto encode = [this, piece = std::string_view(plain).substr(at, kPiece), size = part_size(),
-                   goes_on = sent.has_value()] {
+                   may_continue = sent.has_value()] {
       encoder_.add(as_bytes(piece), unsent_);
-      const bool full = goes_on && unsent_.size() >= size;
+      const bool full = may_continue && unsent_.size() >= size;
       if (full) encoder_.align(unsent_);
       return full;
     };

@@ -2,8 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-
 #include "base/integer.h"
 
 namespace godwit::coding {
@@ -68,9 +66,9 @@ Result<std::optional<CodingSpec>> take_coding(StoreSpec& spec) {
     GODWIT_TRY(coding.level, parse_level(*level, coding.compression));
   }
   if (const auto size = reader.text("compression_min_size")) {
-    auto least = parse_bytes(*size);
-    if (!least) return fail(std::move(least).error().with_context("'compression_min_size'"));
-    coding.min_size = *least;
+    auto min_size = parse_bytes(*size);
+    if (!min_size) return fail(std::move(min_size).error().with_context("'compression_min_size'"));
+    coding.min_size = *min_size;
   }
   coding.key_file = reader.text("encryption_key_file").value_or("");
   return coding;

@@ -11,11 +11,14 @@
 #include "support/fake_world.h"
 #include "support/random_bytes.h"
 #include "support/run_task.h"
+#include "support/store_calls.h"
 
 namespace godwit::coding {
 namespace {
 
 using namespace std::chrono_literals;
+using test::put_object;
+using test::read_object;
 
 /// Records the calls to the underlying store, and configures injected failures.
 struct Below {
@@ -100,28 +103,6 @@ std::string text_of(std::size_t size) {
 
 std::string noise_of(std::size_t size) { return test::random_bytes(size, size); }
 
-Task<std::string> read_object(Context context, Store& store, std::string key, GetOptions options) {
-  GODWIT_CO_TRY(GetResult got, co_await store.get(context, key, options));
-  co_return co_await read_all(*got.body, kGiB);
-}
-
-Task<PutResult> put_object(Context context, Store& store, std::string key, std::string bytes,
-                           PutOptions options) {
-  const Bytes size = bytes.size();
-  MemoryBody body(std::move(bytes));
-  const Upload upload{&body, size};
-  co_return co_await store.put(context, key, upload, options);
-}
-
-Task<PartInfo> put_part_of(Context context, Store& store, UploadId upload, std::uint32_t number,
-                           std::string bytes) {
-  const Bytes size = bytes.size();
-  MemoryBody body(std::move(bytes));
-  const Upload part{&body, size};
-  const PartPosition place{.number = number, .offset = 0};
-  co_return co_await store.multipart()->put_part(context, upload, place, part);
-}
-
 Task<std::vector<ListEntry>> first_page(Context context, Store& store) {
   const ListOptions options;
   const std::unique_ptr<Listing> listing = store.list(options);
@@ -165,9 +146,7 @@ class CodedTest : public testing::Test {
     return run(read_object(context_, store, key_, options));
   }
   Result<std::string> get_range(Store& store, Bytes offset, Bytes size) {
-    GetOptions options;
-    options.range = ByteRange{offset, size};
-    return get(store, options);
+    return get(store, {.range = ByteRange{offset, size}});
   }
   Result<ObjectInfo> head(Store& store) { return run(store.head(context_, key_)); }
   std::string coding_of_stored() {
@@ -434,7 +413,7 @@ class CodedParts : public CodedTest {
   }
   Result<PartInfo> part(Store& store, const UploadId& upload, std::uint32_t number,
                         const std::string& bytes) {
-    return run(put_part_of(context_, store, upload, number, bytes));
+    return run(test::put_part(context_, store, upload, {number, 0}, bytes));
   }
   Result<PutResult> complete(Store& store, const UploadId& upload,
                              const std::vector<PartInfo>& parts) {

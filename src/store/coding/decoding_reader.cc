@@ -104,8 +104,8 @@ Task<DecodedInfo> DecodingReader::describe(const Context& context, ObjectInfo st
     if (encoding.size && *encoding.size != size) co_return damaged("the length is wrong");
     encoding.size = size;
   }
-  const bool known = !encoding.etag.empty() && !is_doubtful(decoded.stored_etag);
-  decoded.info.etag = known ? encoding.etag : etag_from_stored(decoded.stored_etag);
+  const bool has_etag = !encoding.etag.empty() && !is_doubtful(decoded.stored_etag);
+  decoded.info.etag = has_etag ? encoding.etag : etag_from_stored(decoded.stored_etag);
   decoded.info.size = *encoding.size;
   co_return decoded;
 }

@@ -33,17 +33,17 @@ std::optional<SentPart> read_sent(std::istream& note) {
 /// Adds the next part to `so_far`. Returns false if that part is missing or has no matching note.
 bool add_next(UploadSoFar& so_far, const SentNotes& notes, std::span<const PartInfo> arrived) {
   const auto number = static_cast<std::uint32_t>(so_far.sent.size() + 1);
-  const auto there = std::ranges::find(arrived, number, &PartInfo::number);
-  if (there == arrived.end()) return false;
+  const auto uploaded = std::ranges::find(arrived, number, &PartInfo::number);
+  if (uploaded == arrived.end()) return false;
   const auto [first, last] = notes.equal_range(number);
   const auto found = std::find_if(first, last, [&](const auto& noted) {
     const SentPart& part = noted.second;
-    return part.info.etag == there->etag && part.info.size == there->size &&
+    return part.info.etag == uploaded->etag && part.info.size == uploaded->size &&
            part.offset == so_far.sent_size && part.first_frame == so_far.coded.frames.size();
   });
   if (found == last) return false;
-  so_far.sent.push_back(*there);
-  so_far.sent_size += there->size;
+  so_far.sent.push_back(*uploaded);
+  so_far.sent_size += uploaded->size;
   so_far.coded.frames.insert(so_far.coded.frames.end(), found->second.frames.begin(),
                              found->second.frames.end());
   so_far.coded.md5_state = found->second.md5_state;

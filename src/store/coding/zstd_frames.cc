@@ -143,10 +143,11 @@ class ZstdFrames final : public FrameFormat {
   }
 
   Result<FrameSummary> summary(ByteSpan bytes) const override {
-    const bool ours = bytes.size() == kSummaryFrame && number_at(bytes, 0, 4) == kSummaryMagic &&
-                      number_at(bytes, 4, 4) == kGodwitTag.size() + kSummarySize &&
-                      as_text(bytes.subspan(kSkippableHeader, kGodwitTag.size())) == kGodwitTag;
-    if (!ours) return bad_frames("the summary is missing");
+    const bool is_summary =
+        bytes.size() == kSummaryFrame && number_at(bytes, 0, 4) == kSummaryMagic &&
+        number_at(bytes, 4, 4) == kGodwitTag.size() + kSummarySize &&
+        as_text(bytes.subspan(kSkippableHeader, kGodwitTag.size())) == kGodwitTag;
+    if (!is_summary) return bad_frames("the summary is missing");
     return read_summary(bytes.last(kSummarySize));
   }
 

@@ -97,8 +97,8 @@ class Walk {
       if (key != kLostAndFound) record_skipped(stepped.error());
       return {};
     }
-    const bool gone = stepped.error().code() == Code::not_found;
-    const Result<void> outcome = gone ? check_not_replaced(levels_.size()) : stepped;
+    const bool is_deleted = stepped.error().code() == Code::not_found;
+    const Result<void> outcome = is_deleted ? check_not_replaced(levels_.size()) : stepped;
     if (!outcome) levels_.back().names.push_back(name);
     return outcome;
   }

@@ -12,6 +12,7 @@
 #include "store/file/file_store.h"
 #include "store/file/file_tree.h"
 #include "support/run_task.h"
+#include "support/store_calls.h"
 #include "world/real/real_world.h"
 #include "world/sim/sim_world.h"
 
@@ -132,9 +133,7 @@ class FileStoreTest : public testing::Test {
   }
   Result<PutResult> put(Store& store, const std::string& key, std::string bytes,
                         const PutOptions& options = {}) {
-    const Bytes size = bytes.size();
-    MemoryBody body(std::move(bytes));
-    return run(store.put(context_, key, {&body, size}, options));
+    return run(test::put_object(context_, store, key, std::move(bytes), options));
   }
 
   RealWorld world_;

@@ -310,14 +310,14 @@ Result<void> Tree::link_to_staging_directory(StagingFile& staged) const {
 Result<void> Tree::move(StagingFile& staged, const std::string& to, OnExisting on_existing) const {
   if (staged.path.empty()) {
     Result<void> linked = disk_.link(*staged.file, to);
-    const bool there = !linked && linked.error().code() == Code::precondition_failed;
-    if (!there || on_existing == OnExisting::fail) return linked;
+    const bool exists = !linked && linked.error().code() == Code::precondition_failed;
+    if (!exists || on_existing == OnExisting::fail) return linked;
     GODWIT_CHECK(link_to_staging_directory(staged));
   }
   if (on_existing == OnExisting::replace) {
-    const Result<FileStat> there = disk_.stat(to);
-    if (there && there->type == FileType::regular)
-      GODWIT_CHECK(prepare_replacement(staged, *there));
+    const Result<FileStat> existing = disk_.stat(to);
+    if (existing && existing->type == FileType::regular)
+      GODWIT_CHECK(prepare_replacement(staged, *existing));
   }
   return disk_.rename(staged.path, to, on_existing);
 }
@@ -396,8 +396,8 @@ Result<void> Tree::sync_names(std::string directory) const {
 }
 
 Result<void> Tree::check_free(const std::string& key) const {
-  const auto there = disk_.stat(path_of(key));
-  if (there && there->type == FileType::directory) {
+  const auto existing = disk_.stat(path_of(key));
+  if (existing && existing->type == FileType::directory) {
     return fail(
         Error(
             Code::invalid_argument,
@@ -530,12 +530,12 @@ Result<void> Tree::sync_removal(std::string directory) const {
 }
 
 Result<void> Tree::remove(const std::string& key) const {
-  const Result<FileStat> there = stat(key);
-  if (!there && there.error().code() == Code::not_found) {
+  const Result<FileStat> existing = stat(key);
+  if (!existing && existing.error().code() == Code::not_found) {
     // The earlier removal may not be durable yet.
     return sync_removal(parent_of(path_of(key)));
   }
-  if (!there) return fail(Error(there.error()));
+  if (!existing) return fail(Error(existing.error()));
   GODWIT_TRY(const bool exact, has_exactly(key));
   // The existing file differs in case, so this key is already absent.
   if (!exact) return {};
@@ -544,7 +544,7 @@ Result<void> Tree::remove(const std::string& key) const {
   if (!removed && removed.error().code() != Code::not_found) return removed;
   std::string directory = parent_of(path);
   GODWIT_CHECK(sync_removal(directory));
-  forget_record(key, there->inode);
+  forget_record(key, existing->inode);
   while (directory.size() > options_.root.size()) {
     forget_durable_dirs(directory);
     if (!disk_.remove_directory(directory)) break;

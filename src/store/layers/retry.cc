@@ -39,8 +39,8 @@ class Attempts {
     const Duration ceiling = std::min<Duration>(policy_.longest_pause, doubled);
     const auto span = static_cast<std::uint64_t>(ceiling.count()) + 1;
     const auto jittered = Duration(context_.world().random() % span);
-    const Duration asked = error.retry_after().value_or(0ms);
-    return std::max(jittered, std::min(asked, policy_.longest_pause));
+    const Duration requested = error.retry_after().value_or(0ms);
+    return std::max(jittered, std::min(requested, policy_.longest_pause));
   }
 
   const Context& context_;
@@ -98,9 +98,10 @@ class RetryStore final : public ForwardingStore {
     std::iota(left.begin(), left.end(), std::size_t{0});
     Attempts attempts(context, policy_);
     for (;;) {
-      std::vector<std::string> asked;
-      for (const std::size_t i : left) asked.push_back(keys[i]);
-      Result<std::vector<Result<void>>> removed = co_await inner().remove(context, asked, options);
+      std::vector<std::string> requested;
+      for (const std::size_t i : left) requested.push_back(keys[i]);
+      Result<std::vector<Result<void>>> removed =
+          co_await inner().remove(context, requested, options);
       std::optional<Error> failure;
       if (removed) {
         left = take_results(*removed, left, outcome);
@@ -135,13 +136,13 @@ class RetryStore final : public ForwardingStore {
 
   /// Stores the results for the indices in `asked`, and returns the indices to retry.
   [[nodiscard]] std::vector<std::size_t> take_results(const std::vector<Result<void>>& results,
-                                                      const std::vector<std::size_t>& asked,
+                                                      const std::vector<std::size_t>& requested,
                                                       std::vector<Result<void>>& outcome) const {
     std::vector<std::size_t> again;
-    for (std::size_t i = 0; i < asked.size(); ++i) {
-      outcome[asked[i]] = results[i];
+    for (std::size_t i = 0; i < requested.size(); ++i) {
+      outcome[requested[i]] = results[i];
       if (results[i] || results[i].error().retry() == Retry::never) continue;
-      if (may_repeat(results[i].error())) again.push_back(asked[i]);
+      if (may_repeat(results[i].error())) again.push_back(requested[i]);
     }
     return again;
   }

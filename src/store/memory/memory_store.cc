@@ -182,12 +182,12 @@ class MemoryStore final : public Driver, public Multipart {
     std::vector<Result<void>> outcome;
     for (const std::string& key : keys) {
       const auto found = bucket_->objects.find(key);
-      const bool is_there = found != bucket_->objects.end();
-      if (is_there && !options.if_match.empty() && found->second.info.etag != options.if_match) {
+      const bool exists = found != bucket_->objects.end();
+      if (exists && !options.if_match.empty() && found->second.info.etag != options.if_match) {
         outcome.push_back(located<void>(version_mismatch(), "remove", key));
         continue;
       }
-      if (is_there) bucket_->objects.erase(found);
+      if (exists) bucket_->objects.erase(found);
       outcome.emplace_back();
     }
     co_return outcome;
@@ -297,13 +297,13 @@ class MemoryStore final : public Driver, public Multipart {
   Result<PutResult> commit(const std::string& key, std::shared_ptr<const std::string> bytes,
                            std::string etag, const PutOptions& options) {
     const auto found = bucket_->objects.find(key);
-    const bool there = found != bucket_->objects.end();
-    const bool refused = (options.condition == Condition::absent && there) ||
+    const bool exists = found != bucket_->objects.end();
+    const bool refused = (options.condition == Condition::absent && exists) ||
                          (options.condition == Condition::matches &&
-                          (!there || found->second.info.etag != options.etag));
+                          (!exists || found->second.info.etag != options.etag));
     if (refused) {
       return fail(Error(Code::precondition_failed,
-                        there ? "the object has a different version" : "the object does not exist")
+                        exists ? "the object has a different version" : "the object does not exist")
                       .at(location_of(*this, "put", key)));
     }
     MemoryObject& object = bucket_->objects[key];

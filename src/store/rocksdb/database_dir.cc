@@ -25,10 +25,10 @@ Result<std::string> DatabaseDir::name() const {
 }
 
 Result<std::string> DatabaseDir::name_of_store() {
-  GODWIT_TRY(std::string there, name());
+  GODWIT_TRY(std::string current, name());
   const std::lock_guard lock(opening_);
-  const bool is_other = !bound_.empty() && there != bound_;
-  if (!is_other || disk_.stat(options_.directory + kDatabaseFile)) return there;
+  const bool is_other = !bound_.empty() && current != bound_;
+  if (!is_other || disk_.stat(options_.directory + kDatabaseFile)) return current;
   return fail(Error(Code::unavailable, "the path is missing or points to another directory")
                   .with_hint("mount the disk, or restore the original directory"));
 }
@@ -41,8 +41,8 @@ void DatabaseDir::bind(std::string name) {
 
 Result<void> DatabaseDir::check_bound() const {
   if (bound_.empty()) return {};
-  const Result<std::string> there = name();
-  if (there && there->compare(bound_) == 0) return {};
+  const Result<std::string> current = name();
+  if (current && current->compare(bound_) == 0) return {};
   return fail(Error(Code::unavailable, options_.directory + " is missing or was replaced")
                   .with_hint("mount the disk, or restore the original directory"));
 }

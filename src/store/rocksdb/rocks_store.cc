@@ -212,10 +212,10 @@ SchemeInfo rocksdb_scheme(kv::Engine& engine) {
   const auto open = [&engine, directories = std::make_shared<OpenDirectories>()](
                         World& world, const StoreSpec& spec) -> Result<std::unique_ptr<Store>> {
     GODWIT_TRY(const DatabaseDirOptions options, read_options(spec));
-    std::weak_ptr<DatabaseDir>& known = (*directories)[spec.name];
-    std::shared_ptr<DatabaseDir> directory = known.lock();
+    std::weak_ptr<DatabaseDir>& cached = (*directories)[spec.name];
+    std::shared_ptr<DatabaseDir> directory = cached.lock();
     if (!directory) directory = std::make_shared<DatabaseDir>(engine, world.disk(), options);
-    known = directory;
+    cached = directory;
     return std::make_unique<RocksStore>(world, std::move(directory), spec);
   };
   return {.scheme = "rocksdb",

@@ -10,6 +10,7 @@
 #include "store/rocksdb/database_dir.h"
 #include "store/rocksdb/rocks_store.h"
 #include "support/run_task.h"
+#include "support/store_calls.h"
 #include "world/real/real_world.h"
 #include "world/signal.h"
 #include "world/sim/sim_world.h"
@@ -17,46 +18,20 @@
 namespace godwit::rocks {
 namespace {
 
-Task<PutResult> put_object(Context context, Store& store, std::string key, std::string bytes,
-                           PutOptions options) {
-  const Bytes size = bytes.size();
-  MemoryBody body(std::move(bytes));
-  const Upload upload{&body, size};
-  co_return co_await store.put(context, key, upload, options);
-}
-
-Task<std::string> read_object(Context context, Store& store, std::string key) {
-  const GetOptions options;
-  GODWIT_CO_TRY(GetResult got, co_await store.get(context, key, options));
-  co_return co_await read_all(*got.body, kGiB);
-}
-
-Task<std::string> read_rest(Body& body) { co_return co_await read_all(body, kGiB); }
-
-Task<PartInfo> put_part(Context context, Store& store, UploadId upload, std::string bytes) {
-  const Bytes size = bytes.size();
-  MemoryBody body(std::move(bytes));
-  const Upload part{&body, size};
-  const PartPosition place{1, 0};
-  co_return co_await store.multipart()->put_part(context, upload, place, part);
-}
-
-asio::awaitable<void> put_into(Context context, Store& store, std::string key, PutOptions options,
-                               Result<PutResult>& answer) {
-  const std::string bytes = "of " + key;
-  answer = co_await put_object(context, store, key, bytes, options);
-}
+using test::put_object;
+using test::read_object;
 
 /// Keys and their options. Each put has its own result.
 using Puts = std::vector<std::pair<std::string, PutOptions>>;
 Task<std::vector<Result<PutResult>>> put_concurrently(Context context, Store& store, Puts puts) {
-  std::vector<Result<PutResult>> answers(puts.size());
+  std::vector<Result<PutResult>> results(puts.size());
   TaskGroup group(context.world().executor());
   for (std::size_t i = 0; i < puts.size(); ++i) {
-    group.spawn(put_into(context, store, puts[i].first, puts[i].second, answers[i]));
+    const auto& [key, options] = puts[i];
+    group.spawn(store_result(put_object(context, store, key, "of " + key, options), results[i]));
   }
   co_await group.join();
-  co_return answers;
+  co_return results;
 }
 
 /// Puts `count` objects sequentially.
@@ -64,9 +39,9 @@ asio::awaitable<void> put_some(Context context, Store& store, std::string name, 
   const PutOptions options;
   for (int i = 0; i < count; ++i) {
     const std::string key = name + std::to_string(i);
-    Result<PutResult> answer;
-    co_await put_into(context, store, key, options, answer);
-    EXPECT_TRUE(answer);
+    const std::string bytes = "of " + key;
+    const Result<PutResult> stored = co_await put_object(context, store, key, bytes, options);
+    EXPECT_TRUE(stored);
   }
 }
 
@@ -115,11 +90,8 @@ class RocksdbStore : public testing::Test {
   /// Returns the keys of all rows with this prefix. REQUIRES: the database is closed.
   std::vector<std::string> rows(const std::string& prefix) {
     auto database = engine_.open(kDirectory, {}).value();
-    kv::Range range;
-    range.first = prefix;
-    range.end = prefix_upper_bound(prefix);
-    range.max_rows = 100'000;
-    range.max_bytes = kGiB;
+    const kv::Range range{
+        .first = prefix, .end = prefix_upper_bound(prefix), .max_rows = 100'000, .max_bytes = kGiB};
     std::vector<std::string> names;
     const std::vector<kv::Row> found = database->scan(range).value();
     for (const kv::Row& row : found) names.push_back(row.key);
@@ -178,15 +150,15 @@ TEST_F(RocksdbStore, concurrent_puts_get_their_own_results) {
   puts.insert(puts.begin() + 20, {"there", absent});
   puts.insert(puts.begin() + 40, {"twice", absent});
   puts.insert(puts.begin() + 41, {"twice", absent});
-  const auto answers = run(put_concurrently(context_, *store_, puts)).value();
+  const auto results = run(put_concurrently(context_, *store_, puts)).value();
   for (std::size_t i = 0; i < puts.size(); ++i) {
     const auto& [key, options] = puts[i];
     if (i == 20 || i == 41) {
-      EXPECT_EQ(answers[i].error().code(), Code::precondition_failed) << key;
+      EXPECT_EQ(results[i].error().code(), Code::precondition_failed) << key;
       continue;
     }
     EXPECT_EQ(get(key).value(), "of " + key);
-    EXPECT_EQ(answers[i].value().etag, run(store_->head(context_, key))->etag) << key;
+    EXPECT_EQ(results[i].value().etag, run(store_->head(context_, key))->etag) << key;
   }
   EXPECT_EQ(get("there").value(), "before");
   EXPECT_EQ(count_after_close("c"), puts.size() - 1) << "rejected puts leave no chunks";
@@ -196,8 +168,8 @@ TEST_F(RocksdbStore, concurrent_puts_fail_together_and_leave_nothing) {
   Puts puts;
   for (int i = 0; i < 10; ++i) puts.emplace_back("k" + std::to_string(i), PutOptions{});
   engine_.faults() = {.no_space = 1};
-  const auto answers = run(put_concurrently(context_, *store_, puts)).value();
-  for (const auto& answer : answers) {
+  const auto results = run(put_concurrently(context_, *store_, puts)).value();
+  for (const auto& answer : results) {
     EXPECT_EQ(answer.error().code(), Code::no_space);
   }
   engine_.faults() = {};
@@ -225,7 +197,7 @@ TEST_F(RocksdbStore, a_reader_keeps_its_version_and_the_rows_are_freed_later) {
   auto got = run(store_->get(context_, key, whole));
   ASSERT_TRUE(put("k", "b"));
   ASSERT_TRUE(remove("k"));
-  EXPECT_EQ(run(read_rest(*got->body)).value(), before);
+  EXPECT_EQ(run(read_all(*got->body, kGiB)).value(), before);
   got->body.reset();
   ASSERT_TRUE(put("other", "c"));
   ASSERT_TRUE(put("other", "d"));
@@ -267,9 +239,10 @@ TEST_F(RocksdbStore, completion_copies_no_data_and_frees_unlisted_parts) {
   const std::string key = "k";
   const PutOptions none;
   const UploadId upload = run(store_->multipart()->create(context_, key, none)).value();
-  (void)run(put_part(context_, *store_, upload, std::string(kThreeChunks, 'x')));
+  (void)run(test::put_part(context_, *store_, upload, {1, 0}, std::string(kThreeChunks, 'x')));
   const PartInfo part =
-      run(put_part(context_, *store_, upload, std::string(kThreeChunks, 'y'))).value();
+      run(test::put_part(context_, *store_, upload, {1, 0}, std::string(kThreeChunks, 'y')))
+          .value();
   close();
   const auto before = rows("c");
   EXPECT_EQ(before.size(), 3U) << "a replaced part is deleted";

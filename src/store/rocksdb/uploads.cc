@@ -118,9 +118,9 @@ Result<PutResult> Uploads::complete(const UploadId& upload, std::span<const Part
 
 Result<void> Uploads::remove(const UploadId& upload) {
   const std::lock_guard lock(lock_of(upload.id));
-  const Result<UploadRow> there = find(upload);
-  if (!there && there.error().code() == Code::not_found) return {};
-  GODWIT_CHECK(there);
+  const Result<UploadRow> existing = find(upload);
+  if (!existing && existing.error().code() == Code::not_found) return {};
+  GODWIT_CHECK(existing);
   GODWIT_TRY(const PartHeaders parts, read_parts(upload.id));
   const Objects::PendingChanges changes = removal_of(upload.id, parts);
   GODWIT_CHECK(database_.write(changes.batch, kv::Durability::later));

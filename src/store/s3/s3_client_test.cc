@@ -1,8 +1,6 @@
 // Tests how the client corrects and retries a rejected request, using a scripted service.
 #include <gtest/gtest.h>
 
-#include <map>
-
 #include "http/sigv4.h"
 #include "store/s3/s3_xml.h"
 #include "support/s3_fixture.h"

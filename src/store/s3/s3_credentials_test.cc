@@ -5,6 +5,7 @@
 
 #include "store/s3/s3_credentials.h"
 #include "support/fake_world.h"
+#include "support/run_task.h"
 #include "world/signal.h"
 
 namespace godwit::s3 {
@@ -54,16 +55,9 @@ struct Chain {
 
 using Keys = Result<http::Credentials>;
 
-asio::awaitable<void> get_into(World& world, CredentialsProvider& provider, CancelToken cancel,
-                               Keys& keys) {
-  const Context context = Context(world).with_cancel(std::move(cancel));
-  keys = co_await provider.get(context);
-}
-
 Keys get(Chain& chain, CredentialsProvider& provider, CancelToken cancel = {}) {
-  Keys keys = fail(Code::internal, "nobody answered");
-  EXPECT_TRUE(chain.world.run(get_into(chain.world, provider, std::move(cancel), keys)));
-  return keys;
+  const Context context = Context(chain.world).with_cancel(std::move(cancel));
+  return test::run_task(chain.world, provider.get(context));
 }
 
 std::string access_key(const Keys& keys) {

@@ -31,13 +31,13 @@ Task<PutResult> resolve_in_doubt_write(Client& client, const Context& context,
   const Result<http::Response> response = co_await client.send(context, call);
   if (!response) co_return fail(std::move(error));
   std::string etag = unquote(response->headers.find("ETag").value_or(""));
-  bool proven = etag == expected.etag;
+  bool is_confirmed = etag == expected.etag;
   if (expected.since) {
     const auto age = age_of(response->headers);
     const Duration elapsed = context.world().mono_now() - *expected.since;
-    proven = proven && age && *age <= elapsed + kTolerance;
+    is_confirmed = is_confirmed && age && *age <= elapsed + kTolerance;
   }
-  if (!proven) co_return fail(std::move(error));
+  if (!is_confirmed) co_return fail(std::move(error));
   co_return PutResult{std::move(etag)};
 }
 

@@ -191,8 +191,10 @@ class S3Listing final : public Listing {
       client_.set_list_order(ListOrder::folders);
     }
     if (client_.list_order() != ListOrder::unknown) co_return Result<void>();
-    const std::size_t least = std::max<std::size_t>(options_.prefix.size(), 1);
-    const auto slash_of = [least](const ListEntry& entry) { return entry.key.find('/', least); };
+    const std::size_t search_start = std::max<std::size_t>(options_.prefix.size(), 1);
+    const auto slash_of = [search_start](const ListEntry& entry) {
+      return entry.key.find('/', search_start);
+    };
     const auto inside = std::ranges::find_if(
         entries, [&](const ListEntry& entry) { return slash_of(entry) != std::string::npos; });
     if (inside == entries.end()) co_return Result<void>();

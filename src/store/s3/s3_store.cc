@@ -162,8 +162,9 @@ class S3Store final : public Store {
     if (!is_refused) co_return stored;
     // In versioned buckets, Ceph RGW 16 rejects every If-Match and ignores If-None-Match. If the
     // ETag does match, disable conditional writes and put unconditionally.
-    const auto there = co_await send_head(context, key, "");
-    const bool holds = there && unquote(there->headers.find("ETag").value_or("")) == options.etag;
+    const auto existing = co_await send_head(context, key, "");
+    const bool holds =
+        existing && unquote(existing->headers.find("ETag").value_or("")) == options.etag;
     if (!holds || !upload.body->rewind()) co_return stored;
     capabilities_.put_if_absent = capabilities_.put_if_match = capabilities_.remove_if_match =
         false;
@@ -234,9 +235,9 @@ class S3Store final : public Store {
     add_metadata(call.headers, options, client_.config());
     add_condition(call.headers, options);
     const auto promised = ContentEtag::parse(options.content_etag);
-    const bool known = promised && promised->parts == 0;
-    if (known) call.headers.add("content-md5", to_base64(md5_from_hex(promised->md5_hex)));
-    const std::string token = known ? std::string(promised->md5_hex) : std::string();
+    const bool has_md5 = promised && promised->parts == 0;
+    if (has_md5) call.headers.add("content-md5", to_base64(md5_from_hex(promised->md5_hex)));
+    const std::string token = has_md5 ? std::string(promised->md5_hex) : std::string();
     co_return co_await put_and_verify(context, call, token, options.condition);
   }
 

@@ -59,8 +59,8 @@ int open_unnamed_in(int directory) {
   const int opened = ::openat(directory, ".", kUnnamed | O_CLOEXEC, 0666);
   if (opened >= 0 || errno != EPERM) return opened;
   struct stat raw{};
-  const bool gone = ::fstat(directory, &raw) == 0 && raw.st_nlink == 0;
-  errno = gone ? ENOENT : EPERM;
+  const bool is_deleted = ::fstat(directory, &raw) == 0 && raw.st_nlink == 0;
+  errno = is_deleted ? ENOENT : EPERM;
   return -1;
 }
 
@@ -145,8 +145,8 @@ Result<std::optional<std::string>> read_attribute(const std::string& path, F get
 
 /// Returns true if /proc is mounted, which is not the case in some containers.
 bool has_proc() {
-  static const bool there = ::access("/proc/self/fd", X_OK) == 0;
-  return there;
+  static const bool is_mounted = ::access("/proc/self/fd", X_OK) == 0;
+  return is_mounted;
 }
 
 /// Returns true if extended attributes are unsupported, or this user may not read the attribute.
@@ -301,8 +301,8 @@ class RealFile final : public File {
   /// Extends the copy with a final hole. Checks the source size, because a truncated source also
   /// appears to end in a hole.
   Result<void> end_with_hole(RealFile& from, Bytes end) {
-    GODWIT_TRY(const FileStat there, from.stat());
-    if (there.size < end) return ended_early(from.path_);
+    GODWIT_TRY(const FileStat current, from.stat());
+    if (current.size < end) return ended_early(from.path_);
     return truncate(end);
   }
 

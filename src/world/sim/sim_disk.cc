@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cctype>
 #include <deque>
 #include <ranges>
 #include <utility>
@@ -232,9 +231,9 @@ Result<SimDisk::Entry> SimDisk::find(const std::string& path, LastLink last) con
     }
     const auto entry =
         folds_case_ ? find_folded(above.back()->entries, name) : above.back()->entries.find(name);
-    const bool there = entry != above.back()->entries.end();
-    node = {above.back(), there ? entry->first : name, there ? entry->second : nullptr};
-    if (!there) continue;
+    const bool exists = entry != above.back()->entries.end();
+    node = {above.back(), exists ? entry->first : name, exists ? entry->second : nullptr};
+    if (!exists) continue;
     const bool keep = rest.empty() && last == LastLink::keep;
     if (node.inode->type == FileType::symlink && !keep) {
       if (links_ == Links::refuse || ++links > kMaxSymlinkDepth) {
@@ -310,8 +309,8 @@ Result<FileStat> SimDisk::stat(const std::string& path) {
   if (!node.inode) return no_such_file(path);
   FileStat found = stat_of(*node.inode);
   // FUSE gives each name of a file its own inode number.
-  const std::string asked = path.substr(0, path.find_last_not_of('/') + 1);
-  if (folds_case_ && !asked.ends_with(node.name)) found.inode += kOtherCaseInodeOffset;
+  const std::string requested = path.substr(0, path.find_last_not_of('/') + 1);
+  if (folds_case_ && !requested.ends_with(node.name)) found.inode += kOtherCaseInodeOffset;
   return found;
 }
 
