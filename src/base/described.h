@@ -3,7 +3,6 @@
 #include <boost/describe/class.hpp>
 #include <boost/describe/members.hpp>
 #include <chrono>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <type_traits>

@@ -55,9 +55,9 @@ class Exchange {
   /// Reads body bytes into `into`, which must not be empty. Returns 0 at the end of the body.
   /// Errors: timed_out, unavailable; invalid_argument for a malformed body.
   [[nodiscard]] virtual Task<std::size_t> read(MutableByteSpan into) = 0;
-  /// Reads the whole body. Errors: see `read`; limit_exceeded if the body exceeds `most` bytes,
+  /// Reads the whole body. Errors: see `read`; limit_exceeded if the body exceeds `limit` bytes,
   /// without reading it if Content-Length is already too large.
-  [[nodiscard]] virtual Task<std::string> read_body(Bytes most) = 0;
+  [[nodiscard]] virtual Task<std::string> read_body(Bytes limit) = 0;
   [[nodiscard]] virtual Task<void> respond(ServerResponse response) = 0;
   /// Starts a streamed response; send the body with `send`. Ignores `response.body`. If fewer bytes
   /// than `size` are sent, the connection is closed so that the client detects the truncation.

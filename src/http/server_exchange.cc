@@ -59,12 +59,12 @@ void ServerConnection::check_timeouts(MonoTime now) {
   if (only_waits && (response_deadline <= now || stream->peer_closed())) abandoned.cancel();
 }
 
-Task<std::size_t> ServerConnection::read_more(MonoTime deadline, std::size_t space) {
+Task<std::size_t> ServerConnection::read_more(MonoTime deadline, std::size_t size) {
   if (begin == end) begin = end = 0;
-  if (input.size() - end < space / 2) {
+  if (input.size() - end < size / 2) {
     input.erase(input.begin(), input.begin() + static_cast<std::ptrdiff_t>(begin));
     end -= std::exchange(begin, 0);
-    input.resize(end + space);
+    input.resize(end + size);
   }
   const MutableByteSpan space = std::as_writable_bytes(std::span(input)).subspan(end);
   error_code error;
@@ -166,9 +166,9 @@ Task<std::size_t> ServerExchange::read_piece(MutableByteSpan into, Duration limi
     if (connection_.unread().size() > connection_.options.max_head) {
       co_return fail(Code::invalid_argument, "a chunk header or the trailer is too long");
     }
-    const auto space = static_cast<std::size_t>(
+    const auto size = static_cast<std::size_t>(
         std::clamp<Bytes>(parser_.length().value_or(kReadSize), kIdleBufferSize, kReadSize));
-    GODWIT_CO_TRY(const std::size_t more, co_await connection_.read_more(deadline, space));
+    GODWIT_CO_TRY(const std::size_t more, co_await connection_.read_more(deadline, size));
     if (more == 0) co_return fail(Code::invalid_argument, "the body ended too early");
   }
   co_return parser_.body_count();

@@ -18,8 +18,8 @@ struct ServerConnection {
   /// Reads a request head. Returns false if the client disconnected or never started a request.
   /// Errors: timed_out, and the errors of `RequestParser::put`.
   [[nodiscard]] Task<bool> read_head(RequestParser& parser);
-  /// Appends up to about `room` bytes to the input buffer. Returns 0 at end of stream.
-  [[nodiscard]] Task<std::size_t> read_more(MonoTime deadline, std::size_t room);
+  /// Appends up to about `size` bytes to the input buffer. Returns 0 at end of stream.
+  [[nodiscard]] Task<std::size_t> read_more(MonoTime deadline, std::size_t size);
   [[nodiscard]] Task<void> write(ByteSpan bytes);
   /// Discards incoming data for a limited time. Closing a socket with unread data resets the
   /// connection, and the client could lose the response.
@@ -87,7 +87,7 @@ class ServerExchange final : public Exchange {
   [[nodiscard]] std::optional<Bytes> body_size() const override { return parser_.length(); }
   void mark_authenticated() override { connection_.is_authenticated = true; }
   [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
-  [[nodiscard]] Task<std::string> read_body(Bytes most) override;
+  [[nodiscard]] Task<std::string> read_body(Bytes limit) override;
   [[nodiscard]] Task<void> respond(ServerResponse response) override;
   [[nodiscard]] Task<void> begin(ServerResponse response, ResponseLength size) override;
   [[nodiscard]] Task<void> send(ByteSpan bytes) override;
@@ -114,8 +114,8 @@ class ServerExchange final : public Exchange {
   enum class State : std::uint8_t { waiting, streaming, ended, broken };
   [[nodiscard]] Task<void> write_in_pieces(ByteSpan bytes);
   [[nodiscard]] Task<void> send_continue();
-  /// Reads part of the body, waiting at most `most`. Returns 0 at the end of the body.
-  [[nodiscard]] Task<std::size_t> read_piece(MutableByteSpan into, Duration most);
+  /// Reads part of the body, waiting at most `limit`. Returns 0 at the end of the body.
+  [[nodiscard]] Task<std::size_t> read_piece(MutableByteSpan into, Duration limit);
   /// Discards the unread request body, within time and size limits. See `ServerConnection::drain`.
   [[nodiscard]] asio::awaitable<void> discard_body();
   [[nodiscard]] Next next() const;

@@ -85,9 +85,6 @@ class Database {
   [[nodiscard]] virtual std::optional<std::string> get_cached(std::string_view /*key*/) {
     return std::nullopt;
   }
-  /// Returns one result per key, in the order of `keys`.
-  [[nodiscard]] virtual Result<std::vector<std::optional<std::string>>> get_many(
-      const std::vector<std::string>& keys) = 0;
   [[nodiscard]] virtual Result<void> write(const Batch& batch, Durability durability) = 0;
   /// Returns rows in key order from one snapshot. Returns fewer than `range.max_rows` rows only at
   /// the byte limit or the end of the range. An empty result means that the range has no more rows.

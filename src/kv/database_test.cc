@@ -57,11 +57,6 @@ TEST_P(DatabaseContract, get_returns_the_last_put_or_nothing) {
   EXPECT_EQ(database_->get("a").value(), "2");
   EXPECT_EQ(database_->get("b").value(), "");
   EXPECT_EQ(database_->get("c").value(), std::nullopt);
-  const auto many = database_->get_many({"b", "c", "a"}).value();
-  ASSERT_EQ(many.size(), 3U);
-  EXPECT_EQ(many[0], "");
-  EXPECT_EQ(many[1], std::nullopt);
-  EXPECT_EQ(many[2], "2");
 }
 
 TEST_P(DatabaseContract, a_batch_applies_changes_in_order) {

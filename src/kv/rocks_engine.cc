@@ -110,22 +110,6 @@ class RocksDatabase final : public Database {
     return value;
   }
 
-  [[nodiscard]] Result<std::vector<std::optional<std::string>>> get_many(
-      const std::vector<std::string>& keys) override {
-    const std::shared_lock lock(use_);
-    GODWIT_CHECK(check_open());
-    const std::vector<rocksdb::Slice> slices(keys.begin(), keys.end());
-    std::vector<std::string> values;
-    const std::vector<rocksdb::Status> statuses = db_->MultiGet({}, slices, &values);
-    std::vector<std::optional<std::string>> found(keys.size());
-    for (std::size_t i = 0; i < keys.size(); ++i) {
-      if (statuses[i].IsNotFound()) continue;
-      GODWIT_CHECK(check(statuses[i], reading_));
-      found[i] = std::move(values[i]);
-    }
-    return found;
-  }
-
   [[nodiscard]] Result<void> write(const Batch& batch, Durability durability) override {
     GODWIT_CHECK(recover());
     rocksdb::WriteBatch changes;

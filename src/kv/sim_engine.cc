@@ -57,15 +57,6 @@ class SimDatabase final : public Database {
     return value == "" ? std::nullopt : value;
   }
 
-  [[nodiscard]] Result<std::vector<std::optional<std::string>>> get_many(
-      const std::vector<std::string>& keys) override {
-    GODWIT_CHECK(engine_.begin(generation_, &EngineFaults::read_error));
-    std::vector<std::optional<std::string>> found;
-    found.reserve(keys.size());
-    for (const std::string& key : keys) found.push_back(find(key));
-    return found;
-  }
-
   [[nodiscard]] Result<void> write(const Batch& batch, Durability durability) override {
     GODWIT_CHECK(engine_.begin(generation_, nullptr));
     if (engine_.injects_fault(engine_.faults_.no_space)) {

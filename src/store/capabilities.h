@@ -27,7 +27,6 @@ struct Capabilities {
   bool server_side_copy = false;    ///< between stores with the same `service`
   bool multipart = false;           ///< Store::multipart() is not null
   bool s3_uploads = false;          ///< supports PutOptions::s3_etag and PartPosition::kAnyOffset
-  bool part_layout = false;         ///< supports `ObjectInfo::parts` and get by part number
   bool list_from_anywhere = false;  ///< `start_after` costs no more than one page
   /// No write can take effect after the process that issued it has exited.
   bool no_late_writes = false;

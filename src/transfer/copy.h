@@ -62,7 +62,8 @@ struct CopyResources {
 /// 2. A server-side copy, if both stores are on the same service.
 /// 3. One GET streamed into one PUT.
 /// A copy is verified before it succeeds, by comparing content ETags, or by checking a hash of the
-/// transferred data against whichever store has a content ETag.
+/// transferred data against whichever store has a content ETag. Method 3 cannot check the ETag of
+/// a multipart source unless `keep_etag` supplied the part size.
 /// Copies may run concurrently on the engine executor.
 class Copier {
  public:

@@ -5,7 +5,6 @@
 #include <cstddef>
 #include <deque>
 #include <functional>
-#include <memory>
 
 #include "world/condition.h"
 #include "world/task.h"

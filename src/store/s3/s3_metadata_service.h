@@ -1,7 +1,6 @@
 #pragma once
 
 #include <optional>
-#include <string>
 
 #include "http/sigv4.h"
 #include "http/transport.h"

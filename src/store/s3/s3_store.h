@@ -1,7 +1,5 @@
 #pragma once
 
-#include <memory>
-
 #include "http/transport.h"
 #include "store/registry.h"
 

@@ -33,11 +33,6 @@ class LockedSimEngine final : public kv::Engine {
       const std::lock_guard lock(mutex_);
       return inner_->get(key);
     }
-    [[nodiscard]] Result<std::vector<std::optional<std::string>>> get_many(
-        const std::vector<std::string>& keys) override {
-      const std::lock_guard lock(mutex_);
-      return inner_->get_many(keys);
-    }
     [[nodiscard]] Result<void> write(const kv::Batch& batch, kv::Durability durability) override {
       const std::lock_guard lock(mutex_);
       return inner_->write(batch, durability);
