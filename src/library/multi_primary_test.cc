@@ -152,13 +152,14 @@ TEST_F(MultiPrimary, a_scan_finds_external_writes_including_in_place_edits) {
   put("sgp1", "removed", "1");
   ASSERT_TRUE(
       eventually([&] { return bodies("edited") == "1|1|1" && bodies("removed") == "1|1|1"; }));
+  ASSERT_TRUE(eventually([&] { return is_caught_up(); }));
   std::ofstream(path("nyc3/fresh")) << "2";
   std::ofstream(path("nyc3/edited"), std::ios::app) << "2";
   std::filesystem::remove(path("nyc3/removed"));
   const auto scanned = store_->scan();
   ASSERT_TRUE(scanned) << scanned.error().to_string();
   EXPECT_EQ(scanned->written, 2);
-  EXPECT_EQ(file_contents("nyc3/removed"), "1");
+  EXPECT_TRUE(eventually([&] { return file_contents("nyc3/removed") == "1"; }));
   EXPECT_TRUE(eventually([&] { return file_contents("fra1/fresh") == "2"; }));
   EXPECT_TRUE(eventually([&] { return file_contents("fra1/edited") == "12"; }));
   EXPECT_EQ(store_->scan()->written, 0);
