@@ -49,7 +49,10 @@ bool Takeover::is_done() {
 Task<void> Takeover::prepare_listing(const Context& context, const Member& primary) {
   constexpr Duration kMaxCatchUpTime = std::chrono::seconds(5);
   const Context limited = context.with_deadline(role_.since() + kMaxCatchUpTime);
-  while (!is_done() && limited.check()) std::ignore = co_await advanced_.wait(limited);
+  while (!is_done() && limited.check()) {
+    // A silent node stops counting as reachable when its time is up, without any notification.
+    std::ignore = co_await advanced_.wait(limited, world_.mono_now() + kPollInterval);
+  }
   GODWIT_CO_CHECK(co_await primary.replica->trust().until_open(context));
   const auto is_rebuilding = [this](const Source& source) {
     const Member* const member = source.member;
