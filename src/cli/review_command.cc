@@ -163,7 +163,7 @@ void add_review_command(CLI::App& app, ChosenCommand& chosen) {
   command.add_option("--group", a->service.group,
                      "group name (default: all groups for list, otherwise the only group)");
   command.add_flag("-n,--dry-run", a->dry_run, "print the actions without executing them");
-  command.add_flag("--yes", a->yes, "confirm a drop");
+  command.add_flag("--yes", a->yes, "confirm that drop may delete data");
   command.footer(R"(
 conflict     A version lost a conflict. It is kept for `conflict_retention`, or until resolved under
              the `manual` policy. restore: write the version again and archive the current version.
