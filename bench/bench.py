@@ -133,7 +133,7 @@ class S3Case:
         subprocess.run([GODWIT, "-q", "rm", "-r", "--yes", self.url(1, bucket)], check=True)
 
     def forget_group(self, *buckets):
-        """Deletes a group's markers from its bucket in each region, so the next group starts fresh.
+        """Deletes godwit's own objects (.godwit/) in each region, so the next group starts fresh.
         """
         for client, bucket in zip(self.clients, buckets):
             found = client.list_objects_v2(Bucket=bucket, Prefix=".godwit/")

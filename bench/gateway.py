@@ -374,7 +374,7 @@ def measure(contender, load):
         time.sleep(REST)
         cpu = before.seconds_since()
         asked = [line for line in log if " beast: " in line and f" /{contender.rgw_bucket}" in line]
-    # A group reads and renews its markers on a timer, regardless of load. Report those separately.
+    # Health checks access .godwit/ on a timer, regardless of load. Count those requests separately.
     probes = sum("/.godwit/" in line for line in asked)
     return Turn(*map(float, figures), cpu, len(asked) - probes, probes)
 

@@ -183,7 +183,7 @@ def main():
     with Servers("a", segment_mb=16) as servers, contextlib.ExitStack() as running:
         server = servers["a"]
         os.chmod(servers.lab, 0o777)
-        # The proxy never connects from a loopback address.
+        # The proxy connects from a non-loopback address, which pg_hba.conf must therefore allow.
         with open(f"{server.directory}/pg_hba.conf", "a") as file:
             file.write("host all all samehost trust\n")
         server.configure()

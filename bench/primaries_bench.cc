@@ -1,7 +1,7 @@
 // Benchmarks of the catalog and of multi-primary groups on the local disk:
 //
 //   primaries_bench catalog DIR KEYS   fills one catalog, reopens it and looks up keys
-//   primaries_bench commits DIR        256 writers that each record durable intents
+//   primaries_bench commits DIR        256 writers that durably log writes in one catalog
 //   primaries_bench put DIR            4 KiB puts to a RocksDB store, bare and through a group
 //   primaries_bench repair DIR KEYS    three replicas with KEYS keys, then 10,000 more at one
 //
@@ -264,7 +264,7 @@ asio::awaitable<void> measure_puts(World& world, std::string directory) {
   must(co_await group->close());
 }
 
-/// Copies a peer's feed into a catalog, without touching any store.
+/// Applies the changes of the catalog `peer` to the catalog in `database`. Copies no object.
 void follow(kv::Database& database, const CatalogTables& peer) {
   CatalogTables state = must(CatalogTables::load(database, 1));
   catalog::FeedPage page;

@@ -50,7 +50,7 @@ int run(const std::string& lab) {
   (void)store->put("2026/may", "in May").value();
   (void)store->put("2026/june", "in June").value();
   const godwit::WallTime before = std::chrono::system_clock::now();
-  std::this_thread::sleep_for(std::chrono::milliseconds(2));  // version times are in milliseconds
+  std::this_thread::sleep_for(std::chrono::milliseconds(2));  // so that the timestamps differ
   (void)store->put("2026/may", "oops").value();
   (void)store->remove("2026/june").value();
   const bool is_whole = restore_folder(*store, before);

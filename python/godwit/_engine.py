@@ -20,7 +20,7 @@ T = TypeVar("T")
 
 
 def state_dir(name: str) -> str:
-    """Returns the default directory for the catalogs of the group `name`."""
+    """Returns the default directory for godwit's own state of the group `name`."""
     state = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state"
     return str(Path(state, "godwit", name))
 

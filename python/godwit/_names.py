@@ -16,7 +16,7 @@ from ._engine import state_dir
 if TYPE_CHECKING:
     from ._native import PrimarySpec
 
-_MARKER = ".godwit/group"  # identifies the group that a store belongs to
+_MARKER = ".godwit/group"  # an object in each store that names the store's group
 _URLS = "urls.json"  # in the data directory: the store URLs at the last open
 
 
@@ -28,7 +28,7 @@ def group_name(kind: str, named_by: Sequence[str], urls: Sequence[str], data_dir
     """Returns the default name of the group whose stores are `urls`.
 
     The name is derived from the URL that one of `named_by` had when the group was created.
-    Directory stores record the name in their marker, so the name survives a move.
+    Directory stores record the name in `_MARKER`, so the name survives a move.
     """
     for url in named_by:
         name = _marked(url)
@@ -63,7 +63,7 @@ def _name_by(kind: str, url: str) -> str:
 
 
 def _marked(url: str) -> str:
-    """Returns the group named in a directory store's marker, or "" if there is no such marker."""
+    """Returns the group name in a directory store's `_MARKER` file, or "" if there is none."""
     with suppress(OSError, ValueError, LookupError, TypeError):
         return str(json.loads(Path(url.removeprefix("file://"), _MARKER).read_bytes())["group"])
     return ""

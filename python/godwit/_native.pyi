@@ -119,7 +119,7 @@ class GroupSpec(TypedDict, total=False):
     health_check_interval: float
     health_check_timeout: float
     automatic_failover: bool
-    others_write: bool  # replicate external changes to the primary; see Detection
+    others_write: bool  # replicate what other tools write to the primary
     call_timeout: float
     late_write_window: float
 
@@ -199,7 +199,7 @@ class ReplicatedStore:
         self, kind: Literal["switchover", "failover"], to: str = "", dry_run: bool = False
     ) -> dict[str, Any]: ...
 
-    # The review list. An empty `kind` or `store` matches everything.
+    # Items that need an operator's decision. An empty `kind` or `store` matches everything.
     def review(self, kind: str = "", store: str = "", start_after: str = "", most: int = 1000) -> ReviewPage: ...
     def resolve(self, id: str, action: str) -> None: ...
 

@@ -1,4 +1,4 @@
-"""The review list: conflicts, dead letters and held deletions that need an operator's decision."""
+"""The review list: conflicts, failing copies and mass deletes that need an operator's decision."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class ReviewItem:
     region: str  # where the version was written
     written: datetime
     since: datetime  # when the item entered the list
-    tries: int  # attempts so far, for a dead letter
+    tries: int  # failed copy attempts so far, for DEAD_LETTER
     next_try: datetime | None  # the next automatic retry, if any
 
 

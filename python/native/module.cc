@@ -79,7 +79,7 @@ class InFlightCall {
   /// Makes `refused` reject all further calls. Both functions require the GIL.
   static void refuse() { is_over_ = true; }
   [[nodiscard]] static bool refused() { return is_over_; }
-  /// Counts a previously uncounted thread before it reacquires the GIL. Never returns if the
+  /// Counts a long call as in flight again before it reacquires the GIL. Never returns if the
   /// interpreter has shut down in the meantime.
   static void come_back() {
     ++count_;
@@ -275,7 +275,7 @@ class NativeReplicatedStore {
       if (store->process_.is_here()) quietly([store] { store->close(0); });
     }
     InFlightCall::refuse();
-    // The threads of those calls are still running.
+    // Long calls are still running on other threads, so static destructors must not run.
     if (long_calls > 0) OneProcess::leave_out_end();
     constexpr auto kLook = std::chrono::milliseconds(10);
     constexpr int kMaxPolls = 1000;

@@ -247,7 +247,7 @@ async def test_call_to_a_hung_primary_does_not_block_failover(manager, primary, 
     assert not hung_call.done()
     with pytest.raises(TimedOutError):
         await hung_call
-    await manager.replicate_backup(backup)  # The new primary has the backup.
+    await manager.replicate_backup(backup)  # Succeeds only if the new primary has the backup.
 
 
 async def test_loss_of_the_primary_is_reported(manager, sgp1, caplog):
@@ -262,7 +262,7 @@ async def test_loss_of_the_primary_is_reported(manager, sgp1, caplog):
 
 
 async def test_failover_and_failback(manager, primary, secondary, sgp1, nyc3):
-    manager._config["late_write_window"] = 1  # The default is a minute.
+    manager._config["late_write_window"] = 1  # Seconds that a lost write blocks its key.
     await primary.upload(b"1", "one")
     await manager.sync_all_backups()
     nyc3.link.cut()

@@ -1,4 +1,4 @@
-"""Tests `godwit.multi_primary`, and compares it with the guide's MultiMasterDB class."""
+"""Tests `godwit.multi_primary`, and compares it with the textbook MultiMasterDB in GUIDE."""
 
 import contextlib
 import os
@@ -19,7 +19,7 @@ from godwit.stores import get_store
 from helpers import FOREVER
 from support.wait import eventually
 
-# The guide's code, unchanged except for indentation and the missing import.
+# Code from a third-party guide, unchanged except for indentation and the missing import.
 GUIDE = '''
 import time
 
@@ -60,7 +60,7 @@ values_read = [db.read("user:1"), db.read("greeting"), db.read("nobody")]
 
 
 class Node:
-    """A node with the interface that the guide's class expects."""
+    """A node with the interface that the class in GUIDE expects."""
 
     def __init__(self):
         self.data = {}
@@ -123,7 +123,7 @@ def make_conflict(db, home):
     return db.conflicts()[0]
 
 
-# Nodes with the guide's put/get interface.
+# Custom nodes that have only put() and get().
 
 
 def test_guide_program_gives_the_same_results_with_godwit(cleanup):

@@ -1,4 +1,4 @@
-"""Tests `godwit.quorum`, and compares it with the LeaderlessDB class of the replication guide."""
+"""Tests `godwit.quorum`, and compares it with the textbook LeaderlessDB class in GUIDE."""
 
 import time
 
@@ -7,7 +7,7 @@ import pytest
 from godwit import InvalidArgumentError, NetworkError
 from godwit.quorum import LeaderlessDB
 
-# The guide's code, unchanged except for indentation.
+# Code from a third-party guide, unchanged except for indentation.
 GUIDE = """
 class LeaderlessDB:
     def __init__(self, nodes, r=2, w=2):
@@ -48,7 +48,7 @@ class Record:
 
 
 class Node:
-    """A node with the interface that the guide's class expects."""
+    """A node with the interface that the class in GUIDE expects."""
 
     def __init__(self):
         self.data = {}

@@ -1,4 +1,4 @@
-"""Tests the review list of a replicated store: conflicts and dead letters."""
+"""Tests ReplicatedStore.review(), which lists conflicts and copies that keep failing."""
 
 import shutil
 from unittest import mock

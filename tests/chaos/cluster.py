@@ -71,10 +71,10 @@ list = ["bucket"]
 
 
 def gateway_mode(options):
-    """Returns the group's mode for --gateway, where no receipt says which stores have a write."""
+    """Returns the replication mode for --gateway. S3 clients infer from it where a write is."""
     if options.topology == "primary_replica":
         return "semi_sync"  # With async, any write may be lost with the primary.
-    # A single daemon does not report which primary it chose, so all stores must have the write.
+    # S3 responses do not say which store a single daemon wrote to, so require all stores.
     return "sync" if options.topology == "multi_primary" and not options.nodes else "async"
 
 

@@ -52,7 +52,7 @@ def without_primary(options):
 
 
 def may_partition(options):
-    """Returns False if the S3 clients rely on every store having each write (see gateway_mode)."""
+    """Returns True if a store may be partitioned: no primary, and S3 writes need not reach it."""
     return without_primary(options) and not (options.gateway and gateway_mode(options) == "sync")
 
 
@@ -132,7 +132,7 @@ def boot(round_, daemon, inject, seconds):
             if len(daemon.names) > 1:
                 restart(daemon)
             else:
-                daemon.launch()  # Without its only store, the daemon may wait or exit.
+                daemon.launch()  # Do not wait: its only store is faulty, so it may never be ready.
             time.sleep(seconds)
         restart(daemon)
 
@@ -318,7 +318,9 @@ def cloned(round_, seconds, rng):
         copy = DirectoryStore(store.kind, name, home)
         clone = Daemon(cluster, [copy], os.path.join(home, "daemon"), os.path.join(home, "data"))
         if cluster.options.topology == "multi_primary":
-            clone.mode = "sync"  # S3 clients cannot request a mode.
+            # A write that only the clone holds is lost when the clone is killed, so writes must
+            # wait for all stores. S3 requests cannot ask for that, so make it the default.
+            clone.mode = "sync"
         clone.write_config()
         with daemon.lock, daemon.node.frozen():
             subprocess.run(["cp", "-aT", store.path, copy.path], check=True)
@@ -436,7 +438,7 @@ def restored(round_, seconds, rng):
 
 
 def wait_for_marker(store):
-    """Gives the daemon time to write a new group marker.
+    """Waits for the daemon to update .godwit/group, the marker by which it detects a rollback.
 
     A backup with the latest marker is indistinguishable from the store (docs/known-limits.md). The
     timeout is not an error: the marker changes only after the store has changed.

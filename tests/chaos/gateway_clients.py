@@ -1,6 +1,7 @@
 """Clients of the S3 gateway, for --gateway.
 
-S3 responses carry no receipts, and S3 requests name neither a mode nor a store. The clients infer:
+S3 responses do not list the stores that hold a write, and S3 requests name neither a replication
+mode nor a store. The clients infer:
 
   the outcome   2xx is done, 4xx is refused, anything else is unknown. No request is retried.
   the copies    as many as the group's mode guarantees (cluster.gateway_mode)
@@ -181,7 +182,7 @@ class GatewayClient(Client):
         elif upload := self.send_parts(region, key, parts):
             begin, end, response = self.send(region, "POST", key, *upload, condition)
         else:
-            self.load.counts["uploads abandoned"] += 1  # No read may return this value.
+            self.load.counts["uploads abandoned"] += 1  # Never completed, so no read may see it.
             return
         outcome, details = classify(response)
         kind = f"{len(parts)}-part uploads" if parts else "puts" if name else "removals"

@@ -13,7 +13,7 @@ from chaos.cluster import NAMES
 from support.daemon import GROUP
 
 CLIENTS = 6
-# A cold key is written about once per round, so no later write hides the loss of its value.
+# HOT keys are written often. COLD keys are written about once, so no later write hides a loss.
 HOT = [f"hot/{number:02}" for number in range(50)]
 COLD = [f"cold/{number:03}" for number in range(200)]
 SIZES = (10, 100, 1000, 5000, 60_000)

@@ -38,7 +38,7 @@ class OlderVersions:
         self.changes = collections.defaultdict(list)  # The puts and removals of each key.
         self.clock_steps = []                         # A list of (begin, end, seconds).
         self.losers_lost = -math.inf                  # When a conflict archive may have been lost.
-        self.found = {}                               # The bound `latest`, by (key, value).
+        self.found = {}                               # When each (key, value) was first seen kept.
         self.current = {}                             # The values in the last snapshot.
         self.losers = set()                           # The conflict losers in all snapshots.
 

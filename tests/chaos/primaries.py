@@ -41,7 +41,8 @@ class RegionClient(Client):
     def change(self, key, method, name, body, if_absent):
         store = self.rng.choice(writers(key))
         query = f"region={store}&timeout={self.rng.choice(['3s', '10s', '15s'])}"
-        if self.clone:  # A write that only the clone has would be lost with the clone.
+        # A cloned daemon is killed later, so its writes must wait until all stores hold them.
+        if self.clone:
             query += "&mode=sync"
         query += "&expected=absent" * if_absent
         begin, end, response = self.request(method, key, query, body, store)

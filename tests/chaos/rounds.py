@@ -85,7 +85,7 @@ class Round:
 
     @contextlib.contextmanager
     def claim_store(self, name):
-        """Claims a store for a fault. Yields False if a fault already affects any store."""
+        """Reserves a store for one fault. Yields False if a fault already affects any store."""
         with self.lock:
             claimed = not self.faulty_stores
             if claimed:
@@ -98,7 +98,7 @@ class Round:
 
     @contextlib.contextmanager
     def quiesce(self):
-        """Holds the clients and waits until all stores have caught up. Reentrant."""
+        """Pauses the clients and waits until all stores have caught up. Reentrant."""
         with self.quiesce_lock:
             if self.is_quiesced:
                 yield
@@ -139,7 +139,7 @@ class Round:
                 daemon.lock.release()
 
     def check_claims(self):
-        """Holds the clients and records reads of each target that is reported as caught up."""
+        """Pauses the clients and reads each target that the daemon reports as caught up."""
         if self.load.hold(timeout=2.5):
             begin = self.cluster.now()
             status = self.cluster.status(timeout=3)

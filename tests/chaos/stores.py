@@ -66,7 +66,7 @@ class DirectoryStore:
         subprocess.run(["cp", "-a", self.path, self.aside], check=False)
 
     def has_new_marker(self):
-        """Returns true if the group marker has changed since back_up()."""
+        """Returns true if the daemon has rewritten .godwit/group since back_up()."""
         return read_file(os.path.join(self.aside, MARKER)) != self.read(MARKER)
 
     def strip_backup(self):

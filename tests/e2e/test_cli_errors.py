@@ -99,7 +99,7 @@ def test_full_disk_leaves_no_partial_file(godwit, mount_small_disk, tmp_path):
     disk = mount_small_disk("small", "1m")
     write_file(tmp_path / "t/big", os.urandom(3 * MIB))
     write_file(tmp_path / "t/little")
-    # With concurrent transfers, the large file would make the small file fail too.
+    # Copy one file at a time, or the large file fills the disk while the small file is written.
     done = godwit("sync", "t", "small/out", "--transfers", "1", expect=3)
     assert_error(done, "failed big", "No space left")
     assert [path.name for path in disk.rglob("*") if path.is_file()] == ["little"]

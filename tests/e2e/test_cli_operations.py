@@ -125,7 +125,7 @@ def test_doctor_reports_each_problem_with_a_remedy(daemon, tmp_path):
     cli("targets", "resume", "b")
     break_store(tmp_path / "c")
     assert "PROBLEM   g c: file://" in cli("doctor", expect=1).stdout
-    # The daemon's own health check may already have reported the store, but no probe has.
+    # --no-probe writes no test object. Only the daemon's health check may report the store.
     unprobed = cli("doctor", "--no-probe", expect=(0, 1, 3)).stdout
     assert "The stores were not probed" in unprobed
     assert "PROBLEM   g c: file://" not in unprobed

@@ -75,7 +75,8 @@ def test_target_outage_is_reported_and_the_next_run_catches_up(godwit, source, t
         source.put(f"dir/{number:04}", os.urandom(200_000))
     with Relay(target.endpoint) as relay:
         sync = ("sync", "--delete", "--transfers", "16", source, target.url(via=relay))
-        relay.hang(after_bytes=25 * 200_000)  # More than 16 objects, so that some are complete.
+        # Pass the bytes of 25 objects. With 16 concurrent transfers, some are then complete.
+        relay.hang(after_bytes=25 * 200_000)
         with godwit.background("--json", *sync, stderr=subprocess.PIPE) as process:
             eventually(lambda: relay.is_hanging)
             relay.cut()

@@ -166,7 +166,7 @@ def test_an_emptied_primary_does_not_empty_the_targets(daemon, tmp_path):
         (tmp_path / "a" / name).unlink()
     eventually(lambda: "removals_held" in daemon.log())
     eventually(lambda: remaining() == daemon.status()["removals_held"])
-    # A scan that exceeds the limit holds all its removals, so up to all 20 may be held.
+    # A scan that finds too many deletes replicates none of them, so all 20 may await review.
     held = remaining()
     assert held >= 15
 

@@ -26,7 +26,7 @@ def primary(request, gateway, monkeypatch):
         monkeypatch.delenv("AWS_CA_BUNDLE", raising=False)
     with FakeS3(upstream) as s3:
         gateway.stores = {"s3": s3.url(bucket), "dir": gateway.stores["dir"]}
-        # With a one-hour late_write_window, a write that waited for the window would hang the test.
+        # A write of unknown outcome blocks its key for late_write_window. Waiting would hang.
         gateway.start("s3", group='late_write_window = "1h"\n')
         yield s3
 

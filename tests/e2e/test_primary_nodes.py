@@ -138,7 +138,7 @@ def test_a_switchover_waits_for_a_large_upload_but_a_failover_does_not(regions):
 def test_while_etcd_is_down_the_primary_keeps_serving_and_is_not_replaced(regions, etcd):
     regions.start(etcd)
     etcd.kill()
-    time.sleep(LEASE_SECONDS + 1)  # The API does not show when the lease has expired.
+    time.sleep(LEASE_SECONDS + 1)  # Outlast the lease. No API reports its expiry.
     eventually(lambda: regions.put("nyc3", "k") == 200)
     eventually(lambda: "etcd fails" in regions.cli("sgp1", "status"))
     metric = b'godwit_etcd_failing{group="documents"} 1'

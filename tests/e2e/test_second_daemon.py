@@ -17,7 +17,7 @@ def configure(daemon, settings):
 
 
 def start_and_claim_stores(daemon):
-    """A daemon on new stores is ready before it has written its marker to them."""
+    """Starts the daemon, and waits until it has claimed each store by writing .godwit/group."""
     daemon.start()
     eventually(lambda: all((daemon.home / store / ".godwit/group").exists() for store in "abc"))
     return daemon

@@ -46,7 +46,7 @@ Task<std::string> get(Context context, Store& store, std::string key) {
   co_return co_await read_all(*got.body, kGiB);
 }
 
-/// The world and the store of one process.
+/// The runtime (event loop, clock and disk) and the store of one process.
 struct Process {
   explicit Process(const std::string& directory)
       : store(scheme

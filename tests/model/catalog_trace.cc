@@ -124,7 +124,7 @@ class Node {
     }
   }
 
-  /// Applies one page of the peer's feed, stopping at the first key with an open local intent.
+  /// Applies one page of the peer's changes, up to the first key with a local write in flight.
   void pull(Node& peer, std::size_t most) {
     peer.sync();
     const auto before = tables_->self().read_from.find(peer.id_);

@@ -13,7 +13,7 @@ using transfer::VerifySummary;
 
 enum class Truth : std::uint8_t { same, missing, extra, different, metadata_only };
 
-/// Checks one audit against the oracles.
+/// Checks the report of one verify or repair run against the stores' actual contents.
 class Judge {
  public:
   Judge(const Audit& audit, const Sides& sides, const Known& known)
@@ -55,7 +55,7 @@ class Judge {
     return target != nullptr && target->doubtful;
   }
 
-  /// Returns true if an audit at this level can detect the difference.
+  /// Returns true if a verify at the requested level can detect the key's difference.
   [[nodiscard]] bool shows(const std::string& key, Truth truth) const {
     switch (truth) {
       case Truth::same: return false;
@@ -70,7 +70,7 @@ class Judge {
     return audit_.level == VerifyLevel::checksum || known_.tokens;
   }
 
-  /// Returns true if the audit reports that it examined every key.
+  /// Returns true if the verify or repair reports that it examined every key.
   [[nodiscard]] bool complete() const {
     if (!audit_.summary) return false;
     const VerifySummary& found = audit_.summary->found;

@@ -39,11 +39,11 @@ struct Sides {
   const Contents& after;
 };
 
-/// Additional facts about keys that the oracles need.
+/// Facts about keys that only the simulator knows, for checking a verify or repair.
 struct Known {
   std::function<bool(const std::string&)> unchanged;  ///< unchanged at the source during the audit
   std::function<bool(const std::string&)> rotten;     ///< corrupted, detectable only by content
-  bool tokens = false;                                ///< both listings include content tokens
+  bool tokens = false;                                ///< both listings have comparable ETags
 };
 
 /// Checks an audit and returns the violations of these guarantees:

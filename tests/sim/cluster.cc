@@ -182,7 +182,7 @@ asio::awaitable<void> Cluster::start(Node& node) {
       .nodes = node.links->nodes(),
       .has_etcd = has_etcd};
   if (options_.gateway) {
-    // An S3 request cannot choose a read preference, so each process draws a default.
+    // An S3 request cannot choose a read preference, so each process picks one at random.
     constexpr std::array kPreferences{ReadPreference::primary, ReadPreference::secondary,
                                       ReadPreference::nearest};
     roles.read_preference = kPreferences[world_.random() % kPreferences.size()];
@@ -213,7 +213,7 @@ void Cluster::start_gateway(Node& node) {
 asio::awaitable<void> Cluster::stop(Node& node) {
   co_await node.group->hand_over(context_);
   co_await node.server->drain(context_);
-  // A socket still delivers data that was sent before the close.
+  // Let responses in flight arrive, as a real socket would after the close.
   (void)co_await context_.sleep(50ms);
   network_.refuse(node.name, true);
   co_await end(node);
@@ -224,7 +224,7 @@ asio::awaitable<void> Cluster::kill(Node& node, Crash how) {
   node.reaches_etcd = false;
   network_.refuse(node.name, how == Crash::process);
   for (const std::string& name : kStores) away_[name] = away_[name] || &node_of(name) == &node;
-  // A crashed process writes nothing, so undo any marker changes made during shutdown.
+  // A real crash writes nothing, but `end` shuts down cleanly, so restore this state file after.
   const std::string path = "/data-" + node.name + "/markers-g";
   const auto markers = read_file(world_.disk(), path, kMiB);
   co_await end(node);

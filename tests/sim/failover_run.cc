@@ -249,7 +249,7 @@ class FailoverRun {
     --node.calls;
   }
 
-  // Oracles.
+  // Checks of the guarantees.
 
   asio::awaitable<void> check_others() {
     co_await settle();

@@ -19,15 +19,15 @@ struct FailoverScenario {
   std::vector<std::string> kinds;
   double late = 0;  ///< fraction of store writes that get no response and apply later
   double lost = 0;  ///< fraction of messages between machines that are lost
-  /// An operator force-replaces live primaries, so only oracles 1 to 3 apply.
+  /// An operator force-replaces live primaries, so only checks 1 to 3 of `simulate` apply.
   bool two_primaries = false;
-  /// Enables oracle 7 if non-zero.
+  /// If non-zero, the run fails if writes stall for longer than this.
   Duration longest_pause{};
-  bool nothing_fails = false;  ///< enables oracle 8
-  Duration keep_versions{};    ///< enables oracle 9 if non-zero
-  /// External writers change the primary store, which must not move. Enables oracle 10.
+  bool nothing_fails = false;  ///< no write may fail at a node that keeps running
+  Duration keep_versions{};    ///< if non-zero, replaced versions must be kept this long
+  /// External writers change the primary store, and all stores must get their changes.
   bool others = false;
-  /// Clients send S3 requests to the gateway of their node instead of calling the group: oracle 11.
+  /// Clients send S3 requests to the gateway of their node instead of calling the group.
   bool gateway = false;
   double multipart = 0;  ///< with `gateway`: the share of puts that are multipart uploads
 };

@@ -54,8 +54,8 @@ class History {
   [[nodiscard]] bool changed_since(std::uint64_t since) const { return last_change_ > since; }
   [[nodiscard]] const std::map<std::string, ObjectState>& source() const { return source_; }
 
-  /// Relaxes the checks after a power loss in a store that never syncs. Comparisons check contents,
-  /// so they cannot detect an empty object that lost its metadata, nor a wrong time if the source
+  /// Relaxes the checks after a power loss in a store without fsync. A sync compares contents,
+  /// so it cannot detect an empty object that lost its metadata, nor a wrong time if the source
   /// keeps no times.
   void forgive() { forgiving_ = true; }
   /// Returns a violation if `found` matches no version of `key`. With `Times::kept`, the

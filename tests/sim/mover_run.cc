@@ -515,7 +515,7 @@ class MoverRun {
     });
   }
 
-  // Oracles.
+  // Checks of the guarantees.
 
   [[nodiscard]] bool may_have_lost() const {
     return process_.lost_power && target_.kind == Kind::file && scenario_.call.fsync != "always";
@@ -662,7 +662,7 @@ class MoverRun {
       violation("verify failed: " + verified.error().to_string());
       co_return;
     }
-    // Empty objects may keep the metadata of an older version.
+    // Metadata differences do not count: empty objects may keep an older version's metadata.
     const std::uint64_t found =
         verified->missing + verified->extra + verified->different + verified->unreadable;
     if (found > 0 || verified->listing_error) violation("verify finds a difference");

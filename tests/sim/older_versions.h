@@ -9,7 +9,7 @@
 
 namespace godwit::sim {
 
-/// The oracle for `keep_versions`. Run the checks after all stores have converged. Each check
+/// Checks the retention of older versions. Run the checks after all stores converge. Each check
 /// returns descriptions of the violations.
 class OlderVersions {
  public:

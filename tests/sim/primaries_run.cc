@@ -56,7 +56,7 @@ struct Node {
         directory(std::move(at)),
         engine([&world] { return world.random(); }) {}
 
-  /// Returns the path of the node's record of its store markers, kept outside the catalogs.
+  /// Returns the path of the file with which the node detects rolled-back stores and catalogs.
   [[nodiscard]] std::string markers() const { return directory + "/markers-g"; }
 
   std::string name;
@@ -124,7 +124,7 @@ class PrimariesRun {
     return registry_.open(world_, {.scheme = "memory", .name = name}).value();
   }
 
-  /// Opens a region's store. If machines move, object tokens depend on the disk, as for files.
+  /// Opens a region's store. If machines move, ETags depend on the disk, as for files.
   std::unique_ptr<Store> open_disk(const Region& region) {
     auto store = open_region(region.name);
     if (scenario_.moves == 0) return store;
@@ -162,7 +162,7 @@ class PrimariesRun {
     }
   }
 
-  /// Returns true if the intent for this version would survive a power loss now.
+  /// Returns true if the catalog has logged the write `dot` durably enough for a power loss.
   static bool is_noted(const Region& region, const std::string& key, const Dot& dot) {
     kv::SimEngine left = region.node->engine;
     left.crash(Crash::power);
@@ -173,7 +173,7 @@ class PrimariesRun {
     return intent != state->intents().end() && intent->second.stored_dot == dot;
   }
 
-  /// Counts one call. The process may crash between any two calls.
+  /// Counts one step of the node's process, and crashes the process at its chosen step.
   void step(Node& node) {
     if (!node.process.step()) return;
     ++outcome_.crashes;
@@ -323,7 +323,7 @@ class PrimariesRun {
         node.engine = *node.saved;
         (void)replace_file(world_.disk(), node.markers(), as_bytes(node.saved_markers));
         break;
-      case 3:  // roll back the catalogs, and lose the node's record of its markers
+      case 3:  // roll back the catalogs, and delete the file that would reveal the rollback
         node.engine = *node.saved;
         (void)world_.disk().remove_file(node.markers());
         break;
@@ -375,7 +375,7 @@ class PrimariesRun {
     serve(node);
   }
 
-  /// Starts the node's peer server, so that other nodes can follow its feed.
+  /// Starts the node's peer server, so that other nodes can fetch its changes.
   void serve(Node& node) {
     const peers::PeerServerOptions options{.known = node.links->known_nodes()};
     node.server = std::make_unique<peers::PeerServer>(world_, options, peers::Served{*node.group});
@@ -388,7 +388,7 @@ class PrimariesRun {
     co_await network_.disconnect(node.name);
     const auto markers = read_file(world_.disk(), node.markers(), kMiB);
     (void)co_await node.group->close();
-    // A crashed process writes nothing, so undo any marker changes made during shutdown.
+    // A real crash writes nothing, so undo the simulated shutdown's changes to this state file.
     if (node.process.dead && markers) {
       (void)replace_file(world_.disk(), node.markers(), as_bytes(*markers));
     }
@@ -419,7 +419,7 @@ class PrimariesRun {
     }
   }
 
-  /// Externally deletes all objects of a store one by one, starting with its marker.
+  /// Externally deletes all objects of a store one by one, starting with `.godwit/group`.
   asio::awaitable<void> empty(const Region& region) {
     if (std::exchange(is_emptying_, true)) co_return;
     ruined_ = true;
@@ -540,7 +540,7 @@ class PrimariesRun {
 
   /// Changes an object directly in the store, bypassing the replica.
   asio::awaitable<void> interfere(Store& store, const std::string& key) {
-    // This store may hold the only copy of the version that is about to be overwritten.
+    // Excuse the loss of the overwritten version, because this store may hold its only copy.
     const auto there = co_await head_if_exists(context_, store, key);
     const auto stamp =
         there && *there ? replica::stamp_of((*there)->metadata, {"g", key}) : std::nullopt;
@@ -605,7 +605,7 @@ class PrimariesRun {
     note(key, written, "");
     const bool may_be = !written && written.error().outcome() == godwit::Outcome::unknown;
     if (!may_be) co_return;
-    // If the in-doubt delete takes effect, it removes the versions in this context.
+    // The delete's outcome is unknown. Record which versions it removes if it takes effect.
     const auto record = co_await region.replica().record_of(key, replica::Pending::left_out);
     if (record) doubted_.emplace(key, record->context);
   }
@@ -675,7 +675,7 @@ class PrimariesRun {
         violate(key + ": the replicas record different versions");
       if (there != shown) violate(key + ": the stores hold different objects");
     }
-    // An external write gets its dot when detected, and only its copies carry the dot.
+    // godwit assigns an ID to an external write on detection, so learn those IDs only now.
     for (const catalog::Version& each : first->versions) {
       if (scenario_.others > 0) writes_.try_emplace(each.dot, Write{.key = key});
     }
@@ -754,7 +754,7 @@ class PrimariesRun {
   double late_ = 0;
   std::uint64_t last_ = 0;
   std::map<Dot, Write> writes_;
-  std::multimap<std::string, VersionVector> doubted_;  ///< contexts of in-doubt deletes, by key
+  std::multimap<std::string, VersionVector> doubted_;  ///< what unconfirmed deletes may remove
   std::set<Dot> overwritten_;                          ///< versions overwritten externally
   std::set<Dot> lost_;                         ///< versions lost with the only store that held them
   std::map<std::string, Register> registers_;  ///< by key

@@ -15,7 +15,7 @@ struct PrimariesScenario {
   std::uint64_t regions = 3;
   std::uint64_t keys = 4;
   std::uint64_t clients = 3;
-  std::uint64_t calls = 25;     ///< number of calls per client and process
+  std::uint64_t calls = 25;     ///< requests per client in each process's lifetime
   std::uint64_t processes = 3;  ///< number of processes that run in sequence on the same disk
   double removals = 0.3;        ///< fraction of calls that are deletes
   double reads = 0.2;
@@ -35,7 +35,7 @@ struct PrimariesScenario {
   double ruins = 0;
   double emptied = 0;        ///< fraction of calls after which a store is emptied externally
   double moves = 0;          ///< fraction of processes after which a machine moves to a new disk
-  Duration keep_versions{};  ///< enables oracle 6 if non-zero
+  Duration keep_versions{};  ///< if non-zero, replaced versions must be kept this long
   Faults calls_fail;
 };
 

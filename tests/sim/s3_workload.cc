@@ -20,7 +20,7 @@ std::string object_path(const std::string& key) {
 
 Task<Object> S3Workload::get(test::GatewayClient& client, std::string key) {
   test::S3Request request{"GET", object_path(key)};
-  // This suffix range covers the whole object, but makes the gateway read in two steps.
+  // This suffix range covers the whole object, but exercises the gateway's range code.
   if (happens(world_, 0.2)) request.headers = {{"range", "bytes=-100"}};
   GODWIT_CO_TRY(const test::S3Response response,
                 co_await send(client, std::move(request), {kMissingKey}));

@@ -62,7 +62,7 @@ struct Audits {
   Duration longest_pause{};  ///< maximum pause between syncs, which lets uploads age
 };
 
-/// Optional oracles, in addition to those that always apply.
+/// Optional checks, in addition to those that always apply.
 struct Expectations {
   bool resume = false;  ///< a resumed sync resends only the parts that were in flight
 };

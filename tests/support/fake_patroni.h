@@ -15,7 +15,7 @@
 
 namespace godwit::test {
 
-/// A simulated world whose process can stall while the clock advances.
+/// A simulated environment (clock, timers, disk) whose process can stall while time advances.
 class StallingWorld final : public World {
  public:
   [[nodiscard]] bool run(asio::awaitable<void> main) { return sim_.run(std::move(main)); }
@@ -43,7 +43,7 @@ class StallingWorld final : public World {
   Duration stalled_{};
 };
 
-/// A single etcd that fails only on request. Sessions expire by the world's clock.
+/// A single etcd that fails only on request. Leases expire by the simulated clock.
 class FakeEtcd final : public etcd::Client {
  public:
   explicit FakeEtcd(World& world) : world_(world) {}
@@ -52,7 +52,7 @@ class FakeEtcd final : public etcd::Client {
     keys_[key] = {.key = key, .value = std::move(value), .lease = lease, .changed = ++revision_};
     changed_[key] = revision_;
   }
-  /// Starts or renews a session.
+  /// Starts or renews an etcd lease.
   void grant(std::int64_t lease, Duration ttl) { ends_[lease] = {world_.mono_now() + ttl, ttl}; }
   void end(std::int64_t lease) {
     ends_.erase(lease);
@@ -138,7 +138,7 @@ inline std::string member_json(const std::string& name, const std::string& role)
          R"(:8008/patroni","state":"running","role":")" + role + R"("})";
 }
 
-/// Creates a cluster of a, b and c, in which `a` leads with session 7.
+/// Writes Patroni's keys for the members "a", "b" and "c". The leader "a" holds etcd lease 7.
 inline void fill(FakeEtcd& etcd, const std::string& prefix) {
   etcd.grant(7, std::chrono::seconds(30));
   etcd.put(prefix + "leader", "a", 7);

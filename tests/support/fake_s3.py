@@ -185,7 +185,7 @@ class _Server(http.server.ThreadingHTTPServer):
         self.is_stopped = True
         for each in (self.socket, *self.connections.copy()):
             with contextlib.suppress(OSError):
-                socket.socket.shutdown(each, socket.SHUT_RDWR)  # Bypasses TLS.
+                socket.socket.shutdown(each, socket.SHUT_RDWR)  # The TCP socket, even under TLS.
 
     def process_request(self, request, client_address):
         self.connections.add(request)

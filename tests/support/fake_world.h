@@ -15,7 +15,7 @@
 
 namespace godwit::test {
 
-/// A simulated world with environment variables, an adjustable clock and a private home directory.
+/// A simulated machine with environment variables, an adjustable clock and a home directory.
 class FakeWorld final : public World {
  public:
   FakeWorld() {

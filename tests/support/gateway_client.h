@@ -14,7 +14,7 @@ namespace godwit::gateway {
 class Gateway;
 }
 
-/// An S3 client that calls the handlers of a real Gateway without sockets, so it runs in SimWorld.
+/// An S3 client that calls the handlers of a real Gateway without sockets, for the simulator.
 namespace godwit::test {
 
 /// How a request is signed (Signature Version 4) and how its body is encoded.

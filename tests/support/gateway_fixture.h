@@ -15,7 +15,7 @@
 #include "support/run_task.h"
 #include "world/sim/sim_world.h"
 
-/// A real Gateway over real groups of memory stores, in a simulated world.
+/// A real Gateway over real groups of memory stores, on simulated time.
 namespace godwit::gateway {
 
 using namespace std::chrono_literals;

@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 
 inline const std::vector<std::string> kRegions = {"sgp1", "nyc3", "fra1"};
 
-/// A group without a primary in a simulated world. Each store is named after its region.
+/// A group without a primary on simulated time. Each store is named after its region.
 class GroupFixture : public testing::Test {
  protected:
   GroupFixture() { registry_.add(memory_scheme()); }

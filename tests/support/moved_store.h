@@ -9,8 +9,8 @@
 
 namespace godwit::test {
 
-/// A store whose version tokens depend on the disk, as those of files do. A move to another disk
-/// changes every token and nothing else.
+/// A store whose ETags ("tokens") depend on the disk, as those of files do. A move to another disk
+/// changes every ETag and nothing else.
 class MovedStore final : public ForwardingStore, public MountPoint {
  public:
   /// `disk` is the disk number, and must outlive the store.
@@ -54,7 +54,7 @@ class MovedStore final : public ForwardingStore, public MountPoint {
     return std::make_unique<Rows>(*this, inner().list(options));
   }
 
-  /// Returns the part of a token that does not depend on the disk.
+  /// Returns an ETag of this store without the prefix that identifies the disk.
   [[nodiscard]] static std::string content_of(const std::string& token) {
     return token.substr(token.find('/') + 1);
   }
@@ -77,7 +77,7 @@ class MovedStore final : public ForwardingStore, public MountPoint {
 
   [[nodiscard]] std::string prefix() const { return "disk" + std::to_string(disk_) + "/"; }
   [[nodiscard]] std::string to_token(const std::string& etag) const { return prefix() + etag; }
-  /// Converts a token to an ETag. A token from another disk matches no object.
+  /// Converts this store's ETag to the inner store's. An ETag from another disk matches nothing.
   [[nodiscard]] std::string to_etag(const std::string& token) const {
     if (token.empty()) return token;
     return token.starts_with(prefix()) ? content_of(token) : "of another disk";

@@ -201,7 +201,7 @@ class Servers:
 
     @classmethod
     def template(cls, names, segment_mb):
-        """Returns a directory with the data of a stopped primary and its copies."""
+        """Returns a directory with the data of a stopped primary and its standbys."""
         if (names, segment_mb) in cls.templates:
             return cls.templates[names, segment_mb]
         lab = cls.templates[names, segment_mb] = tempfile.mkdtemp(

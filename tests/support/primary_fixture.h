@@ -12,7 +12,7 @@
 #include "support/run_task.h"
 #include "world/sim/sim_world.h"
 
-/// A primary and two targets in memory, in a simulated world.
+/// A primary and two targets in memory, on simulated time.
 namespace godwit::group {
 
 using namespace std::chrono_literals;
@@ -39,8 +39,8 @@ inline constexpr Duration kStalledRequestTimeout = std::chrono::minutes(1);
 /// Counts the requests to a store.
 struct Requests {
   std::size_t heads = 0;
-  std::size_t gets = 0;  ///< GETs, excluding those of the store's marker
-  std::size_t puts = 0;  ///< PUTs, excluding those of the store's marker
+  std::size_t gets = 0;  ///< GETs, except for godwit's own `.godwit/group`
+  std::size_t puts = 0;  ///< PUTs, except for godwit's own `.godwit/group`
 };
 
 /// A store that does not respond during an outage.
@@ -197,7 +197,7 @@ class PrimaryReplicaTest : public testing::Test {
     const auto there = bare(store);
     ASSERT_TRUE(run(there->put(context_, key, upload, options)));
   }
-  /// Returns the metadata including the stamp, which survives an external edit of a file.
+  /// Returns an object's metadata, including godwit's write ID, which an in-place file edit keeps.
   Metadata metadata_at(const std::string& store, const std::string& key) {
     const auto there = bare(store);
     return run(there->head(context_, key)).value().metadata;

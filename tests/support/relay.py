@@ -87,7 +87,7 @@ class Relay:
         with self._changed:
             for end in self._sockets:
                 with contextlib.suppress(OSError):
-                    socket.socket.shutdown(end, socket.SHUT_RDWR)  # Bypasses TLS.
+                    socket.socket.shutdown(end, socket.SHUT_RDWR)  # The TCP socket, even under TLS.
             self._sockets.clear()
             self._changed.notify_all()
 

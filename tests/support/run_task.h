@@ -13,8 +13,8 @@ asio::awaitable<void> keep(Task<T> task, std::optional<Result<T>>& result) {
   result = co_await std::move(task);
 }
 
-/// Runs `task` to completion on an otherwise idle `world` and returns the result. In a simulated
-/// world, a deadlocked task throws std::bad_optional_access.
+/// Runs `task` to completion on the idle event loop of `world` and returns the result. In the
+/// simulator, a deadlocked task throws std::bad_optional_access.
 template <class W, class T>
 Result<T> run_task(W& world, Task<T> task) {
   std::optional<Result<T>> result;

@@ -32,7 +32,7 @@ class ServiceTest : public testing::Test {
  protected:
   ~ServiceTest() override { close(); }
 
-  /// Returns a config with the primary a and the targets b and c.
+  /// Returns a config with the primary store "a" and the targets "b" and "c".
   [[nodiscard]] std::string base_config() const {
     std::string text = "[node]\ndata_dir = \"" + path("data") + "\"\ndrain = \"5s\"\n" +
                        "[api]\nlisten = \"127.0.0.1:0\"\n" + api +
@@ -73,7 +73,7 @@ class ServiceTest : public testing::Test {
     service_.reset();
   }
 
-  /// Returns the host of the group "g".
+  /// Returns the object that runs calls on the event loop of the group "g".
   [[nodiscard]] node::Host& host() { return *service_->groups().find("g").value()->host; }
 
   [[nodiscard]] http::Request request_for(const std::string& method, const std::string& target) {
@@ -163,7 +163,7 @@ class ServiceTest : public testing::Test {
 
   std::string api;       ///< additional keys of [api]
   std::string group;     ///< additional keys of the group
-  std::string topology;  ///< a topology without a primary, in which a is an ordinary replica
+  std::string topology;  ///< a topology without a primary, where "a" is an ordinary replica
   std::string more;      ///< additional config tables
   std::vector<std::string> stores{"a", "b", "c"};
   std::string targets = R"({ store = "b" }, { store = "c" })";

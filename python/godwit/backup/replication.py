@@ -72,8 +72,8 @@ class ReplicationManager:
             "max_replication_lag": replication_lag_threshold_seconds,
             "keep_versions": _versions.seconds_to_keep(keep_versions),
             "others_write": True,
-            "conflict_resolution": "primary_wins",  # a corrupt copy must not replace the original
-            "automatic_failover": False,  # backup tools would keep writing to the old primary
+            "conflict_resolution": "primary_wins",  # so a corrupt copy never replaces the original
+            "automatic_failover": False,  # backup tools would not follow a failover
         }
         self._store = Lazy(partial(_open, self._config))
         weakref.finalize(self, self._store.close)
@@ -358,7 +358,7 @@ def _was_compared(store: ReplicatedStore) -> bool:
     if target["health"] == "unhealthy":
         raise NetworkError(f"'{target['name']}' is unreachable: {target.get('last_error')}")
     if target["state"] == "failed":
-        store.list(most=1)  # raises if the fault is in the primary
+        store.list(most=1)  # raises the primary's error, if the primary is at fault
         raise GodwitError(f"'{target['name']}': {target['why_failed']}")
     return "last_comparison" in target
 
@@ -374,7 +374,7 @@ def _compare(store: ReplicatedStore, timeout: float) -> tuple[dict[str, Any], li
     findings: list[tuple[str, str]] = []
     try:
         for failure in store.probe().values():
-            if isinstance(failure, NetworkError):  # a full bucket can still be compared
+            if isinstance(failure, NetworkError):  # other errors, like a full bucket, allow reads
                 raise failure
         text, findings = store.verify(_target(store)["name"], timeout=timeout)
         report = json.loads(text)

@@ -97,5 +97,6 @@ def pytest_runtest_protocol(item, nextitem):
             report.longrepr = tuple(report.longrepr)  # JSON has turned the tuple into a list.
         item.ihook.pytest_runtest_logreport(report=report)
     item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
-    item.session._setupstate.teardown_exact(nextitem)  # The previous test expects this call.
+    # Tear down fixtures that the previous test left open, as pytest's default protocol would.
+    item.session._setupstate.teardown_exact(nextitem)
     return True

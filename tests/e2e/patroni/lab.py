@@ -132,7 +132,7 @@ class Machine:
         self.send(signal.SIGKILL)
         subprocess.run(
             ["ip", "link", "delete", "dev", self.name], check=True
-        )  # The kernel would delete the link only later.
+        )  # Otherwise the link lingers until the kernel frees the namespace.
         self.holder.kill()
         self.holder.wait()
 

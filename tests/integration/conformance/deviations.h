@@ -17,7 +17,7 @@ enum class Law {
   metadata_names_keep_underscores,  ///< underscores in names are kept, or the put is rejected
 };
 
-/// Succeeds if `kept` agrees with the table of known deviations. An obsolete table row is a
+/// Succeeds if `kept` (the store obeyed the rule) matches deviations.cc. An obsolete row is a
 /// failure, which keeps the table accurate.
 [[nodiscard]] testing::AssertionResult keeps(Kind store, Law law, bool kept);
 

@@ -54,7 +54,7 @@ class Conformance : public testing::TestWithParam<Kind> {
   }
 
   /// Repeats `call()` while it fails with a transient error. Only the fault-injecting stores need
-  /// this, because the retry layer leaves writes to the owner of the body.
+  /// this: their retry wrapper cannot rewind a body, so the caller must retry writes.
   template <class F>
   auto retry_transient(F call) {
     auto result = run(call());

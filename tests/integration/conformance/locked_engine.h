@@ -10,7 +10,7 @@
 
 namespace godwit::conformance {
 
-/// Wraps the single-threaded simulated engine in a lock, for use in a multi-threaded world.
+/// Wraps the single-threaded simulated database in a lock, for use from several threads.
 class LockedSimEngine final : public kv::Engine {
  public:
   [[nodiscard]] Result<std::unique_ptr<kv::Database>> open(

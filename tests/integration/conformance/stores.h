@@ -15,14 +15,14 @@ namespace godwit::conformance {
 /// The stores that the conformance suite runs on.
 enum class Kind {
   memory,
-  layers,  ///< all layers over memory, with injected faults
+  layers,  ///< a memory store with injected faults, behind the retry and other wrappers
   file,
   rocksdb,
   rocksdb_sim,    ///< the RocksDB store on the simulated database engine
-  coded_memory,   ///< zstd over memory, including small objects
-  coded_file,     ///< gzip over a directory
-  sealed_file,    ///< zstd and encryption over a directory
-  sealed_layers,  ///< encryption over all layers, with injected faults
+  coded_memory,   ///< a memory store that compresses even small objects with zstd
+  coded_file,     ///< a directory store that compresses with gzip
+  sealed_file,    ///< a directory store that compresses with zstd and encrypts
+  sealed_layers,  ///< an encrypted memory store with injected faults and retries
   s3_a,  ///< the services whose endpoints are in GODWIT_TEST_S3_A and _B (tests/support/rgw.sh)
   s3_b,
   s3_signed,  ///< s3_a with payload=signed, which sends bodies in individually signed chunks
@@ -34,8 +34,8 @@ enum class Kind {
 [[nodiscard]] std::string to_string(Kind kind);
 /// Returns true if the store's keys are file names.
 [[nodiscard]] bool is_on_files(Kind kind);
-/// Returns the faults of Kind::layers. None has an unknown outcome, so the whole contract must
-/// hold.
+/// Returns the faults injected into the store Kind::layers. A failed call never takes effect, so
+/// the store must still pass every conformance test.
 [[nodiscard]] const Faults& transient_faults();
 
 /// An empty store and its location.

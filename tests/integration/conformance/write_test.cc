@@ -89,7 +89,7 @@ TEST_P(Write, wrong_bytes_are_rejected_if_the_store_verifies_them) {
   }
   ASSERT_TRUE(put("k", "old"));
   options.content_etag = to_hex(md5(as_bytes("other")));
-  // The layers correctly treat this error as transient, so `retry_transient` cannot be used.
+  // Retry only injected faults. `retry_transient` would also retry `corrupted`, forever.
   for (Code code = Code::unavailable; code != Code::corrupted;) {
     const auto stored = run(put_object(context(), store(), "k", "x", options));
     ASSERT_FALSE(stored);

@@ -132,7 +132,7 @@ class Group:
             self.start(name)
 
     def check_guarantees(self):
-        """Heals the group, reads every key, and checks G1, G2 and convergence."""
+        """Heals the group, reads every key, and checks the guarantees of ../README.md."""
         self.heal()
         self.run(CLIENT_TIMEOUT)
         history = self.clients.history

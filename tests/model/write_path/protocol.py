@@ -64,7 +64,7 @@ IN_DOUBT = Response(Outcome.UNKNOWN)
 
 
 class Coordinator:
-    """etcd: holds the view and the primary's lease."""
+    """Models etcd, which holds the epoch, the primary's name and the primary's lease."""
 
     def __init__(self, host):
         self.host = host
@@ -72,7 +72,7 @@ class Coordinator:
         self.lease_end = LEASE
 
     async def renew(self, view):
-        """Renews the lease if `view` is current. Returns the current view."""
+        """Renews the lease if `view` (epoch and primary) is current. Returns the current view."""
         if view == self.view:
             self.lease_end = self.host.now() + LEASE
         return self.view
@@ -114,7 +114,7 @@ class Replica(catalog.Node):
 
 
 class Node:
-    """A daemon: routes requests, serves the primary as a target, and replaces a lost primary."""
+    """A daemon: routes requests, accepts copies from the primary, and replaces a lost primary."""
 
     def __init__(self, group, host, replica):
         self.group = group
@@ -180,11 +180,11 @@ class Node:
         return True
 
     async def on_fetch(self, view, key):
-        """Returns the key's current version and its record."""
+        """Returns the key's current version, and its full state for the primary to merge."""
         return (self.replica.current(key), self.replica.offer(key)) if self.follows(view) else None
 
     async def on_list(self, view):
-        """Returns the current version of each key. The listing stands in for the change feed."""
+        """Returns the current version of each key. The real code sends only the changed keys."""
         if not self.follows(view):
             return None
         return {key: self.replica.current(key) for key in self.replica.records}
@@ -347,7 +347,7 @@ class Primary:
                 self.host.spawn(self.copy(target, key))
 
     async def copy(self, target, key):
-        """Sends the key's record and bytes to a target, from a snapshot (rule 4)."""
+        """Sends the key's versions and bytes to a target, from a snapshot (rule 4)."""
         change, offer = self.changes[key], self.replica.offer(key)
         if key == LARGE_KEY and not await self.stream(key):
             return
@@ -364,7 +364,7 @@ class Primary:
     def is_inherited(self, key):
         """Returns True if the primary has every committed write of the key.
 
-        A committed write is on two of the three replicas, so one target's record is enough, and
+        A committed write is on two of the three replicas, so asking one target is enough, and
         the former primary is not needed (rule 7).
         """
         return bool(self.caught_up_with or self.fetched_from[key])
@@ -377,14 +377,14 @@ class Primary:
                                   min(deadline, self.host.now() + QUERY_TIMEOUT))
 
     async def fetch(self, target, key):
-        """Merges a target's record of the key. Returns False on failure."""
+        """Merges a target's versions of the key. Returns False on failure."""
         response = await self.call(target, "on_fetch", key)
         if response is None:
             return False
         theirs, offer = response
         ours = self.replica.current(key)
         self.replica.take(key, *offer)
-        # Our version is safe if it is already published or is on two replicas.
+        # Our version needs no rewrite if it was checked in this epoch, or the target has it too.
         is_ours_safe = self.is_inherited(key) or theirs == ours
         self.fetched_from[key].add(target)
         if self.replica.current(key) != ours or not is_ours_safe:

@@ -223,7 +223,7 @@ def late_copy(group):
     group.run(0.5)
     group.crash("c")
     group.start("c")
-    del group.network.delays["c", "a"]  # the acknowledgement precedes c's next heartbeat
+    del group.network.delays["c", "a"]  # c's ack reaches node a before c's next heartbeat
     group.run(0.6)
     group.clients.get("b")
     group.check_guarantees()

@@ -52,7 +52,7 @@ class ConflictResolution(Word):
 
 
 class TargetsInUse(list[ReplicaTarget]):
-    """The target list of a store in use. Rejects changes, because the store would not see them."""
+    """A read-only target list for an open store, which would ignore changes to the list."""
 
     def _refuse(self, *arguments: Any) -> NoReturn:
         raise InvalidArgumentError(
