@@ -115,13 +115,13 @@ struct ReplicationConfig {
   AlertLimits alerts;
   /// How far a remote timestamp may be ahead of the local clock before it is rejected.
   Duration max_clock_drift = std::chrono::minutes(1);
-  /// Interval between health checks of a healthy target. Others are checked every 2 seconds.
+  /// Interval between health checks of a healthy target. Other targets are checked every 2 s.
   Duration health_check_interval = std::chrono::seconds(30);
   Duration health_check_timeout = std::chrono::seconds(5);  ///< per health check
   FailoverConfig failover;
   Detection detection;
-  /// How long a write whose response was lost may still be applied by a store. A longer window is
-  /// safer, but delays the next write of the same key.
+  /// How long after losing a response godwit assumes that the store may still apply the write. A
+  /// longer window is safer, but delays the next write of the same key.
   Duration late_write_window = std::chrono::minutes(1);
 
   Duration call_timeout = std::chrono::minutes(5);  ///< default per-call timeout; 0: unlimited

@@ -51,7 +51,7 @@ struct Where {
 /// An error: its code, message and location, whether a retry can help, whether the operation took
 /// effect, and a suggested remedy.
 ///
-/// The object is two words long. The details are on the heap, so that a `Result` stays small.
+/// An Error is two machine words. The details are on the heap, so that a `Result` stays small.
 /// Thread safety: concurrent const access is safe.
 class Error {
  public:

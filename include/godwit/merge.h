@@ -26,7 +26,7 @@ struct MergeInput {
   std::string content_type;
 };
 
-/// Merges two concurrent bodies into one. The result gets the newer of the two versions.
+/// Merges two concurrently written bodies. The result gets the version of the newer input.
 ///
 /// Regions merge in different orders, and a result may be merged with its own inputs again. The
 /// regions converge only if the merger is commutative, associative and idempotent, byte for byte.

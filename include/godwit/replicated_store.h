@@ -103,7 +103,7 @@ struct TargetBacklog {
 /// The work outstanding when a store was closed. The work is durable and resumes at the next open.
 struct CloseReport {
   bool drained = false;                 ///< true if no work is outstanding
-  std::uint64_t in_doubt = 0;           ///< see GroupStatus
+  std::uint64_t in_doubt = 0;           ///< writes with an unknown outcome; see GroupStatus
   std::vector<TargetBacklog> backlogs;  ///< only targets that have a backlog
 };
 

@@ -24,9 +24,9 @@ struct ReplicationStatus {
   std::uint64_t active_replications = 0;       ///< copies in flight
   std::uint64_t workers = 0;                   ///< sum over all targets
   std::uint64_t total_replicated = 0;
-  std::uint64_t total_failed = 0;  ///< writes that became dead letters
+  std::uint64_t total_failed = 0;  ///< writes that failed all attempts (dead letters)
   Bytes total_bytes = 0;
-  Duration average_duration{};        ///< from acknowledgement to arrival; 0 without samples
+  Duration average_duration{};        ///< mean time from ack to arrival at a target, or 0
   Duration replication_lag{};         ///< the largest lag of any target
   std::uint64_t healthy_count = 0;    ///< number of healthy targets
   std::optional<WallTime> last_sync;  ///< see GroupStatus::last_sync_time

@@ -27,7 +27,7 @@ enum class ReviewKind : std::uint8_t {
 /// The ways in which an operator can resolve a review item.
 enum class ReviewAction : std::uint8_t {
   retry,    ///< retry a dead letter now
-  restore,  ///< write a conflict's loser as a new version, or restore a deleted object
+  restore,  ///< make a conflict's losing version current, or restore a deleted object
   drop      ///< discard a conflict's loser permanently, or apply a delete to all stores
 };
 
@@ -45,8 +45,8 @@ struct ReviewItem {
   std::string id;
   ReviewKind kind = ReviewKind::conflict;
   std::string key;
-  std::string store;        ///< the affected store; for a conflict, the first that has the loser
-  std::string region;       ///< conflicts: where the loser was written; empty if external
+  std::string store;        ///< the affected store, or the first with the losing version
+  std::string region;       ///< conflicts: origin of the losing version; empty if external
   std::string reason;       ///< human-readable; for a dead letter, the error
   Bytes size = 0;           ///< size of the affected version; 0 if unknown
   WallTime written{};       ///< when the affected version was written

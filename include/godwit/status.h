@@ -73,10 +73,10 @@ struct TargetStatus {
   std::string last_error;  ///< the most recent error while not healthy; otherwise empty
   bool is_full = false;    ///< out of space: puts wait until one succeeds, deletes continue
   TargetCounts counts;
-  /// The start of the period that `counts` covers: the open, or when the store became a target.
+  /// When `counts` started: when the group was opened, or when the store became a target.
   WallTime counted_since{};
   std::uint64_t tasks = 0;         ///< unreplicated writes; writes of one key may count as one
-  std::uint64_t dead_letters = 0;  ///< see ReviewKind
+  std::uint64_t dead_letters = 0;  ///< writes that the target keeps rejecting; see ReviewKind
   /// Keys with an in-doubt write: the response was lost, and the store may still apply the write.
   /// Further writes of these keys wait until `ReplicationConfig::late_write_window` has passed.
   std::uint64_t in_doubt = 0;

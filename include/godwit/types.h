@@ -31,7 +31,7 @@ enum class Mode : std::uint8_t {
 /// kept and will be replicated.
 enum class OnInsufficientAcks : std::uint8_t {
   fail,    ///< the call fails with timed_out, Outcome::applied
-  degrade  ///< the call succeeds and is counted; only State::active targets are awaited
+  degrade  ///< the call succeeds, counted in `writes_degraded`; waits only for active targets
 };
 
 /// Which store serves a read. A store is skipped if it lacks the key's latest write or lags too
@@ -149,7 +149,7 @@ struct Detection {
 
 /// The result of checking a key for an external change.
 enum class ExternalChange : std::uint8_t {
-  none,       ///< the object matches the catalog
+  none,       ///< no change: the object is as godwit last recorded it
   own_write,  ///< the hint describes the group's own last write; the store was not queried
   written,    ///< an external write was imported
   removed,    ///< an external delete was imported

@@ -88,7 +88,7 @@ struct VerifyReport {
   [[nodiscard]] bool is_consistent() const { return findings() + in_flight == 0 && !error; }
 };
 
-/// The external changes that a scan found. Keys that match the catalog count only in `total`.
+/// The changes by other programs that a scan found. Unchanged keys count only in `total`.
 struct ScanReport {
   std::uint64_t total = 0;           ///< keys present in the store or the catalog
   std::uint64_t written = 0;         ///< external writes imported
@@ -111,7 +111,7 @@ struct RepairOptions {
   std::optional<std::uint64_t> max_delete = {};
   Duration timeout = std::chrono::hours(1);
   std::string prefix;           ///< see `VerifyOptions::prefix`
-  std::stop_token stop = {};    ///< cancels; findings so far are repaired, but extras are kept
+  std::stop_token stop = {};    ///< cancels; repairs the findings so far, but deletes no extras
   std::string request_id = {};  ///< see `WriteOptions::request_id`
   ProgressSink progress = {};   ///< see `VerifyOptions::progress`
 };
@@ -120,7 +120,7 @@ struct RepairOptions {
 struct RepairReport {
   VerifyReport found;
   std::uint64_t repaired = 0;   ///< copied again, or deleted
-  std::uint64_t unchanged = 0;  ///< extras that were kept, and objects that had become correct
+  std::uint64_t unchanged = 0;  ///< target-only objects kept, and objects already correct
   std::uint64_t failed = 0;     ///< could not be repaired
   std::uint64_t pending = 0;    ///< unfinished when the repair was aborted; 0 without `error`
   std::optional<Error> error;   ///< why the repair was aborted; pending copies continue

@@ -11,7 +11,7 @@ constexpr unsigned kIdBits = 48;
 
 ReplicaId random_id(World& world) { return 1 + (world.random() >> (64 - kIdBits)); }
 
-/// The steps and reads of one group commit.
+/// The queued updates (steps) and reads that share one database commit and fsync.
 struct Catalog::Batch {
   explicit Batch(const asio::any_io_executor& executor) : done(executor) {}
   std::vector<Step> steps;
@@ -20,7 +20,7 @@ struct Catalog::Batch {
   kv::Durability durability = kv::Durability::later;
   Result<void> result;
   ReplicaState self;       ///< the state after the commit
-  bool is_loaded = false;  ///< the tables were reloaded, so `pending` lists all intents
+  bool is_loaded = false;  ///< tables were reloaded, so `pending` has all unfinished writes
   std::vector<PendingWrite> pending;
   bool is_done = false;
   Signal done;
@@ -112,7 +112,7 @@ Task<FeedEntry> Catalog::read_key(const std::string& key) {
 }
 
 Task<KeyState> Catalog::find(const std::string& key) const {
-  // Read the intent first: if it ends concurrently, the record read below includes its result.
+  // Read the pending write first: if the write ends meanwhile, the row read below has its result.
   const auto pending = pending_.find(key);
   KeyState state;
   if (pending != pending_.end()) {
@@ -223,7 +223,7 @@ Result<void> Catalog::execute(Batch& batch) {
   if (!tables_) {
     GODWIT_TRY(tables_, CatalogTables::load(*database_, fresh_id_));
   }
-  // A failed step may leave the tables half updated. Taking them out forces a reload on error.
+  // A failed step may leave the tables half updated. Move them out, so an error forces a reload.
   auto tables = std::exchange(tables_, std::nullopt);
   if (!batch.reads.empty() && !is_synced_) batch.durability = kv::Durability::now;
   if (!batch.steps.empty() || batch.durability == kv::Durability::now) {

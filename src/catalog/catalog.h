@@ -32,7 +32,7 @@ struct KeyState {
 struct CatalogRow {
   std::string key;
   Entry entry;
-  HybridTime gap_since = {};  ///< when the gap arose; set only by Catalog::gaps
+  HybridTime gap_since = {};  ///< since when the object is missing; set only by Catalog::gaps
 };
 
 /// The durable, asynchronous interface to CatalogTables. Concurrent calls are batched so that they
@@ -68,9 +68,9 @@ class Catalog {
   /// `write_behind` does not wait: it calls `on_commit` on the executor with the commit's result.
   using OnCommit = std::move_only_function<void(const Result<void>&)>;
   void write_behind(Step step, OnCommit on_commit);
-  /// Returns up to `limit` feed rows after `after`. Syncs first, so peers see only durable state.
+  /// Returns up to `limit` changes after `after`. Fsyncs first, so peers see only durable state.
   [[nodiscard]] Task<FeedPage> read_feed(FeedPosition after, std::size_t limit);
-  /// Like `read_feed`, for a single key.
+  /// Returns the change feed entry of one key. Fsyncs first, as `read_feed` does.
   [[nodiscard]] Task<FeedEntry> read_key(const std::string& key);
   /// Returns the committed state of `key` without waiting for queued writes.
   [[nodiscard]] Task<KeyState> find(const std::string& key) const;
@@ -82,11 +82,11 @@ class Catalog {
   /// order. An empty result marks the end.
   [[nodiscard]] Task<std::vector<CatalogRow>> rows(const std::string& prefix,
                                                    const std::string& after) const;
-  /// Returns up to `limit` rows after `after` that have `gap`, which is Gap::refused or Gap::held.
+  /// Returns up to `limit` keys after `after` whose object is missing as `gap` (refused or held).
   [[nodiscard]] Task<std::vector<CatalogRow>> gaps(Gap gap, const std::string& after,
                                                    std::size_t limit) const;
   [[nodiscard]] Task<std::optional<LastComparison>> last_comparison() const;
-  /// Returns the unfinished intents by key. After a restart, these are the in-doubt writes.
+  /// Returns the unfinished store writes by key. After a restart, their outcome is unknown.
   [[nodiscard]] const std::unordered_map<std::string, PendingWrite>& pending() const {
     return pending_;
   }

@@ -3,7 +3,7 @@
 #include "base/described.h"
 #include "catalog/rules.h"
 
-/// The binary encoding of dots and clocks, for catalog rows and for the peer protocol.
+/// The binary encoding of write IDs (dots) and version vectors, for the catalog and for peers.
 namespace godwit {
 
 namespace catalog {

@@ -39,7 +39,7 @@ bool read_versions(Unpacker& row, std::vector<Version>& versions) {
   return !row.is_broken();
 }
 
-// Trailing default fields are omitted: most keys have no gap or epoch and were written once.
+// To keep rows small, trailing fields with default values are omitted, as for most keys.
 
 bool has_epochs(const std::vector<Version>& versions) {
   return std::ranges::any_of(versions, [](const Version& version) { return version.epoch != 1; });
@@ -72,7 +72,7 @@ std::string encode(const ReplicaState& self) {
 
 std::string encode(const Entry& entry) {
   const Record& record = entry.record;
-  // A record's context always covers its versions, so omit their dots.
+  // Omit the write IDs of `record.versions` from the context: the decoder can add them back.
   std::vector<Dot> beyond;
   std::ranges::copy_if(record.context.dots(), std::back_inserter(beyond),
                        [&](const Dot& dot) { return !holds(record.versions, dot); });
@@ -189,7 +189,7 @@ void RowBatch::single_delete(const std::string& key) {
   const auto cached = rows_.find(key);
   const bool is_new = cached != rows_.end() && cached->second.is_changed;
   if (is_new) {
-    rows_.erase(cached);  // the put is in this batch
+    rows_.erase(cached);  // the row's put is still in this batch, so just cancel the put
   } else {
     rows_[key] = {.value = std::nullopt, .is_changed = true, .is_single_delete = true};
   }

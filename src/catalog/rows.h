@@ -30,7 +30,7 @@ inline constexpr std::uint32_t kFormat = 2;
 /// position also gives the change's age.
 using FeedPosition = std::uint64_t;
 
-/// A position after all rows. Reading a page from here returns the feed's end position.
+/// A change feed position after all rows. A read from here returns only the feed's current end.
 inline constexpr FeedPosition kEndOfFeed = ~FeedPosition{0} - 1;
 
 /// Returns the position of `peer` in `ReplicaState::read_from` or `read_by`, or 0 if absent.
@@ -44,13 +44,13 @@ struct ReplicaState {
   ReplicaId id = 0;
   std::uint64_t counter = 0;  ///< counter of the last local write that was begun
   VersionVector clock;
-  VersionVector seen_in_records;  ///< covers the dots of all records; may be ahead of `clock`
-  FeedPosition last = 0;          ///< the newest feed position
+  VersionVector seen_in_records;  ///< all write IDs in any row; may be ahead of `clock`
+  FeedPosition last = 0;          ///< position of the newest change feed entry
   std::map<ReplicaId, FeedPosition> read_from;  ///< how far this replica has read each peer's feed
   std::map<ReplicaId, FeedPosition> read_by;    ///< how far each peer has read this replica's feed
   bool is_paused = false;                       ///< accepts local writes, but does not replicate
   bool is_complete = false;  ///< the store's pre-existing objects have all been recorded
-  /// True once a new replica has read the feeds of all its peers. See replica/newcomer.h.
+  /// True once the replica counts toward quorums, having caught up. See replica/newcomer.h.
   bool may_vote = false;
   /// For each lagging peer in `read_by`, the position of its oldest unread change. Not persisted.
   std::map<ReplicaId, FeedPosition> missing = {};
@@ -59,7 +59,7 @@ struct ReplicaState {
   bool operator==(const ReplicaState&) const = default;
 };
 
-/// Why a store has no object for a key although the key's record has a version.
+/// Why a store has no object for a key although the catalog lists a version of the key.
 enum class Gap : std::uint8_t {
   none,     ///< no gap: the store holds the object
   refused,  ///< the store cannot hold an object under this key
@@ -84,7 +84,7 @@ struct Entry {
   Record record;
   FeedPosition position = 0;
   StoredObject stored;  ///< describes the version that readers get
-  /// The key has existed here without interruption at least since this feed position.
+  /// A change feed position (and so a time) since which the key has existed here continuously.
   FeedPosition exists_since = 0;
 };
 
@@ -92,11 +92,11 @@ struct Entry {
 struct Intent {
   std::string key;
   std::uint64_t number = 0;  ///< the number in the row's key
-  /// The dot of a local write. Absent if the write copies a version from a peer.
+  /// The ID of a write that originates here. Absent if the write copies a version from a peer.
   std::optional<Dot> own;
-  /// A local write's new version (if any) and replaced context, or for a copy the peer's record.
+  /// The new version (if any) and the versions that it replaces; for a copy, the peer's state.
   Record change;
-  Dot stored_dot;  ///< the version in the store after the write; counter 0 means no object
+  Dot stored_dot;  ///< ID of the stored version after the write; counter 0 means no object
   /// The expected part sizes of an S3 client's object. For a multipart upload also the expected
   /// ETag, because S3 stores that object without version metadata.
   StoredObject expected_object = {};
@@ -124,7 +124,7 @@ inline const std::string kComparisonKey = "c";
 [[nodiscard]] std::string gap_key(Gap gap, std::string_view key);
 /// Returns the range of rows whose keys start with `prefix` and sort after `after`.
 [[nodiscard]] kv::Range rows_below(const std::string& prefix, const std::string& after);
-/// Returns the number in the key of an i, f or t row.
+/// Returns the number in the key of an intent, change feed or tombstone row.
 [[nodiscard]] std::uint64_t number_of(std::string_view row_key);
 
 /// An atomic write batch that can read its own writes. Reads block, so use the blocking pool.

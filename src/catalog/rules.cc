@@ -67,7 +67,7 @@ Merged merge(const Record& old, const VersionVector& known, const Record& offer)
   for (const Version& version : offer.versions) {
     if (holds(old.versions, version.dot)) continue;
     if (known.covers(version.dot)) {
-      merged.is_stale = true;  // seen here before, and since replaced
+      merged.is_stale = true;  // the peer's version was already replaced here
     } else {
       merged.versions.push_back(version);
     }

@@ -30,18 +30,18 @@ struct Dot {
   auto operator<=>(const Dot&) const = default;
 };
 
-/// A version vector. For each replica, it covers all dots up to one counter.
+/// A version vector: for each replica, covers all write IDs (dots) up to one counter.
 class VersionVector {
  public:
   [[nodiscard]] std::uint64_t of(ReplicaId replica) const;
   [[nodiscard]] bool covers(const Dot& dot) const { return dot.counter <= of(dot.replica); }
   [[nodiscard]] bool covers(const VersionVector& other) const;
-  /// Returns the number of dots that `other` covers and this clock does not.
+  /// Returns the number of writes that `other` covers and this version vector does not.
   [[nodiscard]] std::uint64_t lacks_of(const VersionVector& other) const;
-  /// Extends the clock to cover `dot` and all earlier dots of the same replica.
+  /// Extends the vector to cover the write `dot` and all earlier writes of the same replica.
   void raise(const Dot& dot);
   void join(const VersionVector& other);
-  /// Returns the highest covered dot of each replica, sorted by replica.
+  /// Returns the ID of the latest covered write of each replica, sorted by replica.
   [[nodiscard]] std::span<const Dot> dots() const { return dots_; }
   [[nodiscard]] bool empty() const { return dots_.empty(); }
   bool operator==(const VersionVector&) const = default;
@@ -61,7 +61,7 @@ struct Version {
 /// A replica's causal state for one key.
 struct Record {
   std::vector<Version> versions;  ///< concurrent versions that no write has replaced, sorted by dot
-  /// The causal context: current and replaced versions beyond the replica's clock.
+  /// The causal context: this key's current and replaced writes that the replica's clock omits.
   VersionVector context;
   bool operator==(const Record&) const = default;
 };
@@ -69,7 +69,7 @@ struct Record {
 /// Returns true if one of `versions` has the ID `dot`.
 [[nodiscard]] bool holds(std::span<const Version> versions, const Dot& dot);
 
-/// Returns all dots of the key, current or replaced, that a replica with `clock` has seen.
+/// Returns all writes of the key, current or replaced, that a replica with `clock` has seen.
 [[nodiscard]] VersionVector seen(const Record& record, const VersionVector& clock);
 
 /// Returns the record after a write that replaces all versions covered by `context`. `time` is
@@ -79,7 +79,7 @@ struct Record {
 
 struct Merged {
   std::vector<Version> versions;
-  /// True if the peer offered a version that was already replaced here. The peer must be notified.
+  /// True if the peer sent a version that was already replaced here. The peer must be notified.
   bool is_stale = false;
 };
 /// Returns the versions that survive merging a peer's `offer` into the local record `old`. `known`
@@ -88,7 +88,7 @@ struct Merged {
 
 /// Merges two replicas' records of a key. Each `context` must be complete, as from `seen()`.
 [[nodiscard]] Record join(const Record& ours, const Record& theirs);
-/// Returns true if merging `offer` would change the versions of `known`. Contexts as for `join`.
+/// Returns true if merging a peer's `offer` changes the versions of `known`. Contexts: see `join`.
 [[nodiscard]] bool is_news(const Record& offer, const Record& known);
 
 /// Returns the version that readers get, which is the same at every replica, or null if `versions`

@@ -114,7 +114,7 @@ Result<void> CatalogTables::finish(RowBatch& changes, const std::string& key,
     return set_stored(changes, key, *stored);
   }
   if (intent.own->replica == self_.id) in_flight_.erase(intent.own->counter);
-  // The clock may cover the dot even if the write failed, because no peer has seen that dot.
+  // Mark the write ID as seen even if the write failed. No peer knows the ID, so this is safe.
   cover(*intent.own);
   if (!stored) return {};
   return finish_applied(changes, intent, *stored);
@@ -236,8 +236,8 @@ Result<Entry> CatalogTables::find(const RowBatch& changes, const std::string& ke
   return row ? decode_entry(*row) : Entry{};
 }
 
-/// Advances the clock for `dot`. Local dots are covered up to the oldest write in flight. A remote
-/// dot is covered only if it is the next in sequence; gaps close when the peer's clock is joined.
+/// Adds the write ID `dot` to the version vector, which cannot have holes. Local IDs are added up
+/// to the oldest write in flight, and a peer's ID only if it is the next in sequence.
 void CatalogTables::cover(const Dot& dot) {
   if (dot.replica != self_.id) {
     if (dot.counter == self_.clock.of(dot.replica) + 1) self_.clock.raise(dot);
@@ -253,7 +253,7 @@ Result<void> CatalogTables::keep(RowBatch& changes, const std::string& key, Reco
   return {};
 }
 
-/// Updates the rows and counts of the gaps that await review.
+/// Updates the rows and counts of the missing objects (Gap::refused, Gap::held) that await review.
 void CatalogTables::update_gap(RowBatch& changes, const std::string& key,
                                const StoredObject& before, const StoredObject& now) {
   if (before.gap == now.gap) return;
@@ -279,7 +279,7 @@ void CatalogTables::replace(RowBatch& changes, const std::string& key, const Ent
   }
   update_gap(changes, key, old.stored, stored);
   self_.seen_in_records.join(record.context);
-  // Omit the dots that the replica's clock already covers.
+  // To save space, omit the write IDs that the replica's version vector already covers.
   VersionVector beyond;
   for (const Dot& dot : record.context.dots()) {
     if (!self_.clock.covers(dot)) beyond.raise(dot);

@@ -11,10 +11,10 @@
 
 namespace godwit::catalog {
 
-/// One row of a change feed: a key and its state at the replica that offers it to peers.
+/// One row of a replica's change feed, also called an offer: a key and the key's current state.
 struct FeedEntry {
   std::string key;
-  Record record;  ///< `context` is complete, except that a FeedPage omits its `clock` from it
+  Record record;  ///< in a FeedPage, `context` omits the writes that the page's `clock` covers
   FeedPosition position = 0;
   StoredObject stored;
 };
@@ -31,7 +31,7 @@ struct FeedPage {
 struct PendingWrite {
   std::string key;
   std::optional<Dot> stored_dot;
-  Record change = {};  ///< the catalog change if the write is applied, in the form of an offer
+  Record change = {};                 ///< merged into the key's catalog state if the write succeeds
   StoredObject expected_object = {};  ///< see Intent
 };
 
@@ -53,25 +53,25 @@ class CatalogTables {
                                      std::optional<HybridTime> time,
                                      std::optional<VersionVector> context, std::uint32_t epoch = 1,
                                      StoredObject expected_object = {});
-  /// Creates the intent for copying version `stored_dot` of a peer's `offer` to the store.
+  /// Logs the intent to copy version `stored_dot` of a peer's change `offer` to the store.
   void begin_copy(RowBatch& changes, const std::string& key, Record offer, const Dot& stored_dot);
-  /// Ends the key's intent. `stored` describes the object that the store now holds, or is absent if
-  /// the write was not applied and never will be.
+  /// Ends the key's pending write (intent). `stored` describes the object that the store now holds,
+  /// or is absent if the write was not applied and never will be.
   [[nodiscard]] Result<void> finish(RowBatch& changes, const std::string& key,
                                     const std::optional<StoredObject>& stored);
-  /// Merges a peer's record into the key's record.
-  /// REQUIRES: the key has no intent, and `offer.context` is complete.
+  /// Merges `offer`, a peer's state of the key, into the local state of the key.
+  /// REQUIRES: the key has no pending write, and `offer.context` is complete, as from `seen()`.
   [[nodiscard]] Result<void> take(RowBatch& changes, const std::string& key, const Record& offer);
   /// Updates the stored attributes of the key without changing its version.
   [[nodiscard]] Result<void> set_stored(RowBatch& changes, const std::string& key,
                                         const StoredObject& stored);
-  /// Records the position read in `peer`'s feed. Pass `clock` only from the feed's last page.
+  /// Saves how far `peer`'s change feed was read. Pass the peer's `clock` only at the feed's end.
   void advance(ReplicaId peer, FeedPosition position, const VersionVector* clock);
   /// Records that `peer` has read this replica's feed up to `position`.
   [[nodiscard]] Result<void> set_read_by(ReplicaId peer, FeedPosition position);
-  /// Gives the replica a new ID, because its catalog is outdated and would reuse counters. Peers
-  /// then read its feed from the start, and respond to stale offers with the deletes that they have
-  /// already garbage-collected.
+  /// Gives the replica a new ID, because an outdated catalog would reuse write IDs. Peers then read
+  /// the replica's change feed from the start, and reply to each obsolete version with a delete,
+  /// even if they have already garbage-collected the tombstone.
   void renew(ReplicaId id);
   using Flag = bool ReplicaState::*;
   void set(Flag flag, bool value) { self_.*flag = value; }
@@ -85,16 +85,16 @@ class CatalogTables {
 
   [[nodiscard]] const ReplicaState& self() const { return self_; }
   [[nodiscard]] const std::map<std::string, Intent>& intents() const { return intents_; }
-  /// Returns, in order, the intents that began or ended since the last call or since `load`.
+  /// Returns, in order, the store writes that began or ended since the last call or since `load`.
   [[nodiscard]] std::vector<PendingWrite> take_pending() { return std::exchange(pending_, {}); }
-  /// Sets the lower bound for new feed positions.
+  /// Sets the current time. Change feed positions are timestamps, and new ones are at least `now`.
   void set_time(HybridTime now) { now_ = now; }
-  /// Adds the row for `self`. Call this for every batch.
+  /// Adds the replica's own state to `changes`. Call this for every batch.
   void save(RowBatch& changes) const { changes.put(kSelfKey, encode(self_)); }
 
   /// Returns the entry of `key`, including uncommitted `changes`.
   [[nodiscard]] static Result<Entry> find(const RowBatch& changes, const std::string& key);
-  /// Overwrites the record of `key` and moves the key to the end of the feed.
+  /// Overwrites the versions of `key` with `record`, and moves the key to the change feed's end.
   [[nodiscard]] Result<void> keep(RowBatch& changes, const std::string& key, Record record);
 
  private:

@@ -57,7 +57,7 @@ inline constexpr std::size_t kMaxTargets = 64;  ///< maximum size of `fenced`
 /// invalid_argument (names, limits), unavailable, timed_out, cancelled, corrupted (the stored state
 /// is damaged), unsupported (a newer release wrote the state), no_space. `outcome()` reports
 /// whether a change took effect; after `unknown`, call `read`. Thread safety: calls may run
-/// concurrently on the World's executor. Arguments must outlive the task.
+/// concurrently on the engine's executor. Arguments must outlive the task.
 class Coordinator {
  public:
   virtual ~Coordinator() = default;

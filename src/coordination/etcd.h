@@ -38,7 +38,7 @@ struct Lease {
 
 /// Errors of all calls: unavailable if no endpoint responds or etcd has no quorum;
 /// permission_denied for a wrong password or insufficient permissions.
-/// Thread safety: calls may run concurrently on the World's executor.
+/// Thread safety: calls may run concurrently on the engine's executor.
 class Client {
  public:
   /// Creates a client without connecting. `transport` must outlive it.

@@ -9,7 +9,7 @@ namespace {
 
 using Json = nlohmann::json;
 
-// Formats 1 and 2 have extra fields. This release ignores them, but older releases require them.
+// Format 3 drops fields that older releases require. Formats 1 and 2 can still be read.
 constexpr TextKind kKind{.name = "godwit-group", .format = 3};
 
 Json to_json(WallTime time) { return time.time_since_epoch().count(); }

@@ -120,12 +120,12 @@ Task<void> LastMarkers::mark(NextMarker next) {
   co_return co_await save();
 }
 
-/// Records that a marker write has an unknown outcome.
+/// Records that a PUT of the store's marker object has an unknown outcome.
 void LastMarkers::mark_in_doubt(const std::string& store) {
   in_doubt_until_[store] = world_.mono_now() + options_.late_write_window;
 }
 
-/// Returns true if an earlier marker write may still overwrite the latest marker.
+/// Returns true if a delayed PUT of an older marker object may still overwrite the latest one.
 bool LastMarkers::has_late_write(const std::string& store) const {
   const auto found = in_doubt_until_.find(store);
   return found != in_doubt_until_.end() && found->second > world_.mono_now();
@@ -141,7 +141,7 @@ Task<void> LastMarkers::close() {
   co_return co_await save();
 }
 
-/// Persists the markers durably. Calls that arrive during a write share the next write.
+/// Saves the marker numbers to disk. Calls that arrive during a save share the next save.
 Task<void> LastMarkers::save() {
   const std::uint64_t wanted = ++changes_;
   while (saved_ < wanted) {

@@ -13,7 +13,7 @@
 
 namespace godwit {
 
-/// This node's record of the numbered marker object that it last wrote to a store.
+/// The number of the last marker: an object that godwit writes to a store to detect rollbacks.
 struct LastMarker {
   std::string location;         ///< the store's directory (see Root::name); empty for other stores
   std::uint64_t confirmed = 0;  ///< the store is known to hold this marker or a later one
@@ -24,7 +24,7 @@ struct LastMarker {
 
 /// The result of comparing a store's marker number with this node's record.
 enum class Continuity : std::uint8_t {
-  unknown,      ///< this node has never marked the store
+  unknown,      ///< this node has never written a marker object to the store
   same,         ///< the store holds the last marker, and so all writes before it
   rolled_back,  ///< the marker is missing or older: the store may have lost writes
   ahead         ///< the marker is newer than any sent: this node's state is outdated
@@ -34,7 +34,7 @@ enum class Continuity : std::uint8_t {
 [[nodiscard]] Continuity continuity_of(const std::optional<LastMarker>& recorded,
                                        const std::optional<std::uint64_t>& number);
 
-/// A request to write the next marker.
+/// A request to write a store's next marker, the numbered object that reveals rollbacks.
 struct NextMarker {
   std::string store;
   std::uint64_t above = 0;  ///< the number of the store's current marker
@@ -60,20 +60,20 @@ class LastMarkers {
     /// How long a put whose response was lost may still be applied, overwriting a later marker.
     Duration late_write_window{};
   };
-  /// Loads the markers. Errors: corrupted; disk errors.
+  /// Loads the number of each store's last marker object. Errors: corrupted; disk errors.
   [[nodiscard]] static Task<std::unique_ptr<LastMarkers>> open(World& world, Options options);
 
   /// Returns true if the directory was copied while in use. The original catalogs may have advanced
   /// since, so nothing in the copy can be trusted.
   [[nodiscard]] bool is_copy() const { return is_copy_; }
-  /// Returns the record for `store`, or nullopt if this node has never marked the store.
+  /// Returns the last marker object written to `store`, or nullopt if this node has written none.
   [[nodiscard]] std::optional<LastMarker> of(const std::string& store) const;
   /// Writes the next marker. Calls for one store are serialized.
   /// Errors: disk errors, in which case no marker is written; the errors of `next.put`.
   [[nodiscard]] Task<void> mark(NextMarker next);
   /// Records that the store, with its marker, has moved to the directory `location`.
   [[nodiscard]] Task<void> move(const std::string& store, std::string location);
-  /// Records a clean shutdown of the catalogs, which makes later copies of the directory valid.
+  /// Records a clean shutdown, so that a backup of the directory taken afterwards is trusted.
   [[nodiscard]] Task<void> close();
 
  private:

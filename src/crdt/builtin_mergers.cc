@@ -17,7 +17,7 @@ namespace {
 
 using Json = nlohmann::json;
 
-// Counters.
+// The `counter` merger.
 
 Result<void> check_counts(const std::string& name, const Json& counts) {
   if ((name != "p" && name != "n") || !counts.is_object()) {
@@ -42,7 +42,7 @@ Result<Json> read_counter(const std::string& body) {
   return counter;
 }
 
-// CRDT states.
+// The `join` merger, for CRDT states.
 
 /// Returns the precedence of a JSON type in a join. The higher rank wins.
 int rank_of(const Json& value) {
@@ -91,14 +91,14 @@ Json join(const Json& left, const Json& right) {
   if (rank != rank_of(right)) return canonical(rank > rank_of(right) ? left : right);
   if (left.is_object()) return join_objects(left, right);
   if (left.is_array()) return join_arrays(left, right);
-  // A long double holds 64-bit integers and doubles exactly. The text orders 1 and 1.0.
+  // A long double holds 64-bit integers and doubles exactly. The text breaks ties: 1 vs 1.0.
   const auto key = [](const Json& value) {
     return std::pair(value.is_number() ? value.get<long double>() : 0, value.dump());
   };
   return key(left) < key(right) ? right : left;
 }
 
-// Sets.
+// The `set` merger.
 
 Result<void> add_elements(const std::string& body, std::set<std::string>& elements) {
   GODWIT_TRY(const Json array, parse_json(body));
@@ -112,7 +112,7 @@ Result<void> add_elements(const std::string& body, std::set<std::string>& elemen
   return {};
 }
 
-// Decimals.
+// The `max` and `min` mergers, for decimal numbers.
 
 bool all_digits(std::string_view text) {
   return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;

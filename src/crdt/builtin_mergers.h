@@ -26,7 +26,7 @@ namespace godwit {
 /// Additional errors: limit_exceeded if the note exceeds kMaxNoteSize, because the note is stored
 /// in the object's metadata. The note grows with the number of runs.
 [[nodiscard]] Result<MergeSide> merge_json(const MergeInput& input);
-/// Maximum size of a merge note. S3 limits an object's user metadata to 2 KiB.
+/// Maximum size of MergeSide::note, which is stored in user metadata. S3 limits that to 2 KiB.
 inline constexpr std::size_t kMaxNoteSize = 1536;
 
 /// The `counter` merger, for {"p": {NODE: COUNT}, "n": {NODE: COUNT}}. Each node increments only

@@ -12,7 +12,7 @@ namespace {
 
 using Json = nlohmann::json;
 using Pointer = Json::json_pointer;
-/// The versions of the values that are older than their document, by JSON pointer.
+/// For each value that a merge took from an older write: that write's version, by JSON pointer.
 using ValueVersions = std::map<std::string, Version>;
 
 /// Calls `visit` with the JSON pointer of each non-object value, in document order.
@@ -46,7 +46,7 @@ std::string to_note(const Json& members, const ValueVersions& older) {
   return runs.empty() ? "" : Json(runs).dump();
 }
 
-/// Parses a merge note. Throws if the note is malformed, which `call_merger` turns into an error.
+/// Parses the value versions in MergeSide::note. Throws if malformed; `call_merger` catches that.
 Result<ValueVersions> read_note(const Json& members, const std::string& note) {
   ValueVersions versions;
   if (note.empty()) return versions;

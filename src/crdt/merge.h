@@ -17,7 +17,7 @@ namespace godwit {
 /// Maximum size of each input and of the result of a merge.
 inline constexpr Bytes kLargestMergeBody = 4 * kMiB;
 
-/// A merger that also returns the newer version and a note, so its result can be merged again.
+/// A merger that also returns the version and bookkeeping (`note`) that later merges need.
 using AnnotatedMerger = std::function<Result<MergeSide>(const MergeInput&)>;
 /// Adapts a plain merger. Its results have the newer input's version and no note.
 [[nodiscard]] AnnotatedMerger annotated(Merger merger);

@@ -7,7 +7,7 @@
 namespace godwit::group {
 
 void FailureDetector::tick(const Context& context, Member& store) {
-  // On a hung disk, each check blocks a thread regardless of its timeout.
+  // Limits the threads lost to a hung disk, where each check blocks a thread despite its timeout.
   constexpr std::size_t kMaxConcurrentChecks = 4;
   if (std::exchange(store_, &store) != &store) {
     last_result_.reset();

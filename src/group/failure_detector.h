@@ -16,7 +16,7 @@ namespace godwit::group {
 /// Thread safety: engine executor only. Await `join` before destruction.
 class FailureDetector {
  public:
-  /// Notifies `checked`, which must outlive this object, after each check that counts.
+  /// Notifies `checked`, which must outlive this object, whenever a check's result is recorded.
   FailureDetector(World& world, const FailoverConfig& config, ConditionVariable& checked)
       : world_(world), config_(config), checked_(checked), checks_(world.executor()) {}
 

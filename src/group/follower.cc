@@ -7,17 +7,17 @@
 namespace godwit::group {
 namespace {
 
-/// Maximum number of keys per feed page.
+/// Maximum number of keys per page of a peer's change feed.
 constexpr std::size_t kFeedPageSize = 1000;
 /// Maximum number of concurrent `replicate_now` calls.
 constexpr std::size_t kMaxUrgent = 1000;
-/// Delay after a failure.
+/// Delay before retrying after a failed call.
 constexpr Duration kFailurePause = std::chrono::seconds(1);
 /// Timeout per key, plus the transfer time at the rate kMinBytesPerSecond. A large object that
 /// times out resumes in the next attempt. The transport aborts stalled transfers much sooner.
 constexpr Duration kKeyTimeout = std::chrono::minutes(10);
 constexpr Bytes kMinBytesPerSecond = 16 * kKiB;
-/// Interval for saving the feed position while the queue never drains.
+/// Interval for saving the position in the peer's change feed while the queue never drains.
 constexpr Duration kSaveInterval = std::chrono::seconds(1);
 /// Minimum interval between two pages that reach the end of the feed. Each page costs an fsync on
 /// both sides, however few keys it has. A write after an idle period is not delayed.
@@ -54,7 +54,7 @@ asio::awaitable<void> Follower::run(Context context) {
       continue;
     }
     if (feed_id_ != peer_.self().id) begin_feed();
-    // Each worker takes a key before `spawn` returns, so this loop terminates.
+    // Each worker dequeues a key before `spawn` returns, so this loop terminates.
     while (queue_.may_start(world_.mono_now())) tasks_.spawn(work(context));
     Result<void> done;
     if (should_save()) {
@@ -76,7 +76,7 @@ void Follower::wake() {
   progressed_.notify_all();
 }
 
-/// Wakes `run` whenever the peer changes.
+/// Wakes the main loop, `run`, whenever the peer's state changes.
 asio::awaitable<void> Follower::listen(Context context) {
   while (context.check()) {
     co_await peer_.changed();
@@ -92,7 +92,7 @@ asio::awaitable<void> Follower::wake_for_retry(Context context) {
   wakeup_.notify_all();
 }
 
-/// One of several concurrent workers. Applies keys until none may start.
+/// One of several concurrent workers. Replicates queued keys until no key is ready to start.
 asio::awaitable<void> Follower::work(Context context) {
   copy_time_.begin(world_.mono_now());
   while (context.check() && !is_paused()) {
@@ -125,7 +125,7 @@ Task<void> Follower::apply(const Context& context, const ReplicationQueue::Attem
 asio::awaitable<Fault> Follower::classify(const Context& context,
                                           const ReplicationQueue::Attempt& attempt,
                                           const Error& error) const {
-  // not_found means that the key keeps being overwritten. That can stop at any time.
+  // These errors are not the key's fault. not_found only means that the key is being overwritten.
   constexpr std::array kStoreFaults{Code::not_found, Code::cancelled, Code::throttled,
                                     Code::no_space};
   if (std::ranges::find(kStoreFaults, error.code()) != kStoreFaults.end()) co_return Fault::store;
@@ -209,7 +209,7 @@ bool Follower::covers_peer_clock() const {
   return member_.replica->self().clock.covers(peer_.self().clock);
 }
 
-/// Returns true if the feed has unread changes and the next page should be read now.
+/// Returns true if the peer's change feed has unread entries and a page should be read now.
 bool Follower::should_read() const {
   if (read_position_ < peer_.self().last) return queue_.wants_more(world_.mono_now());
   return queue_.empty() && !covers_peer_clock();
@@ -238,19 +238,19 @@ std::uint64_t Follower::backlog() const {
   return std::max<std::uint64_t>(missing, queue_.size());
 }
 
-/// Returns the feed position that is saved in the catalog.
+/// Returns the position in the peer's change feed that is saved in the local catalog.
 catalog::FeedPosition Follower::saved_position() const {
   return catalog::position_of(member_.replica->self().read_from, peer_.self().id);
 }
 
-/// Returns the feed position up to which all changes are applied.
+/// Returns the position in the peer's change feed up to which all changes are applied.
 catalog::FeedPosition Follower::position() const {
   if (feed_id_ != peer_.self().id) return saved_position();
   const auto oldest = queue_.oldest();
   return oldest ? *oldest - 1 : read_position_;
 }
 
-/// Starts reading the feed of the peer's current ID. The feed of a new ID is read from the start.
+/// Starts reading the peer's change feed, from the beginning if the peer has a new replica ID.
 void Follower::begin_feed() {
   feed_id_ = peer_.self().id;
   read_position_ = last_end_ = applied_end_ = saved_position();
@@ -277,15 +277,15 @@ Task<void> Follower::read_page(const Context& context) {
   for (catalog::FeedEntry& offer : page.offers) queue_.add(std::move(offer));
   read_position_ = page.end;
   if (page.is_last) last_end_ = page.end;
-  // Keep an earlier end: under constant writes, the latest end would never be reached.
+  // Keep the catch-up goal fixed: under constant writes, the feed's latest end is never reached.
   if (page.is_last && !pending_end_)
     pending_end_ = {.position = page.end, .clock = std::move(page.clock)};
   progressed_.notify_all();
   co_return Result<void>();
 }
 
-/// Saves the feed position and reports it to the peer. The position must be durable first, because
-/// the peer may then collect tombstones.
+/// Saves the position in the peer's change feed and reports it to the peer. Saving comes first,
+/// because the report lets the peer garbage-collect the tombstones before that position.
 Task<void> Follower::save(const Context& context) {
   const catalog::ReplicaId peer = feed_id_;
   const ReaderPosition reader{member_.replica->self().id, position()};
@@ -323,7 +323,7 @@ Task<void> Follower::replicate_now(const Context& context, const catalog::FeedEn
   }
   --urgent_calls_;
   if (!was_replaced(applied)) co_return applied;
-  // A reader would take not_found to mean that the object does not exist.
+  // Return unavailable, because a client would take not_found to mean that no object exists.
   co_return fail(Code::unavailable,
                  "the object was replaced while it was copied: " + applied.error().to_string());
 }
@@ -335,7 +335,7 @@ Task<void> Follower::apply(const Context& context, const catalog::FeedEntry& off
   const auto transfer_time = std::chrono::seconds(offer.stored.size / kMinBytesPerSecond);
   const Context bounded = context.with_timeout(kKeyTimeout + transfer_time);
   const auto applied = co_await member_.replica->applier().apply(bounded, peer_, offer);
-  // Do not count retained versions, or keys that another follower has already copied.
+  // The statistics omit godwit's internal keys, and keys that another follower has already copied.
   const bool is_client_key = !offer.key.starts_with(kOwnKeys);
   const bool was_tried = !applied || applied->has_changed_store || !applied->refusal.empty();
   if (is_client_key && was_tried) ++member_.counts.attempts;

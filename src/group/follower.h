@@ -44,9 +44,9 @@ class Follower {
   [[nodiscard]] const ReplicationQueue& queue() const { return queue_; }
   /// Returns true if the feed has been read, though not necessarily applied, up to `position`.
   [[nodiscard]] bool has_read(catalog::FeedPosition position) const;
-  /// Like `has_all_up_to`, but ignores dead letters.
+  /// Like `has_all_up_to`, but ignores keys that failed all their attempts (dead letters).
   [[nodiscard]] bool has_tried_up_to(catalog::FeedPosition end) const;
-  /// Retries a dead letter now. Errors: the error of the new attempt.
+  /// Retries a key that failed all its attempts (a dead letter) now. Returns the new result.
   [[nodiscard]] Task<void> retry(const Context& context, const std::string& key);
   /// Retires the follower when the member or the peer leaves the group, or reactivates it when both
   /// are back. Reading then resumes from the position saved in the catalog.
@@ -62,7 +62,7 @@ class Follower {
  private:
   /// A reader's replica ID and its position in the peer's feed.
   using ReaderPosition = std::pair<catalog::ReplicaId, catalog::FeedPosition>;
-  /// An end position of the feed, and the peer's clock at that time.
+  /// The end of the peer's change feed at one moment, and the peer's version vector at that moment.
   struct FeedEnd {
     catalog::FeedPosition position = 0;
     catalog::VersionVector clock;
@@ -98,8 +98,8 @@ class Follower {
   BusyTime& copy_time_;
   ReplicationQueue queue_;
   catalog::ReplicaId feed_id_ = 0;           ///< the peer's replica ID when its feed was read
-  catalog::FeedPosition read_position_ = 0;  ///< the position read so far
-  std::optional<FeedEnd> pending_end_;       ///< join its clock once everything up to it is applied
+  catalog::FeedPosition read_position_ = 0;  ///< how far the peer's change feed was read
+  std::optional<FeedEnd> pending_end_;       ///< its `clock` is merged once all is applied
   catalog::FeedPosition last_end_ = 0;       ///< the latest end of the feed that was read
   catalog::FeedPosition applied_end_ = 0;    ///< the latest end up to which everything is applied
   ReaderPosition acknowledged_position_;     ///< the position last reported to the peer

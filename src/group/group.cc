@@ -22,7 +22,7 @@ asio::awaitable<void> scan_store(const Context& context, Member& member, ScanRep
     report.failed += scanned->failed;
   } else {
     report.skipped.push_back(member.name());
-    // Errors at a target are not reported, because a target has nothing to import.
+    // The report is about imported changes. A target imports none, so its errors are omitted.
     if (!report.error && !member.replica->is_target()) report.error = scanned.error();
   }
 }
@@ -55,8 +55,8 @@ Task<void> Group::start(const Context& context, std::vector<ReplicaStore> stores
 
 asio::awaitable<void> Group::finish_copies(const Context& context) {
   constexpr Duration kTimeout = std::chrono::seconds(2);
-  // Long enough for a copy that has just started to record its intent. Also the longest wait for a
-  // commit, because a write falls into doubt without one.
+  // Long enough for a copy that has just started to appear as a pending write. Also the polling
+  // interval, because a write that loses its response causes no catalog commit to wait for.
   constexpr Duration kGrace = std::chrono::milliseconds(20);
   const std::vector<Member*>& members = replicas_.members();
   for (Member* const member : members) member->is_stopping = true;
@@ -103,7 +103,7 @@ Result<void> Group::set_workers(const std::string& store, std::size_t workers) {
 
 Task<ExternalChange> Group::import_change(const Context& context, const std::string& key,
                                           const ChangeHint& hint) {
-  // Without a primary, the hint's ETag may refer to any store, so drop it.
+  // Without a primary, the notification's ETag may come from any store, so ignore the ETag.
   const ChangeHint store_hint{.may_be_removed = hint.may_be_removed,
                               .etag = replicas_.roles().has_primary ? hint.etag : std::nullopt};
   Result<ExternalChange> result = ExternalChange::none;

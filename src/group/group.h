@@ -68,7 +68,7 @@ class Group final : public GroupInterface {
   /// Counts a conflict that an operator has resolved, for `metrics`.
   void count_resolved_conflict() { ++counts_.conflicts_resolved; }
   /// Stops starting copies, and waits briefly for the copies in flight. Call before `close`,
-  /// because an interrupted copy leaves its key in doubt after the restart.
+  /// because an interrupted copy has an unknown outcome, which blocks its key after the restart.
   [[nodiscard]] asio::awaitable<void> finish_copies(const Context& context);
 
   /// See ReplicatedStore::import_change.
@@ -78,8 +78,8 @@ class Group final : public GroupInterface {
   /// compared are listed in the report's `skipped`.
   [[nodiscard]] asio::awaitable<ScanReport> scan(const Context& context);
 
-  /// Makes the local `store` apply `entry`, which the remote store `from` has pushed, ahead of the
-  /// feed. Errors: as for Follower::replicate_now; not_found for an unknown store.
+  /// Makes the local `store` apply the change `entry`, which the remote store `from` has pushed,
+  /// ahead of the change feed. Errors: see Follower::replicate_now; not_found for an unknown store.
   [[nodiscard]] Task<void> apply_pushed(const Context& context, const std::string& store,
                                         const std::string& from, const catalog::FeedEntry& entry);
   /// Returns the status of a local store, for reporting to other nodes.

@@ -6,7 +6,7 @@
 namespace godwit::group {
 namespace {
 
-/// Rejects puts of the key "locked" while `locked` is set. The marker and "hot" are slow to read.
+/// Rejects puts of the key "locked" while `locked` is set. Reads ".godwit/group" and "hot" slowly.
 class LockedStore final : public ForwardingStore {
  public:
   LockedStore(std::unique_ptr<Store> inner, const bool& locked)

@@ -8,7 +8,7 @@
 namespace godwit::group {
 namespace {
 
-/// Interval for collecting tombstones and resolving in-doubt writes at a healthy store.
+/// Interval for collecting tombstones and checking writes of unknown outcome at a healthy store.
 constexpr Duration kHealthyInterval = std::chrono::seconds(5);
 /// Interval between health checks of a store that is not healthy.
 constexpr Duration kUnhealthyInterval = std::chrono::seconds(2);
@@ -24,7 +24,7 @@ constexpr Duration kConflictCountInterval = std::chrono::milliseconds(250);
 /// restarts daily would otherwise never reach it.
 constexpr Duration kFirstConflictExpiry = std::chrono::hours(1);
 constexpr Duration kConflictExpiryInterval = std::chrono::days(1);
-/// Bounds of the interval between runs that delete expired versions.
+/// Lower and upper limit of the interval between two deletions of expired older versions.
 constexpr Duration kMinVersionExpiryInterval = std::chrono::seconds(1);
 constexpr Duration kMaxVersionExpiryInterval = std::chrono::hours(1);
 
@@ -90,7 +90,7 @@ asio::awaitable<void> Maintenance::check_health(Member& member) {
                   .target = member.name(),
                   .message = trust.refusal()->to_string()});
   }
-  // A store that was unreachable at startup has revealed that the catalogs are outdated.
+  // This store's catalog proved outdated and got a new ID, so the other catalogs are outdated too.
   if (id != member.replica->self().id)
     co_await replicas_.renew_ids(replica::Outdated::yes, &member);
 }
@@ -98,7 +98,7 @@ asio::awaitable<void> Maintenance::check_health(Member& member) {
 asio::awaitable<void> Maintenance::watch_status() {
   MonoTime last = world_.mono_now();
   do {
-    // If this process was frozen, another may have replaced it. Check the markers.
+    // If this process was frozen, another may have taken over. Check the stores' marker objects.
     const MonoTime now = world_.mono_now();
     if (now - std::exchange(last, now) > 3 * kStatusInterval) {
       for (Member* const member : replicas_.members()) member->replica->report_failure();

@@ -10,7 +10,7 @@ Task<bool> is_rejected_object(const Context& context, const Member& member,
   const auto matches = [&](const catalog::Dot& dot) {
     return replica::archive_key(dot, key).ends_with("/" + name);
   };
-  // The object is archived before the rejection is recorded, so check the pending write too.
+  // A rejected object is archived before the catalog records that, so check pending writes too.
   const auto& pending = member.replica->status().pending;
   if (pending.contains(key) && matches(*pending.at(key).stored_dot)) co_return true;
   if (member.replica->self().refused == 0) co_return false;

@@ -23,7 +23,7 @@ struct Member {
   HealthTracker health = {};
   TargetCounts counts = {};  ///< writes replicated to this replica
   WallTime counted_since{};
-  /// The keys that are dead letters in at least one of this replica's followers.
+  /// The keys whose copy to this replica, from at least one peer, has failed all its attempts.
   std::set<std::string> dead_letters = {};
   MovingAverage round_trip = {};
   MovingAverage read_time = {};

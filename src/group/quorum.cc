@@ -16,8 +16,8 @@ constexpr Duration kHedgeDelay = std::chrono::milliseconds(250);
 /// One replica's response to a quorum read.
 struct Reply {
   std::size_t rank = 0;  ///< index in `QuorumRead::order`
-  Record record;         ///< with a complete context
-  bool counts = true;    ///< false for a new replica, which counts only if all respond
+  Record record;         ///< the key's versions, and all writes that the replica has seen
+  bool counts = true;    ///< false for a new replica, which counts only if all replicas respond
 };
 
 /// The state of a quorum read in progress.
@@ -36,7 +36,7 @@ struct Tally {
   }
 };
 
-/// Queries the next replicas in turn until one returns a vote that counts.
+/// Queries the next replicas in turn until a response counts toward the quorum.
 asio::awaitable<void> query_next(const Context& context, Tally& tally) {
   while (tally.next < tally.read.order.size()) {
     const std::size_t rank = tally.next++;

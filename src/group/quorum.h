@@ -26,7 +26,7 @@ class AckCollector {
     std::string store;
     bool seems_unreachable = false;
     std::function<Task<void>(const Context&)> send;
-    Duration timeout{};  ///< 0: none. After a timeout, the feed delivers the write
+    Duration timeout{};  ///< 0: none. After a timeout, the write is replicated later
   };
 
   /// `needed` is the number of acknowledgements required from `requests`.

@@ -6,7 +6,7 @@
 namespace godwit::group {
 namespace {
 
-/// Initial delay before asking again for a version not yet in a source's catalog. Doubles.
+/// First delay of a read repair that waits for the source to record a version. Doubles per retry.
 constexpr Duration kFirstRepairDelay = std::chrono::milliseconds(1);
 
 /// Returns the members of `order` that are in `peers`.

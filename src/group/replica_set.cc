@@ -63,7 +63,7 @@ Task<void> ReplicaSet::open(std::vector<ReplicaStore> stores) {
   co_return Result<void>();
 }
 
-/// Opens a store's replica. The Member starts as removed, until the caller connects it.
+/// Opens a store's replica. The Member has `is_removed` set until the caller adds it to the group.
 Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
   replica::ReplicaOptions options{
       .group = options_.group,
@@ -126,7 +126,7 @@ Task<Member*> ReplicaSet::add(const Context& context, ReplicaStore store, Target
               .with_hint("choose another name, or add the target to the config and restart"));
     }
   }
-  // Reject a store whose marker names another group. An unreachable store is checked later.
+  // Reject a store whose marker object names another group. Unreachable stores are checked later.
   const auto marker = co_await member->replica->trust().is_outdated(context);
   if (!marker && marker.error().code() == Code::precondition_failed) {
     co_return std::unexpected(marker.error());
@@ -146,7 +146,7 @@ Task<void> ReplicaSet::remove(const std::string& store) {
   GODWIT_CO_TRY(Member* const member, find(store));
   member->is_removed = true;
   connect_members();
-  // Forget the location, because the store may be added again on a new disk.
+  // Forget which disk holds the directory, because the store may be added again on a new disk.
   if (MountPoint* const mount = member->replica->store().mount_point()) mount->bind("");
   if (markers_->of(store)) GODWIT_CO_CHECK(co_await markers_->move(store, ""));
   has_forgotten_ = false;
@@ -200,7 +200,7 @@ Task<void> ReplicaSet::forget_former_peers() {
   co_return Result<void>();
 }
 
-/// Returns true if another member has forgotten `member`, which may then have missed deletes.
+/// Returns true if another member kept no tombstones for `member`, which may have missed deletes.
 bool ReplicaSet::was_forgotten(const Member& member) const {
   const catalog::ReplicaId id = member.replica->self().id;
   return std::ranges::any_of(members_, [&](const Member* other) {
@@ -231,7 +231,7 @@ TargetRole ReplicaSet::role_of(const std::string& store) const {
 std::vector<Member*> ReplicaSet::nearest(const std::string& region) const {
   std::vector<Member*> order = members_;
   const std::string& preferred = region.empty() ? options_.region : region;
-  // If any store may accept any write, move a store to the end after a single failure.
+  // Outside multi_primary a write can go to any store, so one failure ranks a store last.
   const bool writes_stay_in_region = options_.topology == Topology::multi_primary;
   const auto comes_last = [writes_stay_in_region](const Member& member) {
     const Health health = member.health.health();
@@ -322,7 +322,7 @@ Result<void> ReplicaSet::check_membership() const {
   for (const replica::RemoteReplica* const remote : options_.remote) {
     const std::optional<Error>& refusal = remote->refusal();
     if (!refusal) continue;
-    // One report of a duplicate process outweighs all other nodes.
+    // A single node that knows another process under this node's name counts as a majority.
     const bool is_duplicate = refusal->code() == Code::precondition_failed;
     rejections += is_duplicate ? size() : 1;
     if (!reason || is_duplicate) reason = Error(*refusal).with_context(remote->name());

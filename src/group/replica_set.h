@@ -45,10 +45,10 @@ class ReplicaSet {
   /// that were deleted in the meantime, so its feed must be read from the start. Does nothing until
   /// all remote replicas have reported their IDs, so call this periodically.
   [[nodiscard]] Task<void> forget_former_peers();
-  /// Gives every member other than `except` a new replica ID.
+  /// Gives every member but `except` a new replica ID, so outdated catalogs reuse no write IDs.
   [[nodiscard]] asio::awaitable<void> renew_ids(replica::Outdated outdated,
                                                 const Member* except = nullptr);
-  /// Sets the primary. From now on, external writes to the other stores replace no versions.
+  /// Sets the primary. Other programs' writes to the other stores are then not replicated.
   void set_primary(const std::string& store, std::uint32_t epoch);
 
   [[nodiscard]] const GroupOptions& options() const { return options_; }
@@ -108,7 +108,7 @@ class ReplicaSet {
   std::deque<Follower> all_followers_;  ///< includes retired followers
   std::vector<Follower*> followers_;
   std::size_t started_followers_ = 0;  ///< how many of `all_followers_` are running
-  bool has_forgotten_ = false;         ///< the catalogs have forgotten the peers that left
+  bool has_forgotten_ = false;         ///< `forget_former_peers` has completed
 };
 
 }  // namespace godwit::group

@@ -26,7 +26,7 @@ struct CopyLimits {
 enum class Fault : std::uint8_t {
   store,     ///< a store is unreachable, throttling or full: retry after one second
   key,       ///< the stores respond: retry with backoff, and eventually make a dead letter
-  permanent  ///< a permanent error: make a dead letter immediately
+  permanent  ///< a permanent error: list the key for review (a dead letter) immediately
 };
 
 /// The work queue of a Follower: the keys that were read from a peer's feed and are queued, in
@@ -50,7 +50,7 @@ class ReplicationQueue {
   [[nodiscard]] bool wants_more(MonoTime now) const {
     return items_.size() < kMaxEntries && !small_.is_due(now);
   }
-  /// Adds a feed row. If the key is already in the queue, the new row replaces the old one.
+  /// Adds a peer's change. If the key is already in the queue, the new change replaces the old one.
   void add(catalog::FeedEntry offer);
 
   /// One attempt to apply a key.
@@ -74,7 +74,7 @@ class ReplicationQueue {
   struct Failure {
     Error error;
     std::uint32_t tries = 0;
-    std::uint32_t key_failures = 0;  ///< attempts other than Fault::store
+    std::uint32_t key_failures = 0;  ///< failed attempts, excluding store outages
     std::optional<MonoTime> dead_since = {};
   };
   struct DeadLetter {
@@ -91,7 +91,7 @@ class ReplicationQueue {
   [[nodiscard]] bool has_tried_up_to(catalog::FeedPosition end) const;
   [[nodiscard]] std::size_t active() const { return small_.active + large_.active; }
 
-  /// Returns the newest feed row of `key`, or null if the key is not in the queue.
+  /// Returns the peer's newest change of `key`, or null if the key is not in the queue.
   [[nodiscard]] const catalog::FeedEntry* find(const std::string& key) const {
     const auto found = positions_.find(key);
     return found == positions_.end() ? nullptr : &items_.at(found->second).offer;
@@ -112,7 +112,7 @@ class ReplicationQueue {
     MonoTime due = {};
   };
   using Items = std::map<catalog::FeedPosition, Item>;
-  /// The small or the large objects that are not in flight, by due time, and the number in flight.
+  /// One size class, small or large: the waiting keys by due time, and the number in flight.
   struct Lane {
     std::set<std::pair<MonoTime, catalog::FeedPosition>> waiting;
     std::size_t active = 0;

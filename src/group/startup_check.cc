@@ -38,7 +38,7 @@ Task<void> StartupCheck::claim_stores(const Context& context) {
                        .with_hint("only one process serves a store: send requests to that process "
                                   "(such as `godwit run`), or stop it first"));
   }
-  // If a claim fails, the store is marked after its comparison.
+  // Ignore errors: the marker object is written again once the store is compared with its catalog.
   const Context bounded = context.with_timeout(options.health_check_timeout);
   for (Member* const member : *outdated_) (void)co_await member->replica->trust().claim(bounded);
   co_return Result<void>();
@@ -55,7 +55,7 @@ asio::awaitable<void> StartupCheck::verify_catalogs(const Context& context) {
   if (!outdated_->empty() || was_restored.value_or(false)) {
     co_await replicas_.renew_ids(replica::Outdated::yes);
   } else if (!was_restored.has_value()) {
-    // Keep voting, or after a full restart the first node would have to wait for all other nodes.
+    // No node responded. Still count toward quorums, or a full restart would wait for every node.
     co_await replicas_.renew_ids(replica::Outdated::maybe);
   }
 }

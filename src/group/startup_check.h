@@ -11,7 +11,7 @@ class StartupCheck {
  public:
   explicit StartupCheck(ReplicaSet& replicas) : replicas_(replicas) {}
 
-  /// Takes over the stores that another process has marked. Does nothing unless
+  /// Takes over the stores whose marker object another process wrote. Does nothing unless
   /// GroupOptions::other_process_timeout is set.
   /// Errors: precondition_failed if that process is still running; cancelled, timed_out.
   [[nodiscard]] Task<void> claim_stores(const Context& context);
@@ -24,7 +24,7 @@ class StartupCheck {
   [[nodiscard]] asio::awaitable<void> read_markers(const Context& context);
 
   ReplicaSet& replicas_;
-  /// The members whose marker is newer than their catalog. Absent until the markers are read.
+  /// The members whose store has a marker object newer than their catalog. Absent until checked.
   std::optional<std::vector<Member*>> outdated_;
 };
 

@@ -43,7 +43,7 @@ TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const
     if (trust.refusal()) status.state = State::failed;
     if (trust.refusal()) status.why_failed = trust.refusal()->to_string();
   }
-  // The store may have been emptied while godwit was not running.
+  // An unchecked store is not caught up: it may have been emptied while godwit was not running.
   if (status.health == Health::unknown) status.caught_up = false;
   status.counts.put_back = member.replica->status().put_back;
   add_backlog(member, now, status);
@@ -93,7 +93,7 @@ replica::SelfReport StatusReporter::report_of(const std::string& store) const {
   if (!found) return {};
   const WallTime now = world_.wall_now();
   const TargetStatus status = status_of(**found, now);
-  // Report a fixed time instead of the lag. A growing lag would make every report differ.
+  // Report when the lag began. The lag itself keeps growing, so every report would be a change.
   const bool is_lagging = status.lag > Duration::zero();
   return {.health = status.health,
           .last_error = status.last_error,

@@ -15,7 +15,7 @@ EventType event_of(Health health) {
   return health == Health::degraded ? EventType::target_degraded : EventType::target_unhealthy;
 }
 
-/// Minimum interval between `removals_undone` events. A lifecycle rule can run for hours.
+/// Rate limit for `removals_undone` events, since an S3 lifecycle rule can keep deleting for hours.
 constexpr Duration kMinUndoneInterval = std::chrono::minutes(10);
 
 }  // namespace

@@ -11,7 +11,7 @@
 namespace godwit::group {
 namespace {
 
-/// Returns true if another store may retry the write. A conditional write applies at most once.
+/// Returns true if the write may be retried at another store. A conditional one must not run twice.
 bool may_retry_elsewhere(const Context& context, const Error& error, const WriteOptions& options) {
   const bool may_repeat = error.outcome() == Outcome::not_applied ||
                           (error.outcome() == Outcome::unknown && !options.expected);
@@ -33,7 +33,7 @@ Task<bool> is_ahead(const Member& source, const Member& target, const std::strin
   co_return is_news(offer, current);
 }
 
-/// Replicates a write without waiting for the result. If that fails, the feed delivers the write.
+/// Replicates a write now and ignores errors, because background replication will retry the write.
 asio::awaitable<void> push(Context context, AckCollector::Request request) {
   if (!request.seems_unreachable) (void)co_await request.send(context);
 }
@@ -103,8 +103,8 @@ Task<Receipt> WritePath::write_to(const Context& context, const std::vector<Memb
   const WriteOptions& options = write.options;
   const bool is_put = write.body != nullptr;
   GODWIT_CO_TRY(KeyRwLocks::Held lock, co_await lock_key(context, write));
-  // Deletes and leaderless puts replace every known version. A merging put leaves other versions to
-  // be merged on read, and a put at a primary keeps versions that only a former primary has.
+  // Deletes and leaderless puts also replace versions in other stores. Other puts do not: a merging
+  // put leaves those to be merged on read, and a primary leaves them to the conflict policy.
   if (!is_put || (!options.merge && options_.topology == Topology::leaderless)) {
     GODWIT_CO_TRY(const catalog::VersionVector versions,
                   co_await versions_to_replace(context, key));
@@ -174,7 +174,7 @@ Task<catalog::VersionVector> WritePath::versions_to_replace(const Context& conte
                                                             const std::string& key) const {
   catalog::VersionVector versions;
   if (options_.topology == Topology::multi_primary) co_return versions;
-  std::vector<replica::Peer*> others;  // the replicas that have not voted yet
+  std::vector<replica::Peer*> others;  // the replicas still to be queried
   const std::vector<Member*> members = replicas_.members();
   for (Member* const member : members) {
     if (!member->replica->self().may_vote) others.push_back(member->replica.get());
@@ -185,8 +185,8 @@ Task<catalog::VersionVector> WritePath::versions_to_replace(const Context& conte
   if (options_.topology == Topology::primary_replica) co_return versions;
   const std::size_t votes = replicas_.members().size() - others.size();
   std::ranges::copy(replicas_.remote_peers(), std::back_inserter(others));
-  // At most N-W replicas lack an acknowledged write, so query N-W+1. If W is 1, query none: the
-  // write must not wait for other stores, and the later timestamp wins.
+  // With N replicas and write quorum W, at most N-W lack an acknowledged write, so query N-W+1. If
+  // W is 1, query none: the write must not wait for other stores, and the later timestamp wins.
   const std::size_t write_quorum = write_quorum_for(replicas_, options_.mode);
   const std::size_t max_lacking = replicas_.size() - write_quorum;
   if (write_quorum == 1 || votes > max_lacking) co_return versions;
@@ -284,7 +284,7 @@ Task<Receipt> WritePath::await_acks(const Context& context, const Member& writer
     ++counts_.writes_degraded;
     co_return receipt;
   }
-  // With a primary, the error code is the same whether a target failed or was too slow.
+  // Groups with a primary always report timed_out, whether a target failed or was too slow.
   const Code failure_code = replicas_.roles().has_primary ? Code::timed_out : Code::unavailable;
   if (!acks->last_error().empty()) message += "; " + acks->last_error();
   co_return fail(

@@ -104,8 +104,8 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
   if (!sent && !exchange.has_responded()) co_await http::refuse_call(exchange, sent.error());
 }
 
-/// Verifies the calling process. A follower's poll fails only for a proven duplicate, but calls
-/// that affect correctness require a successful check.
+/// Checks that the caller is the process at its node's configured URL, and not a clone. If the
+/// check is inconclusive, the `self` poll is allowed, but calls that affect correctness fail.
 Task<void> PeerServer::verify_caller(const Context& context, const http::RequestHead& head,
                                      const std::string& call) const {
   const bool affects_correctness = call == "take" || call == "read" || call == "primary/heartbeat";
@@ -116,14 +116,14 @@ Task<void> PeerServer::verify_caller(const Context& context, const http::Request
   const auto caller = std::ranges::find(others, from.substr(0, space), &RemotePeer::name);
   if (space == std::string::npos) co_return Result<void>();
   if (caller == others.end()) {
-    // With a primary, reject an unknown node: no node waits for it, and it could promote itself.
+    // With a primary, reject a node missing from the config, which could promote itself unnoticed.
     if (served_.with_primary == nullptr) co_return Result<void>();
     co_return fail(
         Error(Code::invalid_argument,
               fmt::format("the remote node's config does not list '{}'", from.substr(0, space)))
             .with_hint("add the store to `targets` on all nodes, and restart the nodes"));
   }
-  // A node with different settings must change nothing here. It learns of the mismatch from `self`.
+  // Reject a node whose settings differ. Only its `self` poll passes, which reports the mismatch.
   const auto& refusal = (*caller)->refusal();
   if (affects_correctness && refusal && refusal->code() == Code::invalid_argument) {
     co_return fail(Code::unavailable, "the nodes have different settings");
@@ -190,8 +190,8 @@ Task<void> PeerServer::apply_push(const Context& context, const std::string& sto
   GODWIT_CO_CHECK(decode_into(arguments, from, entry));
   GODWIT_CO_CHECK(co_await served_.stores.apply_pushed(context, store, from, entry));
   if (served_.with_primary == nullptr) co_return Result<void>();
-  // Check after applying: the next primary gets every write that this node had when it learned of
-  // the failover.
+  // Check for a failover only after applying. The write is then acknowledged only if this node had
+  // it before learning of the failover, and the new primary fetches all such writes.
   co_return served_.with_primary->check_writer(from);
 }
 

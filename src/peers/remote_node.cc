@@ -46,7 +46,7 @@ Task<std::string> send_write(const Context& context, const http::RpcClient& node
 
 RemoteNode::RemoteNode(const Transports& transports, const RemoteOptions& options, RemotePeer& peer)
     : peer_(peer),
-      // Use a separate lane, so that heartbeats never queue behind copies.
+      // Use separate connections, so that heartbeats never queue behind copies.
       heartbeats_(transports.nodes, options.node, options.calls() + "primary/", http::Lane::second),
       calls_(transports.forwarded, options.node, options.calls() + "primary/"),
       uploads_(make_remote_uploads(calls_, options.name)) {}

@@ -10,9 +10,9 @@ namespace {
 
 /// Delay after a failed poll.
 constexpr Duration kPollRetryDelay = std::chrono::seconds(1);
-/// Timeout of the `who` call.
+/// Timeout of the `who` call, which asks a node for the ID of its process.
 constexpr Duration kWhoTimeout = std::chrono::seconds(2);
-/// How long a duplicate process stays reported. A running duplicate calls every second.
+/// How long a second process that claims a node's name stays reported after its last call.
 constexpr Duration kDuplicateRetention = std::chrono::seconds(30);
 
 }  // namespace
@@ -29,7 +29,7 @@ RemotePeer::RemotePeer(World& world, http::Transport& transport, const NodeInfo&
 
 asio::awaitable<void> RemotePeer::run(Context context) {
   while (context.check()) {
-    // After a failure, send an empty state so that the node responds immediately.
+    // The node responds once its state differs from the one sent. After a failure, force that.
     const std::string request = pack(last_error_.empty() ? last_report_ : ReplicaReport());
     const auto response = co_await client_.ask(context, "self", request);
     Result<ReplicaReport> report =
@@ -95,7 +95,7 @@ Task<T> RemotePeer::call(const Context& context, std::string name, std::string a
   if (refusal_) co_return fail(Error(*refusal_));
   auto response = co_await ask<T>(context, client_, std::move(name), std::move(arguments));
   if (response) co_return response;
-  // The caller may be in the middle of a write, which this failed call has not applied.
+  // Report not_applied, or a write that made this call would appear to have an unknown outcome.
   co_return fail(std::move(response).error().with(Outcome::not_applied));
 }
 

@@ -31,7 +31,7 @@ struct Neighbour {
   [[nodiscard]] const std::string& store() const { return node->replica().name(); }
 };
 
-/// See `make_multi_node_lease` for the protocol, and for rules 1 and 2.
+/// The lease for groups with one node per store. `make_multi_node_lease` describes the protocol.
 class MultiNodeLease final : public PrimaryLease {
  public:
   MultiNodeLease(const LocalNode& node, const Cluster& cluster)
@@ -61,7 +61,7 @@ class MultiNodeLease final : public PrimaryLease {
     co_await heartbeats.join();
   }
 
-  // Who serves.
+  // Which node may serve the primary.
 
   PrimaryLocation locate_primary() const override {
     if (const Neighbour* const other = find(role_.primary())) return {.remote = other->node};
@@ -159,7 +159,7 @@ class MultiNodeLease final : public PrimaryLease {
     co_return unreachable;
   }
 
-  /// An unreachable node cannot report to the new primary which writes it has acknowledged.
+  /// Blocks a failover if unreachable nodes may be the only holders of acknowledged writes.
   Result<void> check_quorum(const StoreNames& unreachable) const override {
     const group::GroupOptions& options = replicas_.options();
     const bool may_hide_writes =
@@ -194,7 +194,7 @@ class MultiNodeLease final : public PrimaryLease {
     if (may_switch && locate_primary().local != nullptr) {
       co_await switch_over();
       co_await exchange_all(context);
-      // Requests that other nodes forwarded before they learned of the change are still in flight.
+      // Wait for requests that other nodes forwarded here before they learned of the new primary.
       std::ignore = co_await context.sleep(node_.failover.check_timeout / 2);
     }
     co_await node_.group.finish_copies(context);
@@ -255,10 +255,10 @@ class MultiNodeLease final : public PrimaryLease {
             .is_stopping = is_stopping_};
   }
 
-  /// Adopts the sender's state. If its primary is not in the config, `renew` reports the error.
+  /// Adopts the sender's group state. If that names an unknown primary, `renew` reports the error.
   void learn(const Heartbeat& heartbeat) { std::ignore = role_.learn(heartbeat.state); }
 
-  // Rule 1: the primary's side.
+  // The primary's side: keeping the right to serve (rule 1 in primary_lease.h).
 
   bool is_primary() const { return role_.epoch() > 0 && role_.primary() == own_.name(); }
   bool has_lease() const { return lease_ != 0 && lease_ == role_.state().lease && !is_replaced(); }
@@ -281,7 +281,7 @@ class MultiNodeLease final : public PrimaryLease {
   Task<void> renew(const Context& context) {
     const Context limited = context.with_timeout(ttl_);
     GODWIT_CO_CHECK(co_await role_.sync(limited));
-    // A node that the other nodes reject lets its lease expire.
+    // Do not renew the lease if the other nodes reject this node, so that they can replace it.
     if (!is_primary() || !replicas_.check_membership()) co_return Result<void>();
     if (has_lease()) {
       const MonoTime requested = world_.mono_now();
@@ -315,7 +315,7 @@ class MultiNodeLease final : public PrimaryLease {
     co_return Result<void>();
   }
 
-  // Rule 2: the targets' side.
+  // The targets' side: replacing a silent primary (rule 2 in primary_lease.h).
 
   /// Returns whether the primary's node and store work, or nullopt before the store's first check.
   std::optional<Result<void>> check_primary() const {
@@ -355,7 +355,7 @@ class MultiNodeLease final : public PrimaryLease {
            2 * (1 + std::ranges::count_if(others_, agrees)) > std::ssize(others_);
   }
 
-  /// Promotes `to` under rule 2. A manual failover revokes the lease instead of waiting for it.
+  /// Promotes `to` once the primary's lease has expired. A manual failover revokes the lease.
   Task<void> replace_remote_primary(const Context& context, const std::string& to,
                                     const MoveOptions& options) {
     const Context limited = context.with_timeout(ttl_);

@@ -22,8 +22,8 @@ struct Heartbeat {
   bool is_stopping = false;
 };
 
-/// The primary's record of a key, which a target must have applied in order to serve a read. Absent
-/// while the key is being written, in which case only the primary can serve the read.
+/// The primary's versions of a key, which a target must have in order to serve a read. Absent while
+/// the key is being written, in which case only the primary can serve the read.
 using NewestRecord = std::optional<catalog::Record>;
 
 /// The interface to another node of a primary-replica group. Implemented in src/peers.

@@ -48,7 +48,7 @@ class PrimaryLease {
   /// Keeps this node's right to serve, until `context` ends.
   [[nodiscard]] virtual asio::awaitable<void> run(Context context) = 0;
 
-  // Who serves.
+  // Which node may serve the primary.
 
   [[nodiscard]] virtual PrimaryLocation locate_primary() const = 0;
   [[nodiscard]] virtual NodeView node_of(const std::string& store) const = 0;
@@ -83,7 +83,7 @@ class PrimaryLease {
   /// Checks that an automatic failover cannot hide writes that only the `unreachable` targets have
   /// acknowledged. Errors: unavailable.
   [[nodiscard]] virtual Result<void> check_quorum(const StoreNames& unreachable) const = 0;
-  /// Returns when a failover that starts to query the targets' catalogs now must stop querying.
+  /// Returns the deadline for a failover, starting now, to ask the targets which keys they hold.
   [[nodiscard]] virtual MonoTime query_deadline() const = 0;
   /// Makes `to` the primary. Errors: coordinator errors; precondition_failed if a remote primary is
   /// alive, with Retry::later while its lease may be about to expire.
@@ -131,9 +131,9 @@ struct Cluster {
 /// 2. A node may replace the primary once the lease has expired and the node has received no
 ///    heartbeat from the primary for one lease period.
 ///
-///   t=0    S renews its 3 s lease, and N and F acknowledge its heartbeats. Then S is partitioned.
-///   t=2.7  S stops serving. It counts from its request, and allows 10% for clock drift.
-///   t=3    The lease expires. N and F both try to swap the coordinator's state, and one wins.
+///   t=0    The primary renews its 3 s lease and its heartbeats are acked. Then it is partitioned.
+///   t=2.7  The primary stops serving: 3 s after it sent the renewal, less 10% for clock drift.
+///   t=3    The lease expires. Two targets race to compare-and-swap the group state; one wins.
 ///   t=3.1  The new primary notifies the other nodes, acquires a lease, and serves.
 ///
 /// The nodes do not wait for the lease if the primary is evidently dead: it sends no heartbeats and

@@ -48,7 +48,7 @@ asio::awaitable<void> PrimaryMonitor::run(Context context, PrimaryMover& mover) 
   while (context.check()) {
     const MonoTime next =
         node_.world.mono_now() + node_.failover.check_interval / kTicksPerInterval;
-    // A change that another node made has no report.
+    // If another node changed the primary, no MoveReport exists here, so record a minimal one.
     if (!role_.is_reconfiguring()) record_move({.from = monitored_.primary, .exact = true});
     check_primary(context);
     if (!is_lost_) hold_.reset();
@@ -101,12 +101,12 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
 /// Updates the health of the primary and of etcd, and decides whether the primary is lost.
 void PrimaryMonitor::check_primary(const Context& context) {
   Member* const local = lease_.locate_primary().local;
-  if (role_.has_writes()) node_.detector.record_use();  // a hung write may be the only sign of use
+  if (role_.has_writes()) node_.detector.record_use();  // check more often during writes
   node_.detector.tick(context,
                       local != nullptr ? *local : *node_.group.replicas().members().front());
   if (const auto result = lease_.assess_primary()) health_.record(*result);
   check_etcd();
-  // A full or read-only disk passes the detector's checks, but rejects the marker write.
+  // A full or read-only disk passes the detector's checks, but fails the periodic marker PUT.
   const bool rejects_writes =
       local != nullptr && refusal_ && local->health.health() == Health::unhealthy;
   const bool is_lost = lease_.is_primary_lost() || rejects_writes;
@@ -155,7 +155,7 @@ asio::awaitable<void> PrimaryMonitor::fail_over(const Context& context, PrimaryM
     const auto moved = co_await mover.move(context, options);
     if (moved || epoch != role_.epoch() || !context.check()) co_return;
     const Error& error = moved.error();
-    // The lease may be about to expire. See PrimaryLease::promote.
+    // The old primary's lease may be about to expire, so try again at the next check.
     if (error.code() == Code::precondition_failed && error.retry() == Retry::later) co_return;
     allowed = std::unexpected(error);
   }

@@ -10,12 +10,12 @@
 namespace godwit::primary {
 namespace {
 
-/// Maximum number of keys per feed page.
+/// Maximum number of keys per page of the primary's change feed.
 constexpr std::size_t kFeedPageSize = 1000;
 /// How long a failover waits for the cancelled writes to the old primary to end.
 constexpr Duration kAbandonTimeout = std::chrono::milliseconds(500);
-/// Maximum wait for a catalog commit. An in-doubt write can be resolved, and a target can report
-/// its ID, without a commit.
+/// Polling interval while waiting for catalog commits. Some awaited events cause no commit: a write
+/// of unknown outcome being resolved, or a target reporting its ID.
 constexpr Duration kRecheckInterval = std::chrono::milliseconds(50);
 
 /// Waits for the next commit of a local `primary`, but at most for kRecheckInterval.
@@ -55,7 +55,7 @@ Task<std::map<std::string, HybridTime>> unread_by(const Context& context, replic
   co_return keys;
 }
 
-/// Returns true if `store` responds and has applied `record`.
+/// Returns true if `store` responds and has the key's versions in `record`, or newer ones.
 asio::awaitable<bool> has_applied(const Context& context, replica::Peer& store,
                                   const std::string& key, const catalog::Record& record) {
   const auto entry = co_await store.read_key(context, key);
@@ -208,7 +208,7 @@ Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
                                       const StoreNames& unreachable, MoveReport& report) const {
   const PrimaryLocation location = lease_.locate_primary();
   if (location.remote != nullptr) {
-    // The keys are known only to the catalog of the failed node.
+    // Only the failed node knows which keys `to` lacks, so estimate just their number.
     report.lacking = to.self().clock.lacks_of(location.peer().self().clock);
     report.exact = false;
     co_return Result<void>();

@@ -92,7 +92,7 @@ class PrimaryReplica final : public group::GroupInterface {
   [[nodiscard]] Task<Receipt> write_forwarded(const Context& context, group::ClientWrite& write) {
     return writes_.write(context, write);
   }
-  /// Returns the primary's record of `key` from its catalog, without contacting a store.
+  /// Returns the primary's versions of `key` from its catalog, without contacting a store.
   [[nodiscard]] Task<NewestRecord> newest(const Context& context, const std::string& key) {
     return reads_.newest(context, key);
   }

@@ -97,7 +97,7 @@ Task<void> PrimaryRole::move(const Context& context, GroupState from, const std:
 }
 
 asio::awaitable<void> PrimaryRole::sleep(const Context& context, Duration interval) {
-  // The caller's loop tests `context`.
+  // Ignore cancellation and timeouts here, because the caller's loop checks `context`.
   std::ignore = co_await changed_.wait(context, world_.mono_now() + interval);
 }
 

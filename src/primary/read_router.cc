@@ -26,14 +26,14 @@ Duration hedge_delay(ReadPreference preference, const std::vector<Member*>& orde
   return std::clamp(3 * fastest, kMinDelay, kMaxDelay);
 }
 
-/// Returns the primary's record of `key`, or nullopt if its catalog may not describe the object.
+/// Returns the primary's versions of `key`, or nullopt if its catalog may not match its store.
 Task<NewestRecord> resolved_record(const replica::Replica& primary, const std::string& key) {
   const bool is_recorded = primary.self().is_complete && !primary.status().pending.contains(key);
   if (!is_recorded) co_return std::nullopt;
   co_return co_await primary.record_of(key, replica::Pending::left_out);
 }
 
-/// Returns the subset of `stores` that have applied the record `wanted`.
+/// Returns the subset of `stores` that are up to date with `wanted`, the primary's key state.
 Task<std::vector<Member*>> fresh_stores(const std::vector<Member*>& stores, const std::string& key,
                                         const NewestRecord& wanted) {
   std::vector<Member*> fresh;
@@ -110,7 +110,7 @@ Task<T> ReadRouter::read(const Context& context, const std::string& key, const R
     if (lacks_primary && !avoids_primary) order.push_back(primary);
     HedgedRead<T, Local> hedged(context, order, local);
     Result<T> result = co_await hedged.run(hedge_delay(preference, order), hedges_);
-    // A target with no record of the key may just have received a version that was since deleted.
+    // If the primary has no such key, an object at a target is a deleted version. Discard it.
     const bool is_removed = result && wanted->versions.empty();
     if (!is_removed && (is_final(result) || avoids_primary)) co_return result;
   }

@@ -8,8 +8,8 @@ class SingleNodeLease final : public PrimaryLease {
  public:
   explicit SingleNodeLease(const LocalNode& node) : node_(node) {}
 
-  /// Pings the targets, which may be the only stores that a second process reaches. The failure
-  /// detector pings the primary.
+  /// Pings the targets, so that a second process sees that the stores are in use even if it cannot
+  /// reach the primary. The failure detector pings the primary.
   asio::awaitable<void> run(Context context) override {
     while (context.check()) {
       const MonoTime next = node_.world.mono_now() + 2 * node_.failover.check_interval;
@@ -45,7 +45,7 @@ class SingleNodeLease final : public PrimaryLease {
     if (member) co_await until_recovered(context, **member);
     co_return unreachable;
   }
-  // The catalog of an unreachable store is local, so it hides no write and responds quickly.
+  // All catalogs are on this node, so even an unreachable store's writes are known at failover.
   Result<void> check_quorum(const StoreNames& /*unreachable*/) const override { return {}; }
   MonoTime query_deadline() const override { return kNoDeadline; }
   Task<void> promote(const Context& context, const std::string& to,

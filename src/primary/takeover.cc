@@ -13,8 +13,8 @@ constexpr Duration kPollInterval = std::chrono::milliseconds(20);
 
 }  // namespace
 
-/// Returns the sources, which are reset in each new epoch. A store added during an epoch is not a
-/// source, because it has acknowledged nothing.
+/// Returns the stores that the primary must catch up with (sources), reset in each new epoch. A
+/// store added during an epoch is not a source, because it has acknowledged no earlier write.
 std::deque<Takeover::Source>& Takeover::sources() {
   if (std::exchange(epoch_, role_.epoch()) == role_.epoch()) return sources_;
   const bool is_primary_remote = lease_.locate_primary().remote != nullptr;
@@ -41,7 +41,7 @@ bool Takeover::is_queried(const Source& source) const {
 
 bool Takeover::is_done() {
   return std::ranges::none_of(sources(), [this](const Source& source) {
-    // A node that has never responded has delivered no feed entries either.
+    // Skip a node that has never responded (ID 0), because none of its changes are queued here.
     return is_queried(source) || (is_pending(source) && source.peer->self().id != 0);
   });
 }
@@ -63,12 +63,12 @@ Task<void> Takeover::prepare_listing(const Context& context, const Member& prima
   co_return fail(Code::unavailable, "data_dir was lost, and the stores are still being compared");
 }
 
-/// Reconciles `key` at a source whose catalog was lost, and so does not know the key yet.
+/// If a source's catalog was lost, rebuilds the catalog entry of `key` from the source's store.
 Task<void> Takeover::reconcile_if_renewed(const Context& context, const Member& primary,
                                           const Source& source, const std::string& key) const {
   const Member* const member = source.member;
   if (!is_pending(source) || member == nullptr) co_return Result<void>();
-  // All local catalogs are renewed before any store opens, so wait for the primary to open.
+  // Whether a catalog was lost is known once any local store is open, so wait for the primary.
   GODWIT_CO_CHECK(co_await primary.replica->trust().until_open(context));
   const auto is_unchecked = [member] { return member->health.health() == Health::unknown; };
   if (!member->replica->trust().is_renewed() || !is_unchecked()) co_return Result<void>();
@@ -143,13 +143,13 @@ asio::awaitable<void> Takeover::run(Context context) {
   }
 }
 
-/// Marks the source as caught up, and lifts its fence, if the primary has applied its feed.
+/// Once the primary has all of the source's changes, marks the source caught up and unfenced.
 Task<void> Takeover::advance(const Context& context, Source& source) {
   const std::uint32_t epoch = role_.epoch();
   replica::Peer& peer = *source.peer;
   const catalog::ReplicaId feed = peer.self().id;
   if (epoch_ != epoch || source.is_caught_up || feed == 0) co_return Result<void>();
-  // A store's feed reflects the store's contents only after its first check.
+  // A store's change feed may omit objects until the store has passed its first check.
   const Member* const member = source.member;
   const bool is_unusable =
       member != nullptr && (member->health.health() == Health::unknown || member->is_removed);

@@ -8,17 +8,17 @@
 
 namespace godwit::primary {
 
-/// Keeps a newly promoted primary consistent. The new primary may lack writes that other stores
-/// have acknowledged. Instead of waiting for them, it queries each other store for every key that
-/// it reads or writes, until it has caught up with that store's feed.
+/// Keeps a newly promoted primary from serving stale data. The new primary may lack acknowledged
+/// writes that other stores hold. Until it has copied all of those writes, the primary asks the
+/// other stores for newer versions of each key that a client reads or writes. For example:
 ///
-///   t=0  S acknowledges `plan`, which F has and N lacks. S fails, and N becomes the primary.
-///   t=1  A client reads `plan`. N queries F, copies the object from F, and responds.
-///   t=2  N has applied F's feed up to its end at t=1, and stops querying F.
+///   t=0  Target A has an acknowledged write of key k. The primary fails, and target B is promoted.
+///   t=1  A client reads k. B lacks the write, so B queries A, copies the object, and responds.
+///   t=2  B has applied all changes that A had at t=1, and stops querying A.
 ///
-/// The same applies after a restart, because the machine may have been restored from a snapshot.
-/// For an unreachable node, only the feed entries already received are used. A fenced former
-/// primary (GroupState::fenced) is ignored.
+/// A restarted primary does the same, because its machine may have been restored from a snapshot.
+/// For an unreachable node, only the changes already received are used. A former primary that has
+/// not rejoined (GroupState::fenced) is ignored.
 /// Errors of all calls: those of the queried stores. Thread safety: engine executor only.
 class Takeover {
  public:
@@ -26,7 +26,7 @@ class Takeover {
   Takeover(World& world, ReplicaSet& replicas, PrimaryRole& role, const PrimaryLease& lease)
       : world_(world), replicas_(replicas), role_(role), lease_(lease) {}
 
-  /// Tracks which feeds the primary has caught up with, until `context` ends.
+  /// Tracks which stores the primary has caught up with, until `context` ends.
   [[nodiscard]] asio::awaitable<void> run(Context context);
   /// Returns true if no other store can have a write that the primary lacks.
   [[nodiscard]] bool is_done();
@@ -43,7 +43,7 @@ class Takeover {
                                                          const std::string& key);
 
  private:
-  /// Another store, whose feed the primary must apply up to `end`.
+  /// Another store, whose change feed the primary must apply up to the position `end`.
   struct Source {
     replica::Peer* peer = nullptr;
     const Member* member = nullptr;  ///< null for a store on another node

@@ -40,7 +40,7 @@ Task<Receipt> WriteRouter::write(const Context& context, group::ClientWrite& wri
     bool retries = !write.is_large();
     if (written.error().outcome() == Outcome::unknown) {
       outcome = Outcome::unknown;
-      // A retry must replace this attempt, and only the node that made the attempt knows its dot.
+      // A retry must supersede this attempt by its write ID, which only the primary's node knows.
       retries = retries && primary->local != nullptr && !write.options.expected;
     }
     if (retries) retries = co_await locator_.should_retry(context, written.error(), epoch);

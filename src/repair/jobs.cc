@@ -114,8 +114,8 @@ Task<bool> Jobs::has_arrived(const Context& context, Delivery& delivery, std::ui
   const auto vote = co_await delivery.target.state_of(bounded, key);
   if (!vote && vote.error().code() == Code::unsupported) co_return fail(Error(vote.error()));
   if (!vote) co_return false;
-  // The record of a rejected object also lists the version, and the rejection can be recorded at
-  // any moment. A feed entry reads the record and the rejection together.
+  // The catalog lists the version even if the store rejected the object, so check for a rejection
+  // too. `read_key` returns the versions and the rejection atomically.
   const auto copy = co_await delivery.target.read_key(bounded, key);
   if (copy && copy->stored.gap == catalog::Gap::refused) {
     co_return fail(Code::unsupported, "the store cannot hold the object: " + copy->stored.refusal);

@@ -10,8 +10,8 @@
 
 namespace godwit::repair {
 
-/// Tracks the jobs of ReplicationManager::replicate. The feed replicates a job's key like any
-/// other; the job only observes the progress.
+/// Tracks the jobs of ReplicationManager::replicate. Normal background replication copies a job's
+/// key; the job only observes the progress.
 /// Thread safety: engine executor only. Await `stop` before closing the stores.
 class Jobs {
  public:

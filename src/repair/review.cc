@@ -40,7 +40,7 @@ ReviewItem item_of(ReviewKind kind, const Member& member, const catalog::FeedEnt
           .written = (last == nullptr ? HybridTime{offer.position} : last->time).wall()};
 }
 
-/// Adds the held deletes or the rejected objects of `member`, which its catalog lists, to `page`.
+/// Adds to `page` the deletes at `member` that await review, or the objects that it rejected.
 Task<void> add_gaps(const Member& member, ReviewKind kind, const ReviewQuery& query,
                     ReviewPage& page) {
   const auto after = resume_point(query, kind, member.name());
@@ -60,7 +60,7 @@ Task<void> add_gaps(const Member& member, ReviewKind kind, const ReviewQuery& qu
   co_return Result<void>();
 }
 
-/// Returns true for an unmanaged object, which is archived with the oldest possible timestamp.
+/// Returns true for an object that another program wrote to a target. Its timestamp is 0 or 1.
 bool is_unmanaged(const replica::Archived& archived) { return archived.version.time.value <= 1; }
 
 std::string reason_of(const replica::Archived& archived) {

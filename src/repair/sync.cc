@@ -14,7 +14,7 @@ using group::Follower;
 using group::Group;
 using group::Member;
 
-/// Interval for reporting progress and checking the target while it applies the feed.
+/// Interval for reporting progress and checking the target's health while the target catches up.
 constexpr Duration kProgressInterval = std::chrono::milliseconds(100);
 
 /// The state of one target's sync.

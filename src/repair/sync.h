@@ -5,8 +5,8 @@
 
 namespace godwit::repair {
 
-/// Imports external changes, waits for the target to apply the feed, and scans the target. Syncs
-/// the target named `only`, or all targets if `only` is empty. See ReplicationManager for costs and
+/// Imports external changes, waits for the target to catch up, and scans the target. Syncs the
+/// target named `only`, or all targets if `only` is empty. See ReplicationManager for costs and
 /// errors. Thread safety: engine executor only, where `progress` also runs.
 [[nodiscard]] Task<SyncAllReport> sync(const Context& context, group::Group& stores,
                                        std::string only, const ProgressSink& progress);

@@ -249,7 +249,7 @@ asio::awaitable<void> VerifyRun::compare(Difference& diff, const catalog::FeedEn
     diff.kind = FindingKind::different;
   } else if (!transfer::same_metadata(from, to, replica::without_stamp((*at_source)->metadata),
                                       replica::without_stamp((*at_target)->metadata))) {
-    // Stamps are ignored, because the copy of an external write has one and the original does not.
+    // godwit's write ID in the metadata is ignored: only the copy of an external write has one.
     diff.kind = FindingKind::metadata_only;
   }
 }
@@ -306,7 +306,7 @@ Task<void> VerifyRun::count(Difference diff) {
   co_return co_await sink_(std::move(finding));
 }
 
-/// Deletes extras last, once they are counted, so an emptied primary cannot empty its targets.
+/// Deletes target-only objects after counting them, so an emptied primary cannot empty a target.
 Task<void> VerifyRun::remove_extras() {
   if (extras_.size() == 0 || report_.found.error) co_return Result<void>();
   const std::uint64_t limit = repair_->max_delete.value_or(report_.found.target_count / 2);
@@ -346,7 +346,7 @@ Task<void> VerifyRun::remove_extra(const std::string& key) {
   co_return Result<void>();
 }
 
-/// Returns the stores to compare. Rejects a refilling source, as every object would look extra.
+/// Returns the stores to compare. Fails if the source was emptied and is still being refilled.
 Task<ReplicaSet::Pair> pair_to_compare(const Context& context, Group& stores,
                                        const std::string& target) {
   GODWIT_CO_TRY(const ReplicaSet::Pair pair, stores.replicas().pair_of(target));

@@ -63,8 +63,8 @@ Result<void> check_restore(const RestoreOptions& options, Duration keep, WallTim
       format_duration(keep), timestamp(now - keep)));
 }
 
-/// Waits until `peer` and ReplicaSet::home have read each other's feeds. If a version was
-/// overwritten externally in the home store, only a peer can have retained it.
+/// Waits until `peer` and the local store (ReplicaSet::home) have read each other's changes. If
+/// another program overwrote a version in the local store, only a peer can have retained it.
 Task<void> until_exchanged(const Context& context, Group& stores, replica::Peer& peer) {
   const Member& home = stores.replicas().home();
   const catalog::FeedPosition own_end = home.replica->self().last;
@@ -134,10 +134,10 @@ class Restore {
                        .with_hint("`godwit versions` lists the retained versions"));
   }
 
-  /// Exchanges feeds with each reachable peer, for at most `health_check_timeout` in total.
+  /// Exchanges changes with each reachable peer, for at most `health_check_timeout` in total.
   asio::awaitable<void> exchange_feeds() {
     const Context bounded = context_.with_timeout(stores_.options().health_check_timeout);
-    // This lookup waits until earlier imports are in the feed.
+    // The result is unused: the lookup only waits until earlier imports are committed.
     (void)co_await home_.catalog().find_latest(options_.key);
     const std::vector<replica::Peer*> peers = stores_.replicas().peers();
     for (replica::Peer* const peer : peers) {
@@ -210,7 +210,7 @@ class Restore {
     const auto is_since = [this](catalog::FeedPosition position) {
       return HybridTime{position}.wall() > *options_.at;
     };
-    // Use the feed position, because a file's modification time can be in the future.
+    // Date the change by its change feed position, because a file's mtime can be in the future.
     if (entry.record.versions.empty() || !is_since(entry.position)) return;
     if (!is_since(entry.exists_since)) {
       report_.steps.push_back({key, ObjectVersion{.key = key},
@@ -232,7 +232,7 @@ class Restore {
     co_return co_await plan_step(*wanted, all.front());
   }
 
-  /// Plans restoring `wanted`, unless the key has that content, as after an aborted restore.
+  /// Plans to restore `wanted`, unless the key already has that content (from an earlier restore).
   Task<void> plan_step(const ObjectVersion& wanted, const ObjectVersion& newest) {
     if (!wanted.replaced) co_return Result<void>();
     Result<bool> is_same = false;
@@ -319,7 +319,7 @@ Task<std::vector<ObjectVersion>> versions_of(const Context& context, const Group
   }
   if (const auto* const current = chosen(stores.options().policy, now.record.versions)) {
     const std::string id = replica::version_id(*current);
-    // The current version may have been retained for a write that then failed.
+    // Avoid listing the current version twice: a write that failed may already have retained it.
     std::erase_if(all, [&id](const ObjectVersion& version) { return version.id == id; });
     all.push_back({key, id, now.stored.size, current->time.wall(), std::nullopt});
   }

@@ -19,7 +19,7 @@ class OlderVersions : public PrimaryReplicaTest {
   std::vector<ObjectVersion> versions(const std::string& key) {
     return run(versions_of(context_, stores(), key)).value();
   }
-  /// Returns the older versions of `key` in version of the three stores, newest first.
+  /// Returns what the three stores hold for each older version of `key`, newest first.
   std::vector<std::string> kept(const std::string& key) {
     std::vector<std::string> all;
     for (const ObjectVersion& version : versions(key)) {

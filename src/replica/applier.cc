@@ -11,11 +11,11 @@ using catalog::Record;
 using catalog::RowBatch;
 using catalog::StoredObject;
 
-/// The effect that applying an offer would have on a key.
+/// The effect that applying a peer's change (an offer) would have on a key.
 struct Applier::Effect {
   std::optional<catalog::Version> before;  ///< the version that the store holds now
   std::optional<catalog::Version> after;   ///< the version that the store should hold
-  /// A concurrent version, local or offered, that loses the conflict and must be archived.
+  /// A concurrent version, local or the peer's, that loses the conflict and must be archived.
   std::optional<catalog::Version> loser;
   StoredObject stored;         ///< the recorded attributes of `before`
   bool is_peer_loser = false;  ///< a peer wrote `loser`, so that peer reports the conflict
@@ -56,8 +56,8 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
   co_return co_await core_.catalog.write(step, kv::Durability::later);
 }
 
-/// A version that was replaced while its offer was queued can no longer be copied. In that case,
-/// apply its successor under the same lock: on a busy key, a requeued offer would be stale again.
+/// If the peer overwrote the version while `offer` was queued, applies the peer's newer version
+/// under the same lock. Requeuing would never finish on a key that is overwritten constantly.
 Task<Applied> Applier::apply(const Context& context, Peer& peer, const FeedEntry& offer) {
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, offer.key));
@@ -78,7 +78,7 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
                                   const FeedEntry& offer) {
   GODWIT_CO_CHECK(co_await intents_.resolve(context, held));
   for (const catalog::Version& version : offer.record.versions) {
-    // A version from a clock that is too far ahead is applied without advancing the local clock.
+    // Ignore a drift error: the version is still applied, but does not advance the local clock.
     (void)core_.clock.observe(version.time, core_.world.wall_now());
   }
   Applied applied;
@@ -109,8 +109,8 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
   co_return core_.in_doubt_error(offer.key);
 }
 
-/// Records the offer, or the intent to copy it, and returns its effect. Records nothing if the
-/// effect has a loser other than `archived`, the version that the caller has already archived.
+/// Records the peer's change, or the intent to copy its object, and returns the effect. Records
+/// nothing if a version would lose a conflict and the caller has not yet `archived` that version.
 Task<Applier::Effect> Applier::begin_apply(const Held& held, const Record& offer,
                                            const std::optional<catalog::Version>& archived) {
   const std::string& key = held.key();
@@ -130,12 +130,12 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const Record& offer
   co_return co_await core_.catalog.write(step, kv::Durability::now);
 }
 
-/// If the local and offered objects are identical, which is not a conflict, records the offer
-/// without a copy and returns true.
+/// If the local object and the peer's object are identical, which is not a conflict, records the
+/// peer's change without a copy and returns true.
 Task<bool> Applier::adopt_if_equal(const Context& context, const Effect& effect, Peer& peer,
                                    const FeedEntry& offer) {
   if (!effect.before) co_return false;
-  // The key of a retained version determines its content, whichever store created it.
+  // Retained older versions need no comparison: their key names the version, and so the content.
   if (!is_version_key(offer.key)) {
     if (offer.stored.etag.empty() || offer.stored.size != effect.stored.size) co_return false;
     GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, offer.key));
@@ -152,7 +152,7 @@ Task<bool> Applier::adopt_if_equal(const Context& context, const Effect& effect,
   co_return true;
 }
 
-/// Applies `effect` to the store. REQUIRES: `begin_apply` has written the intent.
+/// Applies `effect` to the store. REQUIRES: `begin_apply` has logged the write in the catalog.
 Task<StoredObject> Applier::update_store(const Context& context, const Held& held,
                                          const Effect& effect, Peer& peer, const FeedEntry& offer) {
   const bool has_object = effect.before && !effect.stored.is_removed();
@@ -171,8 +171,8 @@ Task<StoredObject> Applier::update_store(const Context& context, const Held& hel
   co_return co_await installer_.install(context, held, effect.after, replaced, source);
 }
 
-/// Retains the current version, which an offer replaced at the time `replaced`. Usually the peer
-/// has retained the version already, except after an external overwrite.
+/// Keeps a copy of the current version, which a peer's write replaced at the time `replaced`.
+/// Usually the peer has made that copy already, except after an overwrite by another program.
 Task<void> Applier::retain_replaced(const Context& context, const Held& held, const Effect& effect,
                                     Peer& peer, HybridTime replaced) {
   const catalog::Version& version = *effect.before;
@@ -185,7 +185,7 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
     GODWIT_CO_CHECK(co_await apply(context, peer, peer_copy));
     co_return Result<void>();
   }
-  // An unmanaged object was never a version of the group. It is in the conflict archive instead.
+  // Do not retain an object that another program put in a target; the conflict archive has it.
   const bool is_unmanaged = version.time == kUnmanagedObjectTime;
   if (is_unmanaged || version_keeper_.has_expired(replaced)) co_return Result<void>();
   auto kept = co_await version_keeper_.retain(context, held, version, effect.stored.etag, replaced);

@@ -5,7 +5,7 @@
 
 namespace godwit::replica {
 
-/// Applies the offers (change feed entries) of peers, and records how far each feed is applied.
+/// Applies peers' changes (offers) to this replica, and records the progress in each change feed.
 class Applier {
  public:
   Applier(ReplicaCore& core, StoreTrust& trust, IntentLog& intents, Fetcher& fetcher,
@@ -18,17 +18,17 @@ class Applier {
         reconciler_(reconciler),
         version_keeper_(version_keeper) {}
 
-  /// Applies the offers that change only the catalog, and returns the rest, which need `apply`.
-  /// REQUIRES: each `record.context` is complete.
+  /// Applies the peer's changes that need no store request, and returns the rest, for `apply`.
+  /// REQUIRES: each `record.context` is complete, as from catalog::seen.
   [[nodiscard]] Task<std::vector<catalog::FeedEntry>> apply_metadata_only(
       const Context& context, std::vector<catalog::FeedEntry> offers);
-  /// Applies an offer from `peer` to the store and then to the catalog. A version that loses a
+  /// Applies a change from `peer` to the store and then to the catalog. A version that loses a
   /// conflict is archived first.
   [[nodiscard]] Task<Applied> apply(const Context& context, Peer& peer,
                                     const catalog::FeedEntry& offer);
-  /// Applies the state of `key` from every reachable peer, ahead of their feeds. Best effort.
+  /// Fetches and applies every reachable peer's state of `key` immediately. Best effort.
   [[nodiscard]] asio::awaitable<void> catch_up(const Context& context, const std::string& key);
-  /// Durably records how far a peer's feed has been applied.
+  /// Durably records how far a peer's change feed has been applied.
   [[nodiscard]] Task<void> save_progress(const FeedProgress& progress);
   /// Forgets peers that left the group. If such a peer returns, its feed is read from the start.
   /// REQUIRES: all current peers have reported their IDs.

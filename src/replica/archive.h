@@ -8,14 +8,14 @@
 #include "replica/types.h"
 
 /// The conflict archive. A store keeps each version that lost a conflict under
-/// `.godwit/conflicts/DOT/KEY` until the version is restored or dropped.
+/// `.godwit/conflicts/WRITE_ID/KEY` until the version is restored or dropped.
 namespace godwit::replica {
 
 class Replica;
 
 /// An entry of the conflict archive.
 struct Archived {
-  std::string name;  ///< "DOT/KEY"; truncated if too long
+  std::string name;  ///< "WRITE_ID/KEY"; truncated if too long
   std::string key;
   Version version;  ///< epoch 0 for an external write
   Bytes size = 0;

@@ -15,7 +15,7 @@ enum class Finding : std::uint8_t {
   unmanaged,          ///< an unmanaged object: an external write at a target, left untouched
   unknown_write,      ///< a write of the group that the catalog does not know yet
   replaced_write,     ///< a write of the group that has since been overwritten or deleted
-  reused_stamp,       ///< has the stamp of a replaced write, but appears to be an external write
+  reused_stamp,       ///< has the ID of a replaced write, but appears to be an external write
   recorded,           ///< the expected version, with a different ETag
   possibly_recorded,  ///< the expected version or an older one; the content must be compared
   removed             ///< an old copy of an object that has since been deleted
@@ -23,7 +23,7 @@ enum class Finding : std::uint8_t {
 
 /// An object found in a store.
 struct FoundObject {
-  std::optional<Stamp> stamp;  ///< absent for an external write, or if the metadata was lost
+  std::optional<Stamp> stamp;  ///< write ID from the metadata; absent if external or lost
   Bytes size = 0;
   WallTime modified{};
 };
@@ -41,7 +41,7 @@ struct KeyRecord {
 /// Marks a store whose contents are not the files that the catalog describes, because the store was
 /// emptied, restored from a backup or moved to another disk. Its ETags cannot be trusted.
 struct RestoredStore {
-  /// Objects modified up to this time (by the store's clock) came with the copy. 1970 means none.
+  /// Objects modified up to this time (by the store's clock) came from the backup. 1970: none did.
   WallTime made{};
 };
 

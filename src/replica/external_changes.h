@@ -41,7 +41,7 @@ class ExternalChanges {
 
   Detection detection_;
   std::unordered_map<std::string, Seen> being_written_;
-  double removals_ = 0;  ///< tokens in use at time `counted_`
+  double removals_ = 0;  ///< tokens taken from the bucket, as of the time `counted_`
   MonoTime counted_{};
 };
 

@@ -132,7 +132,7 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
       continue;
     }
     last = std::move(copied).error();
-    // If our store refuses the key, no source helps, and its error would hide the refusal.
+    // Stop if the local store rejects the key: another source would only mask that error.
     const bool is_final = last.code() == Code::precondition_failed || is_refused(core_.store, last);
     if (is_final || last.outcome() != Outcome::not_applied) break;
   }
@@ -144,7 +144,7 @@ Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const Copy
   GODWIT_CO_TRY(const ObjectInfo object, co_await core_.store.head(context, request.key));
   const auto stamp = core_.stamp(object, request.key);
   const bool is_stamped = stamp && stamp->dot == request.version.dot;
-  // If the ETag is unknown or unreliable, fall back to the stamp.
+  // If the ETag is unknown or unreliable, identify the version by the write ID in its metadata.
   const bool is_same = etag.empty() || is_doubtful(object.etag) ? is_stamped : object.etag == etag;
   if (!is_same) co_return fail(Code::not_found, "the store holds a different version");
   const Source own{&self_, row_of(object)};
@@ -200,7 +200,7 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   }
   if (copied && copied->etag == source.row.etag) copied->part_sizes = source.part_sizes;
   if (!is_other) co_return copied;
-  // If the mismatch was detected too late, the store now holds the wrong version.
+  // The source held another version. Unless the copy failed first, the wrong one is stored here.
   const bool is_harmless = !copied && copied.error().outcome() == Outcome::not_applied;
   if (is_harmless) co_return fail(Code::not_found, "the store holds a different version");
   co_return fail(
@@ -249,7 +249,7 @@ Task<void> Fetcher::archive_object(const Context& context, const ObjectInfo& obj
                                    std::string archived) {
   const transfer::Annotate annotate = [&](const ObjectInfo& /*source*/, PutOptions& copy) {
     prepare_archive_copy(object.key, copy);
-    // A file that was edited in place still has its stamp, which no longer describes it.
+    // A file that was edited in place keeps the write ID in its metadata, which is then wrong.
     const auto stamp = stamp_of(copy.metadata, core_.options.owner_of(object.key));
     const bool is_that_write = stamp && (archived == archive_key(stamp->dot, object.key) ||
                                          archived == resolved_key(stamp->dot, object.key));

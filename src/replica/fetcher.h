@@ -17,7 +17,7 @@ class Fetcher {
   /// `self` is this replica. All arguments must outlive this object.
   Fetcher(const ReplicaCore& core, Peer& self, const StoreTrust& trust);
 
-  /// Returns every peer's record of `key`. Errors: unavailable if any peer does not respond.
+  /// Returns every peer's versions of `key`. Errors: unavailable if any peer does not respond.
   [[nodiscard]] Task<std::vector<catalog::Record>> peer_records(const Context& context,
                                                                 const std::string& key) const;
 
@@ -27,7 +27,7 @@ class Fetcher {
     ListEntry row;
     std::vector<Bytes> part_sizes = {};  ///< see catalog::StoredObject
 
-    /// Returns the location of the object that `peer` described in `offer`.
+    /// Returns the location of the object that `peer` announced in the change feed entry `offer`.
     [[nodiscard]] static Source of(Peer& peer, const catalog::FeedEntry& offer) {
       const catalog::StoredObject& stored = offer.stored;
       return {
@@ -40,7 +40,7 @@ class Fetcher {
     catalog::Version version;
     std::string target_key;
     transfer::Precondition replaced;  ///< the precondition on the object at `target_key`
-    std::optional<Stamp> stamp = {};  ///< the stamp for the copy; default: the version's own stamp
+    std::optional<Stamp> stamp = {};  ///< write ID for the copy's metadata; default: the version's
   };
 
   /// Copies a version into this replica's store from any replica that holds it, either as the

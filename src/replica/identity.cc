@@ -11,7 +11,7 @@ namespace {
 
 using Json = nlohmann::json;
 
-/// The marker's key. A store belongs to one group, so it has one marker.
+/// The key of the marker: a numbered object that names the store's group and reveals rollbacks.
 const std::string kMarkerKey = ".godwit/group";
 constexpr int kFormat = 1;
 constexpr Bytes kMaxMarkerSize = 64 * kKiB;
@@ -59,7 +59,7 @@ Task<Continuity> Identity::check(const Context& context) {
   const Continuity continuity = has_moved ? Continuity::rolled_back : continuity_of(latest, number);
   if (continuity == Continuity::rolled_back) copy_ = RestoredStore{.made = restored_until_};
   if (has_moved) co_return continuity;
-  // A marker with a lower number may be a late write of a previous process.
+  // Detect a takeover. An older marker number is only a delayed PUT of a previous process.
   const bool is_foreign = is_marked_ && writer_ != writer_id_ && latest && number_ >= latest->sent;
   if (!is_foreign) co_return continuity;
   co_return fail(
@@ -106,7 +106,7 @@ Task<bool> Identity::has_moved(const Context& context) {
               "replace the store or start with a new data_dir"));
 }
 
-/// Reads the store's marker and returns its number, or 0 if there is no marker.
+/// Reads the store's marker object and returns its sequence number, or 0 if there is none.
 Task<std::uint64_t> Identity::read(const Context& context) {
   const GetOptions options;
   etag_.clear();
@@ -158,7 +158,7 @@ Task<void> Identity::claim(const Context& context) {
   co_return Result<void>();
 }
 
-/// Writes a marker and returns the name of the store's current location.
+/// Writes the store's marker object, and returns the name of the store's current location.
 Task<std::string> Identity::put(const Context& context, std::uint64_t number,
                                 const std::optional<RestoredStore>& copy) {
   if (writer_id_.empty()) writer_id_ = fmt::to_string(context.world().random());

@@ -58,7 +58,7 @@ class Identity {
   WallTime restored_until_{};  ///< if the store was restored: the latest time of a restored object
   std::optional<RestoredStore> copy_;
   std::string writer_id_;   ///< this process's writer ID in markers
-  bool is_marked_ = false;  ///< this process has written a marker
+  bool is_marked_ = false;  ///< this process has written the store's marker object
 };
 
 }  // namespace godwit::replica

@@ -19,8 +19,8 @@ Task<void> Importer::import_write(const Held& held, const ObjectInfo& object, Hy
 Task<void> Importer::import_object(const Held& held, const ObjectInfo& object, Finding finding) {
   HybridTime time = HybridTime::at(object.modified);
   if (!accepts_writes()) {
-    // Lose against every version of the primary, because the store may have been filled from an old
-    // backup whose files have recent modification times.
+    // Pick a time that loses to every version of the primary, because the store may have been
+    // filled from an old backup whose files have recent modification times.
     const bool first_wins = core_.options.policy == ConflictPolicy::first_write_wins;
     time = first_wins ? HybridTime::at(core_.world.wall_now()) : kUnmanagedObjectTime;
   }

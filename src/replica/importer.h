@@ -6,11 +6,11 @@
 
 namespace godwit::replica {
 
-/// The timestamp of imported unmanaged objects: earlier than any real write.
+/// The timestamp for objects that other programs wrote to a target: earlier than any real write.
 inline constexpr HybridTime kUnmanagedObjectTime{1};
 
-/// Updates the catalog to match the store, and tracks the unmanaged objects (Finding::unmanaged)
-/// that are not imported. Never writes the key, because an external program may be writing it too.
+/// Updates the catalog to match the store, and counts objects that other programs wrote to a target
+/// (unmanaged objects). Never writes the key, because such a program may be writing it too.
 class Importer {
  public:
   Importer(ReplicaCore& core, IntentLog& intents, Fetcher& fetcher)
@@ -24,10 +24,10 @@ class Importer {
                                          Finding finding);
   /// Records an external delete as a local delete.
   [[nodiscard]] Task<void> import_removal(const Held& held);
-  /// Records a write of the group that the catalog has lost or never had, from the object's stamp.
+  /// Records a group write that the catalog lacks, using the write ID in the object's metadata.
   [[nodiscard]] Task<void> import_version(const Context& context, const Held& held,
                                           const ObjectInfo& object, const Stamp& stamp);
-  /// Records the attributes of the expected version, or a gap, without changing the key's versions.
+  /// Records the object's size and ETag, or why it is missing, without changing the key's versions.
   [[nodiscard]] Task<void> record_stored(const Held& held, catalog::StoredObject stored);
   /// Records that an unmanaged object was found and not imported.
   void skip_unmanaged();

@@ -125,8 +125,8 @@ Task<void> Installer::replace_lost(const Context& context, const Held& held, con
   co_return removed;
 }
 
-/// Writes a surviving version again as a new local write. With its old dot, peers that know it as
-/// replaced would delete it. The write replaces only the lost version and the survivor's old dot.
+/// Writes a surviving version again under a new write ID, because peers that know the old ID as
+/// replaced would delete the object. The write replaces only the lost version and the old ID.
 Task<void> Installer::restore_survivor(const Context& context, const Held& held,
                                        const catalog::Version& survivor, const Dot& lost,
                                        const ObjectInfo* object) {
@@ -166,7 +166,7 @@ Task<StoredObject> Installer::copy_from_current(const Context& context,
 
 /// Handles a version that the store rejected. In a file system, a file yields to keys below its
 /// name ("a" to "a/b"), but a directory never yields to a file. If the store still cannot hold the
-/// version, archives the version and returns a gap for the catalog to record.
+/// version, archives the version and returns Gap::refused for the catalog to record.
 Task<StoredObject> Installer::handle_refusal(const Context& context,
                                              const Fetcher::CopyRequest& request,
                                              const Fetcher::Source& source, Error refusal) {

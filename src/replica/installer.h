@@ -11,9 +11,9 @@ class Installer {
   Installer(ReplicaCore& core, IntentLog& intents, Fetcher& fetcher, Importer& importer)
       : core_(core), intents_(intents), fetcher_(fetcher), importer_(importer) {}
 
-  /// Writes `version` to the store, or deletes the object if `version` is absent, and ends the
-  /// intent. Returns the stored object's attributes, or a gap if the store rejects the key.
-  /// REQUIRES: the key has a durable intent for `version`.
+  /// Writes `version` to the store, or deletes the object if `version` is absent, and records the
+  /// result. Returns the object's attributes, with Gap::refused if the store rejects the key.
+  /// REQUIRES: the catalog has durably logged the intent to write `version` (IntentLog).
   [[nodiscard]] Task<catalog::StoredObject> install(const Context& context, const Held& held,
                                                     const std::optional<catalog::Version>& version,
                                                     const transfer::Precondition& replaced,

@@ -14,9 +14,9 @@ using catalog::Intent;
 using catalog::RowBatch;
 using catalog::StoredObject;
 
-/// Interval at which a blocked write polls the store for the outcome of an in-doubt write.
+/// Polling interval of a write that waits to learn the outcome of the key's previous write.
 constexpr Duration kPollInterval = std::chrono::milliseconds(500);
-/// How long an abandoned write is remembered.
+/// How long to remember a write that got no response and was presumed not applied.
 constexpr Duration kAbandonedRetention = std::chrono::minutes(10);
 
 /// Returns `time`, raised above the times of the key's versions, which may come from a fast clock.
@@ -68,10 +68,10 @@ Task<Intent> IntentLog::begin_write(const Context& context, const Held& held,
   while (true) {
     GODWIT_CO_CHECK(co_await until_resolved(context, held));
     auto begun = co_await core_.catalog.write(step, kv::Durability::now);
-    // Nothing was sent to the store.
+    // Report not_applied, because nothing has been sent to the store yet.
     if (!begun) co_return fail(std::move(begun).error().with(Outcome::not_applied));
     if (*begun) co_return **std::move(begun);
-    // The previous intent is still open because committing its result failed.
+    // The key's previous write is still logged as pending, because committing its result failed.
     mark_in_doubt(key, core_.options.late_write_window);
   }
 }
@@ -88,7 +88,7 @@ Task<void> IntentLog::begin_copy(const Held& held, const catalog::Record& offer,
 void IntentLog::end(const Held& held, const Result<StoredObject>& response) {
   const std::string& key = held.key();
   if (!response && response.error().outcome() != Outcome::not_applied) {
-    // An applied write is no longer in flight, so one HEAD can resolve it immediately.
+    // If the error says that the write was applied, one HEAD can confirm that without waiting.
     const bool is_applied = response.error().outcome() == Outcome::applied;
     return mark_in_doubt(key, is_applied ? Duration::zero() : core_.options.late_write_window);
   }
@@ -188,8 +188,8 @@ Task<bool> IntentLog::try_resolve(const Context& context, const Held& held) {
     GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
     const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
     const Dot& intended = *state.pending;
-    // A completed multipart upload has no stamp, so match its ETag. The previous object may have
-    // had the same ETag.
+    // A multipart upload has no write ID in its metadata, so match its ETag. If the previous object
+    // had the same ETag, a match counts only once the write can no longer arrive.
     const bool is_expected_object = object && !stamp && !object->etag.empty() &&
                                     object->etag == state.expected_object.etag &&
                                     (is_over || object->etag != state.stored.etag);
@@ -207,7 +207,7 @@ Task<bool> IntentLog::try_resolve(const Context& context, const Held& held) {
     GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::later));
   }
   in_doubt_.erase(key);
-  // The store may hold neither the old nor the intended version; see Fetcher::copy.
+  // Reconcile, because a copy whose source changed may have stored an unexpected version.
   const auto reconciled = co_await reconcile_(context, held);
   if (!reconciled) {
     in_doubt_.emplace(key, window_end);

@@ -17,35 +17,35 @@ struct LocalWrite {
   catalog::StoredObject expected_object = {};  ///< see catalog::Intent
 };
 
-/// Brackets every write to the store with an intent in the catalog: a `begin_` function before the
-/// request, and `end` with the response. Tracks the writes whose outcome is unknown (in doubt).
+/// A write-ahead log for store writes. A `begin_` function logs an intent in the catalog before the
+/// request, and `end` records the response. Tracks writes with an unknown outcome (in doubt).
 class IntentLog {
  public:
   using Reconcile = std::function<Task<ExternalChange>(const Context&, const Held&)>;
-  /// Marks the intents that a previous process left open as in doubt.
+  /// Treats the writes that a previous process logged but never finished as in doubt.
   IntentLog(ReplicaCore& core, Reconcile reconcile);
 
-  /// Durably writes the intent of a local write, after waiting for any in-doubt write of the key.
+  /// Durably logs a local write before it is sent. First waits for any in-doubt write of the key.
   [[nodiscard]] Task<catalog::Intent> begin_write(const Context& context, const Held& held,
                                                   const LocalWrite& write);
-  /// Durably writes the intent to store `version` of `offer`, or to delete the object if `version`
-  /// is absent.
+  /// Durably logs that `version` of the peer's change `offer` is about to be copied, or that the
+  /// object is about to be deleted if `version` is absent.
   [[nodiscard]] Task<void> begin_copy(const Held& held, const catalog::Record& offer,
                                       const std::optional<catalog::Version>& version);
-  /// Ends the key's intent with the store's response, or marks the write as in doubt if the outcome
-  /// is unknown. Does not wait for the commit: after a crash, the store reveals the outcome.
+  /// Records the store's response to the key's logged write, or marks the write as in doubt if the
+  /// outcome is unknown. Does not wait for the commit: after a crash, a HEAD reveals the outcome.
   void end(const Held& held, const Result<catalog::StoredObject>& response);
-  /// Like `end`, for a delete. `gap` gives the reason if the record keeps a version.
+  /// Like `end`, for a delete. If the catalog keeps a version, `gap` says why the object is gone.
   void end_removal(const Held& held, const Result<void>& response,
                    const catalog::StoredObject& gap = {});
-  /// Deletes the object as a local write, from intent to end. For `write`, see `begin_write`.
+  /// Logs a local delete, sends it, and records the response. For `write`, see `begin_write`.
   [[nodiscard]] Task<catalog::Intent> remove(const Context& context, const Held& held,
                                              const LocalWrite& write);
   /// Records a change that the store has already applied as a local write. `time` is absent for a
   /// delete.
   [[nodiscard]] Task<void> record_applied(const Held& held, std::optional<HybridTime> time,
                                           catalog::StoredObject stored);
-  /// Returns the stamp of the local write `intent`. `removal_time` is used only for a delete.
+  /// Returns the write ID and version to put in object metadata. A delete is dated `removal_time`.
   [[nodiscard]] Stamp stamp(const catalog::Intent& intent, HybridTime removal_time = {}) const;
 
   /// Tries once to determine the outcome of the key's in-doubt write, if there is one.
@@ -62,12 +62,12 @@ class IntentLog {
 
   [[nodiscard]] bool is_in_doubt(const std::string& key) const { return in_doubt_.contains(key); }
   [[nodiscard]] std::size_t in_doubt_count() const { return in_doubt_.size(); }
-  /// Returns true if an in-doubt write of `key` was recently abandoned. An object with an old stamp
-  /// may then be that write arriving late, and must not be treated as an external change.
+  /// Returns true if a write of `key` got no response and was recently presumed not applied. An
+  /// object with an old write ID may then be that write arriving late, not an external change.
   [[nodiscard]] bool was_abandoned(const std::string& key) const {
     return abandoned_.contains(key);
   }
-  /// Returns the number of finished writes whose result is not yet in the feed.
+  /// Returns the number of finished writes that are not yet committed to the change feed.
   [[nodiscard]] std::size_t uncommitted() const { return committing_ + uncommitted_.size(); }
 
  private:

@@ -14,19 +14,19 @@ namespace godwit::replica {
 /// 1. Its store has been compared with its catalog, and all peers have read its feed, so that their
 ///    feeds report any deletes that it missed.
 /// 2. It has read each peer's feed up to that peer's position at the time of step 1.
-/// Example: S and F acknowledged `plan` while N was down. S loses its disk and F hangs. Neither S
-/// nor N has `plan`, so they must not form a quorum. When F recovers, S reads F's feed.
+/// Example: stores A and B acknowledged a write while C was down. A loses its disk and B hangs. A
+/// and C both lack the write, so they must not form a quorum until A has caught up with B.
 /// Thread safety: engine executor only.
 class Newcomer {
  public:
   /// Records that the store has been compared with the catalog.
   void record_comparison(const catalog::ReplicaState& self);
-  /// Describes the first unmet condition, naming the peer. Returns "" if the replica may vote.
+  /// Describes the first unmet condition, naming the peer. Returns "" if both conditions are met.
   [[nodiscard]] std::string missing(const catalog::ReplicaState& self,
                                     const std::vector<Peer*>& peers);
 
  private:
-  /// The end of a peer's feed at the time when the peer had read the new replica's feed.
+  /// The position in a peer's change feed that the new replica must reach (condition 2 above).
   struct Goal {
     catalog::ReplicaId peer_id = 0;
     catalog::FeedPosition position = 0;

@@ -10,8 +10,8 @@ namespace godwit::replica {
 
 /// A replica's response to a quorum read.
 struct Vote {
-  catalog::Record record;  ///< with a complete `context`
-  /// Why this vote counts only if all replicas respond (newcomer.h). Empty for a regular vote.
+  catalog::Record record;  ///< the key's versions, and all writes that the replica has seen
+  /// Set for a new replica: why the response counts only if all replicas respond (newcomer.h).
   std::string missing = {};
 };
 
@@ -42,7 +42,7 @@ class Peer {
   [[nodiscard]] virtual const std::string& region() const = 0;
   /// Returns the peer's last reported state. Its `id` is 0 before the first report.
   [[nodiscard]] virtual const catalog::ReplicaState& self() const = 0;
-  /// Returns the number of acknowledged writes that are not yet in the peer's feed.
+  /// Returns the number of acknowledged writes that are not yet in the peer's change feed.
   [[nodiscard]] virtual std::size_t uncommitted_writes() const = 0;
   /// Returns why the peer is unreachable, or an empty string if it is reachable.
   [[nodiscard]] virtual const std::string& last_error() const = 0;
@@ -55,10 +55,10 @@ class Peer {
   [[nodiscard]] virtual Task<catalog::FeedPage> read_feed(const Context& context,
                                                           catalog::FeedPosition after,
                                                           std::size_t limit) = 0;
-  /// Returns the peer's complete record of `key`.
+  /// Returns the peer's versions of `key`, and the IDs of all writes that the peer has seen.
   [[nodiscard]] virtual Task<catalog::FeedEntry> read_key(const Context& context,
                                                           const std::string& key) = 0;
-  /// Returns the peer's record of `key`, after checking the record against its store.
+  /// Returns the peer's versions of `key` for a quorum read, after checking them against its store.
   [[nodiscard]] virtual Task<Vote> state_of(const Context& context, const std::string& key) = 0;
   /// Reports that `reader` durably applied the feed up to `position`, for tombstone collection.
   [[nodiscard]] virtual Task<void> acknowledge_feed(const Context& context,
@@ -68,16 +68,16 @@ class Peer {
   [[nodiscard]] virtual Store& store() = 0;
   /// Reports a failed call, which triggers an early health check.
   virtual void report_failure() = 0;
-  /// Asks the peer to reconcile `key` soon, because its store did not hold the offered version.
+  /// Asks the peer to check `key` soon, because its store lacks the version that it announced.
   virtual void recheck(const std::string& key) = 0;
 };
 
-/// A replica on another node. That node follows this node's replicas on its own.
+/// A replica on another node. That node pulls changes from this node's replicas by itself.
 class RemoteReplica : public Peer {
  public:
   /// Returns the last report received. `last_error` indicates whether the node is still reachable.
   [[nodiscard]] virtual const SelfReport& report() const = 0;
-  /// Makes the replica apply `entry`, an offer from the local replica `from`, ahead of the feed.
+  /// Pushes `entry`, a change at the local replica `from`, for the remote replica to apply now.
   [[nodiscard]] virtual Task<void> take(const Context& context, const std::string& from,
                                         const catalog::FeedEntry& entry) = 0;
   /// Returns the highest write counter of `replica` that the remote replica knows, or 0.

@@ -73,8 +73,8 @@ Task<bool> Reader::needs_merge(const std::string& key) {
 }
 
 Task<catalog::Record> Reader::record_of(const std::string& key, Pending pending) const {
-  // Read the clock before the record. A concurrent delete may then be missed, but an existing
-  // version is never reported as deleted.
+  // Read the version vector before the key's row. A concurrent delete may then be missed, but an
+  // existing version is never reported as deleted.
   const catalog::VersionVector clock = core_.catalog.self().clock;
   GODWIT_CO_TRY(catalog::KeyState state, co_await core_.catalog.find(key));
   state.record.context = seen(state.record, clock);
@@ -85,7 +85,7 @@ Task<catalog::Record> Reader::record_of(const std::string& key, Pending pending)
 Task<Vote> Reader::vote(const Context& context, const std::string& key) {
   const auto is_voter = co_await trust_.until_voting(context);
   const std::string missing = is_voter ? "" : is_voter.error().message();
-  // Read the clock before the record, as in `record_of`.
+  // Read the version vector before the key's row, so that a new version never appears deleted.
   const catalog::VersionVector clock = core_.catalog.self().clock;
   const auto current = co_await head(context, key);
   if (!current && !is_not_found(current)) co_return std::unexpected(current.error());

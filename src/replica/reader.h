@@ -19,10 +19,10 @@ class Reader {
   /// Like `get`, without the body.
   [[nodiscard]] Task<Head> head(const Context& context, const std::string& key);
   /// Like `head`, but describes the stored object even if `get` would merge several versions, and
-  /// does not wait for StoreTrust.
+  /// does not wait until the store has been checked for a rollback (StoreTrust).
   [[nodiscard]] Task<Head> head_stored(const Context& context, const std::string& key);
-  /// Returns the record of `key`, with the replica's clock joined into its context. Reads only the
-  /// catalog.
+  /// Returns the versions of `key`, with a causal context that covers all writes that the replica
+  /// has seen. Reads only the catalog.
   [[nodiscard]] Task<catalog::Record> record_of(const std::string& key, Pending pending) const;
   /// See Peer::state_of.
   [[nodiscard]] Task<Vote> vote(const Context& context, const std::string& key);

@@ -15,7 +15,7 @@ using Absence = ReconcileOptions::Absence;
 /// Delay before a key is reconciled at a peer's request.
 constexpr Duration kRecheckDelay = std::chrono::milliseconds(500);
 
-/// Returns a synthetic dot that names an external object in the conflict archive.
+/// Returns a synthetic write ID that names another program's object in the conflict archive.
 Dot dot_of_external(const catalog::Catalog& catalog, const ObjectInfo& object) {
   return {.replica = catalog.self().id, .counter = HybridTime::at(object.modified).value};
 }
@@ -37,10 +37,10 @@ Task<std::optional<Version>> Reconciler::match(const std::string& key, const Obj
   const bool is_stamped = stamp && stamp->dot == expected->dot;
   const bool is_etag_reliable = !state.stored.etag.empty() && !is_doubtful(object->etag);
   const bool is_as_recorded = is_etag_reliable && object->etag == state.stored.etag;
-  // A file that was edited in place still has its stamp, but has a different ETag.
+  // Prefer the ETag to the write ID in the metadata, which a file keeps when edited in place.
   if (!is_as_recorded && (is_etag_reliable || !is_stamped)) co_return std::nullopt;
   if (is_stamped) co_return stamp->version;
-  // No matching stamp: this is an imported external write, or it equals a peer's version.
+  // The metadata lacks the write ID, as for an imported external write, so report this region.
   co_return public_version(*expected, core_.options.region);
 }
 
@@ -76,7 +76,7 @@ Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& h
   } else {
     change = co_await reconcile_absence(context, held, record, options);
   }
-  // Report an in-doubt write, because not_found would mean that the object does not exist.
+  // Report "outcome unknown" instead, because not_found would mean that no object exists.
   if (is_not_found(change)) co_return core_.in_doubt_error(key);
   co_return change;
 }
@@ -183,7 +183,7 @@ Task<void> Reconciler::reconcile_for_read(const Context& context, const std::str
 Task<void> Reconciler::reconcile_for_offer(const Context& context, const Held& held,
                                            const catalog::Record& offer) {
   if (trust_.is_known() && !importer_.has_unmanaged()) co_return Result<void>();
-  // An unmanaged object may be identical to the offered object, which saves the copy.
+  // Import another program's object: if it equals the peer's object, no copy is needed.
   const ReconcileOptions options{.imports_unmanaged = !offer.versions.empty()};
   GODWIT_CO_CHECK(co_await reconcile(context, held, options));
   co_return Result<void>();
@@ -295,7 +295,7 @@ asio::awaitable<void> Reconciler::run_recheck(std::string key) {
   rechecking_.erase(key);
 }
 
-/// Records a delete if an externally deleted version reached no peer, so no peer waits for it.
+/// If another program deleted a version before any peer copied it, records a delete for the peers.
 Task<void> Reconciler::remove_if_unreplicated(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
   GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));

@@ -42,7 +42,7 @@ class Reconciler {
   /// Errors: also not_found for an unmanaged object.
   [[nodiscard]] Task<void> reconcile_for_read(const Context& context, const std::string& key,
                                               const ObjectInfo* object);
-  /// Reconciles a key that an offer is about to write, unless the catalog is known to be accurate.
+  /// Reconciles a key before a peer's change is applied, unless the catalog is surely accurate.
   [[nodiscard]] Task<void> reconcile_for_offer(const Context& context, const Held& held,
                                                const catalog::Record& offer);
   /// See ReplicatedStore::import_change.
@@ -51,8 +51,8 @@ class Reconciler {
   /// Fails with unsupported if `key` has no object because the store rejected the object.
   [[nodiscard]] Task<void> check_refusal(const std::string& key) const;
 
-  /// Copies the missing object of a key that has `gap` into the store. Errors: also not_found if
-  /// the key has no such gap; unsupported if the store rejects the object again.
+  /// Copies an object that is missing for the reason `gap` into the store. Errors: also not_found
+  /// if the key has no such gap; unsupported if the store rejects the object again.
   [[nodiscard]] Task<void> fill_gap(const Context& context, const std::string& key,
                                     catalog::Gap gap);
   /// Turns an object's absence from the store into a delete for the whole group.

@@ -15,7 +15,7 @@ Replica::Replica(World& world, const NodeResources& shared, std::unique_ptr<Stor
       intents_(core_, [this](const Context& context, const Held& held) {
         return reconciler_.reconcile(context, held);
       }) {
-  // No version is later than its feed position, so the feed's end is a safe floor for the clock.
+  // Change feed positions are timestamps, and no version is later than the last. Resume from there.
   core_.clock.raise(HybridTime{catalog_->self().last});
 }
 

@@ -63,7 +63,7 @@ class Replica final : public Peer {
   [[nodiscard]] Task<catalog::Record> record_of(const std::string& key, Pending pending) const {
     return reader_.record_of(key, pending);
   }
-  /// Like `read_key`, but first waits until any in-doubt write of the key is resolved.
+  /// Like `read_key`, but first waits until the outcome of any earlier write of the key is known.
   [[nodiscard]] Task<catalog::FeedEntry> read_resolved_key(const Context& context,
                                                            const std::string& key);
   /// Returns the staging area for the parts of S3 multipart uploads, which `put` then completes.

@@ -15,7 +15,7 @@ namespace godwit::replica {
 
 /// Maximum number of attempts when a key keeps changing.
 inline constexpr int kMaxAttempts = 8;
-/// The dot that stands for "no object", as the result of a delete.
+/// The write ID that stands for "no object", as the result of a delete.
 inline constexpr catalog::Dot kNoObject{};
 
 /// Proof that the caller holds the lock of the key `held.key()`.
@@ -46,7 +46,7 @@ struct ReplicaCore {
     const catalog::Version* const version = chosen(options.policy, versions);
     return version == nullptr ? std::nullopt : std::optional(*version);
   }
-  /// Returns the stamp of `object`, or nullopt if `object` has no valid stamp for `key`.
+  /// Parses the write ID in `object`'s metadata. Returns nullopt if none is valid for `key`.
   [[nodiscard]] std::optional<Stamp> stamp(const ObjectInfo& object, const std::string& key) const {
     return stamp_of(object.metadata, options.owner_of(key));
   }

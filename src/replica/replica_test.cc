@@ -149,7 +149,7 @@ class ReplicaTest : public testing::Test {
   void remove(Region& region, const std::string& key) {
     EXPECT_TRUE(run(region.replica->remove(context_, key, std::nullopt)));
   }
-  /// Applies the record of `key` from `source` to `region`.
+  /// Replicates the current state of `key` from `source` to `region`.
   void follow(Region& region, Region& source, const std::string& key) {
     const catalog::FeedEntry offer = run(source.replica->read_key(context_, key)).value();
     EXPECT_TRUE(run(region.replica->applier().apply(context_, *source.peer, offer)));

@@ -115,7 +115,7 @@ asio::awaitable<void> Scanner::scan_keys(const Context& context, std::vector<std
     // One unreadable file does not abort the scan. Only reads of that key fail.
     ++report.failed;
     if (affects_only_one_key(change.error().code())) continue;
-    // Neither does an object that only an unreachable peer holds. An unreachable local store does.
+    // Probe the local store: the scan is aborted if that store is unreachable, but not for a peer.
     const auto probe = co_await head_if_exists(context, core_.store, key);
     if (probe) scan.result.missing_reason = change.error().to_string();
     if (!probe) report.error = change.error();

@@ -10,7 +10,7 @@
 namespace godwit::replica {
 namespace {
 
-/// Maximum number of context dots in a stamp. S3 limits an object's user metadata to 2 KiB.
+/// Maximum number of replaced write IDs in an object's metadata, which S3 limits to 2 KiB.
 constexpr std::size_t kMaxDots = 16;
 
 std::uint32_t checksum_of(const Owner& owner) {

@@ -11,7 +11,7 @@
 
 namespace godwit::replica {
 
-/// The user metadata key that holds an object's stamp.
+/// The user metadata key that holds the ID of the write that created the object (see Stamp).
 inline constexpr const char* kStampMetadata = "godwit-write";
 
 /// Identifies the write that created an object. Stored in the object's metadata, so that a catalog
@@ -29,18 +29,18 @@ struct Stamp {
   return {.epoch = version.epoch, .time = version.time, .region = std::move(region)};
 }
 
-/// The group and key for which a stamp is valid. The check is needed because external tools can
-/// copy an object, with its metadata, from another key or group.
+/// The group and key for which a write ID in object metadata is valid. External tools can copy an
+/// object, with its metadata, from another key or group, and such an ID must be ignored.
 struct Owner {
   std::string_view group;
   std::string_view key;
 };
 
-/// Adds `stamp` to the user's metadata.
+/// Adds the write ID and version in `stamp` to the user's metadata.
 void put_stamp(Metadata& metadata, const Owner& owner, const Stamp& stamp);
-/// Returns `metadata` without the stamp, as the user wrote it.
+/// Returns `metadata` as the user wrote it, without the write ID and version that godwit added.
 [[nodiscard]] Metadata without_stamp(Metadata metadata);
-/// Parses the stamp in `metadata`. Returns nullopt if there is no valid stamp for `owner`.
+/// Parses the write ID and version in `metadata`. Returns nullopt if none is valid for `owner`.
 [[nodiscard]] std::optional<Stamp> stamp_of(const Metadata& metadata, const Owner& owner);
 
 }  // namespace godwit::replica

@@ -12,7 +12,7 @@ using catalog::CatalogTables;
 using catalog::ReplicaState;
 using catalog::RowBatch;
 
-/// How long a new replica waits to become a voter before it responds as a non-voter.
+/// How long a quorum read waits for a new replica to catch up, so that its response counts.
 constexpr Duration kVoteTimeout = std::chrono::milliseconds(200);
 
 }  // namespace
@@ -23,8 +23,8 @@ StoreTrust::StoreTrust(const ReplicaCore& core, LastMarkers& markers, Compare co
       identity_(core_.store, markers, core_.options.group, core_.options.name) {}
 
 bool StoreTrust::is_outdated(Continuity continuity) const {
-  // A catalog with writes must have a record of its markers, unless it is a copy. An empty catalog
-  // may be older than the store's marker. The counter restarts with each ID, so check `last` too.
+  // Without a saved marker number, the catalog is a copy if it has writes, or is new if the store
+  // has a marker object. `counter` restarts with each replica ID, so check `last` for writes too.
   const ReplicaState& self = core_.catalog.self();
   const bool has_begun = self.counter > 0 || self.last > 0 || identity_.has_marker();
   const bool is_copy = continuity == Continuity::unknown && has_begun;
@@ -61,12 +61,12 @@ Task<void> StoreTrust::verify(const Context& context) {
   if (refusal_) readiness_changed_.notify_all();
   if (!checked) co_return std::unexpected(checked.error());
   const Continuity continuity = *checked;
-  // Write a new marker whenever the catalog has changed. Markers are what distinguishes an old
-  // snapshot of the catalog from the current catalog.
+  // Write a new numbered marker object to the store whenever the catalog has changed. A catalog
+  // restored from an old snapshot is then detected, because the store's marker is newer.
   const catalog::FeedPosition last = core_.catalog.self().last;
   copy_ = identity_.copy();
-  // A restored store that has a marker predates the last change, so any object that has been
-  // deleted since the backup is older than that change.
+  // If the store was restored from a backup, treat objects older than the catalog's last change as
+  // part of the backup, so that objects deleted since then are not imported as new writes.
   const bool is_restored = continuity == Continuity::rolled_back && identity_.has_marker();
   if (is_restored) copy_->made = std::max(copy_->made, HybridTime{last}.wall());
   if (is_outdated(continuity)) {
@@ -86,7 +86,7 @@ Task<void> StoreTrust::verify(const Context& context) {
   }
   newcomer_.record_comparison(core_.catalog.self());
   set_known();
-  // Writes that the outdated catalog forgot may still arrive. Keep comparing until they cannot.
+  // Writes sent before the catalog's rollback may arrive late, so keep comparing for a while.
   const bool expects_late_writes =
       renewed_ && core_.world.mono_now() < *renewed_ + core_.options.late_write_window;
   if (expects_late_writes) co_return Result<void>();
@@ -199,7 +199,7 @@ Task<void> StoreTrust::record_comparison(LastComparison found, ComparisonCoverag
   co_return co_await core_.catalog.write(step, kv::Durability::later);
 }
 
-// Votes.
+// Whether the replica counts toward quorums (votes).
 
 std::string StoreTrust::missing_for_vote() {
   return core_.catalog.self().may_vote ? "" : newcomer_.missing(core_.catalog.self(), core_.peers);
@@ -219,8 +219,8 @@ Task<void> StoreTrust::stop_voting() {
   return core_.catalog.set(&ReplicaState::may_vote, false, kv::Durability::later);
 }
 
-/// A short wait suffices for replicas that start together, because their feeds are short. The
-/// wait polls, because the conditions depend on the reports of all peers.
+/// Waits only briefly, which suffices for new replicas that start together and have few changes to
+/// exchange. Polls, because the conditions depend on the reports of all peers.
 Task<void> StoreTrust::until_voting(const Context& context) {
   const Context bounded = context.with_timeout(kVoteTimeout);
   while (true) {

@@ -13,7 +13,7 @@ namespace godwit::replica {
 
 /// Whether a catalog is outdated and therefore needs a new replica ID.
 enum class Outdated : std::uint8_t {
-  yes,   ///< the replica must catch up with its peers before it votes again
+  yes,   ///< the replica must catch up with its peers before it counts toward quorums again
   maybe  ///< could not be determined
 };
 
@@ -47,14 +47,14 @@ class StoreTrust {
   using Compare = std::function<Task<Comparison>(const Context&)>;
   StoreTrust(const ReplicaCore& core, LastMarkers& markers, Compare compare);
 
-  /// Returns true if the store's marker is newer than the catalog. `data_dir` is then an old copy,
-  /// so the catalogs of all other stores are outdated too.
+  /// Returns true if the store's marker object is newer than the catalog. `data_dir` is then an old
+  /// copy, so the catalogs of all other stores are outdated too.
   [[nodiscard]] Task<bool> is_outdated(const Context& context);
   /// See Identity::claim. Call after `is_outdated`, without waiting for the comparison.
   [[nodiscard]] Task<void> claim(const Context& context) { return identity_.claim(context); }
-  /// Gives an outdated catalog a new replica ID, so that no dot is reused.
+  /// Gives an outdated catalog a new replica ID, so that no write ID is reused.
   [[nodiscard]] Task<void> renew(Outdated outdated);
-  /// Returns true from `renew` until the store has been compared and marked.
+  /// Returns true from `renew` until the catalog has been rebuilt by comparing it with the store.
   [[nodiscard]] bool is_renewed() const { return renewed_.has_value(); }
 
   /// Checks the store's marker; call this periodically. If the store was emptied, restored or
@@ -73,7 +73,7 @@ class StoreTrust {
   [[nodiscard]] Task<bool> is_intact(const Context& context);
   /// Returns why this replica must not serve the store, if there is a reason.
   [[nodiscard]] const std::optional<Error>& refusal() const { return refusal_; }
-  /// Set while the store's contents are not the files that the catalog describes.
+  /// Set while the store is known to be emptied, restored or moved, and may not match the catalog.
   [[nodiscard]] const std::optional<RestoredStore>& copy() const { return copy_; }
   /// Returns why the store may lack objects that the catalog lists. Empty if the store is complete.
   [[nodiscard]] const std::string& incomplete() const { return incomplete_; }
@@ -89,13 +89,13 @@ class StoreTrust {
   [[nodiscard]] Task<void> record_comparison(LastComparison found, ComparisonCoverage coverage);
   [[nodiscard]] Task<void> load();
 
-  /// Returns why the replica may not vote yet, or an empty string if it may.
+  /// Returns why the replica does not count toward quorums yet, or an empty string if it does.
   [[nodiscard]] std::string missing_for_vote();
-  /// Durably makes the replica a voter. Fails with unavailable, naming any unmet condition.
+  /// Durably lets the replica count toward quorums. Errors: unavailable, naming an unmet condition.
   [[nodiscard]] Task<void> begin_to_vote();
   /// Like `begin_to_vote`, but waits briefly for the conditions to be met.
   [[nodiscard]] Task<void> until_voting(const Context& context);
-  /// Withdraws the replica's vote until it has read all peers' feeds again.
+  /// Excludes the replica from quorums until it has read all peers' change feeds again.
   [[nodiscard]] Task<void> stop_voting();
 
  private:

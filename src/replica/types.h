@@ -30,7 +30,7 @@ struct ReplicaOptions {
   AnnotatedMerger merger = {};  ///< the merger for ConflictPolicy::merge
   /// How long a write that got no response may still be applied by the store.
   Duration late_write_window = std::chrono::minutes(1);
-  Duration probe_timeout = std::chrono::seconds(5);  ///< for reading the store's marker
+  Duration probe_timeout = std::chrono::seconds(5);  ///< for reading the marker object
   Detection detection = {};
   Duration keep_versions{};  ///< retention of replaced versions; 0: none are kept
 
@@ -69,7 +69,7 @@ struct ReadResult {
   Version version;
 };
 
-/// The result of applying an offer.
+/// The result of applying a peer's change to this replica.
 struct Applied {
   bool has_changed_store = false;  ///< the store's object changed
   Bytes bytes = 0;                 ///< bytes copied
@@ -91,13 +91,13 @@ struct PutRequest {
   bool keeps_replaced = false;           ///< archive the stored object before replacing it
 };
 
-/// How far a replica has applied a peer's feed.
+/// How far a replica has applied a peer's change feed.
 struct FeedProgress {
   catalog::ReplicaId reader = 0;  ///< the reader's ID; progress under an older ID is ignored
   catalog::ReplicaId feed = 0;
   catalog::FeedPosition position = 0;
-  /// The peer's clock, if `position` is the feed's end.
-  /// The peer's clock if `position` is the feed's end, and otherwise null.
+  /// The peer's version vector if `position` is the end of the change feed, and otherwise null.
+  /// Only at the end does the reader have every write that the vector covers.
   const catalog::VersionVector* clock = nullptr;
 };
 

@@ -13,7 +13,7 @@ Task<void> VersionKeeper::retain_current(const Context& context, const Held& hel
   auto retained = co_await retain(context, held, *current, entry.stored.etag, time);
   if (retained) co_return retained;
   Error error = std::move(retained).error().with_context("keep_versions");
-  // The client would take not_found and the outcome to refer to its own write.
+  // This error is about saving the old version. A client must not take it for its write's result.
   if (error.code() == Code::not_found) error = Error(Code::unavailable, error.message());
   co_return fail(std::move(error).with(Outcome::not_applied));
 }

@@ -13,10 +13,10 @@ namespace {
 
 /// Number of archive entries per listing page.
 constexpr std::size_t kArchivePageSize = 1000;
-/// Archive entries younger than this are kept, because their key's record may not list them yet.
+/// Archive entries younger than this are kept, because the catalog may not list their version yet.
 constexpr Duration kMinDropAge = std::chrono::hours(1);
 
-/// Reads one input of a merge. A previously merged object uses the version from its merge record.
+/// Reads one input of a merge. An earlier merge's result uses the version saved in its metadata.
 Task<MergeSide> side_of(ReadResult& got) {
   GODWIT_CO_TRY(std::string body, co_await read_all(*got.object.body, kLargestMergeBody));
   MergeSide side{.body = std::move(body), .version = got.version};

@@ -63,8 +63,8 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
     stored = {.size = *size, .etag = written.etag, .part_sizes = write.expected_object.part_sizes};
   intents_.end(held, std::move(stored));
   if (body.rest.uploaded == nullptr) co_return written;
-  // S3 fixed the upload's metadata before the write had a stamp, so only the catalog can identify
-  // the object, by its ETag. Sync the catalog before acknowledging.
+  // S3 fixes a multipart upload's metadata at its start, before the write has an ID. Only the
+  // catalog can identify the object, by its ETag, so fsync the catalog before acknowledging.
   auto recorded = co_await core_.catalog.read_key(key);
   if (!recorded) co_return fail(std::move(recorded).error().with(Outcome::applied));
   co_return written;
@@ -141,7 +141,7 @@ Task<catalog::VersionVector> Writer::merge_stored(const Context& context, const 
   const GetOptions options;
   auto response = co_await core_.store.get(context, key, options);
   if (is_not_found(response)) {
-    // Reject a first body that could never be merged.
+    // The key is new. Merge the body with itself, to reject a body that could never be merged.
     const MergeSide first{.body = body.begun, .version = {}};
     GODWIT_CO_CHECK(core_.options.merger({first, first, metadata.content_type}));
     co_return covered;
