@@ -17,7 +17,7 @@ using Sha256Digest = std::array<std::byte, 32>;
 using Xxh128Digest = std::array<std::byte, 16>;
 
 /// Incremental MD5 (RFC 1321), the hash behind S3 ETags. Not for security.
-/// Costs about 1.6 CPU-s per GiB, so hash only data that no ETag can verify.
+/// Costs about 1.6 CPU-seconds per GiB, so avoid hashing data whose MD5 is known from an ETag.
 class Md5 {
  public:
   /// MD5 block size in bytes.

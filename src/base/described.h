@@ -10,7 +10,7 @@
 #include "base/enum_names.h"
 #include "base/packing.h"
 
-/// Serializes whole values with packing.h, so that the field order is declared only once.
+/// Serializes values in the binary format of packing.h. Each type is encoded as follows:
 ///
 ///   number, bool, duration, time   a varint
 ///   enum                           a varint; BOOST_DESCRIBE_ENUM lists the valid values

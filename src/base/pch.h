@@ -1,6 +1,6 @@
 #pragma once
 
-// Precompiled once, for every target: what nearly all files need and what is slow to parse.
+// Precompiled header for all targets: includes that most files need and that are slow to parse.
 #include <fmt/format.h>
 
 #include <algorithm>

@@ -18,7 +18,7 @@ template <class... Args>
   return std::unexpected<Error>(std::move(error));
 }
 
-/// Like `fail`, for any error type. Used by the macros below.
+/// Like `fail`, but wraps an existing error of any type. Used by the GODWIT_TRY macros below.
 template <class E>
 [[nodiscard, gnu::cold]] std::unexpected<std::remove_cvref_t<E>> unexpected_of(E&& error) {
   return std::unexpected<std::remove_cvref_t<E>>(std::forward<E>(error));

@@ -15,7 +15,7 @@ std::string format_time(std::string_view pattern, WallTime time) {
   const chrono::year_month_day date(day);
   const chrono::hh_mm_ss clock(chrono::floor<chrono::milliseconds>(time - day));
   const auto month = static_cast<unsigned>(date.month());
-  // No field expands to more than twice the length of its specifier.
+  // Twice the pattern's size is enough: the longest expansion is "%Y" to four digits.
   std::string text(2 * pattern.size(), '\0');
   auto end = text.begin();
   const auto digits = [&end](std::int64_t number, int count) {

@@ -12,11 +12,11 @@
 namespace godwit::http {
 namespace {
 
-/// Maximum size of a response to `ask`.
+/// Maximum size of an RPC response that `RpcClient::ask` reads into memory.
 constexpr Bytes kMaxResponseSize = 64 * kMiB;
 constexpr Duration kHeartbeatInterval = std::chrono::seconds(1);
-// A response is any number of heartbeats (`kHeartbeatByte`), followed by `kDone` and the result, or
-// by `kFailed` and the error.
+// An RPC response body is any number of heartbeat bytes, then either the byte `kDone` and the
+// result, or the byte `kFailed` and the error.
 constexpr char kHeartbeatByte = ' ';
 constexpr char kDone = '+';
 constexpr char kFailed = '-';

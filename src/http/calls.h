@@ -6,9 +6,9 @@
 #include "http/server.h"
 #include "http/transport.h"
 
-/// RPC between nodes. A call is a POST to PATH + CALL with packed arguments (base/packing.h), and
-/// the response is a packed value or an error. The server sends a heartbeat byte every second while
-/// it works, so a caller can detect a dead node within seconds, however long the call takes.
+/// RPC between nodes: an HTTP POST to a base path plus the method name, with binary arguments
+/// (base/packing.h). The response is a value or an error. While working, the server sends a
+/// heartbeat byte every second, so a caller detects a dead node quickly, even in a long call.
 namespace godwit::http {
 
 /// Header that identifies the calling node.
@@ -20,7 +20,7 @@ inline constexpr const char* kArgumentsHeader = "X-Godwit-Arguments";
 /// The address of a remote node and the credentials for calling it.
 struct Node {
   Endpoint endpoint;
-  std::string token;      ///< token list (see `matches_token`); empty sends no token
+  std::string token;      ///< bearer tokens, one per line; the first, if any, is sent
   std::string from = {};  ///< value of `kFromHeader`; empty omits the header
 };
 
@@ -40,7 +40,7 @@ class RpcClient {
   RpcClient(Transport& transport, Node node, std::string path, Lane lane = Lane::first)
       : transport_(transport), node_(std::move(node)), path_(std::move(path)), lane_(lane) {}
 
-  /// Makes a call and returns its packed result.
+  /// Invokes the RPC method `call` and returns the serialized result.
   [[nodiscard]] Task<std::string> ask(const Context& context, const std::string& call,
                                       const std::string& arguments) const;
   /// Like `ask`, but also uploads `body`, which has `size` bytes (or `kUnknownSize`). A failure has

@@ -166,7 +166,7 @@ asio::awaitable<void> drop_bodies(Client& client, Context context, Request& requ
   for (int i = 0; i < 3; ++i) {
     Result<Response> response = co_await client.send(context, request);
     EXPECT_TRUE(response);
-    // Lets the bytes after the response head arrive together with the head.
+    // Read one byte of the body, then drop the response with the remainder unread.
     std::array<std::byte, 1> first{};
     const Result<std::size_t> count = co_await response->body->read(first);
     EXPECT_EQ(count.value(), 1);
@@ -277,7 +277,7 @@ TEST_F(ClientFaults, receives_a_rejection_sent_during_the_upload) {
   if (results[0]) {
     EXPECT_EQ(results[0]->status, 403);
   } else {
-    // The reset arrived before the response. The error must still be accurate.
+    // The TCP reset overtook the 403. The body was not fully sent, so the PUT had no effect.
     EXPECT_EQ(error().outcome(), Outcome::not_applied);
   }
 }

@@ -202,7 +202,7 @@ Task<void> Pool::secure(Lease& lease, tcp::socket socket) {
       tls_stream(std::move(socket), *server.tls->context, lease->endpoint.host, server.session);
   TlsStream& tls = *stream;
   lease->stream = std::move(stream);
-  // An abort while the TLS files were loading found no stream to close, so close it now.
+  // A timeout or cancellation while the TLS files loaded had no stream to close. Close it now.
   if (lease->aborted) lease->stream->close();
   const Result<void> shaken = co_await tls.handshake();
   if (lease->aborted) co_return fail(lease.explain("TLS with", {}));
@@ -219,7 +219,7 @@ Task<void> Pool::load_tls(const TlsOptions& requested_tls, TlsContext& tls) {
       co_await run_blocking(world_, std::move(load));
   tls.loading = false;
   tls.loaded.notify_all();
-  // The file may be half written. Keep the old context; the next connection retries the load.
+  // A certificate file may be half written. Keep the old TLS context; the next connection reloads.
   if (!loaded && tls.context) co_return Result<void>();
   if (!loaded) co_return fail(std::move(loaded).error());
   tls.context = *std::move(loaded);

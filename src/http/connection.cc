@@ -149,7 +149,7 @@ Task<std::unique_ptr<Connection>> Pool::wait_for_slot(const Context& context, Ho
   if (--waiting_ == 0) returned_.notify_all();
   if (!waiter.granted) std::erase(waiters, &waiter);
   if (wanted) co_return std::move(waiter.connection);
-  // The slot was granted just as the request gave up. Pass the slot on so that it does not leak.
+  // This request gave up just as it was granted a connection slot. Pass the slot on, or it leaks.
   if (waiter.granted) hand_over_slot(server, lane, std::move(waiter.connection));
   co_return fail(std::move(wanted).error().with_context("waiting for a free connection"));
 }

@@ -28,7 +28,7 @@ struct Host;
 struct Connection {
   Endpoint endpoint;
   Host* host = nullptr;             ///< owned by the pool
-  Lane lane = Lane::first;          ///< lane of the current request
+  Lane lane = Lane::first;          ///< quota that the current request counts against
   const Proxy* proxy = nullptr;     ///< owned by the pool; null for a direct connection
   std::unique_ptr<Stream> stream;   ///< null until connected
   std::function<void()> interrupt;  ///< cancels the current step of connection setup
@@ -97,7 +97,7 @@ struct Waiter {
   std::unique_ptr<Connection> connection;  // null: the waiter must open a new connection
 };
 
-/// Connection accounting for one lane of one server.
+/// The usage of one of a server's two connection quotas (see `Lane`).
 struct LaneUse {
   std::size_t used = 0;         // slots in use or granted to a waiter
   std::deque<Waiter*> waiters;  // oldest first
@@ -127,9 +127,9 @@ class Pool : public std::enable_shared_from_this<Pool> {
   Pool(World& world, ClientOptions options);
   Pool(Pool&&) = delete;
 
-  /// Leases an idle connection or opens a new one. Waits while the request's lane is full.
-  /// Errors: unavailable, timed_out, cancelled, invalid_argument (bad proxy or TLS file). The
-  /// outcome is always not_applied.
+  /// Leases an idle connection or opens a new one. Waits while the request's connection quota is
+  /// used up. Errors: unavailable, timed_out, cancelled, invalid_argument (bad proxy or TLS file).
+  /// Nothing has been sent at this point, so an error's outcome is always not_applied.
   [[nodiscard]] Task<Lease> acquire(const Context& context, const Request& request, Reuse reuse);
   [[nodiscard]] asio::awaitable<void> close();
   [[nodiscard]] ClientStats& stats() { return stats_; }
@@ -141,11 +141,11 @@ class Pool : public std::enable_shared_from_this<Pool> {
 
   [[nodiscard]] Result<Host*> host(const Request& request);
   [[nodiscard]] std::unique_ptr<Connection> take_idle(Host& server);
-  /// Waits for a slot in `lane`. Returns the released connection, or null if it was closed.
+  /// Waits for a free slot in the quota `lane`. Returns the slot's connection, or null if closed.
   [[nodiscard]] Task<std::unique_ptr<Connection>> wait_for_slot(const Context& context,
                                                                 Host& server, Lane lane);
-  /// Hands a slot and its connection (may be null) to the oldest waiter in `lane`. Without a
-  /// waiter, frees the slot and moves the connection to the idle list.
+  /// Passes a slot of the quota `lane`, with its connection (may be null), to the longest-waiting
+  /// request. If no request waits, frees the slot and moves the connection to the idle list.
   void hand_over_slot(Host& server, Lane lane, std::unique_ptr<Connection> connection);
   void release(std::unique_ptr<Connection> connection, bool keep);
   [[nodiscard]] std::string describe(TimeoutKind limit) const;

@@ -77,7 +77,7 @@ Task<ResponseHead> ClientExchange::run() {
   co_return fail(outcome(explains_failure ? std::move(response).error() : Error(sent.error())));
 }
 
-/// Sets the error's outcome. A request that was not sent completely cannot have been applied.
+/// Records in `error` whether the request may have taken effect: only if it was sent completely.
 Error ClientExchange::outcome(Error&& error) const {
   return std::move(error).with(sent_completely_ ? Outcome::unknown : Outcome::not_applied);
 }

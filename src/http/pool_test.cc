@@ -104,7 +104,7 @@ class PoolTest : public testing::Test {
   }
 
   enum class First { cancel, release };
-  /// While 'a' holds the only connection, 'b' and 'c' wait; then 'b' is cancelled.
+  /// Request 'a' holds the only connection while requests 'b' and 'c' wait; then 'b' is cancelled.
   asio::awaitable<void> cancel_a_waiter(Client& client, First first) {
     Request request = request_for('a');
     Result<Response> held = co_await client.send(context, request);

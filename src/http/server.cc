@@ -211,7 +211,7 @@ asio::awaitable<void> AsioServer::watch(AsioServer& server) {
     const MonoTime next = server.world_.mono_now() + until_next(server.world_, pause);
     (void)co_await server.world_.sleep_until(next, server.ended_.token());
     const MonoTime now = server.world_.mono_now();
-    // The process was stalled. Read what clients sent in the meantime before timing them out.
+    // Waking over 1 s late means this process stalled. Skip a round: the clients are not at fault.
     if (now - next > std::chrono::seconds(1)) continue;
     for (ServerConnection* connection : server.connections_) connection->check_timeouts(now);
   }

@@ -42,7 +42,7 @@ struct ResponseLength {
 /// One request and its response, as seen by a handler.
 ///
 /// Methods that send fail with unavailable or timed_out if the client is gone; no further response
-/// is possible then. Use only on the World's executor, one call at a time.
+/// is possible then. Use only on the event loop thread, one call at a time.
 class Exchange {
  public:
   virtual ~Exchange() = default;
@@ -83,7 +83,7 @@ using Handler = std::function<asio::awaitable<void>(Exchange&)>;
 
 /// HTTP/1.1 server with keep-alive. Serves one request at a time per connection, bounds every wait
 /// and size by `ServerOptions`, and rejects malformed requests without calling the handler.
-/// Use only on the World's executor. Await stop() before destroying the server.
+/// Use only on the event loop thread. Await stop() before destroying the server.
 class Server {
  public:
   virtual ~Server() = default;

@@ -51,7 +51,7 @@ bool ServerConnection::finish_io(const error_code& error) {
 
 void ServerConnection::check_timeouts(MonoTime now) {
   if (expires <= now) {
-    // `expires` stays set, so the next poll interrupts again: a write can take several steps.
+    // Leave `expires` set: if the write continues with another step, the next poll interrupts it.
     has_timed_out = true;
     stream->interrupt();
   }
@@ -158,7 +158,7 @@ Task<std::size_t> ServerExchange::read_piece(MutableByteSpan into, Duration limi
   parser_.body_into(into);
   while (!parser_.is_done() && parser_.body_count() == 0) {
     const Result<std::size_t> used = parser_.put(connection_.unread());
-    // Report a client error, so that callers do not blame a store.
+    // A malformed body is the client's fault: return invalid_argument, not `corrupted`.
     if (!used) co_return fail(Code::invalid_argument, used.error().message());
     connection_.begin += *used;
     if (*used > 0) continue;
@@ -179,7 +179,7 @@ Task<void> ServerExchange::send_continue() {
   return connection_.write(as_bytes("HTTP/1.1 100 Continue\r\n\r\n"));
 }
 
-/// Without a "100 Continue" for an empty body, botocore hangs on its next request.
+/// Sends "100 Continue" even for an empty body. Otherwise botocore hangs on its next request.
 asio::awaitable<void> ServerExchange::continue_empty_body() {
   if (parser_.is_done() && parser_.expects_continue()) (void)co_await send_continue();
 }

@@ -307,7 +307,7 @@ TEST_F(ServerTest, a_client_that_sends_no_request_is_disconnected) {
       test::eventually([&] { return ask("GET /a HTTP/1.1\r\n\r\n").ends_with("GET /a "); }));
 }
 
-/// Authenticates `/known` and responds in two parts, the second after one byte of the body.
+/// Treats requests for `/known` as authenticated. Pauses mid-response until a body byte arrives.
 asio::awaitable<void> serve_known(Exchange& exchange) {
   if (exchange.head().target != "/known") co_return co_await echo(exchange);
   exchange.mark_authenticated();

@@ -144,7 +144,7 @@ TEST(SigV4, signs_the_published_s3_example) {
             "Signature=f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41");
 }
 
-// The worked example of the documentation: 65 KiB of 'a' in chunks of 64 KiB.
+// The worked example in the AWS documentation: 65 KiB of 'a' in chunks of 64 KiB.
 TEST(ChunkSigner, signs_the_published_example) {
   using namespace std::chrono_literals;
   const Credentials credentials{"AKIAIOSFODNN7EXAMPLE", "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY",

@@ -81,8 +81,8 @@ enum class Expect : std::uint8_t {
 /// Selects one of two independent connection quotas per server.
 enum class Lane : std::uint8_t {
   first,
-  /// For requests made while the caller may hold a response from the first lane, such as a PUT that
-  /// streams from a GET. The separate quota prevents deadlock when the first lane is full.
+  /// For requests sent while the caller may still be reading another response, such as a PUT fed by
+  /// a GET. With a single quota, GETs could take every connection and deadlock with their PUTs.
   second,
 };
 
@@ -127,7 +127,7 @@ inline constexpr const char* kConnectionRefused =
 /// Retries: a request that may have been applied is never resent. If the server had closed a pooled
 /// connection, a GET, a HEAD or an incompletely sent request is retried once.
 ///
-/// Any number of sends may run concurrently on the World's executor. The Request must outlive the
+/// Any number of sends may run concurrently on the event loop thread. The Request must outlive the
 /// task. The response body may outlive both, and releases its connection when it ends.
 class Transport {
  public:

@@ -81,7 +81,7 @@ class Database {
   virtual ~Database() = default;  ///< closes the database, keeping its data
 
   [[nodiscard]] virtual Result<std::optional<std::string>> get(std::string_view key) = 0;
-  /// Returns the value if it is cached and not empty. On nullopt, call `get`. Never blocks.
+  /// Returns a non-empty value from memory, without blocking. nullopt means unknown: call `get`.
   [[nodiscard]] virtual std::optional<std::string> get_cached(std::string_view /*key*/) {
     return std::nullopt;
   }

@@ -13,7 +13,7 @@
 namespace godwit::kv {
 namespace {
 
-/// An engine to test against the contract of database.h.
+/// A database implementation (RocksDB or simulated) to test against the contract of database.h.
 struct EngineCase {
   std::string name;
   std::function<std::unique_ptr<Engine>()> make;

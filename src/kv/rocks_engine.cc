@@ -121,7 +121,7 @@ class RocksDatabase final : public Database {
     const rocksdb::Status status = write_to(*db_, changes, durability);
     if (status.ok()) return {};
     stopped_ = true;
-    // The complete record may have reached the log.
+    // The batch may be in the write-ahead log despite the error, and reappear after a crash.
     return fail(error_of(status, writing_).with(Retry::never).with(Outcome::unknown));
   }
 
@@ -180,7 +180,7 @@ class RocksDatabase final : public Database {
     return fail(std::move(again).error());
   }
 
-  /// Checks that there is space to reopen, which flushes the write buffers to a table.
+  /// Checks that the disk has room to reopen the database, which writes the memtables to an SST.
   [[nodiscard]] Result<void> check_space() const {
     std::uint64_t space = 0;
     const rocksdb::Status status = options_.env->GetFreeSpace(directory_, &space);

@@ -58,7 +58,7 @@ std::optional<Record> record_at(std::string_view block) {
   return Record{static_cast<FragmentType>(type), block.substr(kHead, length)};
 }
 
-/// Scans the blocks of each log in turn.
+/// Scans write-ahead log files block by block, to find intact batches and damage.
 class Surveyor {
  public:
   /// `last_wanted` is the sequence number after which `first_unwanted()` locates the first batch.

@@ -55,12 +55,12 @@ rocksdb::CompressionType fast_compression() {
 
 void set_memory(rocksdb::Options& options, Bytes memory) {
   const auto cache = rocksdb::NewLRUCache(memory, kCacheShardBits);
-  // Write buffers are charged to the cache, so the cache shrinks as they grow.
+  // Write buffers count against the block cache's capacity, so `memory` limits both together.
   options.write_buffer_manager =
       std::make_shared<rocksdb::WriteBufferManager>(memory / 2, cache, false);
   options.write_buffer_size = std::min(memory / 4, kLargestWriteBuffer);
   options.max_write_buffer_number = 2;
-  // Compaction memory is not charged, and appears to grow with the file size.
+  // Keep table files small: compaction's memory is not capped and seems to grow with file size.
   options.target_file_size_base = options.write_buffer_size;
   options.memtable_prefix_bloom_size_ratio = kBufferFilter;
   options.memtable_whole_key_filtering = true;

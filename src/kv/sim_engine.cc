@@ -95,7 +95,7 @@ class SimDatabase final : public Database {
     return found->second.bytes;
   }
 
-  // The record may have reached the log. It stays invisible until a restart.
+  // Simulates a failed write that may have reached the log: invisible, but a restart may apply it.
   [[nodiscard]] Result<void> write_fails(const Batch& batch) {
     if (engine_.injects_fault(0.5)) table_.failed = batch;
     return fail(Error(Code::unavailable, "write the database: Input/output error")

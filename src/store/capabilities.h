@@ -26,8 +26,8 @@ struct Capabilities {
   bool tags = false;
   bool server_side_copy = false;    ///< between stores with the same `service`
   bool multipart = false;           ///< Store::multipart() is not null
-  bool s3_uploads = false;          ///< supports PutOptions::s3_etag and PartPosition::kAnyOffset
-  bool list_from_anywhere = false;  ///< `start_after` costs no more than one page
+  bool s3_uploads = false;          ///< multipart uploads have S3's ETags and need no part offsets
+  bool list_from_anywhere = false;  ///< a listing can start at any key without scanning up to it
   /// No write can take effect after the process that issued it has exited.
   bool no_late_writes = false;
   bool keeps_modified = false;  ///< `put` natively preserves the source's modification time

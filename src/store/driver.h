@@ -18,7 +18,7 @@ class Driver : public Store {
     return result;
   }
 
-  /// Checks that `context` has not ended and that `key` is valid for this store.
+  /// Fails if `context` is cancelled or past its deadline, or if `key` is invalid for this store.
   [[nodiscard]] Result<void> check_call(const Context& context, const char* operation,
                                         const std::string& key) const {
     GODWIT_CHECK(located(context.check(), operation, key));

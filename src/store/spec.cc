@@ -198,7 +198,7 @@ std::string_view without_options(std::string_view url) {
 }
 
 bool needs_closing(std::string_view location) {
-  // Ignore trailing '?' characters: "a?region=x?" also needs a closing '?' to keep its own.
+  // Ignore trailing '?'s: the key "a?region=x?" needs one more, as parsing strips the last '?'.
   location = location.substr(0, location.find_last_not_of('?') + 1);
   const std::size_t last = location.rfind('?');
   return last != std::string_view::npos && names_options(location.substr(last + 1));

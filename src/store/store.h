@@ -87,7 +87,7 @@ struct ListOptions {
   std::string end_before;   ///< exclusive; empty: to the end
   Depth depth = Depth::all;
   std::size_t page_size = 1000;
-  /// Called on the World's executor for each name that exists but is not an object, so that the
+  /// Called on the event loop thread for each name that exists but is not an object, so that the
   /// name does not look deleted. `what` describes the entry ("a symbolic link"). The call comes
   /// before any key that sorts after the name's subtree. A name may be reported more than once.
   std::function<void(const std::string& key, std::string_view what)> left_out;
@@ -106,8 +106,8 @@ struct UploadId {
   std::string key;
   std::string id;
   WallTime started{};  ///< set only by `Multipart::list`
-  /// The `PartInfo::notes` of all parts so far, in any order. Used only by `Multipart::parts`, to
-  /// resume an upload that another process started.
+  /// The resume state that `put_part` returned for all parts so far (`PartInfo::notes`), in any
+  /// order. Used only by `Multipart::parts`, to resume an upload that another process started.
   std::vector<std::string> notes{};
 };
 
@@ -139,7 +139,7 @@ enum class MetadataFrom : std::uint8_t {
 
 /// The source of a server-side copy: an object or range in a store with the same `service`.
 struct CopySource {
-  Store* store = nullptr;  ///< may be wrapped in layers; drivers call `driver()`
+  Store* store = nullptr;  ///< may be a wrapper; `driver()` returns the backend
   std::string key;
   std::string if_match;            ///< required ETag, or precondition_failed; empty: any
   std::optional<ByteRange> range;  ///< only for `Multipart::copy_part`
@@ -159,8 +159,8 @@ class Multipart {
   [[nodiscard]] virtual Task<PartInfo> copy_part(const Context& context, const UploadId& upload,
                                                  PartPosition position,
                                                  const CopySource& source) = 0;
-  /// Returns the valid uploaded parts, ordered by number. If the store uses notes, parts from
-  /// another process are included only if `upload.notes` describes them. Errors: not_found.
+  /// Returns the uploaded parts, ordered by number. A store that compresses or encrypts includes
+  /// another process's parts only if `upload.notes` has their resume state. Errors: not_found.
   [[nodiscard]] virtual Task<std::vector<PartInfo>> parts(const Context& context,
                                                           const UploadId& upload) = 0;
   /// Assembles `parts` into the object. Errors: precondition_failed as for `put`; invalid_argument
@@ -195,7 +195,7 @@ class MountPoint {
 /// represent exactly is rejected with invalid_argument. Every error names the store, operation and
 /// key. Any call may fail with permission_denied, throttled, unavailable, timed_out or cancelled;
 /// `outcome()` then reports whether a write took effect.
-/// Calls may run concurrently on the World's executor. Arguments must outlive the returned task.
+/// Calls may run concurrently on the event loop thread. Arguments must outlive the returned task.
 class Store {
  public:
   virtual ~Store() = default;
@@ -240,7 +240,7 @@ class Store {
   [[nodiscard]] virtual Task<void> flush(const Context& context) = 0;
   /// Stops background work. No call may be in flight or follow.
   [[nodiscard]] virtual Task<void> close() = 0;
-  /// Returns the underlying driver, without the layers that wrap it (store/layers).
+  /// Returns the backend itself, without the wrappers for retries, metrics and so on.
   [[nodiscard]] virtual Store& driver() { return *this; }
 };
 

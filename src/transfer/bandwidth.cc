@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 
 /// How often a waiting stream checks whether the timetable has lifted the limit.
 constexpr Duration kMaxSleep = 1s;
-/// Maximum credit that accumulates while idle.
+/// Maximum burst after an idle period, expressed as time at the permitted rate.
 constexpr Duration kBurst = 100ms;
 
 std::unexpected<Error> bad_timetable(std::string_view text) {

@@ -29,7 +29,7 @@ class BandwidthTimetable {
 };
 
 /// A token bucket shared by all streams of a run. Allows bursts of 100 ms at the current rate.
-/// Use only on the engine executor.
+/// Use only on the event loop thread.
 class BandwidthLimiter {
  public:
   BandwidthLimiter(World& world, BandwidthTimetable timetable);
@@ -40,7 +40,7 @@ class BandwidthLimiter {
  private:
   World& world_;
   BandwidthTimetable timetable_;
-  MonoTime free_at_{};  // when the bytes granted so far are paid off
+  MonoTime free_at_{};  // when the bytes granted so far will have been sent at the limit
 };
 
 }  // namespace godwit::transfer

@@ -12,8 +12,8 @@ namespace godwit::transfer {
 namespace {
 
 constexpr int kFormat = 3;
-/// Maximum file size: the JSON line, 10,000 part lines of 40 bytes, and the notes. A compressed or
-/// encrypted store needs up to 8 bytes of notes per MiB of the object.
+/// Maximum size of a checkpoint file: a JSON line, 10,000 part lines of 40 bytes, and the resume
+/// state of a compressing or encrypting target (up to 8 bytes per MiB of the object).
 constexpr Bytes kLargest = 64 * kMiB;
 constexpr std::string_view kNote = "+ ";
 

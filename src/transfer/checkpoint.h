@@ -24,7 +24,7 @@ struct UploadState {
   Bytes part_size = 0;
   std::string metadata;  ///< `fingerprint` of the metadata that the upload was created with
   std::string upload_id;
-  std::vector<std::string> notes;  ///< PartInfo::notes of all parts
+  std::vector<std::string> notes;  ///< the target's resume state (PartInfo::notes) for all parts
   /// MD5s of the parts that were hashed and verified during the transfer, by part number.
   std::map<std::uint32_t, std::string> part_md5s;
 };
@@ -38,7 +38,7 @@ struct UploadState {
 ///
 /// Format: a line of JSON, then "NUMBER MD5" for each hashed part and "+ NOTE" for each of the
 /// target's resume notes. A torn last line is ignored, and its part is sent again.
-/// Use only on the engine executor, with one Checkpoint per copy.
+/// Use only on the event loop thread, with one Checkpoint per copy.
 class Checkpoint {
  public:
   /// An empty `directory` disables checkpoints.
@@ -51,7 +51,7 @@ class Checkpoint {
   [[nodiscard]] Task<void> begin(const UploadState& state);
   /// Appends a hashed part without syncing. If a crash loses the line, the part is sent again.
   [[nodiscard]] Task<void> add_part(std::uint32_t number, const std::string& md5);
-  /// Appends a part's resume notes (PartInfo::notes) without syncing.
+  /// Appends the resume state that the target returned for a part. Does not sync.
   [[nodiscard]] Task<void> add_notes(const std::vector<std::string>& notes);
   [[nodiscard]] Task<void> remove();
 

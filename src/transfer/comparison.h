@@ -24,8 +24,8 @@ class Comparison {
  public:
   Comparison(const Capabilities& source, const Capabilities& target);
 
-  /// Compares sizes, then ETags if both stores have content ETags. Returns `unproven` if the sizes
-  /// match but the ETags are missing, doubtful or based on different part sizes.
+  /// Compares sizes, then ETags if both are content hashes. Returns `unproven` if the sizes match
+  /// but an ETag is missing, suspect after a power loss, or based on different part sizes.
   [[nodiscard]] Verdict content(const ListEntry& source, const ListEntry& target) const;
   /// Decides whether to copy under `mode`. A doubtful target is copied in every mode. Under
   /// Compare::automatic, `unproven` pairs are decided by time:

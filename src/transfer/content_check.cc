@@ -121,7 +121,7 @@ bool same_metadata(const Capabilities& source, const Capabilities& target, const
     for (const char* name : kMetadataOfBytes) kept.erase(name);
     return kept;
   };
-  // A plain file has no metadata to compare with the metadata that an uploader has set.
+  // A source file without metadata matches any target metadata, such as an added Content-Type.
   static const Metadata kNone;
   const bool is_plain_file = source.keeps_modified && fields(a) == fields(kNone) && user(a).empty();
   return is_plain_file || (fields(a) == fields(b) && user(a) == user(b));
@@ -167,7 +167,7 @@ Task<bool> same_permissions(const Context& context, const StorePair& stores,
                             const std::string& key) {
   const Result<ObjectInfo> in_source = co_await stores.source.head(context, key);
   const Result<ObjectInfo> in_target = co_await stores.target.head(context, key);
-  // Report a difference. The copy will then fail with the actual error.
+  // If a HEAD failed, report a difference. The resulting copy then reports the actual error.
   if (!in_source || !in_target) co_return false;
   if (!in_source->permissions || !in_target->permissions) co_return true;
   co_return replacing(*in_target->permissions, *in_source->permissions) == *in_target->permissions;

@@ -13,7 +13,7 @@ namespace godwit::transfer {
 
 /// Chooses content types when uploading files, which have none. Keeps the type of the object being
 /// replaced, which may have been set manually, and otherwise uses the file's extension.
-/// Use only on the engine executor.
+/// Use only on the event loop thread.
 class ContentTypes {
  public:
   explicit ContentTypes(const StorePair& stores);

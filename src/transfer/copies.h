@@ -7,7 +7,7 @@
 namespace godwit::transfer {
 
 /// Provides the resources for copying single objects outside a sync run, without an observer.
-/// Use only on the engine executor.
+/// Use only on the event loop thread.
 class Copies {
  public:
   Copies(World& world, TransferOptions options)

@@ -62,7 +62,7 @@ PutOptions put_options_for(const StorePair& stores, const ObjectInfo& info,
   PutOptions options;
   options.metadata = info.metadata;
   options.metadata.storage_class.clear();
-  // Between two stores without native mtimes, leave the metadata unchanged.
+  // Pass the mtime on only if a store has real file times. Bucket-to-bucket copies add none.
   if (stores.source.capabilities().keeps_modified || stores.target.capabilities().keeps_modified) {
     options.modified = modified_of(info);
   }
@@ -90,7 +90,7 @@ struct Copier::Impl {
     if (info != nullptr) {
       put = put_options_for(stores, *info, resources.annotate);
       from.metadata = MetadataFrom::options;
-      // The new metadata describes this exact version.
+      // Copy only the version that `info` describes, because the new metadata comes from `info`.
       from.if_match = info->etag;
     }
     auto done = co_await stores.target.copy(context, target_key, from, put);
@@ -102,7 +102,7 @@ struct Copier::Impl {
     const auto wanted = content_etag_of(stores.source, entry.etag);
     const auto stored = content_etag_of(stores.target, copied.etag);
     if (wanted && stored && entry.etag != copied.etag && wanted->parts == stored->parts) {
-      // Either the source was replaced after the listing, or the copy is corrupt.
+      // The copy's ETag is not the listed ETag: the source was replaced, or the copy is corrupt.
       GODWIT_CO_TRY(const ObjectInfo now, co_await stores.source.head(context, entry.key));
       if (now.etag != copied.etag) co_return fail(etag_mismatch(now.etag, copied.etag));
     }
@@ -120,7 +120,7 @@ struct Copier::Impl {
       got.info.part_size = part_sizes.front();
     const SourceCheck check = source_check_for(stores, got.info);
     PutOptions put = put_options_for(stores, got.info, resources.annotate);
-    // Record an ETag only if the transfer verifies it.
+    // Give the target the source's ETag only if this transfer checks the data against that ETag.
     put.content_etag = check.expected;
     put.condition = guard.target.condition;
     put.etag = guard.target.etag;
@@ -141,7 +141,7 @@ struct Copier::Impl {
     Store& target = stores.target;
     if (target.multipart() == nullptr) return false;
     if (entry.size > target.capabilities().max_put_size) return true;
-    // A store on another node reports its ETag capabilities only after its first response.
+    // With `keeps_etag`, ignore the source's capabilities: a remote store may not know them yet.
     const auto token =
         keeps_etag ? ContentEtag::parse(entry.etag) : content_etag_of(stores.source, entry.etag);
     const bool is_multipart = token && token->parts > 0;

@@ -49,7 +49,7 @@ struct Copied {
 /// The resources that all copies of a run share.
 struct CopyResources {
   World& world;
-  Slots& slots;  ///< for extra part streams, beyond the job's own slot
+  Slots& slots;  ///< concurrency limit; a copy takes more slots for parallel parts
   Progress& progress;
   Observer& observer;
   const Annotate* annotate;  ///< if null, copies keep the source's metadata
@@ -64,7 +64,7 @@ struct CopyResources {
 /// A copy is verified before it succeeds, by comparing content ETags, or by checking a hash of the
 /// transferred data against whichever store has a content ETag. Method 3 cannot check the ETag of
 /// a multipart source unless `keep_etag` supplied the part size.
-/// Copies may run concurrently on the engine executor.
+/// Copies may run concurrently on the event loop thread.
 class Copier {
  public:
   Copier(StorePair stores, const TransferOptions& options, CopyResources resources);

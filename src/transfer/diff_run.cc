@@ -99,7 +99,7 @@ Task<SyncSummary> DiffRun::execute(std::string prefix) {
 
   RunErrors errors = run_errors_of(context_, listed, jobs_);
   if (options_.run == Run::real) {
-    // Flush even after an interruption. The flush also covers the copies of a killed run.
+    // Sync the target to disk even after cancellation. This also covers the files of a killed run.
     const Context uninterruptible(context_.world());
     GODWIT_CO_CHECK(co_await stores_.target.flush(uninterruptible));
   }

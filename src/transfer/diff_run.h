@@ -23,9 +23,9 @@ namespace godwit::transfer {
 [[nodiscard]] Task<std::shared_ptr<void>> lock_pair(const Context& context, const StorePair& stores,
                                                     const std::string& state_directory);
 
-/// The common base of a sync, a verification and a repair: compares the listings of two stores,
-/// runs the resulting jobs, and deletes the extras at the end. A subclass decides which keys need a
-/// job (`DiffSink::pair`) and what a job does (`Work::run`). Use only on the engine executor.
+/// Base class of sync, verify and repair runs: compares two stores' listings, runs the resulting
+/// jobs, then deletes target-only objects. A subclass decides which keys need a job
+/// (`DiffSink::pair`) and what a job does (`Work::run`). Use only on the event loop thread.
 class DiffRun : public DiffSink, public Work {
  public:
   /// The arguments must outlive this object.

@@ -14,7 +14,7 @@ bool was_stopped(const Error& error) {
   return error.code() == Code::cancelled || error.code() == Code::timed_out;
 }
 
-/// A key that is invalid for the source is absent too.
+/// Returns true if `error` proves that the source has no such key: not found, or an invalid key.
 bool means_absent(const Error& error) {
   return error.code() == Code::not_found || error.code() == Code::invalid_argument;
 }
@@ -156,7 +156,7 @@ asio::awaitable<void> Extras::drop_keys_in_source(std::vector<std::string>& keys
   std::erase(keys, std::string());
 }
 
-/// Checks `key` at the source, and clears `key` if it must not be deleted. Releases one slot.
+/// Sends a HEAD to the source and clears `key` unless it is absent. Releases a concurrency slot.
 asio::awaitable<void> Extras::confirm_absent(std::string& key) {
   const Result<ObjectInfo> in_source = co_await stores_.source.head(context_, key);
   const bool absent = !in_source && means_absent(in_source.error());
@@ -171,7 +171,7 @@ asio::awaitable<void> Extras::confirm_absent(std::string& key) {
   key.clear();
 }
 
-/// Deletes `keys` from the target, and releases the slot that the caller acquired.
+/// Deletes `keys` from the target, and releases the concurrency slot that the caller acquired.
 asio::awaitable<void> Extras::remove_batch(std::vector<std::string> keys) {
   const bool dry = options_.run == Run::dry;
   Result<std::vector<Result<void>>> removed(std::in_place, keys.size());

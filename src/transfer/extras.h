@@ -16,7 +16,7 @@ namespace godwit::transfer {
 struct RunErrors {
   std::optional<Error> listing_error;   ///< a listing failed
   std::optional<Error> interrupted;     ///< cancelled or timed out
-  std::optional<Error> delete_refused;  ///< the extras were not deleted
+  std::optional<Error> delete_refused;  ///< why target-only objects were not deleted
 };
 
 /// Determines why a run is incomplete. Call after joining `jobs`.
@@ -38,15 +38,15 @@ struct ExtrasOptions {
 /// extra may be in its way (`x/old` blocks a file `x`). Such a copy is retried after the deletes.
 /// Objects at or under the name of a link or special file in the source are not extras.
 ///
-/// Use only on the engine executor. Memory is bounded by `KeySpool`. Costs one HEAD per extra, and
-/// one delete request per `max_removes` extras.
+/// Use only on the event loop thread. Memory is bounded by `KeySpool`. Costs one HEAD per extra,
+/// and one delete request per `max_removes` extras.
 class Extras {
  public:
-  /// Large sets of extras spill to `state_directory`, which may be empty.
+  /// Large sets of keys to delete spill to a file in `state_directory`; "" keeps them in memory.
   Extras(const Context& context, StorePair stores, ExtrasOptions options,
          const std::string& state_directory, CopyResources resources);
 
-  /// Maximum number of deferred copies. Further rejected copies fail immediately.
+  /// Maximum number of rejected copies to retry after the deletes. Any more fail immediately.
   static constexpr std::size_t kMaxDeferredCopies = 10'000;
   /// Maximum number of links and special files in the source. With more, nothing is deleted.
   static constexpr std::size_t kMaxSkippedPaths = 100'000;
@@ -55,16 +55,16 @@ class Extras {
   /// Records a link or special file in the source (see DiffSink::left_out), and reports the entry
   /// once unless `filter` excludes it.
   void leave_out(const std::string& key, std::string_view what, const Filter& filter);
-  /// Defers a failed copy until after the deletes, if an extra may have caused `error`. Returns
-  /// false if the copy has failed for good.
+  /// Queues a failed copy for a retry after the deletes, if a target-only object may have been in
+  /// the way (`x/old` blocks the file `x`). Returns false if the failure is final.
   [[nodiscard]] bool defer_copy(const ListEntry& source, const Error& error);
   /// Records that the source is not empty. Filtered objects count too.
   void mark_source_non_empty() { is_source_non_empty_ = true; }
-  /// Call between listing pages. Errors: see `KeySpool::spill`.
+  /// Moves excess keys from memory to disk. Call between listing pages. Errors: `KeySpool::spill`.
   [[nodiscard]] Task<void> spill() { return keys_.spill(); }
 
-  /// Deletes the extras, or stores the refusal in `run`. Then retries the deferred copies on
-  /// `jobs`, which must be idle. Errors: from flushing the target afterwards.
+  /// Deletes the target-only objects, or records in `run` why that is unsafe. Then retries the
+  /// deferred copies on `jobs`, which must be idle. Errors: from flushing the target afterwards.
   [[nodiscard]] Task<void> remove(RunErrors& run, Jobs& jobs);
 
  private:

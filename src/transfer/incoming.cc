@@ -78,7 +78,7 @@ class PartUpload {
       ++in_flight_;
       senders_.spawn(send(position, std::move(bytes)));
       if (is_last) break;
-      // Once the parts have grown, buffer only one at a time.
+      // Limit memory: after the part size has grown, wait for each part before buffering the next.
       GODWIT_CO_CHECK(co_await wait_for_parts(part_size > first ? 0 : kMaxPartsInFlight));
     }
     if (body.rest.size && size != *body.rest.size) co_return wrong_size(body.rest);
@@ -161,7 +161,7 @@ Bytes Uploaded::size() const {
 std::vector<Bytes> part_sizes_of(const PrefetchedBody& body) {
   const Incoming& incoming = body.rest;
   if (incoming.uploaded == nullptr) {
-    // A buffered body is copied in one put anyway.
+    // No part sizes are needed for a small buffered body: its copies use a single PUT anyway.
     if (body.is_whole || !incoming.size || !incoming.s3_etag) return {};
     return {*incoming.size};
   }

@@ -8,7 +8,7 @@
 
 namespace godwit::transfer {
 
-/// A body that a store already holds, as the parts of an upload with PutOptions::s3_etag.
+/// The data of a client's multipart upload, whose parts are already in one store.
 struct Uploaded {
   std::string store;  ///< the store's name in the group
   UploadId upload;
@@ -53,8 +53,8 @@ inline constexpr Bytes kMaxBufferedBody = 8 * kMiB;
 [[nodiscard]] Task<PutResult> put_body(const Context& context, Store& store, const std::string& key,
                                        PrefetchedBody& body, PutOptions options);
 
-/// Returns the part sizes with which copies of the body reproduce its ETag, or nothing if the ETag
-/// need not be preserved.
+/// Returns the part sizes that a replica's upload must use to get the same ETag as this body, or an
+/// empty list if no particular sizes are needed.
 [[nodiscard]] std::vector<Bytes> part_sizes_of(const PrefetchedBody& body);
 
 }  // namespace godwit::transfer

@@ -35,16 +35,16 @@ class Work {
 /// A bounded priority queue that runs jobs as slots become free.
 ///
 /// A job with a transient failure is requeued after a jittered exponential backoff, during which it
-/// holds no slot. Use only on the engine executor.
+/// holds no slot. Use only on the event loop thread.
 class Jobs {
  public:
-  /// Queue length at which `room` blocks producers.
+  /// Queue length at which `wait_for_capacity` blocks producers.
   static constexpr std::size_t kQueueLength = 10'000;
 
   Jobs(const Context& context, const TransferOptions& options, Slots& slots, Work& work);
   Jobs(Jobs&&) = delete;
 
-  /// Queues a job without waiting. Call `room` between batches.
+  /// Queues a job without waiting. Call `wait_for_capacity` between batches.
   void push(Job job);
   /// Waits until the queue is below `kQueueLength`.
   [[nodiscard]] asio::awaitable<void> wait_for_capacity();

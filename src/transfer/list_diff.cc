@@ -17,9 +17,9 @@
 namespace godwit::transfer {
 namespace {
 
-/// Pages that a range must list before each attempt to split it.
+/// Number of listing pages to read from a key range before each attempt to split the range.
 constexpr std::size_t kPagesBeforeSplit = 4;
-/// Maximum one-key probes per attempt to split a range. The next attempt reuses their results.
+/// Maximum single-key LIST requests per search for a split point. A later search continues it.
 constexpr std::size_t kProbesPerSplit = 12;
 
 /// The keys in the open interval (after, before). An empty `before` means no upper bound.
@@ -196,7 +196,7 @@ class Diff {
     return std::ranges::any_of(ranges_, [wanted](const auto& r) { return r.get() == wanted; });
   }
 
-  // During a probe, the range may finish or advance past the midpoint.
+  // Bisects `range` to find a split point. The listing may advance or end during each await.
   asio::awaitable<void> split(Range* range) {
     range->pages_at_probe = range->pages;
     for (std::size_t probe = 0; probe < kProbesPerSplit; ++probe) {

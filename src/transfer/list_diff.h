@@ -32,7 +32,7 @@ struct DiffOptions {
 /// If both stores have `list_from_anywhere`, long ranges are split during the run: an idle lister
 /// takes over the upper half, which it finds with a few one-key probes.
 /// Errors: any listing error; corrupted if a listing is out of order. The sink has seen all keys
-/// only on success. Use only on the engine executor.
+/// only on success. Use only on the event loop thread.
 [[nodiscard]] Task<void> list_diff(const Context& context, Store& source, Store& target,
                                    const DiffOptions& options, DiffSink& sink);
 

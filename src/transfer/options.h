@@ -46,7 +46,7 @@ struct TransferOptions {
   Bytes part_size = 16 * kMiB;
   /// Number of concurrent part transfers per object over a high-latency link.
   std::size_t part_streams = 4;
-  /// Maximum attempts per object. A job holds no slot between attempts.
+  /// Maximum attempts per object. Waiting for a retry does not count against `transfers`.
   std::size_t attempts = 4;
   /// Absolute directory for checkpoints and locks. Empty disables locking and resuming across runs.
   std::string state_directory;

@@ -6,7 +6,7 @@
 namespace godwit::transfer {
 namespace {
 
-// The defaults of rclone (5), aws (8), s3cmd (15) and godwit (16), then common manual settings.
+// Default part sizes in MiB of rclone (5), aws (8), s3cmd (15), godwit (16); then common choices.
 constexpr std::array<Bytes, 13> kCommonMiB = {5,   8,   15,  16,  10,   32, 64,
                                               100, 128, 256, 512, 1024, 20};
 
@@ -46,7 +46,7 @@ std::optional<PartLayout> layout_from_part_sizes(Bytes size, const std::vector<B
     end += part_sizes[i];
     layout.uneven_ends.push_back(end);
   }
-  // The repeating size must be 0 exactly when no bytes remain.
+  // The last size applies to all remaining parts, so it must be 0 exactly when no bytes remain.
   if ((part_sizes.back() == 0) != (end == size)) return std::nullopt;
   return layout;
 }

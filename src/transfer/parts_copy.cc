@@ -19,10 +19,10 @@ using namespace std::chrono_literals;
 
 /// If the first byte arrives faster than this, one stream can saturate the link.
 constexpr Duration kLowLatency = 10ms;
-/// Length of a file's prefix that is read before its parts; see `verify_source`.
+/// Bytes read from the start of a source file before copying, to detect a rewrite afterwards.
 constexpr Bytes kPrefixLength = 4 * kKiB;
 
-/// The part layout and verification method of one attempt.
+/// How one attempt at a multipart copy divides the object into parts and verifies the data.
 struct Plan {
   PartLayout layout;
   /// Hash the parts during the transfer, because only one of the two stores can report their MD5s.
@@ -31,7 +31,7 @@ struct Plan {
   bool must_match_source = false;
 };
 
-/// Copies one object with one plan.
+/// One attempt to copy an object in parts, with the part sizes given by a `Plan`.
 class PartsCopy {
  public:
   PartsCopy(const Context& context, const PartsCopyParams& params, const ObjectInfo& source,
@@ -343,7 +343,7 @@ class PartsCopy {
   TaskGroup streams_;
 };
 
-/// Returns the candidate plans, most likely first. The last plan does not depend on a guess.
+/// Returns the part layouts to try, most likely to reproduce the ETag first. The last is no guess.
 Result<std::vector<Plan>> plans_for(const PartsCopyParams& params, const ObjectInfo& info) {
   const Capabilities& from = params.stores.source.capabilities();
   const Capabilities& to = params.stores.target.capabilities();
@@ -362,7 +362,7 @@ Result<std::vector<Plan>> plans_for(const PartsCopyParams& params, const ObjectI
       const PartLayout layout{info.size, part_size};
       if (fits(layout, to)) plans.push_back({layout, !to.put_returns_md5, true});
     }
-    // The part size is known, so a mismatch means corruption and needs no fallback plan.
+    // The source's part size is known, so an ETag mismatch means corruption. Try no other layout.
     if (info.part_size && !plans.empty()) return plans;
   }
   const std::optional<PartLayout> own = choose_layout(info.size, params.options.part_size, to);

@@ -12,7 +12,7 @@ bool lies_below(std::string_view key, std::string_view object) {
   return key.size() > object.size() && key.starts_with(object) && key[object.size()] == '/';
 }
 
-/// Returns true if keys under `object` can still follow `key`: "a-b" sorts between "a" and "a/b".
+/// Returns true if "`object`/..." keys can still be listed after `key`: "a" < "a-b" < "a/b".
 bool may_be_followed(std::string_view key, std::string_view object) {
   return key.starts_with(object) && static_cast<unsigned char>(key[object.size()]) < '/';
 }
@@ -42,7 +42,7 @@ bool PathGate::takes(ListEntry& source, const ListEntry* target) {
   return true;
 }
 
-/// Copies or skips the held objects that the key `next` decides. An empty `next` decides them all.
+/// Copies or skips each pending object once the key `next` shows if it is also a folder ("" = end).
 void PathGate::decide(std::string_view next) {
   for (; !held_.empty(); held_.pop_back()) {
     Held& last = held_.back();

@@ -16,17 +16,17 @@ namespace godwit::transfer {
 ///
 /// Such a target is listed as one range, so objects arrive in key order. An object is held back
 /// until it is clear whether any keys lie under it; at most one object per byte of a key is held.
-/// Use only on the engine executor.
+/// Use only on the event loop thread.
 class PathGate {
  public:
   PathGate(const Store& target, Jobs& jobs, CopyResources resources)
       : check_path_(target.capabilities().check_path), jobs_(jobs), resources_(resources) {}
 
-  /// Offers the next source object, with the target's entry or null. Returns true if the gate takes
-  /// over the object to copy or skip it; `source` may then be moved from.
+  /// Examines the next source object; `target` is the target's entry or null. Returns true if this
+  /// class will copy or skip the object instead of the caller; `source` may then be moved from.
   [[nodiscard]] bool takes(ListEntry& source, const ListEntry* target);
-  /// Call after the last object. If the listing failed, held objects are neither copied nor
-  /// counted.
+  /// Call after the last object, to copy or skip the objects still pending. If the listing failed,
+  /// the pending objects are neither copied nor counted.
   void finish(const Result<void>& listed);
 
  private:

@@ -71,7 +71,7 @@ void Slots::observe(Bytes bytes) {
   if (window_count_ < 2 * limit_) return;
   const Duration elapsed = world_.mono_now() - window_start_;
   if (elapsed < kShortestWindow) return;
-  // Ignore a window with idle slots, because the limit was not the bottleneck.
+  // Adapt the limit only if (nearly) all slots were busy. Otherwise it was not the bottleneck.
   const bool busy = used_ + 1 >= limit_;
   if (busy) close_window(window_work_ / std::chrono::duration<double>(elapsed).count());
   window_start_ = world_.mono_now();

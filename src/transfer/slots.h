@@ -13,7 +13,7 @@ namespace godwit::transfer {
 /// How a transfer ended.
 enum class TransferResult : std::uint8_t { ok, failed, throttled };
 
-/// The range of an adaptive limit. Equal bounds make the limit fixed.
+/// The bounds of the adaptive limit on concurrent transfers. Equal bounds make the limit fixed.
 struct SlotBounds {
   std::size_t min = 1;  ///< > 0
   std::size_t max = 1;
@@ -22,7 +22,7 @@ struct SlotBounds {
 /// Limits the number of concurrent transfers, to a fixed or an adaptive value.
 ///
 /// The adaptive limit rises while throughput improves, steps back when it does not, probes again
-/// periodically, and halves when the service throttles. Use only on the engine executor.
+/// periodically, and halves when the service throttles. Use only on the event loop thread.
 class Slots {
  public:
   static constexpr std::size_t kInitialLimit = 8;  ///< initial value of an adaptive limit

@@ -11,7 +11,7 @@
 namespace godwit::transfer {
 
 /// A list of keys in bounded memory. Excess keys spill to a temporary file and are read back in
-/// batches. Use only on the engine executor; calls to `spill` and `next` must not overlap.
+/// batches. Use only on the event loop thread; calls to `spill` and `next` must not overlap.
 class KeySpool {
  public:
   /// Number of keys kept in memory before spilling.

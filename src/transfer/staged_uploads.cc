@@ -113,7 +113,7 @@ Task<StagedPart> read_part(const Context& context, Store& store, std::string key
   co_return part;
 }
 
-/// A worker that reads part records until `keys` is empty.
+/// Takes keys from `keys` until none remain, and reads the part description stored at each key.
 asio::awaitable<void> read_parts(const Context& context, Store& store,
                                  std::vector<std::string>& keys,
                                  Result<std::vector<PartInfo>>& parts) {
@@ -203,7 +203,7 @@ Task<PartInfo> StagedUploads::put_part(const Context& context, const UploadId& u
   GODWIT_CO_CHECK(co_await put_record(context, store_, key, record.take()));
   auto is_open = co_await open_upload(context, store_, upload);
   if (is_open) co_return info;
-  // The upload ended concurrently, and its cleanup may have missed this part.
+  // The upload was completed or aborted meanwhile, and that cleanup may have missed this part.
   if (is_open.error().code() == Code::not_found) (void)co_await abort(context, upload);
   co_return fail(std::move(is_open).error());
 }
@@ -247,7 +247,7 @@ Task<PutResult> StagedUploads::complete(const Context& context, const UploadId& 
 
 Task<void> StagedUploads::abort(const Context& context, const UploadId& upload) {
   GODWIT_CO_TRY(const std::string folder, folder_of(upload));
-  // Close the upload first, so that a part that misses the listing below cleans up after itself.
+  // Close the upload first. A part that arrives after the listing below then deletes itself.
   const std::string record = folder + "upload";
   GODWIT_CO_CHECK(co_await remove_one(context, store_, record));
   GODWIT_CO_TRY(const std::vector<std::string> keys,

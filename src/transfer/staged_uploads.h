@@ -14,7 +14,7 @@ namespace godwit::transfer {
 /// writes the object from the parts and deletes them. All state is in the store, so uploads survive
 /// a restart. Each byte is written twice, and `complete` takes as long as a put of the whole
 /// object.
-/// Calls may run concurrently on the engine executor.
+/// Calls may run concurrently on the event loop thread.
 class StagedUploads final : public Multipart {
  public:
   /// `store` must outlive this object.

@@ -26,7 +26,7 @@ struct SyncSummary {
 /// Safe to interrupt and rerun: writes are atomic, and a rerun skips finished objects and resumes
 /// multipart copies. Memory use is bounded by the options. Costs one LIST per 1000 keys on each
 /// side, a GET and a PUT per copied object, and a HEAD per deleted object.
-/// Use only on the engine executor.
+/// Use only on the event loop thread.
 /// Errors before any change: precondition_failed if this machine is already syncing the pair;
 /// invalid_argument if the stores overlap.
 [[nodiscard]] Task<SyncSummary> sync(const Context& context, Store& source, Store& target,

@@ -38,7 +38,7 @@ class Notes final : public Observer {
   std::vector<std::string> errors;
 };
 
-/// Runs tasks to completion in a private world.
+/// Fixture that runs coroutines to completion on its own event loop.
 class SyncTest : public testing::Test {
  protected:
   SyncTest()
@@ -370,7 +370,7 @@ TEST_F(SyncTest, a_sync_by_checksum_finds_changes_with_equal_size_and_time) {
   EXPECT_EQ(get(*target, "rotten"), "12345");
 }
 
-/// Marks one object as in doubt, as a directory does after a power loss.
+/// Reports one object as possibly corrupt, as a `file:` store does after a power loss.
 class Doubting final : public ForwardingStore {
  public:
   using ForwardingStore::ForwardingStore;

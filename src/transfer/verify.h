@@ -43,7 +43,7 @@ struct RepairSummary {
 };
 
 /// Verifies, and copies objects that are missing, unreadable, different in content or metadata, or
-/// suspect after a power loss. Can delete extras (see `Extras`), but never if the source is empty.
+/// suspect after a power loss. Can delete target-only objects, but never if the source is empty.
 [[nodiscard]] Task<RepairSummary> repair(const Context& context, Store& source, Store& target,
                                          const RepairOptions& options, Observer& observer);
 

@@ -5,7 +5,7 @@
 namespace godwit {
 namespace {
 
-// `read_all` starts with a small buffer, because it mostly reads responses and records.
+// Initial buffer size of `read_all`. Small, because most bodies read whole are short responses.
 constexpr std::size_t kReadAllFirst = 4 * kKiB;
 constexpr std::size_t kReadAllStep = 64 * kKiB;
 

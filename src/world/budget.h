@@ -20,7 +20,7 @@ inline constexpr Duration kMaxAdmissionWait = std::chrono::seconds(10);
 }
 
 /// Limits a resource that transfers share, such as memory or connections.
-/// Use only on the World's executor.
+/// Use only on the event loop thread.
 class Budget {
  public:
   /// A reservation, released on destruction.

@@ -9,9 +9,9 @@
 
 namespace godwit {
 
-/// A condition variable for coroutines whose waits respect a Context. Unlike with Signal, a wait
-/// also ends at the context's deadline or cancellation.
-/// Thread safety: engine executor only.
+/// A condition variable for coroutines. A wait also ends when the caller's `Context` is cancelled
+/// or reaches its deadline, unlike a wait on a `Signal`.
+/// Thread safety: event loop thread only.
 class ConditionVariable {
  public:
   /// Wakes all waiters, which run later, not inside this call. Costs nothing without waiters.
@@ -24,7 +24,7 @@ class ConditionVariable {
   [[nodiscard]] Task<void> wait(const Context& context, MonoTime latest = kNoDeadline) {
     if (!notified_) notified_.emplace();
     const CancelScope either(context, notified_->token());
-    // A notification ends the sleep with `cancelled`, so only `context` decides the result.
+    // `notify_all` wakes this task by cancelling the sleep, so the sleep's error is meaningless.
     std::ignore = co_await context.world().sleep_until(std::min(context.deadline(), latest),
                                                        either.context().cancel());
     co_return context.check();

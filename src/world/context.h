@@ -46,7 +46,7 @@ class Context {
   [[nodiscard]] MonoTime deadline() const { return deadline_; }
   [[nodiscard]] const CancelToken& cancel() const { return cancel_; }
   [[nodiscard]] RetryBudget* retry_budget() const { return retry_budget_.get(); }
-  /// Returns the ID of the request or background task ("job-7", "deliver:nyc3"), or "" if unset.
+  /// Returns the log ID of the client request or background task, such as "job-7", or "" if unset.
   [[nodiscard]] std::string_view request_id() const {
     return request_id_ ? std::string_view(*request_id_) : std::string_view();
   }

@@ -105,8 +105,8 @@ enum class Links : std::uint8_t { follow, refuse };
 
 class Root;
 
-/// The file system of a World. All calls block. Paths are absolute. The simulated version is in
-/// memory, injects faults and loses unsynced data in a crash.
+/// The file system interface. All calls block. Paths are absolute. The simulated implementation is
+/// in memory, injects faults and loses unsynced data in a crash.
 /// Errors: the codes of `File`; not_found also if a path component is not a directory.
 class Disk {
  public:
@@ -118,7 +118,7 @@ class Disk {
   [[nodiscard]] virtual Disk& without_links() { return *this; }
   /// Resolves the symbolic links in `path`. Components that do not exist are left unchanged.
   [[nodiscard]] virtual std::string resolve(const std::string& path) { return path; }
-  /// Returns a `Root` for `directory`, without any I/O. The result must not outlive the disk.
+  /// Returns a guard against `directory` being unmounted or replaced. Must not outlive `*this`.
   [[nodiscard]] virtual std::unique_ptr<Root> root(const std::string& directory, Links links);
 
   [[nodiscard]] virtual Result<std::unique_ptr<File>> open(const std::string& path,
@@ -182,7 +182,7 @@ class Root {
   [[nodiscard]] virtual Disk& disk() = 0;
 };
 
-/// Reads a whole small file, never a truncated part.
+/// Reads a small file completely. A file that is too large is an error, not truncated.
 /// Errors: invalid_argument if the file exceeds `max_size` bytes; any from `Disk` and `File`.
 [[nodiscard]] Result<std::string> read_file(Disk& disk, const std::string& path, Bytes max_size);
 /// Like `read_file`, but returns nullopt if the file does not exist.

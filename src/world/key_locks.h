@@ -10,7 +10,7 @@
 namespace godwit {
 
 /// Per-key exclusive locks, granted in FIFO order so that no waiter starves.
-/// Use only on the engine executor.
+/// Use only on the event loop thread.
 class KeyLocks {
  public:
   explicit KeyLocks(World& world) : world_(world) {}
@@ -40,7 +40,7 @@ class KeyLocks {
   void release(const std::string& key);
 
   World& world_;
-  /// The waiters for each locked key. Cancelling a waiter's source grants it the lock.
+  /// The waiters for each locked key. A waiter is woken by cancelling its sleep with this source.
   std::unordered_map<std::string, std::deque<CancelSource*>> keys_;
 };
 

@@ -13,7 +13,7 @@ namespace godwit {
 
 /// Wakes waiting coroutines. Call `wait` in a loop that tests the awaited state. A wait has no
 /// deadline and cannot be cancelled; use `ConditionVariable` (condition.h) for such waits.
-/// Use only on the engine executor, which guarantees that no wake-up is lost between test and wait.
+/// Use only on the event loop thread, so that no wake-up is lost between the test and the wait.
 class Signal {
  public:
   explicit Signal(asio::any_io_executor executor);

@@ -11,7 +11,7 @@ enum class Ready : std::uint8_t { to_read, to_write };
 
 /// Waits asynchronously on the socket of a third-party client library, so that no thread blocks on
 /// a server. The library owns the socket and must close it only after the watch is destroyed.
-/// Use only on the engine executor, one wait at a time.
+/// Use only on the event loop thread, one wait at a time.
 class SocketWatch {
  public:
   SocketWatch(World& world, int socket) : socket_(world.executor(), socket) {}

@@ -30,8 +30,8 @@ class Disk;
 /// The engine reaches these only through a World, so the same code runs in production
 /// (`world/real/`) and in a seeded simulation (`world/sim/`). The network has its own interface,
 /// `http::Transport`.
-/// Each World has one engine executor. All engine code runs there serially and needs no locks. Only
-/// `run_blocking` work runs on other threads.
+/// Each World has one executor: the event loop thread, or "engine executor". Code runs there
+/// serially and needs no locks. Only `run_blocking` work runs on other threads.
 class World {
  public:
   virtual ~World() = default;

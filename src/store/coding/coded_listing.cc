@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::size_t kConcurrentHeads = 32;
 
-/// A page whose entries are being resolved with HEAD requests.
+/// A listing page whose plaintext sizes and ETags are being fetched with HEAD requests.
 struct PendingPage {
   std::vector<ListEntry> entries;
   std::vector<bool> is_deleted;

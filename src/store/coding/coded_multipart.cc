@@ -15,8 +15,8 @@
 namespace godwit::coding {
 namespace {
 
-/// Encoding starts once this many consecutive bytes are buffered. Until then, parts can be
-/// replaced.
+/// Compression and encryption start once this many consecutive bytes are buffered. Until then, the
+/// caller can still replace a part with different data.
 constexpr Bytes kEncodingThreshold = kMaxInMemoryBody;
 
 std::string etag_of(const std::string& bytes) {
@@ -63,7 +63,7 @@ Metadata encoding_fields_of(const UploadId& upload) {
 class CodedMultipart::OpenUpload {
  public:
   /// `buffered_total` counts the buffered bytes of all uploads and must outlive this object.
-  /// `before` is the progress made by another process.
+  /// `before` is the progress of an earlier process, if this upload is being resumed.
   OpenUpload(World& world, Store& inner, const UploadId& upload, const UploadEncoding& encoding,
              const UploadSoFar& before, Bytes& buffered_total)
       : id(upload),
@@ -157,7 +157,7 @@ Task<PartInfo> CodedMultipart::OpenUpload::put(const Context& context, std::uint
   co_return info;
 }
 
-/// Returns the resume notes for all parts encoded or sent since the last call.
+/// Returns the state needed to resume after a restart, for the parts handled since the last call.
 std::vector<std::string> CodedMultipart::OpenUpload::take_notes() {
   std::vector<std::string> notes;
   for (const PartInfo& part : std::exchange(parts_without_notes_, {}))
@@ -183,8 +183,8 @@ Task<void> CodedMultipart::OpenUpload::admit(const Context& context, std::uint32
   co_return Result<void>();
 }
 
-/// Returns true if the part may be buffered now. The first missing part always may, unless encoding
-/// is in progress.
+/// Returns true if there is buffer space for this part now. To avoid deadlock, the lowest-numbered
+/// missing part is admitted even over the limit, unless buffered parts are being encoded.
 bool CodedMultipart::OpenUpload::fits(std::uint32_t number, Bytes size) const {
   const bool is_within_limits =
       buffered_ + size <= kMaxBufferedPerUpload && buffered_total_ + size <= kMaxBufferedTotal;
@@ -357,7 +357,7 @@ Task<PartInfo> CodedMultipart::put_part(const Context& context, const UploadId& 
   co_return co_await open->put(context, position.number, part);
 }
 
-/// Copies through this process, because the source's stored bytes have a different encoding.
+/// Downloads and re-uploads the range: a server-side copy would skip compression and encryption.
 Task<PartInfo> CodedMultipart::copy_part(const Context& context, const UploadId& upload,
                                          PartPosition position, const CopySource& source) {
   co_return co_await put_copied_part(context, *this, upload, position, source);
@@ -411,7 +411,7 @@ Task<void> CodedMultipart::abort(const Context& context, const UploadId& upload)
   co_return co_await inner_.multipart()->abort(context, inner_id);
 }
 
-/// For uploads open in this process, returns the full ID including the `EncodingInfo`.
+/// Lists unfinished uploads. IDs of this process's uploads include their encoding parameters.
 Task<std::vector<UploadId>> CodedMultipart::list(const Context& context,
                                                  const std::string& prefix) {
   GODWIT_CO_TRY(std::vector<UploadId> uploads, co_await inner_.multipart()->list(context, prefix));

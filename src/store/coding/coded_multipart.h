@@ -21,14 +21,14 @@ namespace godwit::coding {
 ///
 /// The upload ID records the encoding, so a store reopened with other options can still continue.
 /// For an upload from another process, `parts` uses UploadId::notes to find the stored parts; parts
-/// that were only buffered must be sent again. Use only on the engine executor.
+/// that were only buffered must be sent again. Use only on the event loop thread.
 class CodedMultipart final : public Multipart {
  public:
   static constexpr Bytes kMaxBufferedPerUpload = 32 * kMiB;
   static constexpr Bytes kMaxBufferedTotal = 64 * kMiB;
   static constexpr Bytes kLargestPart = 64 * kMiB;
   static constexpr Duration kEarlierPartTimeout = std::chrono::minutes(1);
-  /// With parts of `kLargestPart`, this allows larger objects than any service accepts.
+  /// With parts of `kLargestPart` bytes, this limit exceeds every service's maximum object size.
   static constexpr std::uint32_t kMaxPartCount = 100'000;
   /// Maximum number of open uploads.
   static constexpr std::size_t kMaxOpenUploads = 1000;

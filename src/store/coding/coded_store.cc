@@ -23,12 +23,12 @@ class CodedStore final : public ForwardingStore {
         reader_(inner(), keys_ ? &*keys_ : nullptr),
         writer_(world, inner(), reader_, spec, keys_ ? &*keys_ : nullptr),
         multipart_(world, inner(), writer_) {
-    // Rule out server-side copies, because other stores cannot use the encoded bytes.
+    // A distinct service name prevents server-side copies, which would copy the encoded bytes.
     identity_.service.insert(0, "coded ");
     capabilities_.server_side_copy = false;
     capabilities_.put_returns_md5 = capabilities_.remove_if_match = false;
     capabilities_.list_has_etag = true;
-    // Out-of-order parts are buffered in memory, and an S3 client may never send the missing parts.
+    // No S3-style uploads: clients may send parts in any order, and early parts wait in memory.
     capabilities_.s3_uploads = false;
     if (!capabilities_.multipart) capabilities_.max_put_size = kMaxInMemoryBody;
     if (!capabilities_.multipart || !spec.changes()) return;
@@ -40,7 +40,7 @@ class CodedStore final : public ForwardingStore {
 
   const StoreIdentity& identity() const override { return identity_; }
   const Capabilities& capabilities() const override { return capabilities_; }
-  /// Hides the inner driver, so that no server-side copy can bypass the encoding.
+  /// Returns this wrapper, not the backend, so that a server-side copy cannot bypass the encoding.
   Store& driver() override { return *this; }
   Multipart* multipart() override { return capabilities_.multipart ? &multipart_ : nullptr; }
 

@@ -33,7 +33,7 @@ Bytes CodedUpload::part_size() const {
 Task<void> CodedUpload::add(const Context& context, std::string plain) {
   Result<void> sent;
   for (std::size_t at = 0; at < plain.size(); at += kPiece) {
-    // Keep encoding after a failed send, because the caller does not add the data again.
+    // Encode all input even after a failed send: a retry resends encoded data, not this input.
     auto encode = [this, piece = std::string_view(plain).substr(at, kPiece), size = part_size(),
                    may_continue = sent.has_value()] {
       encoder_.add(as_bytes(piece), unsent_);

@@ -14,11 +14,11 @@ namespace godwit::coding {
 /// A part has 8 MiB of encoded data, rounded up to a frame boundary. The size doubles every 1000
 /// parts to stay within the service's part limit. After a failed send, the encoded data is kept for
 /// the retry, so that no chunk is encrypted twice.
-/// Buffers one part and the last input. Use only on the engine executor, one call at a time.
+/// Buffers one part and the last input. Use only on the event loop thread, one call at a time.
 class CodedUpload {
  public:
-  /// `upload` is an open upload of `inner`, which must outlive this object. `before` is its
-  /// progress.
+  /// Continues `upload`, an open multipart upload in the store `inner`, which must outlive this
+  /// object. `before` describes the parts that an earlier process has already sent.
   CodedUpload(World& world, Store& inner, UploadId upload, const Coding& coding,
               const UploadSoFar& before = {});
 

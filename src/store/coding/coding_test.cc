@@ -1,4 +1,4 @@
-// Tests of the encoded store beyond the common store contract (tests/integration/conformance).
+// Tests of the compressing and encrypting wrapper, beyond tests/integration/conformance.
 #include <gtest/gtest.h>
 
 #include <fstream>
@@ -109,7 +109,7 @@ Task<std::vector<ListEntry>> first_page(Context context, Store& store) {
   co_return co_await listing->next(context);
 }
 
-/// A memory store, and encoded stores that are opened on top of it one at a time.
+/// Fixture: an in-memory store, opened through different compression and encryption settings.
 class CodedTest : public testing::Test {
  protected:
   CodedTest() : scheme_(memory_scheme()) {
@@ -363,7 +363,7 @@ TEST_F(CodedTest, conditions_use_the_plaintext_etag) {
   EXPECT_EQ(get(store, old).error().code(), Code::precondition_failed);
 }
 
-// Edge case 45: after a disconnect at any byte, the object is the old or the new version, with the
+// After a disconnect at any byte, the object must be the complete old or new version, with the
 // matching checksum.
 TEST_F(CodedTest, a_disconnect_at_any_byte_leaves_one_intact_object) {
   const std::string old = text_of(5000);
@@ -526,7 +526,7 @@ TEST_F(CodedParts, an_upload_of_another_process_can_be_aborted) {
 /// Uploads that are resumed by later processes.
 class ResumedParts : public CodedParts {
  protected:
-  /// Not aligned with frames, chunks or the parts of the underlying store.
+  /// A part size that is not a multiple of the compression frame, cipher chunk or stored part size.
   static constexpr Bytes kPart = 5 * kMiB + 12'345;
 
   /// Reopens the store as a new process would.

@@ -19,7 +19,7 @@ struct DecodingPlan {
   std::uint64_t first_chunk = 0;
   std::uint64_t chunks = 0;  ///< number of chunks in the whole body
 
-  Bytes skip_coded = 0;  ///< bytes to skip after decryption
+  Bytes skip_coded = 0;  ///< decrypted bytes to skip before the requested data
   Compression compression = Compression::none;
 
   Bytes skip_plain = 0;

@@ -10,7 +10,7 @@ namespace godwit::coding {
 namespace {
 
 constexpr std::size_t kPiece = 256 * kKiB;
-/// Bytes read from the end of a body in one request, which usually covers the index.
+/// Bytes fetched from the end of a compressed body in one request; usually covers the frame index.
 constexpr Bytes kEnd = 16 * kKiB;
 /// Maximum attempts at a range read when the object is replaced between requests.
 constexpr std::size_t kTries = 3;
@@ -68,7 +68,7 @@ Result<Bytes> coded_size(const DecodedInfo& decoded) {
                                       : Result<Bytes>(decoded.stored_size);
 }
 
-/// Returns true if the plaintext size or ETag must be read from the body's index.
+/// Returns true if the plaintext size or ETag must be read from the compressed body's trailer.
 bool needs_index(const EncodingInfo& encoding) {
   return encoding.compression != Compression::none && (!encoding.size || encoding.etag.empty());
 }
@@ -76,7 +76,7 @@ bool needs_index(const EncodingInfo& encoding) {
 }  // namespace
 
 std::string etag_from_stored(const std::string& stored_etag) {
-  // Keep the `kDoubtful` prefix visible to the caller.
+  // Keep a "doubtful-" ETag unchanged, so that callers still see that the object may be corrupt.
   return is_doubtful(stored_etag) ? stored_etag : "coded-" + stored_etag;
 }
 
@@ -256,7 +256,7 @@ Result<DecodingPlan> DecodingReader::plan_for(const DecodedInfo& decoded) const 
   return plan;
 }
 
-/// Plans the read of a range that is decrypted but not decompressed.
+/// Plans a read that only decrypts. `coded` is a range of the decrypted, still compressed bytes.
 Result<DecodingPlan> DecodingReader::plan_for(const DecodedInfo& decoded, ByteRange coded) const {
   GODWIT_TRY(DecodingPlan plan, plan_for(decoded));
   plan.whole = false;

@@ -18,8 +18,8 @@ struct DecodedInfo {
   std::optional<EncodingInfo> encoding;  ///< nullopt if the object is not encoded
 };
 
-/// The read path of an encoding store, for both encoded and plain objects. `inner` and `keys` must
-/// outlive this object; `keys` may be null. README.md lists the request costs.
+/// Reads objects from `inner`, decrypting and decompressing them where needed. `inner` and `keys`
+/// must outlive this object; `keys` may be null. README.md lists the request costs.
 class DecodingReader {
  public:
   DecodingReader(Store& inner, const KeyRing* keys) : inner_(inner), keys_(keys) {}

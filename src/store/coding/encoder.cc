@@ -63,7 +63,7 @@ void Encoder::align(std::string& coded) {
     encrypt(as_bytes(format_of(compression_).padding(gap)), coded);
     index_.coded_sizes.back() += static_cast<std::uint32_t>(gap);
   }
-  // This chunk cannot be the last, because the index follows.
+  // Not the body's final chunk: at least the frame index is still to be written.
   encrypt_chunk(false, coded);
 }
 

@@ -15,7 +15,7 @@ constexpr const char* kSize = "godwit-size";
 constexpr const char* kEtag = "godwit-etag";
 constexpr const char* kEncryptedField = "godwit-sealed";
 constexpr std::string_view kAes = "aes-256-gcm";
-/// Placeholder for an unknown size in the encrypted text.
+/// Stands for an unknown plaintext size in the encrypted "SIZE ETAG" metadata value.
 constexpr std::string_view kUnknown = "-";
 
 std::string name_of(const EncodingInfo& encoding) {

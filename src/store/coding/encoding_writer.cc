@@ -21,7 +21,7 @@ Coding unencrypted(const Coding& coding) {
 
 std::string encode_in_memory(const std::string& body, const Coding& coding) {
   std::string coded;
-  // Reserve the encryption overhead, or the last chunk would double the buffer.
+  // Reserve room for the nonces and tags too, or appending the last chunk would reallocate.
   if (coding.encryption)
     coded.reserve(kEncryptionHeaderSize + chunks_of(body.size()) * kChunkOverhead + body.size());
   Encoder encoder(coding);

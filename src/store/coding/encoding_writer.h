@@ -17,8 +17,8 @@ struct UploadEncoding {
   std::string etag;  ///< plaintext ETag; empty if unknown
 };
 
-/// The write path of an encoding store. The constructor's references and `keys` must outlive this
-/// object; `keys` may be null.
+/// Compresses and encrypts objects and writes them to the wrapped store. The constructor's
+/// references and `keys` must outlive this object; `keys` may be null.
 class EncodingWriter {
  public:
   EncodingWriter(World& world, Store& inner, DecodingReader& reader, CodingSpec spec,
@@ -39,12 +39,12 @@ class EncodingWriter {
   /// describe the plaintext and may be unknown.
   [[nodiscard]] PutOptions with_encoding(const PutOptions& options, const Coding& coding,
                                          std::optional<Bytes> size, std::string etag) const;
-  /// Returns `options` with the ETag of Condition::matches replaced by the stored ETag.
+  /// Translates an If-Match condition in `options` from the plaintext ETag to the stored ETag.
   /// Errors: precondition_failed if the plaintext ETag does not match; unsupported.
   [[nodiscard]] Task<PutOptions> with_stored_etag(const Context& context, const std::string& key,
                                                   const PutOptions& options);
-  /// Returns the caller's view of `stored`. The ETag is `etag` if known, otherwise `md5`, otherwise
-  /// derived from the stored ETag.
+  /// Returns `stored` with the plaintext's ETag: `etag` if known, otherwise `md5`, otherwise a
+  /// value derived from the ETag of the encoded bytes.
   [[nodiscard]] static PutResult plaintext_result(const PutResult& stored, const std::string& etag,
                                                   const std::optional<Md5Digest>& md5);
 

@@ -29,7 +29,7 @@ inline constexpr Bytes kFrameSize = kMiB;
   return plain_size / kFrameSize + (plain_size % kFrameSize == 0 ? 0 : 1);
 }
 
-/// The size and hash of the whole body, as stored in the index.
+/// The plaintext size and MD5 of a whole body, stored in the index at the end of the body.
 struct FrameSummary {
   Bytes plain_size = 0;
   Md5Digest md5{};  ///< MD5 of the plaintext

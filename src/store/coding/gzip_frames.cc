@@ -67,7 +67,7 @@ class Decoder final : public FrameDecoder {
       if (as_text(coded.first(kFlags)) != kHeader.substr(0, kFlags)) {
         return bad_frames("expected the start of a gzip member");
       }
-      // Only index members have extra fields.
+      // A gzip member with an extra field belongs to the index, so the data frames have ended.
       ended_ = (coded[kFlags] & kExtra) != std::byte{};
       if (ended_) return 0;
       in_frame_ = true;

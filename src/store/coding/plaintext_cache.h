@@ -17,7 +17,7 @@ class PlaintextCache {
 
   /// Replaces the stored size and ETag in `row` with the plaintext values. Returns false on a miss.
   [[nodiscard]] bool describe(ListEntry& row) const;
-  /// Caches `plain` as the plaintext view of the stored `row`. Skips entries that cannot be cached.
+  /// Caches the plaintext size and ETag (`plain`) of the listing entry `row`, if possible.
   void insert(const ListEntry& row, const ListEntry& plain);
 
  private:
@@ -25,7 +25,7 @@ class PlaintextCache {
   struct Entry {
     std::uint64_t version = 0;  ///< hash of the stored size, mtime and ETag
     Bytes size = 0;
-    Md5Digest md5{};          ///< with `parts`, the ETag for Token::content
+    Md5Digest md5{};          ///< plaintext ETag's MD5, for EtagSource::content
     std::uint32_t parts = 0;  ///< 0 for a single PUT
     EtagSource etag_source = EtagSource::stored;
   };

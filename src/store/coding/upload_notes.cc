@@ -14,7 +14,7 @@ namespace {
 constexpr const char* kSent = "sent";
 constexpr const char* kPut = "put";
 
-/// Notes by part number. A part that was sent again has several notes.
+/// The saved resume state of uploaded parts, by part number. A re-sent part has several entries.
 using SentNotes = std::multimap<std::uint32_t, SentPart>;
 
 std::optional<SentPart> read_sent(std::istream& note) {
@@ -30,7 +30,7 @@ std::optional<SentPart> read_sent(std::istream& note) {
   return part;
 }
 
-/// Adds the next part to `so_far`. Returns false if that part is missing or has no matching note.
+/// Adds the next part to `so_far`. Returns false if the part or its saved resume state is missing.
 bool add_next(UploadSoFar& so_far, const SentNotes& notes, std::span<const PartInfo> arrived) {
   const auto number = static_cast<std::uint32_t>(so_far.sent.size() + 1);
   const auto uploaded = std::ranges::find(arrived, number, &PartInfo::number);

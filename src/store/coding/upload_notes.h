@@ -22,7 +22,7 @@ struct SentPart {
 };
 
 [[nodiscard]] std::string note_of(const SentPart& part);
-/// Returns the note for a plaintext part as the caller uploaded it.
+/// Serializes the resume state of a part, as the caller uploaded it (before encoding).
 [[nodiscard]] std::string note_of(const PartInfo& part);
 
 /// The recovered progress of an upload.
@@ -33,8 +33,8 @@ struct UploadSoFar {
   std::map<std::uint32_t, PartInfo> put;  ///< plaintext parts that were encoded
 };
 
-/// Recovers progress from `notes` and the inner store's parts (`arrived`), up to the first gap. A
-/// note that is malformed or describes a replaced part counts as a gap.
+/// Recovers an upload's progress from the saved resume state (`notes`) and the store's parts
+/// (`arrived`). Stops at the first part that is missing, was replaced or has no valid state.
 [[nodiscard]] UploadSoFar read_notes(std::span<const std::string> notes,
                                      std::span<const PartInfo> arrived, const Coding& coding);
 

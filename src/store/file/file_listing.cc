@@ -184,7 +184,7 @@ class Walk {
     }
     ListEntry entry{.key = key, .size = facts->stat.size, .modified = facts->stat.modified};
     entry.changed = facts->stat.changed;
-    // An unreadable record does not fail the listing. Reading the object reports the error.
+    // Unreadable metadata does not fail the listing. Reading the object reports the error.
     const auto record =
         tree_->records().read(key, facts->stat, facts->attribute).value_or(std::nullopt);
     GODWIT_TRY(const Trust trust, tree_->trust(facts->stat, record));

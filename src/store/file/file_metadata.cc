@@ -15,18 +15,18 @@ namespace {
 
 constexpr std::uint64_t kFormat = 2;
 
-// Flag bits that describe the fields present in a record.
+// Flag bits that state which fields are present in a file's serialized metadata.
 constexpr std::uint64_t kSynced = 1;
 constexpr std::uint64_t kContentEtag = 2;
 constexpr unsigned kFirstField = 2;  // bit position of kFields[0]
 
 constexpr const auto& kFields = kMetadataTextFields;
 
-/// Every replicated object has this metadata name. Encoding the name as one byte lets most records
-/// fit in the inode.
+/// The metadata name of the write ID, which every replicated object has. Encoding the name as one
+/// byte lets most files' metadata fit in the inode.
 constexpr std::string_view kFrequentName = "godwit-version";
 constexpr char kFrequent = 1;
-/// Prefix for names that start with `kFrequent` or `kEscape`.
+/// Escape byte, written before a metadata name that itself starts with `kFrequent` or `kEscape`.
 constexpr char kEscape = 0;
 
 std::string shortened(const std::string& name) {

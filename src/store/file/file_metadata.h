@@ -16,25 +16,25 @@ struct Record {
   std::string content_etag;
   Bytes size = 0;
   WallTime modified{};
-  /// True if this version was fully durable before it was linked into place.
+  /// True if the file was fsynced before it got its name, so a power loss cannot have damaged it.
   bool synced = false;
 };
 
 inline constexpr const char* kAttribute = "user.godwit";
 
-/// Encodes a record compactly. A 256-byte ext4 inode holds 64 bytes of the attribute. A larger
-/// record needs an extra block, which every write and every attribute read has to access.
+/// Serializes a file's metadata compactly. A 256-byte ext4 inode holds 64 bytes of an extended
+/// attribute. A larger value needs an extra disk block, which slows every write and read.
 [[nodiscard]] std::string encode(const Record& record);
 /// Returns nullopt if `packed` is malformed or has an unknown format.
 [[nodiscard]] std::optional<Record> decode(const std::string& packed);
-/// Returns true if the record has any content to store.
+/// Returns true if `record` has any metadata that needs to be stored with the file.
 [[nodiscard]] bool worth_keeping(const Record& record);
 
 /// Whether a power loss may have corrupted a file.
 enum class Trust : std::uint8_t { sound, in_doubt };
 
-/// Returns a file's ETag: the recorded content ETag if still valid, otherwise a token built from
-/// size, mtime and inode. A file that is in doubt gets such a token prefixed with `kDoubtful`.
+/// Returns a file's ETag: the stored content hash if still valid, otherwise a string built from
+/// size, mtime and inode. The prefix `kDoubtful` flags a file that a power loss may have damaged.
 [[nodiscard]] std::string etag_of(const FileStat& stat, const Record* record,
                                   Trust trust = Trust::sound);
 

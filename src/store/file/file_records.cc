@@ -54,7 +54,7 @@ bool Records::has_sidecars() const {
   if (sidecars_ == Sidecars::unknown) {
     Sidecars expected = Sidecars::unknown;
     const Sidecars found = disk_.stat(directory_) ? Sidecars::some : Sidecars::none;
-    // Keep the state if another thread has written a sidecar in the meantime.
+    // Do not overwrite the cached "has sidecars" flag if another thread has set it meanwhile.
     sidecars_.compare_exchange_strong(expected, found);
   }
   return sidecars_ == Sidecars::some;

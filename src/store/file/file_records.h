@@ -21,18 +21,18 @@ class Records {
   /// `directory` is created with the first sidecar.
   Records(Disk& disk, std::string directory) : disk_(disk), directory_(std::move(directory)) {}
 
-  /// Returns the file's record from `attribute` or from its sidecar, or nullopt if there is none.
-  /// An unreadable sidecar is an error.
+  /// Returns the file's metadata, from the extended attribute `attribute` or from a sidecar file,
+  /// or nullopt if there is none. An unreadable sidecar file is an error.
   [[nodiscard]] Result<std::optional<Record>> read(
       const std::string& key, const FileStat& file,
       const std::optional<std::string>& attribute) const;
-  /// Stores the record. With `durable`, syncs a sidecar's contents; the caller syncs the sidecar
-  /// directory. Errors: no_space; invalid_argument if the record exceeds 64 KiB.
+  /// Stores a file's metadata. With `durable`, fsyncs any sidecar file, but the caller must sync
+  /// the sidecar directory. Errors: no_space; invalid_argument if the metadata exceeds 64 KiB.
   [[nodiscard]] Result<void> write(File& file, const std::string& key, const FileStat& stat,
                                    const Record& record, bool durable) const;
-  /// Removes the sidecar, if any, of the version with this inode.
+  /// Removes the sidecar metadata file, if any, of the version of `key` with this inode.
   void forget(const std::string& key, std::uint64_t inode) const;
-  /// Returns true if any file in the tree may have a sidecar.
+  /// Returns true if any file may have its metadata in a sidecar file instead of an attribute.
   [[nodiscard]] bool has_sidecars() const;
 
  private:

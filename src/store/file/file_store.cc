@@ -20,7 +20,7 @@ namespace {
 
 /// Files up to this size are read or written in a single job on the blocking pool.
 constexpr Bytes kMaxSingleJobSize = 256 * kKiB;
-/// The marker object that every store in a group has.
+/// Key of the object that identifies a store as a member of a replication group.
 const std::string kMarkerKey = ".godwit/group";
 
 /// An object opened for reading.
@@ -45,8 +45,8 @@ Result<std::unique_ptr<OpenObject>> open_file(const Tree& tree, const std::strin
   return object;
 }
 
-/// Returns the identifier of the current root directory. Fails if the root was replaced by a
-/// directory without a group marker: that may be an empty mount point, which must not be bound.
+/// Returns the identifier of the directory now at the root path. Fails if the directory has been
+/// replaced by one without `.godwit/group`, such as the empty mount point of an unmounted disk.
 Result<std::string> name_of_store(Disk& disk, const Tree& tree, const std::string& bound) {
   GODWIT_TRY(std::string name, tree.root().name());
   if (bound.empty() || name == bound || disk.stat(tree.path_of(kMarkerKey))) return name;
@@ -155,7 +155,7 @@ class FileStore final : public Driver, public MountPoint {
     capabilities_.put_if_absent = true;
     capabilities_.get_if_match = true;
     capabilities_.list_has_etag = true;
-    // An ETag has the form of an MD5 only while the file is unchanged since the MD5 was computed.
+    // An MD5-style ETag is trustworthy: once a file changes, its ETag has a different format.
     capabilities_.etag_is_md5 = true;
     capabilities_.list_after_write = true;
     capabilities_.user_metadata = capabilities_.tags = true;
@@ -313,7 +313,7 @@ class FileStore final : public Driver, public MountPoint {
 
   World& world_;
   std::shared_ptr<const Tree> tree_;
-  std::string bound_;  ///< identifier of the bound root directory; empty if unbound
+  std::string bound_;  ///< identifier that the root directory must have; empty accepts any
   StoreIdentity identity_;
   FileMultipart multipart_;
   Capabilities capabilities_;

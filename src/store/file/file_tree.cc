@@ -233,7 +233,7 @@ Result<void> Tree::make_directories(const std::string& key, const Tree* model_tr
   return {};
 }
 
-/// Creates a directory with the permissions `model`. The directory is owner-only until then.
+/// Creates an owner-only directory, then gives the directory the permissions `model`.
 Result<void> Tree::make_directory_like(const std::string& path, const Permissions& model) const {
   GODWIT_CHECK(disk_.make_directory(path, Access::owner_only));
   GODWIT_TRY(const std::unique_ptr<File> made, disk_.open(path, OpenMode::read));
@@ -244,7 +244,7 @@ Result<void> Tree::make_directory_like(const std::string& path, const Permission
 }
 
 Result<void> Tree::make_staging_directory() const {
-  // Uncommitted data must be private.
+  // Other users must not be able to read files that are still being written.
   GODWIT_CHECK(disk_.make_directory(own_path("tmp"), Access::owner_only));
   learn_case(own_path("tmp"));
   return {};
@@ -263,7 +263,7 @@ Result<Tree::Name> Tree::look_up(const std::string& path) const {
   return found;
 }
 
-// Comparing inode numbers would not work: FUSE gives each looked-up name its own.
+// Checks the directory listing, not inode numbers: FUSE gives each spelling a different inode.
 void Tree::learn_case(const std::string& path) const {
   if (case_ != Case::unknown) return;
   const std::string other = with_other_case(path);
@@ -285,8 +285,8 @@ Result<bool> Tree::has_exactly(const std::string& key) const {
     if (case_ == Case::folded) {
       GODWIT_TRY(const Name found, look_up(path));
       if (found == Name::taken_in_another_case && disk_.stat(path)) return false;
-      // After a removal under the other spelling, the kernel caches this name for a second. A
-      // failing rmdir invalidates the cache entry.
+      // If the file was deleted under a name in different case, the kernel still caches this name
+      // for a second. An rmdir, although it fails, invalidates the stale cache entry.
       if (found != Name::taken && disk_.stat(path)) (void)disk_.remove_directory(path);
       if (found != Name::taken) return true;
     }
@@ -431,7 +431,7 @@ Result<void> Tree::publish(StagingFile& staged, const std::string& key,
   if (!moved) {
     const Code code = moved.error().code();
     GODWIT_CHECK(check_free(key));
-    // Never return not_found: a copier would conclude that the source was deleted.
+    // Never return not_found: a caller that is copying would conclude that the source was deleted.
     if (code == Code::not_found) {
       return fail(Code::unavailable, parent_of(to) + " was removed concurrently");
     }
@@ -440,7 +440,7 @@ Result<void> Tree::publish(StagingFile& staged, const std::string& key,
   staged.path.clear();
   if (options_.fsync != Fsync::always) return {};
   Result<void> synced = sync_names(parent_of(to));
-  // The new file is already visible to readers.
+  // The outcome is unknown: readers already see the new file, but a power loss could undo it.
   if (!synced) return fail(std::move(synced).error().with(Outcome::unknown));
   return {};
 }
@@ -453,7 +453,7 @@ Result<void> Tree::describe(StagingFile& staged, const PutOptions& options, Byte
                       .modified = *options.modified,
                       .synced = staged.synced};
   if (!worth_keeping(record)) return {};
-  // If the attribute cannot be set, `commit` writes a sidecar.
+  // If the extended attribute cannot be set, `commit` puts the metadata in a separate file.
   staged.described = staged.file->set_attribute(kAttribute, encode(record)).has_value();
   return staged.file->set_modified(*options.modified);
 }
@@ -500,8 +500,8 @@ Result<PutResult> Tree::commit(StagingFile& staged, const std::string& key,
   return PutResult{etag_of(stat, &record)};
 }
 
-/// Removes the sidecar of a replaced or deleted file, once the change is durable. Otherwise a power
-/// loss could restore the file without its record.
+/// Removes the sidecar metadata file of a replaced or deleted file, once the change is durable.
+/// Otherwise a power loss could restore the old file without its metadata.
 void Tree::forget_record(const std::string& key, std::uint64_t inode) const {
   if (!records_.has_sidecars()) return;
   const bool is_durable =
@@ -532,12 +532,12 @@ Result<void> Tree::sync_removal(std::string directory) const {
 Result<void> Tree::remove(const std::string& key) const {
   const Result<FileStat> existing = stat(key);
   if (!existing && existing.error().code() == Code::not_found) {
-    // The earlier removal may not be durable yet.
+    // The file is already gone, but an earlier delete may not be durable yet, so sync anyway.
     return sync_removal(parent_of(path_of(key)));
   }
   if (!existing) return fail(Error(existing.error()));
   GODWIT_TRY(const bool exact, has_exactly(key));
-  // The existing file differs in case, so this key is already absent.
+  // The file found has a name that differs in case, so it is another key. Nothing to delete.
   if (!exact) return {};
   const std::string path = path_of(key);
   const Result<void> removed = disk_.remove_file(path);

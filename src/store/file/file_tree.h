@@ -48,7 +48,7 @@ struct StagingFile {
   std::unique_ptr<File> file;
   Disk* disk = nullptr;
   std::string spare_path;  ///< temporary name, used if the file has to be renamed into place
-  bool described = false;  ///< the record is already written
+  bool described = false;  ///< the object's metadata is already written
   bool synced = false;     ///< with Fsync::batch: the data is already durable
   /// New directories get the permissions of the same paths in this tree. If null, the umask
   /// applies.
@@ -70,7 +70,7 @@ struct OpenedFile {
   [[nodiscard]] std::string etag() const {
     return etag_of(stat, record ? &*record : nullptr, trust);
   }
-  /// Returns the recorded metadata, without `kMetadataOfBytes` if the file has changed since.
+  /// Returns the stored metadata. If the file was modified since, omits the stale mtime and MD5.
   [[nodiscard]] Metadata metadata() const;
   [[nodiscard]] ObjectInfo info(const std::string& key) const;
 };
@@ -81,8 +81,8 @@ inline constexpr Bytes kPrefixLength = 4 * kKiB;
 /// Errors: a retryable precondition_failed if the file no longer matches `stat`.
 [[nodiscard]] Result<std::string> beginning_of(File& file, const FileStat& stat, Bytes max_size);
 
-/// The blocking operations of the file store: paths, staging files and records. Call on the
-/// blocking pool. Accesses nothing outside the root unless symbolic links are followed.
+/// The blocking file system operations of the `file:` store. Call on the thread pool for blocking
+/// work. Accesses nothing outside the root directory unless symbolic links are followed.
 /// Thread-safe.
 class Tree {
  public:
@@ -93,7 +93,7 @@ class Tree {
   /// Returns the store's root directory; see `Root`.
   [[nodiscard]] Root& root() const { return *root_; }
   [[nodiscard]] const Records& records() const { return records_; }
-  /// Returns whether a power loss may have corrupted the file. A file synced individually is sound.
+  /// Returns whether a power loss may have corrupted the file (never, if the file was fsynced).
   [[nodiscard]] Result<Trust> trust(const FileStat& file,
                                     const std::optional<Record>& record) const;
   [[nodiscard]] std::string path_of(const std::string& key) const {
@@ -117,11 +117,11 @@ class Tree {
   /// `StagingFile`.
   [[nodiscard]] Result<StagingFile> stage(const std::string& key, std::uint64_t random,
                                           const Tree* model_tree = nullptr) const;
-  /// Writes the record and mtime ahead of `commit`, if `options.modified` is known, so that one
-  /// sync covers them and the data.
+  /// Writes the metadata and mtime ahead of `commit`, if `options.modified` is known, so that a
+  /// single fsync covers the metadata, the mtime and the data.
   [[nodiscard]] Result<void> describe(StagingFile& staged, const PutOptions& options,
                                       Bytes size) const;
-  /// Sets the staging file's record, permissions and mtime, syncs according to the `Fsync` policy,
+  /// Sets the staging file's metadata, permissions and mtime, syncs as the `Fsync` policy requires,
   /// and atomically publishes the file as `key`. Removes empty directories that are in the way.
   /// Errors: precondition_failed; no_space; invalid_argument if `key` is a directory, a parent is a
   /// file, or a name differs only in case on a case-insensitive file system. Never not_found. The

@@ -15,11 +15,11 @@ using namespace std::chrono_literals;
 constexpr const char* kBootId = "/proc/sys/kernel/random/boot_id";
 constexpr int kMarkerFormat = 1;
 constexpr Bytes kMaxMarkerSize = 1 * kKiB;
-/// Maximum number of markers from interrupted runs. More are merged into a single marker.
+/// Maximum number of marker files, each left by an interrupted run. More are merged into one file.
 constexpr std::size_t kMaxDoubtfulRanges = 8;
-/// Maximum attempts to find a marker name that no concurrent process has taken.
+/// Maximum attempts to find a name for a marker file that no concurrent process has taken.
 constexpr int kMaxAttempts = 20;
-/// Allows for coarse file system timestamps and for clock adjustments.
+/// Widens the time range of suspect files, to allow for coarse timestamps and clock adjustments.
 constexpr Duration kMargin = 2s;
 /// Assumed length of an interrupted run if the clock went backwards across the power loss.
 constexpr Duration kMaxRunDuration = 24h * 7;
@@ -38,7 +38,7 @@ std::string encode(const MarkerContents& marker) {
   return json.dump() + "\n";
 }
 
-/// Parses a marker. Markers are written atomically, so a malformed marker puts all files in doubt.
+/// Parses a marker file (the time range of unsynced writes). If malformed, all files are suspect.
 MarkerContents parse_marker(const std::string& text) {
   MarkerContents all{.boot = {}, .since = WallTime::min(), .until = {}};
   const auto json = nlohmann::json::parse(text, nullptr, false);
@@ -67,7 +67,7 @@ std::string boot_of(Disk& disk) {
   return boot;
 }
 
-/// Suffix of a marker whose flush failed. Its files are in doubt even within the current boot.
+/// Marker file suffix after a failed syncfs: that run's files are suspect even without a reboot.
 constexpr std::string_view kLost = ".lost";
 
 bool is_name(std::string_view name) {
@@ -90,7 +90,7 @@ Result<bool> Unflushed::in_doubt(const FileStat& file) const {
   const auto doubt = std::ranges::find_if(doubts_, covers_file);
   if (doubt == doubts_.end()) return false;
   if (doubt->until || file.changed <= open_at_) return true;
-  // Reload: another process may have set the end time and then written this file.
+  // Reread the marker files: another process may have closed this time range, then written `file`.
   loaded_ = false;
   GODWIT_CHECK(load());
   if (std::ranges::none_of(doubts_, covers_file)) return false;
@@ -132,7 +132,7 @@ Result<void> Unflushed::flush(const std::string& root) const {
   return fail(Error(*lost_));
 }
 
-// Markers of other processes.
+// Marker files that other processes left for their unsynced writes.
 
 Result<std::vector<std::string>> Unflushed::paths() const {
   const auto entries = disk_.list(directory_);
@@ -195,8 +195,8 @@ Result<void> Unflushed::merge_doubts() const {
   return {};
 }
 
-/// Adopts the markers of processes that exited without flushing during the current boot. Their data
-/// is still in the page cache.
+/// Takes over the marker files of processes that exited without syncing since the last boot. Their
+/// data is still in the page cache, so the next `flush` makes the data durable.
 Result<void> Unflushed::adopt_abandoned(std::vector<Marker>& markers) const {
   if (boot_.empty()) return {};
   GODWIT_TRY(const std::vector<std::string> found, paths());
@@ -212,7 +212,7 @@ Result<void> Unflushed::adopt_abandoned(std::vector<Marker>& markers) const {
   return {};
 }
 
-// Markers of this process.
+// Marker files for the unsynced writes of this process.
 
 Result<void> Unflushed::create_marker(WallTime since) const {
   GODWIT_CHECK(disk_.make_directory(directory_, Access::shared));
@@ -231,7 +231,7 @@ Result<void> Unflushed::create_marker(WallTime since) const {
   return fail(Code::unavailable, directory_ + ": other processes are creating markers here");
 }
 
-/// Locks a new marker. Returns null if another process first adopted the marker as abandoned.
+/// Locks a new marker file. Returns null if another process took the unlocked file for abandoned.
 Result<std::shared_ptr<void>> Unflushed::lock_marker(const std::string& path,
                                                      const std::string& text) const {
   auto lock = disk_.lock(path);
@@ -239,7 +239,7 @@ Result<std::shared_ptr<void>> Unflushed::lock_marker(const std::string& path,
   if (!lock) return fail(std::move(lock).error());
   GODWIT_TRY(const auto now, read_file_if_there(disk_, path, kMaxMarkerSize));
   if (now == text) return lock;
-  // The marker was removed, and locking recreated it as an empty file.
+  // Another process deleted the marker file, and locking recreated it as an empty file.
   (void)disk_.remove_file(path);
   return nullptr;
 }
@@ -249,12 +249,12 @@ Result<void> Unflushed::remove(const std::vector<Marker>& markers) const {
     const Result<void> removed = disk_.remove_file(marker.path);
     if (!removed && removed.error().code() != Code::not_found) return removed;
   }
-  // If the next power loss brought a marker back, sound files would be in doubt.
+  // Make the deletion durable: a marker file revived by a power loss would make good files suspect.
   return disk_.sync_directory(directory_);
 }
 
-/// Flags the markers as lost. Only renames them, because the disk may not accept more data. If a
-/// power loss undoes the rename, the old boot ID has the same effect.
+/// Records a failed sync by renaming the marker files, as the disk may accept no more data. If a
+/// power loss undoes the rename, the markers' outdated boot ID makes the same files suspect.
 void Unflushed::mark_lost(const std::vector<Marker>& markers) const {
   for (const Marker& marker : markers) {
     (void)disk_.rename(marker.path, marker.path + std::string(kLost), OnExisting::replace);

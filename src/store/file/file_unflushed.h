@@ -34,16 +34,16 @@ class Unflushed {
   /// unreadable marker is an error.
   [[nodiscard]] Result<bool> in_doubt(const FileStat& file) const;
 
-  /// A guard that makes `flush` wait.
+  /// A shared lock, held during a write. `flush` waits until all such locks are released.
   using Writing = std::shared_lock<std::shared_mutex>;
   enum class Synced : std::uint8_t { by_its_writer, by_flush };
   /// Registers a write. Hold the result from before the file's last change until it is published.
-  /// `changed` is the file's current ctime. The first call after a flush writes a marker.
+  /// `changed` is the file's ctime. The first call after a flush records on disk that writes began.
   [[nodiscard]] Result<Writing> begin(Synced synced, WallTime changed) const;
 
-  /// Makes all registered writes durable. Does nothing if there is no marker.
-  /// After a failed sync, the extent of the loss is unknown: every later flush fails, and the next
-  /// store opened on this directory treats all the run's files as in doubt.
+  /// Makes all registered writes durable. Does nothing if there are no unsynced writes. After a
+  /// failed sync, the extent of the loss is unknown: every later flush fails, and the next store
+  /// opened on this directory treats all files of this run as possibly corrupt.
   [[nodiscard]] Result<void> flush(const std::string& root) const;
 
  private:
@@ -53,7 +53,7 @@ class Unflushed {
     WallTime since{};
     std::optional<WallTime> until;
   };
-  /// A marker written by this process, or adopted from a dead process of the current boot.
+  /// A file that flags unsynced writes, made by this process or by one that died since boot.
   struct Marker {
     std::string path;
     WallTime since{};

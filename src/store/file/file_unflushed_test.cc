@@ -47,7 +47,7 @@ class UnflushedTest : public testing::Test {
     options.modified = WallTime(1h);
     return tree.commit(staged, key, options);
   }
-  /// Puts `key` and loses power. The marker survives, and the data happens to be on disk too.
+  /// Puts `key`, then cuts the power. The data happens to survive, but is flagged as unsynced.
   void put_and_lose_power(const std::string& key) {
     ASSERT_TRUE(put(begin_process(), key));
     ASSERT_TRUE(world.disk().sync_all("/root"));

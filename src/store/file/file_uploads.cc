@@ -40,7 +40,7 @@ Result<void> remove_if_there(const Result<void>& removed) {
   return {};
 }
 
-/// S3's minimum part size. A smaller part must be the last, so it cannot predict the stride.
+/// S3's minimum part size. A smaller part is the last, so its size says nothing about the others.
 constexpr Bytes kMinStride = 5 * kMiB;
 
 /// Looks up the `wanted` parts in `list`, checking their ETags and offsets.
@@ -139,11 +139,11 @@ Result<PartFile> Uploads::choose_location(const UploadId& upload, const PartList
     part.offset = (part.number - 1) * *stride;
     return part;
   }
-  // The offset of a new, empty line in the list is a unique number for the part's own file.
+  // The part's file needs a unique number: the offset of a blank line appended to the part list.
   GODWIT_TRY(const Bytes line, add_line(upload, "", Sync::later));
   part.offset = 0;
   part.own_file = line + 1;
-  (void)tree_->disk().remove_file(path_of(upload.id, part));  // orphaned by a power loss
+  (void)tree_->disk().remove_file(path_of(upload.id, part));  // any stale leftover
   return part;
 }
 
@@ -171,7 +171,7 @@ Result<Uploads::OpenPart> Uploads::begin_part(const UploadId& upload, PartPositi
 }
 
 Result<PartInfo> Uploads::end_part(const UploadId& upload, const OpenPart& part) {
-  // The data must be durable before the line that refers to it.
+  // Sync the part's data before appending the line that lists the part as complete.
   if (tree_->options().fsync != Fsync::never) {
     GODWIT_CHECK(part.file->sync());
     if (part.where.own_file != 0) GODWIT_CHECK(tree_->sync_names(path_of(upload.id, "")));
@@ -197,8 +197,8 @@ Result<std::vector<PartInfo>> Uploads::parts(const UploadId& upload) const {
   return parts;
 }
 
-/// The data is already durable, so sync the record and mtime before publishing, even with
-/// Fsync::batch. A power loss then does not put the large object in doubt.
+/// Writes and syncs the metadata and mtime, even with Fsync::batch. The parts are durable already,
+/// so this cheap sync saves copying the large object again after a power loss.
 Result<void> Uploads::describe(StagingFile& staged, const PutOptions& options, Bytes size) const {
   GODWIT_CHECK(staged.file->truncate(size));
   staged.synced = tree_->options().fsync == Fsync::batch;

@@ -70,7 +70,7 @@ class Uploads {
   std::shared_ptr<const Tree> tree_;
   /// Serializes appends to part lists, and guards `writers_` and `completing_`.
   std::mutex lines_;
-  /// Open writers at guessed offsets, by upload ID. A data file with a writer is never published.
+  /// Open writers of data files, by upload ID. A file still being written is never published.
   std::multimap<std::string, std::weak_ptr<File>> writers_;
   std::set<std::string> completing_;
 };

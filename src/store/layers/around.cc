@@ -15,7 +15,7 @@ std::string_view to_string(Operation operation) {
 Task<Context> Around::before(const Context& context, StoreCall) { co_return context; }
 void Around::after(const Context&, const StoreCall&, const Ended&) {}
 
-// `run` is a plain function that returns the inner store's task.
+// Calls `run`, which returns the wrapped store's task, between the `before` and `after` hooks.
 template <class T, class F>
 Task<T> Around::around(const Context& context, StoreCall call, F run) {
   const MonoTime start = context.world().mono_now();

@@ -28,14 +28,14 @@ inline constexpr std::size_t kOperations = 14;
 /// Returns the name used in metrics and `--json`, for example "put_part".
 [[nodiscard]] std::string_view to_string(Operation operation);
 
-/// Describes a store call to a layer.
+/// Describes a store operation to the hooks of a wrapper (see `Around`).
 struct StoreCall {
   Operation operation{};
   std::string_view key = {};  ///< the first key for a remove; empty for listings
   Bytes sent = 0;             ///< size of the request body
 };
 
-/// Base class for layers that run the same hooks around every call. Each listing page is one call.
+/// Base class for store wrappers that run hooks around every operation and every listing page.
 class Around : public ForwardingStore {
  public:
   using ForwardingStore::ForwardingStore;

@@ -6,7 +6,7 @@
 
 namespace godwit {
 
-/// Fault probabilities from 0 to 1, evaluated with the World's random numbers.
+/// Probabilities of injected faults, from 0 to 1. In a simulation, the seed decides each fault.
 struct Faults {
   double unavailable = 0;     ///< a call fails without effect
   double lost_response = 0;   ///< a write succeeds but its response is lost: outcome unknown

@@ -6,7 +6,7 @@
 
 namespace godwit {
 
-/// Forwards every call to an owned inner store. Layers override the calls that they change.
+/// Forwards every call to an owned inner store. Subclasses override the calls that they change.
 class ForwardingStore : public Store, public Multipart {
  public:
   explicit ForwardingStore(std::unique_ptr<Store> inner) : inner_(std::move(inner)) {}

@@ -12,7 +12,7 @@
 
 namespace godwit {
 
-/// Selects and configures a store's layers.
+/// Configures the wrappers around a store: metrics, timeouts, retries, rate limit, fault injection.
 struct LayerOptions {
   StoreMetrics* metrics = nullptr;  ///< null disables metrics
   DeadlinePolicy deadline;
@@ -22,9 +22,9 @@ struct LayerOptions {
   const Faults* faults = nullptr;          ///< null disables fault injection
 };
 
-/// Wraps a driver in the standard layers:
-/// slow_calls(metrics(deadline(retry(throttle(chaos(driver)))))). With this order, a deadline
-/// covers all retries of a call, each retry is throttled, and metrics count the engine's calls.
+/// Wraps a backend as slow_calls(metrics(deadline(retry(throttle(chaos(driver)))))). With this
+/// order, a deadline covers all retries of an operation, each retry is rate-limited, and metrics
+/// count an operation once, however often it is retried.
 [[nodiscard]] std::unique_ptr<Store> with_layers(std::unique_ptr<Store> driver,
                                                  const LayerOptions& options);
 

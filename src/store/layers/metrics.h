@@ -8,7 +8,7 @@
 
 namespace godwit {
 
-/// Counts the engine's calls to a store, by operation. Retries in lower layers are not counted.
+/// Counts the calls to a store, by operation. A call counts once, however often it is retried.
 struct StoreMetrics {
   [[nodiscard]] std::uint64_t of(Operation operation) const {
     return calls[static_cast<std::size_t>(operation)];
@@ -18,7 +18,7 @@ struct StoreMetrics {
 };
 
 /// Wraps a store to count its calls in `metrics`, which must outlive the store. Read `metrics` only
-/// on the engine executor.
+/// on the event loop thread.
 [[nodiscard]] std::unique_ptr<Store> with_metrics(std::unique_ptr<Store> inner,
                                                   StoreMetrics& metrics);
 

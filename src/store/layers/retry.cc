@@ -67,7 +67,7 @@ class RetryListing final : public Listing {
   RetryListing(std::unique_ptr<Listing> inner, const RetryPolicy& policy)
       : inner_(std::move(inner)), policy_(policy) {}
 
-  // A failed page does not advance the listing (see `Listing`).
+  // Retrying is safe, because a failed `next` does not advance the listing.
   Task<std::vector<ListEntry>> next(const Context& context) override {
     return retry<std::vector<ListEntry>>(context, policy_, [&] { return inner_->next(context); });
   }
@@ -116,7 +116,7 @@ class RetryStore final : public ForwardingStore {
       if (may_repeat(*failure)) {
         if (co_await attempts.again(*failure)) continue;
       }
-      // Keep the results of the keys that have already finished.
+      // Fail only the keys still pending. The keys that have finished keep their results.
       for (const std::size_t i : left) outcome[i] = fail(Error(*failure));
       if (left.size() == keys.size() && !removed) co_return removed;
       co_return outcome;

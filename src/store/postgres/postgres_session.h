@@ -48,7 +48,7 @@ class QueryResult {
   std::unique_ptr<PGresult, Deleter> result_;
 };
 
-/// A connection to a PostgreSQL server. Use only on the engine executor, one call at a time.
+/// A connection to a PostgreSQL server. Use only on the event loop thread, one call at a time.
 class Session {
  public:
   /// Connects, and creates the table if needed.

@@ -37,7 +37,7 @@ constexpr const char* kPutIfMatches =
 
 constexpr const char* kRemove =
     "delete from godwit_objects where key in (select json_array_elements_text($1::json))";
-/// The outer select still sees the row that the CTE deletes.
+/// Yields true if the row was deleted or never existed. The select sees the pre-delete snapshot.
 constexpr const char* kRemoveIfMatches =
     "with gone as (delete from godwit_objects where key = $1 and etag = $2 returning 1) "
     "select exists (select from gone) or not exists (select from godwit_objects where key = $1)";

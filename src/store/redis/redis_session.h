@@ -24,7 +24,7 @@ struct ReplyDeleter {
 };
 using Reply = std::unique_ptr<redisReply, ReplyDeleter>;
 
-/// A connection to a Redis server. Use only on the engine executor, one call at a time.
+/// A connection to a Redis server. Use only on the event loop thread, one call at a time.
 class Session {
  public:
   /// Connects and authenticates.

@@ -54,7 +54,7 @@ Result<void> Bodies::number(PendingBody& pending) {
   if (pending.extent.number != 0) return {};
   const std::lock_guard lock(numbers_);
   if (next_ == reserved_) {
-    // No sync is needed: a power loss that drops the reservation also drops all later writes.
+    // Reserve more body IDs. No sync: a power loss that drops this write drops all later ones.
     kv::Batch batch;
     batch.put(kNumbersRow, encode_number(reserved_ + kReserve));
     GODWIT_CHECK(database_.write(batch, kv::Durability::later));

@@ -10,16 +10,16 @@
 
 namespace godwit::rocks {
 
-/// A body that is being written. Until `finish`, a row marks the body as unowned, so that recovery
-/// can free its chunks. The first chunk stays in memory and needs no database call.
+/// An object's data while it is being written. Until `finish`, a row flags the data as garbage, so
+/// that crash recovery frees the chunks. The first chunk stays in memory, saving a database write.
 struct PendingBody {
   Extent extent;     ///< `size` counts the appended bytes; `number` is 0 until the first write
-  std::string last;  ///< the latest chunk; the last is written in the owner's batch
+  std::string last;  ///< the latest chunk; the final one is written with the object's row
   bool marked = false;
 };
 
-/// Stores object data in chunks. A body is pinned while it is read, and freed when it has neither
-/// an owner nor a reader. All calls block. Thread-safe.
+/// Stores object data in chunks. The data is freed once no object or upload refers to it and no
+/// reader has it pinned. All calls block. Thread-safe.
 class Bodies {
  public:
   /// Maximum number of rows per scan or erase batch.
@@ -27,19 +27,19 @@ class Bodies {
 
   explicit Bodies(kv::Database& database) : database_(database) {}
 
-  /// Frees the unowned bodies left by a crash. Call before any other method. Reads one row per body
-  /// that was being written, or was replaced but still being read.
+  /// Frees data that a crash left without an object. Call before any other method. Reads one row
+  /// per body that was being written, or was replaced but still being read.
   [[nodiscard]] Result<void> sweep();
 
   /// Appends one chunk. All chunks except the last must have `kChunk` bytes.
   [[nodiscard]] Result<void> append(PendingBody& pending, std::string bytes);
-  /// Adds the last chunk to `batch` and clears the unowned marker. Adds nothing on failure.
+  /// Adds to `batch` the last chunk and the removal of the garbage flag. Adds nothing on failure.
   [[nodiscard]] Result<void> finish(kv::Batch& batch, PendingBody& pending);
-  /// Frees a body that was not committed. Safe after a write with an unknown outcome, because this
-  /// write cancels the earlier one. On failure, the next `sweep` frees the body.
+  /// Frees uncommitted data. Safe even if the commit failed with an unknown outcome: after this
+  /// later write, the failed commit cannot reappear. On failure, the next `sweep` frees the data.
   void discard(const PendingBody& pending);
 
-  /// Adds unowned markers for `extents` to `batch`. Call `retire` after writing the batch.
+  /// Adds rows to `batch` that flag `extents` as garbage. Call `retire` after writing the batch.
   static void disown(kv::Batch& batch, const std::vector<Extent>& extents);
   /// Frees `extents` now, or after their last reader has finished.
   void retire(const std::vector<Extent>& extents);

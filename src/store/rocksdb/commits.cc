@@ -29,7 +29,7 @@ Task<PutResult> Commits::put(Put put) {
   batch->puts.push_back(std::move(put));
   const bool full = batch->puts.size() == kMaxBatchPuts || batch->bytes >= kMaxBatchBytes;
   if (full) next_ = make_batch();
-  // The first put writes the whole batch.
+  // The caller that added the first put writes the batch on behalf of all callers.
   if (index == 0) co_await write(batch);
   while (batch->outcomes.empty()) co_await batch->written.wait();
   co_return std::move(batch->outcomes[index]);

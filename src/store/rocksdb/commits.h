@@ -10,7 +10,7 @@ namespace godwit::rocks {
 
 /// Group commit for puts. Puts that arrive during a sync share the next batch, with one job on the
 /// blocking pool and one sync, because waking a thread costs more than a small put.
-/// Use only on the engine executor.
+/// Use only on the event loop thread.
 class Commits {
  public:
   /// Limits per batch.

@@ -48,8 +48,8 @@ class DatabaseDir {
   [[nodiscard]] Result<std::shared_ptr<Tables>> tables();
   /// Returns the identifier of the current directory (see `Root`), or "" if it is missing. Blocks.
   [[nodiscard]] Result<std::string> name() const;
-  /// Like `name`, but fails with unavailable if the bound directory was replaced by a directory
-  /// without a database, which may be an empty mount point.
+  /// Like `name`, but fails with unavailable if the directory given to `bind` was replaced by a
+  /// directory without a database, such as the empty mount point of an unmounted disk.
   [[nodiscard]] Result<std::string> name_of_store();
   /// Restricts future opens to the directory identified by `name`. A database open in another
   /// directory is closed after its last use.
@@ -66,7 +66,7 @@ class DatabaseDir {
   const DatabaseDirOptions options_;
   std::unique_ptr<Root> root_;
   std::mutex opening_;
-  std::string bound_;   ///< identifier of the bound directory; empty if unbound
+  std::string bound_;   ///< identifier that the directory must have; empty accepts any
   std::string opened_;  ///< identifier of the directory that `tables_` was opened in
   std::shared_ptr<Tables> tables_;
 };

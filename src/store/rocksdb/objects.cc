@@ -107,7 +107,7 @@ Result<PutResult> Objects::add(Put& put, PendingChanges& changes) {
   return result;
 }
 
-/// Checks the condition and adds the header to `changes`. Adds nothing on failure.
+/// Checks the put's precondition and adds the object's row to `changes`. Adds nothing on failure.
 Result<PutResult> Objects::add(const std::string& key, const Header& header,
                                const PutOptions& options, PendingChanges& changes) {
   GODWIT_TRY(const std::optional<Header> old, find_if_exists(key));
@@ -156,8 +156,8 @@ Result<void> Objects::remove(std::span<const std::string> keys, const RemoveOpti
   return write(keys, changes);
 }
 
-// Acts as a barrier: later readers see the new header, and earlier readers have pinned the old
-// body.
+// Waits for reads of the object's row that are in progress. Afterwards, each reader has either
+// pinned the old data or will see the new row, so the old data can be released.
 void Objects::wait_for_header_readers(const std::string& key) {
   const std::lock_guard lock(stripe_of(key).reads);
 }

@@ -12,7 +12,7 @@
 
 namespace godwit::rocks {
 
-/// The timestamp and default ETag for a new header.
+/// The timestamp and default ETag for a new object.
 struct HeaderDefaults {
   WallTime now{};
   std::string token;  ///< the ETag to use if the writer supplied no content ETag
@@ -33,12 +33,12 @@ class Objects {
   Objects(kv::Database& database, Bodies& bodies, kv::Durability durability)
       : database_(database), bodies_(bodies), durability_(durability) {}
 
-  /// Returns an object's header. Errors: not_found.
+  /// Returns an object's attributes and the location of its data. Errors: not_found.
   [[nodiscard]] Result<Header> find(const std::string& key) const;
   /// Like `find`, and pins the body until `Bodies::unpin`.
   [[nodiscard]] Result<Header> find_and_pin(const std::string& key);
-  /// Commits staged uploads, starting a new batch whenever a key repeats. Returns one result per
-  /// put, in order. A failed put (for example precondition_failed) has its staged upload discarded.
+  /// Creates the objects for `puts`, starting a new batch whenever a key repeats. Returns one
+  /// result per put, in order. The data of a failed put (for example precondition_failed) is freed.
   [[nodiscard]] std::vector<Result<PutResult>> commit(std::span<Put> puts);
   /// Further changes to write in the same batch, and the bodies to free afterwards.
   struct PendingChanges {

@@ -6,7 +6,7 @@
 namespace godwit::rocks {
 namespace {
 
-/// Bodies up to this size are read with the header, which saves a job on the blocking pool.
+/// Objects up to this size are read with their attributes, saving a thread pool round trip.
 constexpr Bytes kReadSize = 64 * kKiB;
 
 class RocksBody final : public Body {

@@ -9,7 +9,7 @@
 namespace godwit::rocks {
 namespace {
 
-/// Scan size after a common prefix, when another prefix to skip is likely to follow.
+/// Rows to scan after skipping a common prefix. Small, because the next rows may be skipped too.
 constexpr std::size_t kFewRows = 16;
 /// Never occurs in UTF-8, so a prefix plus this byte sorts after all keys with that prefix.
 constexpr char kAfterPrefix = '\xff';

@@ -42,7 +42,7 @@ class RocksStore final : public Driver, public MountPoint {
     capabilities_.remove_if_match = true;
     capabilities_.list_has_etag = true;
     capabilities_.no_late_writes = true;
-    // An MD5-style ETag was supplied by the writer or computed from the body.
+    // MD5-style ETags are trustworthy: they come from the writer or from hashing the body.
     capabilities_.etag_is_md5 = true;
     capabilities_.list_after_write = capabilities_.list_from_anywhere = true;
     capabilities_.user_metadata = capabilities_.tags = true;

@@ -29,8 +29,8 @@ class TableAccess {
     return run_blocking(world_, std::move(job));
   }
 
-  /// Reads a body into a staged upload, buffering one chunk. A single-chunk body needs no job on
-  /// the blocking pool. Cleans up on failure.
+  /// Writes an upload's data to the database, uncommitted, buffering one chunk. A single-chunk body
+  /// stays in memory. Cleans up on failure.
   /// Errors: the body's error; corrupted on a size mismatch; cancelled; timed_out.
   [[nodiscard]] Task<PendingBody> receive(const Context& context, Upload upload) const;
   [[nodiscard]] HeaderDefaults defaults() const;

@@ -19,8 +19,8 @@ constexpr Bytes kLargestErrorBody = 64 * kKiB;
 constexpr Bytes kExpectContinueThreshold = kMiB;
 /// Maximum attempts per call: enough to correct the clock, region, host and credentials.
 constexpr int kMaxAttempts = 5;
-/// Minimum skew that can explain a 403 without a body. AWS tolerates 15 minutes, other services
-/// less.
+/// Minimum clock skew that is assumed to be the cause of a 403 without a body. AWS tolerates 15
+/// minutes of skew, other services less.
 constexpr Duration kMinSkew = std::chrono::minutes(4);
 /// Minimum skew to correct after RequestTimeTooSkewed. The Date header has whole seconds.
 constexpr Duration kMinReportedSkew = std::chrono::seconds(2);
@@ -86,7 +86,7 @@ Where Client::error_location(const Call& call) const {
           .key = call.key == nullptr ? std::string() : *call.key};
 }
 
-/// Adds the location to `error`. A failed read always has the outcome not_applied.
+/// Adds the store, operation and key to `error`. Marks a failed read as having changed nothing.
 Error Client::failed(const Call& call, Error error) const {
   const std::string_view method = call.method;
   if (method == "GET" || method == "HEAD") error = std::move(error).with(Outcome::not_applied);
@@ -113,7 +113,7 @@ std::string Client::payload_of(const Attempt& attempt, const Call& call) const {
   if (!call.body_hash.empty()) return call.body_hash;
   if (call.body == nullptr) return kEmpty;
   const bool sums = config_.checksum != ChecksumKind::none;
-  // Services accept unsigned trailers only over TLS.
+  // Over plain HTTP, services accept a trailing checksum only if the chunks are signed.
   const bool open = attempt.route.endpoint().scheme == http::Scheme::http;
   const bool chunk_signed = config_.payload == Payload::signed_bytes || (sums && open);
   if (call.body_size == 0) return std::string(chunk_signed ? kEmpty : http::kUnsignedPayload);
@@ -192,7 +192,7 @@ std::optional<http::ChunkSigner> Client::authorize(const Attempt& attempt, const
   return chunks;
 }
 
-/// Applies the corrections that this or another call has made to `attempt`.
+/// Updates `attempt` with any route, region or clock offset learned from error responses.
 void Client::refresh(Attempt& attempt) const {
   attempt.clock_offset = clock_offset_;
   attempt.route = attempt.route.in_region(attempt.region, signer_.region());

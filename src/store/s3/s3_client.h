@@ -34,7 +34,7 @@ inline constexpr Bytes kMaxResponseSize = 64 * kMiB;
 ///
 /// Corrects clock skew, a wrong region, redirects and expired credentials from the response, and
 /// retries a few times within the call. A retry requires a body that is unread or rewindable.
-/// Corrections apply to all later calls. Use only on the engine executor.
+/// Corrections apply to all later calls. Use only on the event loop thread.
 class Client {
  public:
   Client(World& world, http::Transport& transport, Config config, const StoreSpec& spec);
@@ -61,7 +61,7 @@ class Client {
   [[nodiscard]] std::string copy_source(const std::string& key) const;
 
  private:
-  /// The parameters of one attempt, kept to detect later corrections.
+  /// The settings that one attempt used, kept to detect if another request has since fixed them.
   struct Attempt {
     Route route;
     std::string region;

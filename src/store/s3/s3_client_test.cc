@@ -98,7 +98,7 @@ asio::awaitable<void> head_many(World& world, Store& store, int& succeeded) {
   co_await group.join();
 }
 
-// All calls are rejected before the first correction. Each call must use the shared correction.
+// Concurrent requests are all rejected. The fix learned from one rejection must serve them all.
 TEST_F(ClientTest, concurrent_calls_share_a_correction) {
   transport.delay = 1s;
   open_with_clock(1h);
@@ -384,7 +384,7 @@ TEST_F(ClientTest, a_conditional_delete_sends_the_etag) {
   EXPECT_EQ(transport.asked[0].headers.find("if-match"), "e1");
 }
 
-// Follows the AWS documentation for an object that another client has deleted.
+// AWS documents a 404, not a 412, for an If-Match write to an object that has been deleted.
 TEST_F(ClientTest, a_conditional_write_to_a_deleted_object_fails_its_precondition) {
   std::string code = "NoSuchKey";
   open(kUrl, [&code](const Asked&) -> Result<ScriptedResponse> { return refusal(404, code); });
@@ -401,7 +401,7 @@ TEST_F(ClientTest, a_conditional_write_to_a_deleted_object_fails_its_preconditio
   EXPECT_EQ(put("bytes", match).error().code(), Code::not_found);
 }
 
-// Ceph RGW 16 behaves this way in a versioned bucket.
+// In a versioned bucket, Ceph RGW 16 rejects If-Match even when the ETag matches.
 TEST_F(ClientTest, drops_conditions_that_the_service_wrongly_rejects) {
   std::string there = "e1";
   open(kUrl, [&there](const Asked& asked) -> Result<ScriptedResponse> {

@@ -150,7 +150,7 @@ Task<ExpiringCredentials> CredentialsProvider::find(const Context& context) {
                      "access_key and secret_key"));
 }
 
-/// Returns the spec's credentials, preferring the current contents of any NAME_file.
+/// Returns the credentials from the store's configuration, rereading any secrets given as files.
 ExpiringCredentials CredentialsProvider::from_spec() const {
   const auto read = [this](const std::string& file, const std::string& given) {
     if (file.empty()) return given;

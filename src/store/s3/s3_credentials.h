@@ -20,8 +20,8 @@ namespace godwit::s3 {
 /// minute to pick up rotated keys; this covers profiles and the spec's NAME_file secrets. Rejected
 /// credentials are refreshed immediately.
 ///
-/// Use only on the engine executor. Concurrent callers share one fetch. The last waiter cancels and
-/// joins the fetch, so no fetch outlives the calls.
+/// Use only on the event loop thread. Concurrent callers share one fetch. The last waiter cancels
+/// and joins the fetch, so no fetch outlives the calls.
 class CredentialsProvider {
  public:
   CredentialsProvider(World& world, http::Transport& transport, const Config& config,

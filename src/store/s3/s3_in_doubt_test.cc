@@ -124,7 +124,7 @@ TEST_F(SettleTest, an_upload_is_complete_if_the_matching_object_exists) {
     ASSERT_FALSE(complete());
     EXPECT_EQ(complete().error().outcome(), Outcome::unknown);
   }
-  // The request repeats a completion by an earlier call or run.
+  // The upload is gone and the object is an hour old: an earlier attempt completed the upload.
   serve(gone, stored_object(etag, kHourAgo));
   EXPECT_TRUE(complete());
   serve(gone, stored_object(md5_of("other"), kHourAgo));

@@ -168,7 +168,7 @@ class S3Listing final : public Listing {
       GODWIT_CO_CHECK(co_await learn_order(context, page.entries));
       if (client_.list_order() == ListOrder::folders) continue;
       GODWIT_CO_TRY(std::vector<ListEntry> entries, take(std::move(page)));
-      // A page may contain only godwit's internal objects.
+      // Filtering out godwit's internal objects can empty a page. If so, fetch the next page.
       if (!entries.empty()) co_return entries;
     }
     co_return std::vector<ListEntry>();
@@ -184,8 +184,8 @@ class S3Listing final : public Listing {
     co_return co_await folders_->next(context);
   }
 
-  /// Detects the listing order. For a non-empty folder F, requests the first key after "F.~~~~".
-  /// That key is inside F in bytewise order, but not in folder order.
+  /// Detects whether the service lists bytewise or folder by folder. Given a folder "a/", requests
+  /// the first key after "a.~~~~". Only in bytewise order does that key start with "a/".
   Task<void> learn_order(const Context& context, const std::vector<ListEntry>& entries) {
     if (!std::ranges::is_sorted(entries, {}, &ListEntry::key)) {
       client_.set_list_order(ListOrder::folders);
@@ -218,12 +218,12 @@ class S3Listing final : public Listing {
     std::string last = after_;
     bool moved = began_;
     for (ListEntry& entry : page.entries) {
-      // With a delimiter, the service returns a prefix whenever any key under it follows the start.
+      // Skip a common prefix at or before `start_after`, returned because a key in it sorts later.
       if (entry.is_prefix && entry.key <= options_.start_after) continue;
       // An object named exactly like the store's prefix comes first, with an empty key.
       const bool nameless = entry.key.empty() && last.empty() && !moved;
       if (entry.key <= last && !nameless) {
-        // Make the next listing sort locally.
+        // Keys are out of order, so make later listings read each folder whole and sort it locally.
         if (entry.key < last) client_.set_list_order(ListOrder::folders);
         return broken(client_,
                       fmt::format("not in key order: '{}' came after '{}'", entry.key, last));

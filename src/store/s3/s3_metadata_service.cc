@@ -41,7 +41,7 @@ Result<http::Request> request_to(const std::string& method, const std::string& u
   GODWIT_TRY(http::Url parsed, http::parse_url(url));
   http::Request request{
       .method = method, .endpoint = std::move(parsed.endpoint), .target = std::move(parsed.target)};
-  // A proxy would return its own host's credentials, or could see these.
+  // Bypass any proxy, which would return its own host's credentials or could read the response.
   request.proxying = http::Proxying::never;
   return request;
 }

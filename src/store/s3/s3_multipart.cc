@@ -136,7 +136,7 @@ Task<PutResult> S3Multipart::complete(const Context& context, const UploadId& up
   }
   if (!response_text) {
     Error error = std::move(response_text).error();
-    // If the upload is gone and the object exists, this or an earlier call has succeeded.
+    // If the upload is gone but the object exists, this or an earlier request completed the upload.
     const bool gone = error.code() == Code::not_found;
     if (gone) expected.since.reset();
     if (!gone && error.outcome() != Outcome::unknown) co_return fail(std::move(error));
@@ -171,7 +171,7 @@ Task<std::vector<UploadId>> S3Multipart::list(const Context& context, const std:
     Result<UploadsPage> page = parse_uploads_page(response_text);
     if (!page) co_return fail(std::move(page).error().at(client_.error_location(call)));
     for (UploadId& upload : page->uploads) {
-      // Stripping the prefix from a foreign key could make the caller abort the wrong upload.
+      // Reject a key outside the requested prefix, or the caller could abort someone else's upload.
       if (!upload.key.starts_with(own + prefix))
         co_return listing_is_stuck(client_.error_location(call));
       upload.key.erase(0, own.size());

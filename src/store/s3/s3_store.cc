@@ -206,7 +206,7 @@ class S3Store final : public Store {
         batch.push_back(i);
         continue;
       }
-      // In a bulk delete, this key would make the service reject the whole request.
+      // XML cannot represent this key, so a bulk delete would be rejected. Delete the key alone.
       Result<void> removed = co_await remove_one(context, keys[i], options);
       outcome[i] = std::move(removed);
     }
@@ -284,8 +284,8 @@ class S3Store final : public Store {
     return config.checksum != ChecksumKind::none || config.payload == Payload::signed_bytes;
   }
 
-  /// Sends a put and verifies that the response's ETag is the MD5 of the data. If `token` does not
-  /// supply the MD5, hashes the body while sending (1.6 CPU-s per GiB).
+  /// Sends a PUT and verifies that the response's ETag is the MD5 of the data. If the MD5 is not
+  /// given in `token`, hashes the body while sending (1.6 CPU-s per GiB).
   /// A conditional put with a lost response cannot be retried, because its own object would fail
   /// the condition. Such a put is resolved with `resolve_in_doubt_write`.
   Task<PutResult> put_and_verify(const Context& context, Call& call, std::string token,
@@ -322,7 +322,7 @@ class S3Store final : public Store {
   Task<void> add_tags(const Context& context, unsigned count, ObjectInfo& info) {
     if (count == 0) co_return Result<void>();
     Call call{.operation = "get tags", .key = &info.key, .query = "tagging="};
-    // The calling get still holds its connection.
+    // Use the second connection quota: the GET that needs these tags holds a slot in the first.
     call.lane = http::Lane::second;
     GODWIT_CO_TRY(const std::string response_text, co_await client_.send_for_text(context, call));
     auto tags = parse_tags(response_text);

@@ -10,7 +10,7 @@
 namespace godwit::table {
 
 /// A connection pool. Each connection serves one caller at a time, and callers wait when all are in
-/// use. Use only on the engine executor.
+/// use. Use only on the event loop thread.
 template <class Connection>
 class Connections {
  public:

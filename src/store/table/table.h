@@ -14,8 +14,8 @@ namespace godwit::table {
 
 /// Maximum object size. A row is always read and written whole.
 inline constexpr Bytes kLargestObject = 16 * kMiB;
-/// Timeout for a statement. Shorter than any `late_write_window`, because a statement still running
-/// on the server must end within that window.
+/// Timeout for a statement. Must be shorter than `late_write_window`, the time after which
+/// replication assumes that an unanswered write can no longer take effect.
 inline constexpr Duration kCallTimeout = std::chrono::seconds(20);
 
 /// An object's attributes and content.
@@ -36,7 +36,7 @@ struct KeyRange {
 };
 
 /// The backend interface to a database server. Each call is one atomic statement.
-/// Errors are as for `Store`. Calls may run concurrently on the engine executor.
+/// Errors are as for `Store`. Calls may run concurrently on the event loop thread.
 class Table {
  public:
   virtual ~Table() = default;

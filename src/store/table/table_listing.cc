@@ -7,7 +7,7 @@
 namespace godwit::table {
 namespace {
 
-/// Scan size after a common prefix, when another prefix to skip is likely to follow.
+/// Rows to scan after skipping a common prefix. Small, because the next rows may be skipped too.
 constexpr std::size_t kFewRows = 16;
 /// Keys contain no NUL, so a key plus this byte is the next possible key.
 constexpr char kNext = '\x01';

@@ -136,7 +136,7 @@ Result<DirectoryWatch::Changes> DirectoryWatch::wait(Duration timeout) {
 void DirectoryWatch::take(const inotify_event& event, const std::string& name, Changes& changes) {
   if ((event.mask & IN_Q_OVERFLOW) != 0) {
     changes.rescan = true;
-    // The lost events may include new directories.
+    // The inotify queue overflowed. Walk the tree to watch any directories created meanwhile.
     add_tree("", Files::known, changes);
     return;
   }

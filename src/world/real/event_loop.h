@@ -8,12 +8,12 @@
 
 namespace godwit {
 
-/// An Asio event loop with its own thread, which several worlds can share. Thread-safe.
+/// An Asio event loop on its own thread. Several `RealWorld` objects can share one. Thread-safe.
 class EventLoop {
  public:
   EventLoop();
   EventLoop(EventLoop&&) = delete;
-  /// Requires that all worlds using the loop are destroyed. Must not run on the loop's thread.
+  /// Stops the loop and joins its thread, so call from another thread, after all users are gone.
   ~EventLoop();
 
   [[nodiscard]] boost::asio::io_context& io() { return io_; }

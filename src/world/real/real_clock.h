@@ -6,7 +6,7 @@
 
 namespace godwit {
 
-/// Reads the real monotonic clock. For blocking code that has no World.
+/// Reads the real monotonic clock. For blocking code that never runs under the simulated clock.
 [[nodiscard]] inline MonoTime real_mono_now() {
   return MonoTime(std::chrono::steady_clock::now().time_since_epoch());
 }

@@ -444,7 +444,7 @@ Result<std::unique_ptr<File>> RealDisk::open_unnamed(const std::string& director
   }
   Descriptor descriptor(opened);
   if (descriptor.get() >= 0) return std::make_unique<RealFile>(std::move(descriptor), directory);
-  // Without O_TMPFILE support, the call appears to open a directory for writing.
+  // A kernel without O_TMPFILE reports EISDIR or EINVAL. Report both as "not supported".
   if (errno == EISDIR || errno == EINVAL) errno = EOPNOTSUPP;
   return failed("open a file in", directory);
 }

@@ -12,7 +12,7 @@ namespace godwit {
 class RealDisk final : public Disk {
  public:
   explicit RealDisk(Links links = Links::follow);
-  /// Resolves paths under the anchor's directory through `anchor`.
+  /// Accesses paths through `anchor`, which fails them if its directory is unmounted or replaced.
   RealDisk(Links links, std::shared_ptr<Anchor> anchor);
 
   [[nodiscard]] Disk& without_links() override;

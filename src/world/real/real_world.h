@@ -12,13 +12,13 @@ struct RealWorldOptions {
   /// Maximum number of threads for blocking work (file I/O, DNS), started on demand. May exceed the
   /// core count: the threads wait for disks, and file systems batch concurrent syncs.
   std::size_t blocking_threads = 8;
-  /// The engine thread, shared with other worlds. If null, the caller of `run` is the engine
-  /// thread.
+  /// An event loop thread to run on, which other `RealWorld` objects may share. If null, the thread
+  /// that calls `run` runs the event loop.
   std::shared_ptr<EventLoop> loop;
 };
 
-/// The production World: real clocks, randomness and disk, one engine thread and a bounded pool for
-/// blocking work.
+/// The production implementation of `World`: real clocks, randomness and disk, one event loop
+/// thread, and a bounded thread pool for blocking work.
 ///
 /// The pool's queue has no limit of its own. Callers bound it, with one entry per operation in
 /// flight.
@@ -31,7 +31,7 @@ class RealWorld final : public World {
   /// Runs `main` to completion on the calling thread. Requires that `RealWorldOptions::loop` is
   /// null.
   void run(asio::awaitable<void> main);
-  /// Calls `action` on the engine thread at each SIGINT or SIGTERM while `run` is running.
+  /// Calls `action` on the event loop thread at each SIGINT or SIGTERM while `run` is running.
   void on_interrupt(std::function<void()> action);
   /// Like `on_interrupt`, for SIGHUP.
   void on_hangup(std::function<void()> action);

@@ -44,7 +44,7 @@ auto find_folded(Entries& entries, const std::string& name) {
       entries, [&](const auto& entry) { return equals_ignoring_case(entry.first, name); });
 }
 
-/// Added to the inode number of a file that is looked up in a different case.
+/// Added to the inode number when a name is looked up in different letter case, to imitate FUSE.
 constexpr std::uint64_t kOtherCaseInodeOffset = std::uint64_t{1} << 32U;
 
 Bytes bytes_in(const Inode& inode) {
@@ -161,7 +161,7 @@ Result<void> SimDisk::plant_link(const std::string& path, const std::string& lea
   return {};
 }
 
-// Faults.
+// Fault injection.
 
 Result<void> SimDisk::begin(const std::string& path) {
   if (undisturbed_ == 0 && on_call_) {
@@ -208,7 +208,7 @@ bool SimDisk::has_space(const std::string& path, Bytes more) const {
   return true;
 }
 
-// Paths.
+// Path resolution.
 
 Result<SimDisk::Entry> SimDisk::find(const std::string& path, LastLink last) const {
   std::deque<std::string> rest;
@@ -261,7 +261,7 @@ Result<InodePtr> SimDisk::directory_at(const std::string& path) const {
   return inode;
 }
 
-// Calls.
+// The file system operations of the `Disk` interface.
 
 Result<std::unique_ptr<File>> SimDisk::open(const std::string& path, OpenMode mode) {
   GODWIT_CHECK(begin(path, &DiskFaults::no_descriptors, "open"));

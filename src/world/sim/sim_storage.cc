@@ -60,7 +60,7 @@ void apply(const NameChange& change, std::map<std::string, InodePtr> Inode::* en
   }
 }
 
-/// The names touched by a set of changes. Used to find dependencies between changes.
+/// The directory entries that a set of changes affects. Used to find dependencies between changes.
 class Touched {
  public:
   void add(const NameChange& change) {

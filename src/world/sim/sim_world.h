@@ -11,8 +11,8 @@
 
 namespace godwit {
 
-/// A deterministic World: two runs with the same seed are identical. When all tasks are idle, time
-/// jumps to the next timer. Blocking work runs as an ordinary event.
+/// A simulated clock, scheduler and random source: two runs with the same seed are identical. When
+/// all tasks are idle, time jumps to the next timer. Blocking work runs as an ordinary event.
 ///
 /// Uses one thread, no real clock and no system calls. The disk is in memory (sim_disk.h).
 class SimWorld final : public World {
@@ -41,7 +41,7 @@ class SimWorld final : public World {
   [[nodiscard]] SimDisk& disk() override;
   [[nodiscard]] std::optional<std::string> environment(const std::string& name) override;
   void mark(std::string_view path) override { ++marks_[std::string(path)]; }
-  /// Returns how often each marked code path was taken.
+  /// Returns how often each rare code path, as named in calls to `mark`, was taken.
   [[nodiscard]] const std::map<std::string, std::uint64_t>& marks() const { return marks_; }
 
  private:
