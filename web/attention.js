@@ -5,7 +5,7 @@ import {byId, fill, h} from './dom.js';
 import {clock, plural} from './format.js';
 import {redraw} from './live.js';
 
-/** Maps each attention kind to its kind in the "To review" panel. */
+/** Maps a problem kind from the daemon to the matching item kind in the "To review" panel. */
 const kToReview = {dead_letters: 'dead_letter', conflicts: 'conflict', removals_held: 'removal'};
 
 export function showAttention(state) {

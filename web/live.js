@@ -11,7 +11,7 @@ const kMaxBackoff = 5000;
 /** Maximum number of write events kept, and of other events. Writes never evict other events. */
 const kMaxEvents = 200;
 /**
- * Refresh interval of the review list while its counts are unchanged. A refresh lists every store.
+ * Refresh interval of an unchanged review list, in ms. Long, because a refresh lists every store.
  */
 const kReviewInterval = 60_000;
 /** Maximum number of review items of each kind. */

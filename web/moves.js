@@ -85,7 +85,7 @@ function planOf(kind, plan, differ) {
 
 /**
  * Returns the number of objects that differed in the last comparison of the store `name`. The
- * catalogs do not track these differences.
+ * failover plan does not include these differences.
  */
 function differingAt(group, name) {
   return group?.targets.find((target) => target.name === name)?.last_comparison?.differ ?? 0;

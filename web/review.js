@@ -1,4 +1,4 @@
-// The review panel: dead letters, held deletions and the losing versions of conflicts.
+// The review panel: failed replications, held deletions, and versions that lost a conflict.
 
 import {ApiError, groupPath, post} from './api.js';
 import {actions, actionsDisabledReason} from './actions.js';
@@ -148,8 +148,8 @@ actions.set('retry-all', async () => {
       try {
         await resolve(group, id, 'retry');
       } catch (error) {
-        // The refreshed list shows the reason. A 404 means that the write was delivered in the
-        // meantime.
+        // Hide API errors: the refreshed list shows why a retry failed, and a 404 means that the
+        // write was delivered in the meantime.
         if (!(error instanceof ApiError)) throw error;
         if (error.status !== 404) ++failed;
       }

@@ -10,7 +10,7 @@ import {redraw, state as current} from './live.js';
 import {chip} from './targets.js';
 
 const kMaxListedKeys = 20;
-/** Planning stops after the page that reaches this many steps. The restore itself is unlimited. */
+/** The preview of a restore stops after about this many keys. The restore itself is unlimited. */
 const kMaxPlannedSteps = 1000;
 
 export function versionsPanel(state) {
@@ -101,7 +101,7 @@ actions.set('restore-version', async ({id}) => {
 });
 
 /**
- * Calls `onPage` with each page of steps until it returns false.
+ * Calls `onPage` with each page of a restore's per-key steps, until `onPage` returns false.
  * Returns true if no pages remain.
  */
 async function forEachPage(path, request, onPage) {

@@ -28,7 +28,7 @@ void add_object_commands(CLI::App& app, ChosenCommand& chosen);
 void add_link_command(CLI::App& app, ChosenCommand& chosen);
 void add_prune_command(CLI::App& app, ChosenCommand& chosen);
 void add_bench_command(CLI::App& app, ChosenCommand& chosen);
-/// The arguments of `run`, which creates its own World instead of using a Session.
+/// The arguments of `godwit run`, which creates its own event loop instead of using a Session.
 struct RunRequest {
   bool chosen = false;
   std::vector<std::string> settings;  ///< SECTION.KEY=VALUE

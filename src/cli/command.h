@@ -11,7 +11,7 @@
 namespace godwit::cli {
 
 /// Adds a subcommand to `parent`. If the user selects the subcommand, `chosen` is set to call
-/// `runner` with the parsed `arguments`, which the subcommand keeps alive.
+/// `runner` with the parsed `arguments`. The subcommand keeps `arguments` alive.
 template <class Arguments>
 CLI::App& add_command(CLI::App& parent, ChosenCommand& chosen,
                       const std::shared_ptr<Arguments>& arguments, const char* name,

@@ -181,7 +181,7 @@ void add_completions_command(CLI::App& app, ChosenCommand& chosen) {
 
   const auto words = std::make_shared<std::vector<std::string>>();
   CLI::App& hidden = *app.add_subcommand("complete", "print the completions of the last word");
-  // An empty group hides the command from the help.
+  // CLI11 omits a command from the help if its help group is "".
   hidden.group("");
   hidden.add_option("WORDS", *words, "after `--`: the command line so far, without `godwit`");
   hidden.callback([&chosen, &app, words] {

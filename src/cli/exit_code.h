@@ -15,7 +15,7 @@ enum ExitCode : int {
   kPartial = 3,      ///< some objects failed, a listing was cut short, or deletes were refused
   kFatal = 4,        ///< nothing could be done, or standard output could not be written
   kTaken = 5,        ///< another daemon holds the port, the data_dir or the group
-  kUnproven = 6,     ///< verify found no differences but could not prove equality
+  kUnproven = 6,     ///< verify found no differences, but some objects could not be compared
   kInterrupted = 130
 };
 

@@ -35,7 +35,7 @@ std::string state_of(const ServiceJson& job) {
   return state == "running" && !progress.empty() ? fmt::format("{} {}", state, progress) : state;
 }
 
-/// For a verify without findings, returns the number of objects not proven equal.
+/// If a verify job found no differences, returns the number of objects it could not prove equal.
 std::uint64_t unproven_of(const ServiceJson& job) {
   const auto report = job.find("report");
   const bool is_clean_verify = text_of(job, "kind") == "verify" && job.value("all_well", false);

@@ -19,13 +19,13 @@ namespace godwit::cli {
 /// inconclusive, kPartial if the work is incomplete, and kFatal if the job failed.
 [[nodiscard]] int exit_code_of_job(const ServiceJson& job);
 
-/// Formats a drill's per-store results, with remedies for failures.
+/// Formats each store's result of a drill (a replication test), with remedies for failures.
 [[nodiscard]] std::string drill_view(const ServiceJson& job);
 /// Returns kDone if all stores passed, kDifferences if one failed, kPartial if one could not be
 /// tested, and kFatal if the drill did not run.
 [[nodiscard]] int exit_code_of_drill(const ServiceJson& job);
 
-/// Returns the more severe of two job exit codes. kUnproven ranks just above kDone.
+/// Returns the more severe of two job exit codes. kUnproven is the mildest code except for kDone.
 [[nodiscard]] int worse_of(int first, int second);
 
 }  // namespace godwit::cli

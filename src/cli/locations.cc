@@ -76,14 +76,14 @@ Result<StoreSpec> parse_spec(const std::string& text, const Config& config,
   return parse_store_url(text, working_directory);
 }
 
-/// Returns true if the original text ends in '/', which is lost when a path is made absolute.
+/// Returns true if the user's `text` ends in '/'. The parsed, absolute path has lost that '/'.
 bool names_directory(const std::string& text) {
   const bool is_url = is_store_url(text) && !looks_like_remote(text);
   if (is_url) return without_options(text).ends_with('/');
   return parse_plain_name(text).value_or("").ends_with('/');
 }
 
-/// Moves the key out of the prefix: a file's base name, or the whole prefix for other stores.
+/// Moves the key from `location.spec.prefix` to `location.key`. A file's directory stays.
 void split_key(Location& location) {
   StoreSpec& spec = location.spec;
   if (spec.scheme == "file") {

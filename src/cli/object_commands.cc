@@ -43,7 +43,7 @@ Result<OpenObject> open_object(Session& session, const std::string& text) {
 /// Prints one entry of a listing. `below` is the prefix that was listed.
 void print_entry(Session& session, ListEntry entry, const std::string& below,
                  const ObjectArguments& a) {
-  // Mark a key that ends like URL options with '?', so that it can be pasted into a location.
+  // Append '?' to a key like "a?region=x", so that if pasted, its end is not parsed as options.
   if (!wants_json(session) && needs_closing(below + entry.key)) entry.key += '?';
   session.output().entry(entry, a.long_format ? Detail::verbose : Detail::normal);
 }
@@ -274,7 +274,7 @@ Task<std::size_t> remove_batch(Session& session, Store& store, std::vector<std::
   co_return failed;
 }
 
-/// Deletes the folder marker, an object named "FOLDER/" that web consoles create.
+/// Deletes the empty object named "FOLDER/" that web consoles create to represent a folder.
 Task<std::size_t> remove_marker(Session& session, const ObjectArguments& a) {
   GODWIT_CO_TRY(Location folder, session.locate(a.location, LocationKind::tree));
   const std::string marker = std::exchange(folder.spec.prefix, {});

@@ -14,7 +14,7 @@ namespace godwit::cli {
 enum class Format : std::uint8_t { text, json };
 enum class Detail : std::uint8_t { quiet, normal, verbose };
 
-/// Request counts for one run.
+/// Counts of the store requests that one command has made.
 struct Traffic {
   std::uint64_t requests = 0;  ///< HTTP requests, including retries
   const StoreMetrics& calls;

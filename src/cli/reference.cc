@@ -320,7 +320,7 @@ Task<int> write_pages(Session& session, const CLI::App& app, ReferenceArguments 
 void add_reference_command(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<ReferenceArguments>();
   CLI::App& command = *app.add_subcommand("reference", "generate the reference documentation");
-  // An empty group hides the command, which is meant for packagers, from the help.
+  // The command is meant for packagers. CLI11 omits it from the help if its help group is "".
   command.group("");
   command.add_option("FORM", a->form, "man, markdown (command reference), stores, config, openapi")
       ->required()

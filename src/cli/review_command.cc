@@ -10,7 +10,7 @@
 namespace godwit::cli {
 namespace {
 
-/// The daemon's maximum page size.
+/// The maximum number of review items that the daemon returns per request.
 constexpr std::size_t kReviewPage = 1000;
 
 struct ReviewArguments {
@@ -88,14 +88,14 @@ Task<std::string> resolve_item(ServiceClient& client, const ReviewArguments& a,
                    .path = group_path(item.value("group", ""), "/review/resolve")};
   call.body = {{"id", item["id"]}, {"action", a.action}};
   const auto done = co_await client.call(call);
-  // Already resolved, by an earlier item or by the daemon's own retry.
+  // The item is gone: resolving an earlier item, or the daemon's own retry, has settled it.
   if (!done && done.error().code() == Code::not_found) co_return "gone";
   if (!done) co_return std::unexpected(done.error());
   if (a.action == "retry") co_return "delivered";
   co_return a.action == "drop" ? "dropped" : "restored";
 }
 
-/// Fetches the whole list before acting, because a restore adds the replaced version to the list.
+/// Fetches all review items before acting on any, because each restore may add a new item.
 Task<int> resolve_items(Session& session, ServiceClient& client, const ReviewArguments& a) {
   GODWIT_CO_TRY(const ReviewAction action, parse_review_action(a.action));
   GODWIT_CO_TRY(const std::string group, co_await client.group());

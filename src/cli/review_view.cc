@@ -39,8 +39,8 @@ std::string reason_of(const ServiceJson& item) {
          (next.empty() ? "" : "; next retry " + next);
 }
 
-/// Rejects ambiguous selections. An action means different things for conflicts and removals, and
-/// restoring two versions of one key would have an arbitrary result.
+/// Rejects a selection that mixes conflicts and held deletions, for which an action has different
+/// meanings, or that would restore two versions of one key, where the last restore would win.
 Result<void> check_choice(const ServiceJson& chosen, ReviewAction action) {
   std::map<std::string, std::string> losers;  // IDs of losing versions, by key
   for (const ServiceJson& item : chosen) {

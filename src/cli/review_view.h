@@ -8,7 +8,7 @@
 #include "cli/service_view.h"
 #include "godwit/review.h"
 
-// Formats the daemon's JSON responses about review items and object versions as text.
+// Formats as text the daemon's object versions and review items (cases an operator must decide).
 namespace godwit::cli {
 
 /// Formats a table of items, each with a `group` field, followed by the available actions.
@@ -23,7 +23,7 @@ namespace godwit::cli {
 /// Formats a table of one key's versions.
 [[nodiscard]] std::string versions_view(const ServiceJson& versions);
 
-/// Running totals of a restore or its dry run.
+/// Running totals of `godwit restore`, or of its dry run.
 struct RestoreCounts {
   bool dry_run = false;
   std::string at = {};  ///< the point in time; empty if a version was named
@@ -35,7 +35,7 @@ struct RestoreCounts {
   void add(const ServiceJson& step);
 };
 
-/// Formats one step, such as "would restore  KEY  (5 B, written TIME)", or its error.
+/// Formats one key's part of a restore: "would restore  KEY  (5 B, written TIME)", or its error.
 [[nodiscard]] std::string step_view(const ServiceJson& step, const RestoreCounts& counts);
 /// Formats the summary: "restored 2 objects (10 B) as of TIME, removed 1, 1 FAILED".
 [[nodiscard]] std::string restore_view(const RestoreCounts& counts);

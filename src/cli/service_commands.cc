@@ -208,7 +208,7 @@ Task<int> set_failover(Session& session, ServiceClient& client, const std::strin
   co_return kDone;
 }
 
-/// Runs a failover, switchover or failback: always a dry run first, then the real move with --yes.
+/// Runs a failover, switchover or failback: first as a dry run, then for real if --yes is given.
 Task<int> run_move(Session& session, const ServiceArguments& a) {
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
   GODWIT_CO_TRY(const std::string group, co_await client.group());

@@ -11,7 +11,7 @@
 namespace godwit::cli {
 namespace {
 
-/// Maximum number of at-risk writes to list. The rest are only counted.
+/// Maximum number of writes to list that a failover may lose. The rest are only counted.
 constexpr std::size_t kMaxListedWrites = 20;
 
 const ServiceJson& targets_of(const ServiceJson& group) { return list_of(group, "targets"); }
@@ -90,7 +90,7 @@ std::string group_text(const ServiceJson& group) {
                     text_of(target, "state"), lag_of(target), tasks_of(target),
                     text_of(target, "compared"), text_of(target, "note")});
   }
-  // Without a primary, comparisons run only on request, so hide the column until there is one.
+  // Without a primary, stores are compared only on request, so the column may have no data to show.
   const auto was_compared = [](const ServiceJson& each) {
     return each.contains("last_comparison");
   };
@@ -136,7 +136,7 @@ std::string missing_keys_text(const ServiceJson& report) {
                      dry ? "can be" : "were");
 }
 
-/// Counts the differences in a target's last comparison, which the change feed will not repair.
+/// Counts the objects on target `name` that differed from the primary in the last full comparison.
 std::uint64_t differing_at(const ServiceJson& group, const std::string& name) {
   for (const ServiceJson& target : targets_of(group)) {
     const auto last = target.find("last_comparison");

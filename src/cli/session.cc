@@ -116,7 +116,7 @@ Result<std::unique_ptr<Store>> Session::open(StoreSpec spec, Role role) {
 
 Result<std::unique_ptr<Store>> Session::open_tree(const std::string& text, Role role) {
   GODWIT_TRY(Location location, locate(text, LocationKind::tree));
-  // Sync a tree once, at the end of the run. Single objects are synced immediately.
+  // Call fsync once at the end of the run, not after each file as single-object commands do.
   if (location.spec.on_disk()) location.spec.options.try_emplace("fsync", "batch");
   return open(std::move(location.spec), role);
 }

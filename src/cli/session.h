@@ -42,7 +42,7 @@ struct Streams {
 
 enum class Role : std::uint8_t { source, target };
 
-/// The state of one CLI invocation: World, connections, stores and output.
+/// The state of one CLI invocation: event loop, connections, stores and output.
 class Session {
  public:
   Session(const GlobalOptions& options, const Streams& streams);

@@ -84,7 +84,7 @@ Task<int> cancel_job(ServiceClient& client, const std::string& job) {
   co_return kDone;
 }
 
-/// Returns the targets that each get a job. An empty name means one job for all targets.
+/// Returns one target name per job to start. The name "" stands for a single job for all targets.
 Task<std::vector<std::string>> targets_for(ServiceClient& client, const std::string& group,
                                            const UpkeepArguments& a) {
   std::vector<std::string> names{a.job_or_target};
@@ -101,7 +101,7 @@ Task<std::vector<std::string>> targets_for(ServiceClient& client, const std::str
   co_return names;
 }
 
-/// Builds the job request. A dry run is a verify, which finds what would be repaired.
+/// Builds the job request. A dry run requests a verify job, which only lists the differences.
 ServiceJson job_request(const UpkeepArguments& a, const std::string& target) {
   ServiceJson request{{"kind", a.dry_run ? "verify" : a.action}};
   if (!target.empty()) request["target"] = target;

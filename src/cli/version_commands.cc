@@ -10,7 +10,7 @@
 namespace godwit::cli {
 namespace {
 
-/// Restore steps per request. Small, so that progress is visible and Ctrl-C takes effect soon.
+/// Keys to restore per request. Small, so that progress is visible and Ctrl-C takes effect soon.
 constexpr std::size_t kStepsPerRequest = 100;
 
 struct VersionArguments {
@@ -66,7 +66,7 @@ Result<void> check_restore(const VersionArguments& a) {
   if (a.key.empty() != a.prefix.has_value()) {
     return usage_error("specify either a key or --prefix", "godwit restore --help");
   }
-  // An empty prefix usually comes from an unset shell variable.
+  // Reject an empty prefix: it matches every key, and usually comes from an unset shell variable.
   if (a.prefix == "")
     return usage_error("the prefix is empty", "to restore a whole group, use --prefix GROUP:");
   if (a.prefix && (a.at.empty() || !a.version.empty())) {

@@ -88,7 +88,7 @@ class Reader {
   [[nodiscard]] Result<void> read(const toml::table& root);
   /// Call after `read` and after applying the overrides.
   [[nodiscard]] Result<void> read_groups(const toml::table& root);
-  /// Call after `read_groups`: clusters and groups share a namespace in events and metrics.
+  /// Call after `read_groups`, to reject a cluster named like a group: metrics would mix the two.
   [[nodiscard]] Result<void> read_clusters(const toml::table& root);
   /// Call after `read_groups`.
   [[nodiscard]] Result<void> read_s3(const toml::table& root);
@@ -235,7 +235,7 @@ std::string path_of_store(const toml::node& node, const std::string& group,
   return fmt::format("groups.{}.{}{}{}", group, list, name.empty() ? "" : ".", name);
 }
 
-/// Applies a target's `compression` to its store, so that all users of the store can decode it.
+/// Copies a target's `compression` to its [stores.NAME] entry, so that every reader decompresses.
 Result<void> Reader::apply_compression(StoreSpec& store, const TargetDraft& draft,
                                        const toml::node& node) const {
   if (draft.compression.empty()) return {};
@@ -306,7 +306,7 @@ Result<void> Reader::read_stores(const toml::table& table, const char* key,
   return {};
 }
 
-/// Attributes a validation error to the line of the key that its message starts with, if present.
+/// Returns `error` with the file and line of the config key that starts its message, if any.
 std::unexpected<Error> Reader::error_at_key(const toml::table& table, const Error& error) const {
   std::string field = error.message().substr(0, error.message().find_first_of(" :."));
   std::erase(field, '\'');
@@ -331,7 +331,7 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
   GODWIT_CHECK(read_stores(table, kReplicas, [&](const toml::node& replica) {
     return read_replica(replica, name, group);
   }));
-  // If another topology names a primary, read it anyway so that `validate` can reject it.
+  // Read `primary` even if the topology has none, so that `validate` can reject the setting.
   const bool has_primary = group.topology == Topology::primary_replica || !draft.primary.empty() ||
                            !draft.primary_node.empty();
   if (has_primary) GODWIT_CHECK(read_primary(table, draft));
@@ -465,7 +465,7 @@ Result<void> Reader::read_bucket(const std::string& name, const toml::node& node
   gateway::BucketLocation& bucket = s3.buckets[name];
   GODWIT_CHECK(read_table(node, bucket_keys(), "s3.buckets." + name, bucket));
   GODWIT_CHECK(check_group(bucket.group, node));
-  // A client could otherwise create a bucket that overlaps this bucket's keys.
+  // In the group for client-created buckets, a new bucket could overlap this bucket's keys.
   if (bucket.group == s3.new_buckets_in) {
     return error_at(
         node, fmt::format("the group '{}' is reserved for client-created buckets", bucket.group),

@@ -290,7 +290,7 @@ TEST(ServiceConfig, group_errors_are_reported_with_their_line) {
                    "did you mean 'store'?"));
   EXPECT_TRUE(says(message("primary = \"sgp1\"\ntargets = \"nyc3\"\n"), "array of tables"));
   EXPECT_TRUE(says(message("primary = \"sgp1\"\ntargets = [\"nyc3\"]\n"), "array of tables"));
-  // Whole-group validation finds this error and reports it at the offending key.
+  // This error is found only after the whole group is read, but still names the offending key.
   EXPECT_TRUE(says(message("primary = \"sgp1\"\nmode = \"semi_sync\"\nmin_sync_replicas = 3\n"
                            "targets = [{ store = \"nyc3\" }]\n"),
                    "f.toml:13: min_sync_replicas"));

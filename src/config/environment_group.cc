@@ -57,8 +57,8 @@ Result<EnvironmentStore> store_from_environment(World& world, const std::string&
   return store;
 }
 
-/// Backup tools write directly to the primary. A webhook, if configured, reports their writes
-/// immediately, and scans find them well before the lag alert would fire.
+/// Returns the settings for detecting the writes that backup tools make directly to the primary: a
+/// webhook, if configured, and scans that are frequent enough to stay well within `max_lag`.
 DetectConfig detection_for(const Config& config, Duration max_lag) {
   return {.webhook = true,
           .scan = true,

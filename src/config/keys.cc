@@ -17,7 +17,7 @@ namespace {
 template <class T, class Member>
 using Field = Member& (*)(T&);
 
-/// Makes the `Field` for a possibly nested member of the type that is named `T` in the caller.
+/// Makes a `Field` accessor for `member`. The calling scope must name the table's type `T`.
 #define GODWIT_FIELD(member) (+[](T& table) -> auto& { return table.member; })
 
 /// Defines a key whose type and default value are those of `field`.
@@ -124,7 +124,7 @@ void add_certificate(Keys<T>& keys) {
                "PEM private key (default: read from `certificate_file`); can be reloaded"));
 }
 
-/// Defines a key for an option that every store URL accepts. The value is validated with the URL.
+/// Defines a config key for a compression or encryption option, validated later with the URL.
 Key<StoreDraft> coding_key(const OptionInfo& option) {
   Key<StoreDraft> result{
       .info = {
@@ -236,7 +236,7 @@ Keys<GroupDraft> make_health_keys() {
           "how long a write whose response was lost may still take effect")};
 }
 
-/// Keys for call limits and the lag alert.
+/// Keys for the timeout and the number of pending operations on a group, and for the lag alert.
 Keys<GroupDraft> make_limit_keys() {
   using T = GroupDraft;
   Keys<T> keys = {
@@ -486,7 +486,7 @@ Keys<StoreDraft> store_keys() {
   const auto secret = [&keys](const std::string& name, const std::string& what) {
     add_secret(keys, name, [name](T& t) -> auto& { return t.secrets[name]; }, what);
   };
-  // A store rereads a reloadable secret's file, so it also receives the file's path.
+  // Also pass the store the path of the secret's file, so that the store can reread the secret.
   const auto add_reloadable_secret = [&keys, &secret](const std::string& name,
                                                       const std::string& what) {
     secret(name, what);

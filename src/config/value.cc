@@ -38,7 +38,7 @@ Result<void> read_number(const Value& value, const char* expected, T& into) {
   return {};
 }
 
-/// An empty secret is an error because it would disable authentication.
+/// Returns the error for an empty secret, which would otherwise disable authentication.
 std::unexpected<Error> empty_secret(const std::string& location) {
   return fail(Error(Code::invalid_argument, location + " is empty")
                   .with_hint("store the secret there, or remove the key"));

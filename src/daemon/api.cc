@@ -44,7 +44,7 @@ bool is_foreign_page(const Service& service, const http::RequestHead& head) {
 struct RouteMatch {
   const Route* route = nullptr;
   std::map<std::string, std::string> path;
-  std::string other_methods;  ///< the path's allowed methods, if the request's method is not one
+  std::string other_methods;  ///< methods that the path allows, if the request used another
 };
 
 Result<RouteMatch> find_route(const std::string& method, const std::string& path) {
@@ -77,7 +77,7 @@ Hook check_hook(Service& service, const http::RequestHead& head, const RouteMatc
        candidate_secrets(head.headers.find("Authorization").value_or(""), query)) {
     if (http::matches_token(candidate, secret)) return Hook::accepted;
   }
-  // Without tokens, the normal access check admits everyone, so enforce the secret here.
+  // If the API has no tokens, the later access check admits everyone, so refuse a bad secret now.
   return service.config().api.has_tokens() ? Hook::undecided : Hook::refused;
 }
 
@@ -107,7 +107,7 @@ std::optional<Reply> check_access(const Service& service, const http::RequestHea
       403, Error(Code::permission_denied, "this operation requires the operate token"), id);
 }
 
-/// Health checks, metrics and other open routes must stay available when a client floods the API.
+/// Returns true for routes, such as health checks and metrics, that must work during a flood.
 bool is_never_limited(const Route& route) {
   return route.access == Access::open || route.path == "/metrics";
 }
@@ -195,13 +195,13 @@ struct RequestOutcome {
   Duration took;
 };
 
-/// Open-ended streams never count as slow.
+/// Returns true if the request took long enough for a warning. Event streams are exempt.
 bool is_slow(const Service& service, const RequestOutcome& outcome) {
   const Duration threshold = service.config().log.slow;
   return threshold > Duration::zero() && outcome.took > threshold && !outcome.reply.follows;
 }
 
-/// Returns the message of an error response, or "". A failed job's `error` string does not count.
+/// Returns the message of an error response, or "". Ignores the `error` string in a job's status.
 std::string error_of(const Reply& reply) {
   if (!reply.body.is_object()) return "";
   const auto error = reply.body.find("error");
@@ -242,7 +242,7 @@ unsigned status_of(Code code) {
     case Code::precondition_failed: return 409;
     case Code::limit_exceeded: return 429;
     case Code::unsupported: return 501;
-    // A store denied access. The caller's own authorization failures are handled earlier.
+    // A store denied access to the daemon. An unauthorized API client never gets this far.
     case Code::permission_denied:
     case Code::corrupted: return 502;
     case Code::throttled:

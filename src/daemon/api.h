@@ -41,7 +41,7 @@ enum class Access : std::uint8_t {
   open,
   read,
   operate,
-  hook  ///< needs the group's hook secret or the operate token
+  hook  ///< needs the group's webhook secret or the operate token
 };
 
 enum class Type : std::uint8_t { text, boolean, count };
@@ -71,7 +71,7 @@ struct Route {
   Handler handler = nullptr;
   std::string summary;
   std::string response;  ///< `Property::type` (schemas.h) or media type; "" for no body
-  unsigned error_status_with_body = 0;  ///< error status whose body also has the type `response`
+  unsigned error_status_with_body = 0;  ///< an error status sent with a `response` body, or 0
   std::vector<Argument> query;
   Input input = Input::nothing;
   std::vector<Argument> fields;

@@ -149,8 +149,8 @@ struct FoundObject {
   std::string first_chunk = {};
 };
 
-/// Opens an object, or its `requested` range, and reads the first chunk. Most objects need no
-/// further call. Runs on the group's thread.
+/// Opens an object, or its `requested` range, and reads the first chunk, so that a small object
+/// needs only one switch to the group's thread. Runs on that thread.
 Task<FoundObject> open_range(node::Session& session, const std::string& key, ReadOptions options,
                              const std::optional<ByteRange>& requested, std::stop_token stop) {
   options.range = requested;
@@ -279,8 +279,8 @@ Task<Reply> head_object_route(Call& call) {
   co_return reply;
 }
 
-/// Builds the response to a write. If the write was applied but lacks acknowledgements, the error
-/// includes the receipt, which lists the stores that hold the write.
+/// Builds the response to a write. If the write was applied but too few stores acknowledged it, the
+/// error includes the receipt, which lists the stores that hold the write.
 Reply write_reply(const Call& call, const Result<Receipt>& written, const Receipt& receipt) {
   if (written) return {.body = shape_of(*written).json()};
   Reply reply = error_reply(written.error(), call.id);
@@ -317,7 +317,7 @@ class RequestBody final : public Body {
 /// Lets the group's thread read a request body, starting with the bytes that are already buffered.
 class CrossLoopBody final : public Body {
  public:
-  /// `rest` belongs to the executor of `home`.
+  /// `rest` is the unread part of the body, and may be used only on the event loop `home`.
   CrossLoopBody(World& home, std::string buffered, Body& rest)
       : home_(home), buffered_(std::move(buffered)), rest_(rest) {}
 
@@ -348,8 +348,8 @@ Task<Receipt> put_body(Call& call, node::Host& host, Body& body, const WriteOpti
   CrossLoopBody streamed(home, std::move(buffered), body);
   co_return co_await host.call([&](node::Session& session) -> Task<Receipt> {
     const Context context = session.streaming_context(options.timeout, options.request_id);
-    // Ends a read that waits for the client. The abort reaches `home` before the result of this
-    // call does, so `call` is still alive.
+    // On cancellation, abort a read that is waiting for the client. The abort is queued on the HTTP
+    // thread (`home`) ahead of this lambda's result, so `call` is still alive when it runs.
     const CancelRegistration on_cancel = context.cancel().on_cancel(
         [&home, &call] { asio::post(home.executor(), [&call] { call.exchange.abort_body(); }); });
     const transfer::Incoming incoming{.body = &streamed, .size = size};

@@ -43,8 +43,8 @@ Task<Reply> set_workers(Call& call) {
       call, co_await call_group(call, node::set_workers, call.path["target"], workers));
 }
 
-/// Returns the store named in the request body. `on_disk` is the config now on disk. Fails if that
-/// config gives the store another URL than the running config, since the request is then ambiguous.
+/// Returns the store that the request body names. Fails if the config file (`on_disk`) and the
+/// running config give that store different URLs, since the request is then ambiguous.
 Result<StoreSpec> store_of(const Call& call, const config::Config& on_disk) {
   const auto& stores = call.service.config().stores;
   const std::string name = field(call, "store");

@@ -476,7 +476,7 @@ asio::awaitable<void> wait_for_close(node::Host& host) {
 TEST_F(ApiTest, calls_over_the_group_limit_get_a_retryable_error) {
   group = "max_pending_calls = 1\n";
   open();
-  // The history sampler also calls the group, but only periodically.
+  // Wait for the first chart sample, so that sampling does not take the only allowed call.
   ASSERT_TRUE(
       eventually_responds(kGroup + "/history", [](const Json& json) { return json["last"] == 1; }));
   TaskGroup waiting(world_.executor());

@@ -21,7 +21,7 @@ struct Attention {
 };
 
 /// Returns the problems of the group and its primary, then the worst problem of each target. An
-/// empty result means healthy. `last_scan_error` comes from `Changes::trouble`.
+/// empty result means healthy. `last_scan_error` comes from `ChangeDetector::last_scan_error`.
 [[nodiscard]] std::vector<Attention> attention_of(const GroupStatus& status,
                                                   const ReplicationConfig& config,
                                                   const std::string& last_scan_error = {});

@@ -139,7 +139,7 @@ asio::awaitable<void> ChangeDetector::scan_loop() {
     record_scan(report);
     const Duration delay = delay_after(report);
     const Context waiting = delay > Duration::zero() ? context_.with_timeout(delay) : context_;
-    // The next scan is also due if the wait times out.
+    // Wait for a scan request or for the end of the interval. Both start a scan, so ignore which.
     (void)co_await scan_requested_.wait_until(waiting, [this] { return is_scan_due_; });
   }
 }
@@ -168,7 +168,7 @@ void ChangeDetector::record_scan(const Result<ScanReport>& report) {
   fails_repeatedly_ = !scan_error_.empty() && !previous.empty();
   if (!scan_error_.empty()) {
     const bool is_closing = !report && report.error().code() == Code::cancelled;
-    // Warn only on repeated failures: the first scan may start before a target has been compared.
+    // Warn only on repeated failures: the first scan can fail if a target is not compared yet.
     const LogLevel level = fails_repeatedly_ ? LogLevel::warning : LogLevel::debug;
     if (is_closing || !log_->wants(level)) return;
     log_->write(level, "scan may have missed external changes", {{"error", scan_error_}});
@@ -191,7 +191,7 @@ asio::awaitable<void> ChangeDetector::watch_loop(Watch watch) {
   while (!stopped_.token().cancelled()) {
     const CancelScope until_moved(context_, primary_moved_.token());
     if (const auto directory = co_await open_watch(watch)) {
-      // Scans find the changes made while no watch is open.
+      // Request a scan, to find the changes that were made while inotify was not watching.
       request_scan();
       co_await read_watch(until_moved.context(), watch, *directory);
       request_scan();

@@ -54,7 +54,7 @@ class ChangeDetector {
   void follow_up(Change change, const Result<ExternalChange>& found);
   void request_scan();
   [[nodiscard]] asio::awaitable<void> scan_loop();
-  /// Returns the usual time between scans, or 0 if scans run only on request.
+  /// Returns the usual time between scans for external changes, or 0 if they run only on request.
   [[nodiscard]] Duration scan_interval() const;
   /// Like `scan_interval`, but retries sooner, with backoff, after an incomplete scan.
   [[nodiscard]] Duration delay_after(const Result<ScanReport>& report);

@@ -191,7 +191,7 @@ TEST_F(ChangeDetectorTest, our_own_writes_are_delivered_once) {
   group = "detect_changes = \"inotify\"\n";
   open();
   ASSERT_EQ(ask("PUT", "/api/v1/groups/g/objects/k?mode=sync", "ours").status, 200U);
-  // Changes are examined in order, so the event for "k" precedes the event for the barrier.
+  // Changes are examined in order, so once "barrier" is handled, "k" has been handled too.
   write("a/barrier", "theirs");
   ASSERT_TRUE(becomes("b/barrier", "theirs") && becomes("c/barrier", "theirs"));
   ASSERT_TRUE(settled());
@@ -234,7 +234,7 @@ TEST_F(ChangeDetectorTest, a_missing_key_reported_as_written_is_not_a_removal) {
   ASSERT_TRUE(logged("checked key k", kDelays.size()));
   ASSERT_TRUE(settled());
   EXPECT_EQ(contents("b/k"), "old");
-  // Another detector would correctly treat the missing key as a removal.
+  // No second scan may have run, because a scan would rightly replicate the deletion of "k".
   EXPECT_EQ(lines_->count("scan finished"), 1U);
 }
 
@@ -313,7 +313,7 @@ TEST_F(HookTest, a_notification_requires_the_secret) {
   EXPECT_EQ(notify(body, "").status, 401U);
   EXPECT_TRUE(notify(body, "").headers.find("WWW-Authenticate"));
   EXPECT_EQ(notify(body, "?secret=wrong").status, 401U);
-  // "x:sesame" and "x:wrong".
+  // The Basic credentials below are "x:sesame" and "x:wrong" in base64.
   const std::string hook = "/api/v1/groups/g/hooks/s3";
   EXPECT_EQ(ask("POST", hook, body, {{"Authorization", "Basic eDpzZXNhbWU="}}).status, 400U);
   EXPECT_EQ(ask("POST", hook, body, {{"Authorization", "Basic eDp3cm9uZw=="}}).status, 401U);

@@ -24,7 +24,7 @@ void ChangeQueue::put_back(Change change, Duration delay) {
 void ChangeQueue::add(Change change, MonoTime due) {
   const auto found = keys_.find(change.key);
   if (found != keys_.end()) {
-    // Merge with the queued entry. If the two ETags differ, neither is a reliable hint.
+    // The key is already queued, so merge the two reports. If their ETags differ, keep neither.
     const Schedule::iterator before = found->second;
     if (before->second.etag != change.etag) change.etag.reset();
     change.rechecks_left = std::max(change.rechecks_left, before->second.rechecks_left);

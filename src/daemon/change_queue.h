@@ -25,7 +25,7 @@ struct Change {
   Absence absence = Absence::is_removal;
   /// Remaining rechecks after the next check, used while the change is not yet visible.
   std::size_t rechecks_left = 0;
-  std::optional<std::string> etag{};  ///< see ChangeHint
+  std::optional<std::string> etag{};  ///< the ETag in the change notification
 };
 
 /// A bounded, deduplicating delay queue of keys to check for external changes.

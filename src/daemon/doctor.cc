@@ -265,7 +265,7 @@ void check_comparison(const NodeFacts& node, const GroupFacts& group, CheckList&
   bool all_recent = true;
   for (const TargetStatus& target : group.status.targets) {
     const auto& last = target.last_comparison;
-    // A remote target is compared by its own daemon.
+    // Skip a target that another node serves: that node's daemon runs and checks the comparison.
     if (target.is_remote) continue;
     if (last && node.now - last->when <= kMaxComparisonAge) continue;
     all_recent = false;

@@ -265,7 +265,7 @@ TEST_F(DoctorOfService, reports_a_store_that_rejects_writes) {
   open();
   ASSERT_TRUE(settled());
   lose("c");
-  // The check is repeated if the healthy store misses the short timeout too.
+  // Retry, because on a busy machine even the healthy store "b" can miss the short timeout.
   Json tried;
   EXPECT_TRUE(test::eventually(world_, [&] {
     tried = ask("POST", "/api/v1/doctor").json();

@@ -21,9 +21,9 @@ constexpr const char* kMadeBy = "made-by";
 constexpr const char* kDrill = "godwit drill";
 constexpr std::size_t kMaxLeftovers = 1000;
 constexpr Bytes kMaxRecordBytes = kMiB;
-/// Poll interval, as a fallback for arrivals that raise no event.
+/// How often to poll a target for the test object, in case no event announces its arrival.
 constexpr Duration kFallbackPollInterval = std::chrono::seconds(1);
-/// Poll interval if a target is on another node, whose arrivals raise no local events.
+/// Poll interval if a target is on another node, since no local event reports a copy to that node.
 constexpr Duration kRemotePollInterval = std::chrono::milliseconds(10);
 /// Read timeout, so that a hung store does not delay the others.
 constexpr Duration kReadTimeout = std::chrono::seconds(10);
@@ -41,7 +41,7 @@ std::string key_of(WallTime at, std::uint64_t seed) {
   return fmt::format("{}{}-{:08x}", kDrillPrefix, timestamp(at), seed & 0xFFFFFFFFU);
 }
 
-/// When each target applied the drill's latest operation, or why it rejected the operation.
+/// When each target applied the test object's write or deletion, or why the target rejected it.
 struct Arrivals {
   std::map<std::string, MonoTime> applied;
   std::map<std::string, std::string> rejected;
@@ -206,7 +206,7 @@ class Drill {
     }
   }
 
-  /// Returns the time from the acknowledgement to the arrival at `store`.
+  /// Returns the time from the acknowledgement of the write until `store` received the copy.
   [[nodiscard]] Duration delay_of(const StoreDrill& store) const {
     const auto event = arrivals_.applied.find(store.store);
     const MonoTime arrival = event == arrivals_.applied.end() ? world_.mono_now() : event->second;

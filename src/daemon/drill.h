@@ -31,7 +31,7 @@ struct StoreDrill {
   std::string_view role;     ///< "primary", "target", or "replica" if there is no primary
   bool takes_write = false;  ///< the drill wrote to this store directly
   Proof proof = Proof::not_proven;
-  /// Write latency if `takes_write`, otherwise the time from acknowledgement to arrival.
+  /// Write latency if `takes_write`; otherwise how long after the write this store had the copy.
   std::optional<Duration> written;
   bool verified = false;            ///< the object was read back intact
   std::optional<Duration> removed;  ///< like `written`, for the deletion

@@ -86,12 +86,12 @@ TEST_F(DrillTest, a_corrupt_record_is_logged_and_overwritten) {
 
 TEST_F(DrillTest, a_store_that_corrupts_data_is_reported) {
   open();
-  // Handlers run in registration order, so the drill sees the event after the corruption.
+  // Handlers run in registration order, so this one corrupts the copy before the drill reads it.
   const auto corrupt = [this](const Event& event) {
     if (event.type != EventType::write_replicated || event.target != "c") return;
     const std::string file = path("c/" + event.key);
     if (!std::filesystem::exists(file)) return;
-    // Simulates bit rot. A new size or mtime would be an external change and be repaired.
+    // Simulate bit rot. Keep the size and mtime, or godwit would notice the change and repair it.
     const auto written = std::filesystem::last_write_time(file);
     std::fstream(file) << "damaged";
     std::filesystem::last_write_time(file, written);
@@ -134,7 +134,7 @@ TEST_F(DrillTest, a_target_that_rejects_writes_fails_at_the_timeout) {
   open();
   ASSERT_TRUE(settled());
   lose("c");
-  // One timeout applies to all targets: "b" must meet the timeout that "c" misses.
+  // The timeout must be long enough for the healthy target "b", since it applies to all targets.
   const Json job = drill("3s");
   EXPECT_EQ(job["report"]["result"], "failed");
   EXPECT_EQ(store(job, "b")["result"], "proven");

@@ -93,7 +93,7 @@ Json History::series_json(const std::string& name, const Series& series,
 Json History::to_json(std::uint64_t after, WallTime wall_now, MonoTime mono_now) const {
   using std::chrono::milliseconds;
   const std::uint64_t oldest = last_ < kMaxSamples ? 1 : last_ - kMaxSamples + 1;
-  // An `after` beyond `last_` comes from before a restart, so send everything.
+  // If the client's sample number is ahead of ours, the daemon has restarted: send all samples.
   const std::uint64_t first = after > last_ ? oldest : std::max(oldest, after + 1);
   Json at = Json::array();
   for (std::uint64_t number = first; number <= last_; ++number) {

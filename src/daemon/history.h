@@ -17,7 +17,7 @@ class History {
  public:
   static constexpr Duration kInterval = std::chrono::seconds(5);
   static constexpr std::size_t kMaxSamples = 720;
-  /// Includes targets that were removed within the last hour.
+  /// Maximum number of targets with samples, including targets removed within the last hour.
   static constexpr std::size_t kMaxTargets = 100;
 
   /// Adds a sample. Drops the oldest sample beyond `kMaxSamples`.

@@ -21,7 +21,7 @@ struct JobOutcome {
   bool complete = false;
 };
 
-/// The inputs of a running job. The sinks are called on the group's thread.
+/// The inputs of a running job. Its callbacks run on the group's thread.
 struct JobInputs {
   const JobRequest& request;
   std::string name;  ///< for logs, such as "job-7"

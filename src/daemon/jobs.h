@@ -59,7 +59,7 @@ class Jobs {
   [[nodiscard]] std::size_t running() const;
   /// Waits for all running jobs. Await this before destruction.
   [[nodiscard]] asio::awaitable<void> join() { return tasks_.join(); }
-  /// Returns the shape of an empty job, for the OpenAPI document.
+  /// Returns the JSON fields of a job, with empty values, for the OpenAPI document.
   [[nodiscard]] static Shape shape();
 
  private:

@@ -35,7 +35,7 @@ double seconds(Duration duration) { return std::chrono::duration<double>(duratio
 enum class Kind : std::uint8_t { gauge, counter, histogram };
 BOOST_DESCRIBE_ENUM(Kind, gauge, counter, histogram)
 
-/// The value of a series that is omitted from the response.
+/// Marks an unknown value. A series with this value is omitted from the response.
 constexpr double kUnknown = std::numeric_limits<double>::quiet_NaN();
 
 /// A metric that has one series per `Subject`: a group, a target or a PostgreSQL cluster.
@@ -50,7 +50,7 @@ using GroupMetric = Metric<GroupMetricsInput>;
 using TargetMetric = Metric<TargetStatus>;
 using ClusterMetric = Metric<patroni::Status>;
 
-/// Subjects, each with the labels of its series.
+/// A list of groups, targets or clusters, each with its Prometheus labels.
 template <class Subject>
 using Labeled = std::vector<std::pair<std::string, const Subject*>>;
 

@@ -13,7 +13,7 @@ namespace godwit::daemon {
 struct GroupMetricsInput {
   GroupStatus status;
   ReplicationMetrics metrics;
-  bool scan_failing = false;  ///< see Changes::trouble
+  bool scan_failing = false;  ///< scans for external changes keep failing
   Json last_drill;            ///< from `DrillRecord::last`
 };
 

@@ -6,7 +6,7 @@ namespace godwit::daemon {
 
 std::optional<Bytes> wal_at_risk(const patroni::Status& status) {
   if (!status.state) return std::nullopt;
-  // Check the standby list, not the mode: without a synchronous standby, Patroni allows commits.
+  // Check the list, not the mode: in synchronous mode, commits succeed even if no standby is left.
   if (!status.state->synchronous_standbys.empty()) return 0;
   std::optional<Bytes> min_lag;
   for (const postgres::ServerStatus& server : status.servers.servers) {

@@ -10,7 +10,7 @@ double RateLimit::tokens_at(const Bucket& bucket, MonoTime now) const {
   return std::min(bucket.tokens + gained, rate_.burst);
 }
 
-/// Finds or creates a bucket. At the limit, first evicts full buckets, which carry no state.
+/// Finds or creates a token bucket. To make room, evicts refilled buckets, which equal new ones.
 RateLimit::Bucket& RateLimit::bucket_of(const std::string& caller, MonoTime now) {
   const auto found = buckets_.find(caller);
   if (found != buckets_.end()) return found->second;

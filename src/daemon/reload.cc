@@ -123,7 +123,7 @@ void Reload::apply_certificate() {
     api.certificate_file = wanted.certificate_file;
     api.key_file = wanted.key_file;
   }
-  // The file's content may have changed even if its name has not.
+  // Always reload the certificate: the file's content may have changed even if its name has not.
   changed_.insert("api.certificate_file");
   mark_result("api.certificate_file", renewed);
   mark_result("api.key_file", renewed);
@@ -137,7 +137,7 @@ asio::awaitable<void> Reload::apply_s3() {
                                 .key_file = new_config_.s3->key_file};
   if (running_.config.s3->certificate_file.empty() || wanted.certificate_file.empty()) co_return;
   const auto renewed = co_await running_.s3->renew_certificate(wanted);
-  // The file's content may have changed even if its name has not.
+  // Always reload the certificate: the file's content may have changed even if its name has not.
   changed_.insert("s3.certificate_file");
   mark_result("s3.certificate_file", renewed);
   mark_result("s3.key_file", renewed);
@@ -157,7 +157,7 @@ void Reload::apply_credential_files() {
   }
 }
 
-/// Must run before the targets that refer to the new stores are added.
+/// Adds new [stores] entries to the running config. Call before adding targets that use them.
 void Reload::apply_new_stores() {
   for (const auto& [name, spec] : new_config_.stores) {
     if (!running_.config.stores.try_emplace(name, spec).second) continue;
@@ -196,7 +196,7 @@ void Reload::apply_hook_secret(ServedGroup& group, const std::string& name) {
 asio::awaitable<void> Reload::apply_nodes(ServedGroup& group, const ReplicationConfig& wanted) {
   const std::string path = path_of(wanted.name);
   const auto renewed = co_await group.host->call(node::renew_nodes, wanted.nodes);
-  // The file's content may have changed even if its name has not.
+  // Always reload the certificate: the file's content may have changed even if its name has not.
   if (!wanted.nodes.certificate_file.empty()) changed_.insert(path + "nodes_certificate");
   for (const char* key : {"nodes_certificate", "nodes_key", "nodes_token"}) {
     mark_result(path + key, renewed);

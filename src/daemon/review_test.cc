@@ -79,7 +79,7 @@ TEST_F(ReviewTest, a_held_removal_is_undone_or_carried_out) {
   for (const std::string key : {"d/k", "d/l"}) {
     ASSERT_EQ(ask("PUT", kGroup + "/objects/" + key + "?mode=sync", "1").status, 200U);
   }
-  // Remove both together, so that the same scan finds both.
+  // Delete both files with the daemon stopped, so that a single scan finds both deletions.
   close();
   std::filesystem::remove_all(path("a/d"));
   open();

@@ -85,7 +85,7 @@ struct Operation {
     const Json::json_pointer at("/requestBody/content/application~1json/schema");
     return about.contains(at) ? about[at] : Json();
   }
-  /// Uses valid values for all parameters but one.
+  /// Returns the request URL, with `value` for the parameter `but` and valid values for the rest.
   [[nodiscard]] std::string target(const std::string& but = "",
                                    const std::string& value = "") const {
     std::string filled = path;
@@ -146,7 +146,7 @@ void add_queries(const Operation& operation, Table& table) {
     // An unknown key has an empty version list.
     if (name == "key") continue;
     InvalidValue wrong = kInvalid.at(name);
-    // Here the name refers to a store of the group, not of the config.
+    // On this route, `store` names a member of the group, so an unknown name yields 404.
     if (name == "store") wrong.status = 404;
     table.push_back({"wrong " + name,
                      operation.target() + "?" + name + "=" + wrong.value.get<std::string>(),
@@ -257,7 +257,7 @@ class ResponsesTest : public ServiceTest {
     }
     get_all("/api/v1/jobs", {"", "/1"});
   }
-  /// Uses a job that cannot finish because a store is unreachable.
+  /// Tests cancellation, with a job that cannot finish because a store is unreachable.
   void cancel_job() {
     lose("b");
     const Response begun =

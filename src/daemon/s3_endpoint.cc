@@ -60,7 +60,7 @@ Task<void> S3Endpoint::renew_certificate(const http::TlsOptions& own) {
 
 asio::awaitable<void> S3Endpoint::close(Duration grace) {
   if (!engine_.refuse_calls()) co_return;
-  // Admitted calls never suspend and are already queued, so they end before `stop` begins.
+  // Earlier `set_keys` and `renew_certificate` calls never suspend, so they end before `stop` runs.
   const auto stop = [&]() -> Task<void> {
     co_await gateway_->stop(grace);
     gateway_.reset();

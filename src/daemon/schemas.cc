@@ -22,11 +22,11 @@ Schema derive(const Shape& shape) {
   return schema;
 }
 
-/// Derives a schema from the shape of placeholder values, which supply only their types.
+/// Derives a response's schema from default-constructed values, of which only the types matter.
 Schema derive(const auto&... empty) { return derive(shape_of(empty...)); }
 
-// A schema is written by hand only if its response has no `Shape`: the small responses that
-// handlers build directly, the series of history.cc, and the servers of postgres/json.cc.
+// Most schemas are derived from a `shape_of` function. Responses without such a function get a
+// handwritten schema: small replies, the series of history.cc, the servers of postgres/json.cc.
 std::vector<Schema> system_schemas() {
   return {
       {"Error",

@@ -14,7 +14,7 @@ namespace {
 /// Time allowed for in-flight requests at shutdown.
 constexpr Duration kGrace = std::chrono::seconds(3);
 
-/// Allows for typos but slows down token guessing.
+/// Rate limit for requests with a wrong token: allows for typos but slows down guessing.
 constexpr Rate kWrongTokens{.per_second = 10, .burst = 100};
 
 void log_closing(LineLog& log, const GroupClosing& closing) {
@@ -141,14 +141,14 @@ asio::awaitable<void> Service::close() {
   co_await postgres_.close();
   if (webhook_client_) (void)co_await webhook_client_->close();
   TaskGroup stopping(world_.executor());
-  // Outlast the drain, so that clients waiting for a store still receive their result.
+  // Keep connections open while targets catch up, so that waiting clients still get their result.
   CancelSource server_stopped;
   stopping.spawn(stop_server(server_.get(), config_.node.drain + 2 * kGrace, server_stopped));
   const MonoTime grace_end = world_.mono_now() + kGrace;
   if (s3_) co_await s3_->close(kGrace);
   (void)co_await world_.sleep_until(grace_end, server_stopped.token());
   jobs_.cancel_all();
-  // Closing the groups also ends the calls that wait for stores, and thus their requests.
+  // Closing the groups also ends the HTTP requests that are still waiting for a store.
   const std::vector<GroupClosing> closings = co_await groups_.close(config_.node.drain);
   co_await stopping.join();
   for (const GroupClosing& closing : closings) log_closing(log_, closing);

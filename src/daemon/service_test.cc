@@ -84,7 +84,7 @@ TEST_F(ServiceTest, a_target_that_cannot_be_reached_at_the_start_is_no_failure) 
   EXPECT_TRUE(eventually_responds(kGroup, [](const Json& json) {
     return json["targets"][0]["health"] != "healthy" && json["targets"][0]["tasks"] == 1;
   }));
-  // The write is repeated if the primary misses the short timeout too.
+  // Retry, because on a busy machine even the healthy primary can miss the short timeout.
   Response short_of;
   EXPECT_TRUE(test::eventually(world_, [&] {
     short_of = ask("PUT", kGroup + "/objects/k2?mode=sync&timeout=300ms", "1");
@@ -211,7 +211,7 @@ TEST_F(ServiceTest, a_target_that_holds_the_data_dir_is_refused_when_it_is_added
 }
 
 TEST_F(ServiceTest, the_first_primary_can_be_replaced_by_an_empty_store_and_take_over_again) {
-  // After its initial sync, a store stays `syncing` until the next health check.
+  // Check health often: after its initial sync, a store stays `syncing` until the next check.
   group = "health_check_interval_seconds = 0.2\n";
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "1").status, 200U);

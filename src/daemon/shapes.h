@@ -13,16 +13,16 @@
 namespace godwit::daemon {
 
 [[nodiscard]] Shape shape_of(const Attention& attention);
-/// Extends the library's target shape with human-readable summaries.
+/// Returns a target's JSON fields: those of the library, plus human-readable summaries.
 [[nodiscard]] Shape shape_of(const TargetStatus& target, const GroupStatus& status);
-/// Returns the shape of an open group. `last_drill` comes from `DrillRecord::last`.
+/// Returns the JSON fields of an open group. `last_drill` comes from `DrillRecord::last`.
 [[nodiscard]] Shape shape_of(const GroupStatus& status, const ReplicationConfig& config,
                              const std::string& last_scan_error, const Json& last_drill);
 [[nodiscard]] Shape shape_of(const patroni::Promotion& promotion);
 [[nodiscard]] Shape shape_of(const patroni::ProxyCounts& counts);
 /// Combines godwit's observations of the servers with Patroni's cluster state.
 [[nodiscard]] Shape shape_of(const std::string& name, const patroni::Status& status);
-/// Returns the shape of a group or cluster that is still opening, or that failed with `failure`.
+/// Returns the JSON fields of a group or cluster that is still opening, or failed with `failure`.
 [[nodiscard]] Shape shape_of_unopened(const std::string& name, const std::optional<Error>& failure);
 [[nodiscard]] Shape shape_of_error(const Error& error);
 

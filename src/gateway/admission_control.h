@@ -18,13 +18,13 @@ class AdmissionControl {
   using Share = std::unique_ptr<Budget::Share>;
   static constexpr Bytes kMaxStreams = 160;
   static constexpr Bytes kMaxBufferedBytes = 256 * kMiB;
-  /// Bodies up to this size skip admission. `max_connections` bounds their total memory.
+  /// Bodies up to this size need no reservation. `max_connections` bounds their total memory.
   static constexpr Bytes kMaxExemptSize = 64 * kKiB;
 
   explicit AdmissionControl(World& world) : world_(world) {}
 
-  /// Admits a PUT body. Prefers to reserve memory for a small body, because a buffered body can be
-  /// retried on another store. Otherwise reserves a stream. Errors: SlowDown.
+  /// Reserves memory to buffer a small PUT body, so that the write can be retried on another store.
+  /// For other bodies, reserves one of the limited upload streams. Errors: SlowDown.
   [[nodiscard]] S3Task<Share> for_put(transfer::Incoming& body) {
     const Bytes size = body.size.value_or(transfer::kMaxBufferedBody);
     if (size <= kMaxExemptSize) co_return Share();

@@ -11,7 +11,7 @@
 namespace godwit::gateway {
 namespace {
 
-/// Prefix of the marker objects. No bucket can have this name, because '_' is illegal.
+/// Prefix of the empty objects that record which buckets exist. '_' is illegal in bucket names.
 constexpr const char* kMarkerPrefix = "_buckets/";
 constexpr Duration kBucketCacheTtl = std::chrono::seconds(10);
 /// Minimum transfer rate in bytes per second, used to compute deadlines.
@@ -46,7 +46,7 @@ Task<ListPage> Bucket::list(PageQuery query) const {
   const Context list_context = operation_context();
   GODWIT_CO_TRY(ListPage page, co_await list_page(list_context, open, query));
   for (ListEntry& entry : page.entries) entry.key.erase(0, prefix.size());
-  // Another tool may have created an object whose key equals the bucket's prefix.
+  // Hide an object named exactly like the bucket's prefix: its S3 key would be empty.
   std::erase_if(page.entries, [](const ListEntry& entry) { return entry.key.empty(); });
   co_return page;
 }

@@ -59,12 +59,12 @@ class Buckets {
  private:
   [[nodiscard]] S3Result<Bucket> resolve(const BucketLocation& location,
                                          const std::string& request_id) const;
-  /// Returns the marker objects as a bucket whose keys are the bucket names.
+  /// Returns a pseudo-bucket that holds one empty object per client-created bucket, named after it.
   [[nodiscard]] S3Result<Bucket> markers(const std::string& request_id) const;
 
   const Config& config_;
   Groups groups_;
-  std::map<std::string, MonoTime> seen_;  ///< when each bucket marker was last seen
+  std::map<std::string, MonoTime> seen_;  ///< when each bucket was last known to exist
 };
 
 }  // namespace godwit::gateway

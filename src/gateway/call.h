@@ -27,7 +27,7 @@ struct Call {
   [[nodiscard]] http::ServerResponse response(unsigned status = 200) const;
   /// Returns a 200 response whose body is `document`.
   [[nodiscard]] http::ServerResponse xml_response(const std::string& document) const;
-  /// Returns the response to a stored object or part. REQUIRES: `payload` has been read to its end.
+  /// Returns the response to PutObject or UploadPart. REQUIRES: `payload` has been read to its end.
   [[nodiscard]] http::ServerResponse upload_response(const std::string& etag) const;
   /// Resolves the bucket that the request addresses. Errors: see `Buckets::find`.
   [[nodiscard]] S3Task<Bucket> bucket() const { return buckets.find(request.bucket, id); }
@@ -43,7 +43,7 @@ struct Call {
 /// The result of an operation. The response is not sent if the operation already streamed its own.
 using Reply = S3Task<http::ServerResponse>;
 
-/// Maps the requests of one form to the function that serves them.
+/// Maps one S3 operation (method, path type and query parameter) to the function that serves it.
 struct Route {
   enum class Level : std::uint8_t { service, bucket, object };
 

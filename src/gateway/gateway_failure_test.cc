@@ -69,7 +69,7 @@ TEST_F(GatewayFailureTest, a_slow_download_outlasts_the_timeout_and_an_overwrite
 TEST_F(GatewayFailureTest, a_request_in_flight_survives_the_removal_of_its_access_key) {
   put("/data/source", "x");
   faults_.delay = 2s;
-  // The handler checks the right to read the source only after the slow HEAD for If-Match.
+  // The slow HEAD for If-Match delays the handler's check of read permission on the copy source.
   const S3Response& copy =
       start({"PUT", "/data/source", "", {{"x-amz-copy-source", "data/source"}, {"if-match", "*"}}});
   advance(1s);

@@ -9,7 +9,7 @@ namespace {
 /// U+10FFFF, the highest code point. Used as an upper bound because S3 services accept only UTF-8.
 constexpr std::string_view kLastCharacter = "\xf4\x8f\xbf\xbf";
 
-/// Returns the position at which a flat listing resumes after `key`, skipping its common prefix.
+/// Returns where to resume listing after `key`: past all keys that share its S3 common prefix.
 std::string resume_after(const PageQuery& query, const std::string& key) {
   const std::string_view common = query.common_prefix(key);
   return common.empty() ? key : std::max(key, std::string(common).append(kLastCharacter));

@@ -25,7 +25,7 @@ struct PageQuery {
 
 struct ListPage {
   std::vector<ListEntry> entries;  ///< objects and common prefixes, in byte order
-  /// More entries may follow. Always set after `kMaxPageSize` entries, to save a second request.
+  /// More entries may follow. Always set on a full page, since checking would cost a request.
   bool is_truncated = false;
 };
 

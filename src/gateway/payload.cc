@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::string_view kChecksumPrefix = "x-amz-checksum-";
 constexpr Bytes kMaxPutSize = 5 * kGiB;
-/// Fits 1,000 partly escaped keys of 1,024 bytes, or 10,000 parts with checksums.
+/// Fits a DeleteObjects body with 1,000 long keys, or a multipart completion with 10,000 parts.
 constexpr Bytes kMaxXmlBodySize = 4 * kMiB;
 
 /// CRC-32 of ISO 3309, as in gzip.
@@ -206,7 +206,7 @@ S3Result<void> Payload::finish() {
   return {};
 }
 
-/// Records `error` and returns invalid_argument, so that the group does not blame a store.
+/// Saves `error` for the client. Returns invalid_argument, which is not counted as a store failure.
 std::unexpected<Error> Payload::reject(S3Error error) {
   refusal_ = std::move(error);
   return fail(Code::invalid_argument, refusal_->message);

@@ -1,5 +1,5 @@
 // Multipart uploads. The gateway keeps no state: each upload is a native upload on the store that
-// accepts writes, and the client's upload ID encodes that store's name and its own upload ID.
+// accepts writes, and the client's upload ID combines the store's name and the store's upload ID.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -125,7 +125,7 @@ S3Task<std::string> complete(const Call& call, const OpenUpload& upload,
   co_return xml.finish();
 }
 
-/// Returns the uploads after the request's markers, sorted, with client-visible keys and IDs.
+/// Returns the uploads after `key-marker` and `upload-id-marker`, sorted, as the client sees them.
 std::vector<UploadId> uploads_after_markers(const Request& request, const Bucket& bucket,
                                             const std::string& store,
                                             std::vector<UploadId> uploads) {
@@ -220,7 +220,7 @@ Reply list_parts(const Call& call) {
   xml.flag("IsTruncated", parts.size() > max_entries);
   if (parts.size() > max_entries) parts.resize(max_entries);
   xml.add("NextPartNumberMarker", parts.empty() ? after : parts.back().number);
-  // Stores do not report a part's upload time, but clients require one.
+  // Clients require an upload time for each part. Stores report none, so send the current time.
   const std::string now = timestamp(call.world.wall_now());
   for (const PartInfo& part : parts) {
     xml.open("Part").add("PartNumber", part.number).add("LastModified", now);

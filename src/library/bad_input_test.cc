@@ -122,7 +122,7 @@ TEST_F(BadInput, a_full_catalog_rejects_writes_keeps_acknowledged_data_and_recov
   ASSERT_TRUE(store_->put("before", "1"));
   ASSERT_TRUE(store_->close());
   store_.reset();
-  // A log preallocates its space if enough is free.
+  // Leave little space before opening, or the write-ahead log would preallocate room for writes.
   disk.fill(kMiB);
   open();
   ASSERT_TRUE(store_->pause("b"));

@@ -111,7 +111,7 @@ TEST_F(MultiPrimary, a_write_that_was_made_earlier_does_not_replace_a_newer_one)
   EXPECT_TRUE(put_of("sgp1", "3", now - 10s + 1us));
   EXPECT_EQ(get("k", {.from = "sgp1"}), "2");
   ASSERT_TRUE(eventually([&] { return bodies("k") == "2|2|2"; })) << bodies("k");
-  // The same holds if the region does not know about the newer version yet.
+  // The newer version also wins if the older one is written in a region that has not seen it yet.
   ASSERT_TRUE(store_->pause("fra1"));
   EXPECT_FALSE(put_of("sgp1", "4", now - 5s));
   EXPECT_FALSE(put_of("fra1", "5", now - 7s));
@@ -187,8 +187,8 @@ TEST_F(MultiPrimary, the_first_of_two_processes_serving_a_store_steps_down) {
   other.data_dir = path("elsewhere");
   const auto second = ReplicatedStore::open(other).value();
   const auto refused = [&] { return store_->put("k", "2").error(); };
-  // Poll with reads. A write could make the first process write its marker last, and the second
-  // process would step down instead.
+  // Poll with reads. A write could make the first process renew its ownership claim in the store,
+  // and the second process would then step down instead.
   ASSERT_TRUE(eventually([&] { return !store_->get("k"); }));
   ASSERT_TRUE(eventually([&] { return !store_->put("k", "2"); }));
   EXPECT_EQ(refused().code(), Code::precondition_failed) << refused().to_string();

@@ -182,7 +182,7 @@ TEST_F(Nodes, a_write_waits_for_the_other_regions_on_request) {
   EXPECT_EQ(read(nyc3, "k") + read(fra1, "k"), "11");
   nyc3.reset();
   EXPECT_TRUE(sgp1->put("k", "2", {.mode = Mode::semi_sync, .timeout = kHangLimit}));
-  // The write is repeated if the node that is up misses the short timeout too.
+  // Retry, because on a busy machine even the running node can miss the short timeout.
   std::string error;
   EXPECT_TRUE(eventually([&] {
     error = sgp1->put("k", "3", {.mode = Mode::sync, .timeout = 1s}).error().to_string();

@@ -194,7 +194,7 @@ Result<void> ReplicatedStore::renew_nodes(const NodeLink& nodes) {
   return impl_->call(node::renew_nodes, nodes);
 }
 
-// The review list and retained versions.
+// Items that await an operator's decision, and old versions of objects.
 
 Result<ReviewPage> ReplicatedStore::review(const ReviewQuery& query) {
   return impl_->call(node::review, query);

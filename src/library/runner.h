@@ -16,8 +16,8 @@ namespace godwit::library {
                   .with_hint("inside a callback, use the overloads that take a callback"));
 }
 
-/// Runs `task` and blocks until it has ended. Does not count as a call, and so also works while the
-/// engine refuses calls. REQUIRES: not called on the engine thread.
+/// Runs `task` and blocks until it has ended. Bypasses the engine's limit on concurrent calls, and
+/// so also works during shutdown. REQUIRES: not called on the engine thread.
 template <class T>
 [[nodiscard]] Result<T> run_unadmitted(node::Engine& engine, Task<T> task) {
   const auto fulfil = [](Task<T> work, std::promise<Result<T>> promise) -> asio::awaitable<void> {
@@ -29,7 +29,7 @@ template <class T>
   return result.get();
 }
 
-/// Runs `task` as a call and blocks until it has ended.
+/// Runs `task` within the engine's limit on concurrent calls, and blocks until it has ended.
 /// Errors: those of `check_may_block`, Engine::admit and `task`.
 template <class T>
 [[nodiscard]] Result<T> run(node::Engine& engine, Task<T> task) {
@@ -38,8 +38,8 @@ template <class T>
   return run_unadmitted(engine, node::Engine::with_permit(std::move(permit), std::move(task)));
 }
 
-/// Starts `task` as a call, and passes its result to `callback` on the engine thread. `callback`
-/// must not throw. Errors: those of Engine::admit, in which case `callback` is not called.
+/// Starts `task` and passes its result to `callback`, which runs on the engine thread and must not
+/// throw. Errors: those of Engine::admit (overload, shutdown); `callback` is then not called.
 template <class T>
 [[nodiscard]] Result<void> start(node::Engine& engine, Task<T> task,
                                  std::move_only_function<void(Result<T>)> callback) {

@@ -36,7 +36,7 @@ namespace godwit::node {
 [[nodiscard]] Task<std::uint64_t> replicate(Session& session, const std::string& key,
                                             Priority priority);
 
-// The review list and retained versions.
+// Items that await an operator's decision, and old versions of objects.
 [[nodiscard]] Task<ReviewPage> review(Session& session, const ReviewQuery& query);
 [[nodiscard]] Task<void> resolve(Session& session, const std::string& id, ReviewAction action);
 [[nodiscard]] Task<std::vector<ObjectVersion>> versions(Session& session, const std::string& key);

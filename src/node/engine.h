@@ -46,8 +46,8 @@ template <class T>
   return asio::co_spawn(world.executor(), std::move(task), asio::use_awaitable);
 }
 
-/// A RealWorld on an event loop, whose thread is the engine thread. Counts and limits the calls
-/// that other threads make into the world.
+/// Owns the runtime (clock, disk, executor) of one event loop, whose thread is the "engine thread".
+/// Counts and limits the calls that other threads make into that loop.
 ///
 /// Thread safety: thread-safe unless stated otherwise.
 class Engine {
@@ -65,10 +65,10 @@ class Engine {
   /// Returns true if called on the engine thread.
   [[nodiscard]] bool is_current() const { return loop_->is_current(); }
 
-  /// Admits a call. Errors: limit_exceeded; precondition_failed after `refuse_calls`.
+  /// Counts a new call as in flight. Errors: limit_exceeded; precondition_failed after shutdown.
   [[nodiscard]] Result<Permit> admit();
-  /// Runs `task` as a call, for a coroutine on another loop. Blocks no thread.
-  /// Errors: those of `admit` and `task`.
+  /// Runs `task` on the engine thread, within `max_calls`, for a coroutine on another loop.
+  /// Blocks no thread. Errors: those of `admit` and `task`.
   template <class T>
   [[nodiscard]] Task<T> call(Task<T> task) {
     GODWIT_CO_TRY(Permit permit, admit());
@@ -80,7 +80,7 @@ class Engine {
     const Permit held = std::move(permit);
     co_return co_await std::move(task);
   }
-  /// Starts `task` on the engine thread, never inside this call.
+  /// Queues `task` to start on the engine thread. Never runs `task` inline.
   void spawn(asio::awaitable<void> task);
 
   /// Makes `admit` fail from now on. Errors: precondition_failed if calls are already refused.

@@ -22,7 +22,7 @@ class Handle {
   }
 
   explicit operator bool() const { return slot_ != nullptr; }
-  /// REQUIRES: called inside an admitted call, during which the session releases nothing.
+  /// REQUIRES: the caller holds an Engine::Permit, which keeps `close` from freeing the object.
   T* operator->() const { return slot_->object.get(); }
 
  private:

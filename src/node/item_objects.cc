@@ -23,7 +23,7 @@ constexpr Bytes kMaxItemSize = 256 * kMiB;
 
 std::string metadata_id_of(const std::string& key) { return std::string(kMetadataPrefix) + key; }
 
-/// The metadata of one body of a key.
+/// The metadata of one version of an object. The old and new version coexist during a write.
 struct BodyRecord {
   std::string md5;
   WallTime modified{};
@@ -147,7 +147,7 @@ class ItemObjects final : public Driver {
     RealThread::spawn_detached([call, items = items_, work = std::move(work)]() mutable {
       run_item_call(call, *items, work);
     });
-    // The thread posts its notification, so it cannot arrive before this wait has begun.
+    // The thread posts its notification to this event loop, so this wait cannot miss it.
     (void)co_await call->finished.wait(context.with_timeout(kCallTimeout));
     const std::scoped_lock lock(call->mutex);
     call->waiter.reset();

@@ -59,7 +59,7 @@ Task<void> Session::open(const ReplicationConfig& config) {
   Result<void> opened = co_await open_group(context({}), config, plan);
   if (opened) opened = listen_to_nodes(config.nodes);
   if (!opened) {
-    (void)co_await release();  // the caller needs the first error
+    (void)co_await release();  // ignore errors, so that the failure to open is reported
     co_return opened;
   }
   group_->events().subscribe([this](const Event& event) { handlers_.push(event); });
@@ -86,7 +86,7 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
   std::vector<group::ReplicaStore> stores;
   for (const Member& member : plan.members) {
     GODWIT_CO_TRY(auto store, opener_->open(member));
-    // After the first open, a missing store is lost or not mounted, and must not be recreated.
+    // Create stores only at the first open. Later, a missing store is lost or not mounted.
     if (is_first_open) co_await opener_->try_create(context, member, *store);
     stores.push_back(
         {.name = member.name, .region = region_of(config, member.name), .store = std::move(store)});
@@ -187,7 +187,7 @@ Task<void> Session::release() {
 /// awaited, because they may be down for days.
 bool Session::is_drained() const {
   const GroupStatus status = group_->status();
-  // A remote primary keeps accepting writes, so this node might never catch up.
+  // Do not wait if another node has the primary: writes continue there, so the wait may not end.
   if (with_primary_ != nullptr && !stores_->replicas().find(status.primary)) return true;
   return status.in_doubt == 0 &&
          std::ranges::all_of(status.targets, [](const TargetStatus& target) {

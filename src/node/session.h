@@ -32,7 +32,7 @@ class Session {
   [[nodiscard]] Task<void> open(const ReplicationConfig& config);
   /// See ReplicatedStore::close. REQUIRES: Engine::refuse_calls has been called.
   [[nodiscard]] Task<CloseReport> close(Duration drain_for);
-  /// Calls `listener` during `close`, after the last call has ended and before the group is closed.
+  /// Calls `listener` during `close`, after all operations have ended but before the group closes.
   [[nodiscard]] CancelRegistration on_release(std::move_only_function<void()> listener) const {
     return released_.token().on_cancel(std::move(listener));
   }
@@ -74,7 +74,7 @@ class Session {
   std::shared_ptr<LogSink> log_;
   std::string region_;
   Duration call_timeout_{};
-  CancelSource cancel_;    ///< ends the calls that outlast the drain
+  CancelSource cancel_;    ///< cancels operations still running at the end of `close`
   CancelSource released_;  ///< see `on_release`
   std::shared_ptr<RetryBudget> budget_ = std::make_shared<RetryBudget>();
   std::unique_ptr<http::Client> client_;

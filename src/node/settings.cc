@@ -20,7 +20,7 @@ peers::NodeInfo node_info_of(const ReplicationConfig& config, const Plan& plan) 
   node.settings = {{"topology", std::string(to_string(config.topology))},
                    {"conflict_resolution", std::string(to_string(config.conflict_resolution))}};
   if (config.conflict_resolution == ConflictPolicy::merge) node.settings["merger"] = config.merger;
-  // Otherwise one node would expire versions that another is meant to keep.
+  // Nodes must agree on this setting, or one node would delete old versions that another keeps.
   node.settings["keep_versions"] = format_duration(config.keep_versions);
   if (config.topology == Topology::leaderless) {
     const Quorums quorums = quorums_of(config);

@@ -7,7 +7,7 @@
 #include "node/plan.h"
 #include "peers/links.h"
 
-// Converts a validated ReplicationConfig to the options of the lower layers.
+// Converts a validated ReplicationConfig to the options of the replication and networking code.
 namespace godwit::node {
 
 [[nodiscard]] group::TargetRole role_of(const ReplicaTarget& target);

@@ -40,7 +40,7 @@ asio::awaitable<void> StoreOpener::try_create(const Context& context, const Memb
     };
     (void)co_await run_blocking(world_, std::move(create));
   } else if (member.spec.scheme == "rocksdb") {
-    // The first call of any kind creates the database.
+    // Any operation creates the database, so access an arbitrary key.
     const std::string key = "any";
     (void)co_await store.head(context, key);
   }

@@ -20,7 +20,7 @@ class StoreOpener {
 
   /// Runs `check_data_dir` on the blocking pool.
   [[nodiscard]] Task<void> check_location(const Member& member);
-  /// Returns the store with its standard layers, compression and encryption. Performs no I/O.
+  /// Returns the store, wrapped for retries, logging, compression and encryption. Performs no I/O.
   [[nodiscard]] Result<std::unique_ptr<Store>> open(const Member& member);
   /// Creates the store's directory or database, so that it exists even if nothing is written.
   /// Ignores errors, because a group also opens with unreachable stores.

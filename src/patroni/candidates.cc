@@ -24,8 +24,8 @@ std::optional<std::uint64_t> position_of(const MemberReport& report) {
   return static_cast<std::uint64_t>(position);
 }
 
-/// Returns the timeline, or 0 if not reported. Needed because a former leader briefly reports its
-/// own diverged position before it is rewound.
+/// Returns the member's PostgreSQL timeline, or 0. The WAL position alone can mislead: a former
+/// leader briefly reports a position on its old timeline before it is rewound.
 std::int64_t timeline_of(const MemberReport& report) { return number_of(report.body, "timeline"); }
 
 /// Returns why a standby may not be promoted, or "" if it may.

@@ -52,7 +52,7 @@ void check_settings(const State& state, const json& settings, Findings& findings
   const nlohmann::ordered_json good = dynamic_settings({});
   for (const Recommendation& recommendation : kRecommendations) {
     const std::string path = recommendation.path;
-    // With asynchronous replication, waiting for the leader to restart avoids data loss.
+    // Without synchronous replication a quick failover loses commits, so advise no shorter timeout.
     if (path.ends_with("_timeout") && state.synchronous == Synchronous::off) continue;
     const json::json_pointer pointer(path);
     const json now = settings.contains(pointer) ? settings[pointer] : default_of(path);

@@ -140,7 +140,7 @@ void Failover::report_next_leader() {
 }
 
 asio::awaitable<void> Failover::guard(const Context& context, const Leader& leader) {
-  // Connect to each standby in advance, to save time during a failure.
+  // Probe once and discard the result, so that standby connections are open before a failure.
   (void)co_await gather_evidence(context, leader);
   Duration pause = kPause;
   while (!context.cancel().cancelled()) {
@@ -175,7 +175,7 @@ asio::awaitable<bool> Failover::hold_connection(const Context& context, const Le
   co_await machines_.wait_for_close(held.with_timeout(kIdleConnectionLifetime),
                                     std::move(postgres.socket));
   const bool has_fallen_silent = silence.token().cancelled();
-  // Trust an early close only if the last connection survived `authentication_timeout`.
+  // A close suggests a crash only if the previous idle connection lasted its full lifetime.
   const bool has_lasted = world_.mono_now() >= replaced;
   if (!has_lasted && !has_fallen_silent && stable_lease_ == leader.lease) watch_.doubt_leader();
   stable_lease_ = has_lasted ? leader.lease : 0;
@@ -291,7 +291,7 @@ asio::awaitable<void> Failover::query_standby(const Context& context, const Memb
                                               const State& state, Evidence& evidence) {
   Wal wal = co_await machines_.query_standby(context, standby);
   if (wal.stream == WalStream::unknown) {
-    // We may be unable to log in, so ask the standby's Patroni.
+    // Ask the standby's Patroni instead, since godwit may have no login for PostgreSQL itself.
     const Result<MemberReport> report = co_await api_.fetch_report(context, standby);
     if (report) wal.stream = stream_of(*report);
   }

@@ -66,7 +66,7 @@ class Failover {
   [[nodiscard]] asio::awaitable<bool> hold_connection(const Context& context, const Leader& leader);
   /// Warns in advance if etcd would not let us revoke the lease. Checks at most every 30 seconds.
   [[nodiscard]] asio::awaitable<void> check_permission(Context context, std::int64_t lease);
-  /// Probes the leader's machine and cancels `silence` if it stops responding.
+  /// Probes the leader's machine, and signals through `silence` if the machine stops responding.
   [[nodiscard]] asio::awaitable<void> ping(Context context, Member leader, CancelSource& silence);
   /// Probes the leader until it recovers or is replaced. Revokes the lease of a dead leader.
   [[nodiscard]] asio::awaitable<void> examine(const Context& context, const Leader& leader);

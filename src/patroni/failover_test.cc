@@ -102,7 +102,7 @@ TEST_F(FailoverTest, evidence_that_changes_between_two_checks_is_not_proof) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
     test.kill_leader();
     int queries = 0;
-    // Each check polls both standbys, and every second check finds WAL streaming.
+    // Each round of probes asks both standbys. They report WAL streaming in every second round.
     test.machines.on_ask = [&] {
       test.machines.wal = queries++ / 2 % 2 == 0 ? WalStream::ended : WalStream::streaming;
     };
@@ -225,7 +225,7 @@ TEST_F(FailoverTest, a_live_leader_reacquires_its_key) {
     co_await test.pass(100ms);
     test.give_key_to("a");
     co_await test.pass(5s);
-    // Patroni decides whether the leader stays: its lease is not revoked again soon.
+    // If the leader returns, godwit must not revoke its new lease during the cooldown.
     EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
     EXPECT_EQ(test.count(EventType::primary_moved), 0);
   });

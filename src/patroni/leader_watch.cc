@@ -20,7 +20,7 @@ constexpr Duration kMaxWatchDuration = 20s;
 constexpr Duration kEtcdSilenceLimit = 2s;
 /// Interval between polls of Patroni, and the timeout for confirming a promotion.
 constexpr Duration kPatroniInterval = 500ms;
-/// How long Patroni's claim to hold the key is trusted. Far below `ttl`, which is at least 20 s.
+/// How long to trust a Patroni that claims the leader key. Far below the lease time (20 s or more).
 constexpr Duration kClaimLifetime = 4s;
 constexpr Duration kPatroniTimeout = 2s;
 
@@ -201,7 +201,7 @@ asio::awaitable<void> LeaderWatch::watch_key() {
     if (revision != 0)
       seen = co_await sources_.etcd->wait(context, sources_.prefix + "leader", revision);
     if (seen) {
-      // An already expired lease explains the change, so keep the leader until the next poll.
+      // A change of the key is expected once the lease has expired, so keep the leader for now.
       if (has_outlived_lease()) {
         ++changes_;
       } else {
@@ -267,7 +267,7 @@ asio::awaitable<void> LeaderWatch::poll_members() {
     lead(state.members[static_cast<std::size_t>(held - keys.begin())].name);
     until = std::max(until, asked + kClaimLifetime);
   } else if (holders == 0) {
-    // Clear the leader only if it denies holding the key. An unreachable member may still hold it.
+    // Forget the leader only if it denies holding the leader key, not if it is merely unreachable.
     for (std::size_t i = 0; i < keys.size(); ++i) {
       if (keys[i] == Key::not_held && state.members[i].name == state.leader) lead("");
     }

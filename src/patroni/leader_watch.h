@@ -46,8 +46,8 @@ class LeaderWatch final : public Leadership {
   [[nodiscard]] const std::vector<ServerAddress>& standbys() const override { return standbys_; }
   [[nodiscard]] asio::awaitable<void> changed(CancelToken cancel) override;
 
-  /// Reports that the leader's PostgreSQL may be stopping. There is then no leader until its
-  /// Patroni reports it as running, or for at most four seconds if the member still holds the key.
+  /// Reports that the leader's PostgreSQL may be stopping. `leader()` then returns null until
+  /// Patroni reports the server as running, but for at most 4 s if the leader key is unchanged.
   void doubt_leader();
 
   /// Returns the latest state from etcd, or from Patroni if etcd is unavailable. Initially absent.
@@ -63,16 +63,16 @@ class LeaderWatch final : public Leadership {
   [[nodiscard]] Task<void> poll_etcd();
   [[nodiscard]] asio::awaitable<bool> is_promoted(const State& state);
   [[nodiscard]] asio::awaitable<void> watch_key();
-  /// Wakes the callers of `changed` when the leader expires without any poll result.
+  /// Wakes the callers of `changed` when the leader's lease runs out before a poll renews it.
   [[nodiscard]] asio::awaitable<void> notify_on_expiry();
   [[nodiscard]] asio::awaitable<void> follow_patroni();
   [[nodiscard]] asio::awaitable<void> poll_members();
   [[nodiscard]] asio::awaitable<void> poll_member(const Context& context, Member& member, Key& key);
-  /// Installs a poll result. Its leader is certain until the time `until`.
+  /// Stores `state`, a poll result. No other member can become leader before the time `until`.
   void accept(State state, MonoTime until);
-  /// Returns true if only Patroni vouches for the leader, whose lease may have expired.
+  /// Returns true if the leader's etcd lease may have expired, though its Patroni claims to lead.
   [[nodiscard]] bool has_outlived_lease() const;
-  /// Returns true if etcd names neither a known leader nor a rival to the current leader.
+  /// Returns true if etcd has no leader key, or lacks the member entry of the current leader.
   [[nodiscard]] bool is_missing(const State& state) const;
   /// Clears the leader until etcd or Patroni reports one again.
   void forget_leader();

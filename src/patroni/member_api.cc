@@ -16,7 +16,7 @@ using nlohmann::json;
 
 constexpr unsigned kUnauthorized = 401;
 constexpr unsigned kForbidden = 403;
-/// Also returned when the server lacks the requested role.
+/// Patroni also returns 503 from a healthy server that does not have the requested role.
 constexpr unsigned kServiceUnavailable = 503;
 
 Error error_of(const Member& member, unsigned status, std::string message) {

@@ -279,7 +279,7 @@ Task<void> PostgresProxy::refuse(const Socket& client, std::string startup, std:
   co_return Result<void>();
 }
 
-/// Sends a cancel request to every possible server, since only the right one recognizes the key.
+/// Sends a query cancellation to all candidate servers. Only the session's own server acts on it.
 asio::awaitable<void> PostgresProxy::cancel_at_all(Access access, std::string request) {
   TaskGroup requests(world_.executor());
   const std::vector<ServerAddress> servers = servers_for(access);

@@ -316,7 +316,7 @@ TEST_F(ProxyTest, forwards_a_cancel_request_to_all_servers_after_tls_is_declined
 TEST_F(ProxyTest, passes_on_why_the_server_has_ended_the_session) {
   start();
   std::pair<Peer, Peer> session = begin(read_write_, a_);
-  // The proxy does not run until all of these steps are complete.
+  // Run these steps on the proxy's thread, so that the proxy sees all of them at the same time.
   on_proxy_thread([&session] {
     session.first.send("a query that the server does not read");
     session.second.send("I go");

@@ -84,7 +84,7 @@ bool Sessions::relay_block(Session& session, const End& from, End& to) {
 }
 
 bool Sessions::send(Session& session, End& to, std::string_view bytes) {
-  // Check as late as possible, because the process may have stalled since the read.
+  // Check leadership just before the write, because the process may have stalled since the read.
   if (!may_relay(*session.backend)) {
     cut(session);
     return false;
@@ -109,7 +109,7 @@ bool Sessions::may_relay(const Server& server) const {
 
 void Sessions::end(Session& session) {
   for (End* end : {&session.client, &session.server}) {
-    // Deregister explicitly, because a newly spawned child may briefly share the descriptor.
+    // Remove the socket from epoll explicitly: close() does not while a child process shares it.
     if (end->watch.is_open()) (void)end->watch.release();
     end->socket.close();
   }

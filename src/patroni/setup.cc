@@ -99,7 +99,7 @@ Json patroni_config(const Plan& plan, std::size_t machine, const Passwords& pass
   return {{"scope", plan.scope},
           {"name", name_of(plan, machine)},
           {"etcd3", {{"hosts", std::move(etcd)}}},
-          // No password, since write access to etcd gives the same control. Limited to members.
+          // Patroni's API gets an allowlist but no password, which etcd access would bypass anyway.
           {"restapi",
            {{"listen", at(own, kPatroniPort)},
             {"connect_address", at(own, kPatroniPort)},

@@ -48,7 +48,7 @@ Member read_member(std::string name, const json& value) {
   const std::string api = text_of(value, "api_url");
   const std::size_t host = api.find("://");
   member.api = api.substr(0, host == api.npos ? host : api.find('/', host + 3));
-  // Reported since Patroni 3.1.
+  // Patroni reports this field since version 3.1.
   const std::string follows = text_of(value, "replication_state");
   if (member.state == "running" && !follows.empty()) member.state = follows;
   return member;

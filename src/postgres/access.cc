@@ -68,7 +68,7 @@ std::vector<std::string> trusting_lines(const Json& rules,
                                         const std::vector<std::string>& addresses) {
   std::vector<std::string> lines;
   for (const std::string& address : addresses) {
-    bool is_hidden = false;  // replication rules are exempt: `all` does not cover them
+    bool is_hidden = false;  // an `all` rule shadows later rules, except replication rules
     for (const Json& rule : rules) {
       if (!matches(rule, address)) continue;
       const bool counts = !is_hidden || has(rule, "databases", "replication");

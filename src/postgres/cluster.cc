@@ -7,7 +7,7 @@
 namespace godwit::postgres {
 namespace {
 
-/// Startup time limit once the primary is known or every server has been polled.
+/// How long startup waits for the standbys once the primary is known or all servers were polled.
 constexpr Duration kStandbyGracePeriod = std::chrono::milliseconds(300);
 /// Poll interval during startup, to measure the standbys' lag quickly.
 constexpr Duration kFirstInterval = std::chrono::milliseconds(10);

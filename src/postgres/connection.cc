@@ -18,7 +18,7 @@ namespace {
 constexpr Duration kAbortCheckInterval = std::chrono::milliseconds(50);
 /// Maximum reads of unsolicited data before an idle connection is discarded.
 constexpr int kMaxPendingReads = 10;
-/// libpq returns one null between results. More nulls mean that no results are pending.
+/// libpq returns one null after each statement. This many nulls in a row mean no more results.
 constexpr int kMaxNullResults = 2;
 
 /// Waits up to `timeout` for the socket. Returns false on timeout.
@@ -170,7 +170,7 @@ Result<void> Connection::await_result(const WaitLimit& limit) {
       is_broken_ = true;
       return fail(std::move(waited).error().with(Outcome::unknown));
     }
-    // The next result reports the error.
+    // Ignore a read failure here: the next PQgetResult reports the error.
     if (PQconsumeInput(raw_) != 1) return {};
   }
   return {};

@@ -44,7 +44,7 @@ select json_build_object(
     union all select rolname from pg_roles where rolname in
       ('rdsadmin', 'cloudsqladmin', 'azuresu', 'alloydbadmin')) known (name))))";
 
-/// A separate query, because it needs superuser rights or an explicit grant.
+/// Reads the pg_hba.conf rules. A separate query, because it needs superuser rights or a grant.
 constexpr std::string_view kAccess = R"(
 select coalesce(json_agg(json_build_object('line', line_number, 'type', type, 'databases', database,
     'users', user_name, 'address', address, 'netmask', netmask, 'method', auth_method)

@@ -8,7 +8,7 @@
 namespace godwit::postgres {
 namespace {
 
-/// How long a read waits for a standby to replay its token before falling back to the primary.
+/// How long a read waits for a standby to replay the caller's write before using the primary.
 constexpr Duration kWaitForStandby = std::chrono::milliseconds(6);
 constexpr Duration kFirstPause = std::chrono::microseconds(100);
 constexpr Duration kMaxPause = std::chrono::milliseconds(50);
@@ -104,7 +104,7 @@ class Cluster::Reading {
     return std::nullopt;
   }
 
-  /// Excludes a former primary whose timeline is older than the token's.
+  /// Returns false for a former primary whose timeline is older than that of the caller's write.
   bool may_read_primary(std::size_t primary) const {
     const bool is_new_enough =
         !options_.token || cluster_.view.report(primary)->timeline >= options_.token->timeline;
@@ -120,7 +120,7 @@ class Cluster::Reading {
     return fail(Code::unavailable, fmt::format("{}, and {}", problem, primary.error().message()));
   }
 
-  /// Runs the read. Returns nullopt if the standby has not replayed the token's write yet.
+  /// Runs the read. Returns nullopt if the standby has not replayed the caller's last write yet.
   Result<std::optional<Rows>> read_from(const Choice& choice) {
     const WaitLimit limit{.deadline = deadline_, .should_abort = [this, &choice] {
                             const std::scoped_lock lock(cluster_.mutex);
@@ -136,8 +136,8 @@ class Cluster::Reading {
     return std::optional<Rows>(std::move(rows));
   }
 
-  /// Returns true if the watcher saw the standby pass the token after `connection` was opened.
-  /// Older observations are invalid because a restart can move a standby backwards.
+  /// Returns true if a poll made after `connection` was opened saw the caller's write on the
+  /// standby. Older polls are invalid because a restart can move a standby backwards.
   bool was_polled_past_token(std::size_t server, const Connection& connection) const {
     const std::scoped_lock lock(cluster_.mutex);
     const PollResult* report = cluster_.view.report(server);
@@ -145,7 +145,7 @@ class Cluster::Reading {
            cluster_.view.has(*options_.token, report->timeline, report->position);
   }
 
-  /// Returns true if the result of `kReplayed` shows that the standby has the token's write.
+  /// Returns true if `replayed`, the standby's WAL position, is at or past the caller's last write.
   bool has_replayed_token(std::size_t server, const Rows& replayed) const {
     const std::scoped_lock lock(cluster_.mutex);
     const PollResult* report = cluster_.view.report(server);

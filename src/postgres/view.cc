@@ -80,7 +80,7 @@ void View::record_standby(Server& server, const PollResult& report) {
     server.lag = lag_by_commits(report);
     server.is_lag_estimated = true;
   }
-  // If the lag is unknown, the standby is behind our first sample, whose age is a lower bound.
+  // A standby that is behind the oldest WAL sample lags by at least the age of that sample.
   const bool is_before_history = server.is_lag_estimated && !history_.is_empty();
   const Duration least_lag = server.lag.value_or(
       is_before_history ? report.polled_at - history_.first_time() : Duration::zero());
@@ -127,7 +127,7 @@ Result<std::size_t> View::primary(MonoTime now) const {
     const Server& server = servers_[i];
     if (!claims_writes(server, now)) continue;
     claims += (claims.empty() ? "" : " and ") + server.name + timeline_of(*server.report);
-    // Probably one server under two names. A cloned machine looks the same, so refuse writes.
+    // Equal start times mean one server listed twice, or a cloned machine. Refuse writes for both.
     if (found && server.report->started &&
         server.report->started == servers_[*found].report->started) {
       return fail(
@@ -182,7 +182,7 @@ Result<void> View::check(const Token& token) const {
                     .with_hint("read without the token to check"));
   }
   if (token.position <= end->second) return {};
-  // The write may still have survived: a token can be later than its commit.
+  // The write may have survived anyway: the token's WAL position can be later than the commit.
   return fail(
       Error(Code::precondition_failed, fmt::format("lost: the failover from {} resumed before this "
                                                    "token, so the write may have been rolled back",

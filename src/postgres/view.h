@@ -63,10 +63,10 @@ class View {
   /// Returns true if a poll has been pending for so long that the server counts as unreachable.
   [[nodiscard]] bool is_silent(std::size_t server, MonoTime now) const;
   [[nodiscard]] std::optional<Duration> lag(std::size_t server, MonoTime now) const;
-  /// Validates a token. Errors: invalid_argument if it is from another cluster; precondition_failed
-  /// if its write may have been lost in a failover.
+  /// Validates a token (a write's WAL position). Errors: invalid_argument if it is from another
+  /// cluster; precondition_failed if the write may have been lost in a failover.
   [[nodiscard]] Result<void> check(const Token& token) const;
-  /// Returns true if a standby at `timeline` and `position` has the token's write.
+  /// Returns true if a standby at `timeline` and `position` has replayed the write of `token`.
   [[nodiscard]] bool has(const Token& token, std::uint32_t timeline, std::uint64_t position) const;
   /// Returns the server's last successful poll, or null.
   [[nodiscard]] const PollResult* report(std::size_t server) const;

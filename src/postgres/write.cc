@@ -9,14 +9,14 @@ namespace {
 /// Retry delay when the known primary does not accept a connection.
 constexpr Duration kRetryDelay = std::chrono::milliseconds(50);
 
-/// Reads the WAL position for a token. Pipelined after the write, since an earlier position could
-/// precede the commit.
+/// Reads the WAL position that later reads wait for. Pipelined after the write, since an earlier
+/// position could precede the commit.
 constexpr Statement kWalPosition{
     .sql =
         "select pg_current_wal_insert_lsn() - '0/0',"
         " ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::int"};
 
-/// Builds the token from the result of `kWalPosition`, after a successful commit.
+/// Builds the read-your-writes token from the WAL position read after a successful commit.
 Result<Token> token_of(const Connection& connection, const Result<Rows>& position) {
   if (connection.was_sync_wait_cancelled()) {
     return fail(Error(Code::cancelled,
@@ -51,7 +51,7 @@ Result<Server::Lease> Cluster::Impl::lease_primary(MonoTime deadline) {
     Result<Server::Lease> lease =
         servers[*primary]->lease(Connection::Use::write, {.deadline = deadline});
     if (lease && !(*lease)->server_info().is_standby) return lease;
-    // Nothing was sent, so retry. Discard a connection opened before the server's promotion.
+    // Nothing was sent, so retry. Discard a connection opened while the server was a standby.
     if (lease) lease->discard();
     if (real_mono_now() + kRetryDelay >= deadline) {
       return lease ? fail(Code::unavailable, servers[*primary]->address().name + " is a standby")
