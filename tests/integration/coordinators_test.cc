@@ -11,6 +11,7 @@
 #include "support/eventually.h"
 #include "support/run_task.h"
 #include "world/real/real_world.h"
+#include "world/signal.h"
 
 namespace godwit {
 namespace {
