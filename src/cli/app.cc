@@ -49,7 +49,7 @@ void add_globals(CLI::App& app, GlobalOptions& options) {
       "--no-progress", [&options] { options.progress = false; }, "do not show a progress line");
 }
 
-/// Suggests a command for an unknown word. Three former command names point to `godwit review`.
+/// Suggests a command for an unknown word. For a removed command, suggests `godwit review`.
 std::string hint_of_command(const std::string& word, const std::vector<std::string>& commands) {
   if (word == "conflicts" || word == "rescued") return "see godwit review --kind conflict";
   if (word == "dead-letters") return "see godwit review --kind dead_letter";

@@ -55,7 +55,7 @@ TEST(Locations, options_are_allowed_only_in_urls) {
   EXPECT_EQ(parse_location("s3://b/a%20b?region=x", LocationKind::object, config, "/w")->key,
             "a%20b");
   EXPECT_EQ(parse_destination("file:///d/?fsync=never", "f", config, "/w")->spec.prefix, "/d");
-  // Options after a path are rejected: read as part of the name, they would not enable encryption.
+  // Only URLs take options. Reject them after a path, or encryption would silently stay off.
   for (const std::string folder : {"prod:", "d/", "./"}) {
     for (const std::string key : {"a?encryption_key_file=k", "a?encryption_key_file", "?sse=x"}) {
       const auto refused = parse_location(folder + key, LocationKind::tree, config, "/w");

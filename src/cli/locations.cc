@@ -83,7 +83,7 @@ bool names_directory(const std::string& text) {
   return parse_plain_name(text).value_or("").ends_with('/');
 }
 
-/// Moves the key from `location.spec.prefix` to `location.key`. A file's directory stays.
+/// Moves the object's key from `location.spec.prefix` to `.key`; for a file, only the base name.
 void split_key(Location& location) {
   StoreSpec& spec = location.spec;
   if (spec.scheme == "file") {

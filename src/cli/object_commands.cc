@@ -43,7 +43,7 @@ Result<OpenObject> open_object(Session& session, const std::string& text) {
 /// Prints one entry of a listing. `below` is the prefix that was listed.
 void print_entry(Session& session, ListEntry entry, const std::string& below,
                  const ObjectArguments& a) {
-  // Append '?' to a key like "a?region=x", so that if pasted, its end is not parsed as options.
+  // A key like "a?region=x" would parse as URL options if pasted back. A final '?' prevents that.
   if (!wants_json(session) && needs_closing(below + entry.key)) entry.key += '?';
   session.output().entry(entry, a.long_format ? Detail::verbose : Detail::normal);
 }
@@ -53,7 +53,7 @@ Task<void> print_object(Session& session, const ObjectArguments& a) {
   const auto object = open_object(session, a.location);
   if (!object || object->key.ends_with('/')) co_return Result<void>();
   const auto info = co_await object->store->head(session.context(), object->key);
-  // Ignore errors, so that a user with only list permission sees an empty result.
+  // Ignore a failed HEAD: a user with only list permission should see an empty listing.
   if (!info) co_return Result<void>();
   ListEntry entry = row_of(*info);
   entry.key = base_name(entry.key);

@@ -10,7 +10,7 @@
 namespace godwit::cli {
 
 /// A terminal progress line, redrawn a few times a second.
-/// Use only on the World's executor. Await `stop` before destroying it.
+/// Use only on the event loop thread. Await `stop` before destroying it.
 class ProgressLine {
  public:
   ProgressLine(World& world, Output& output, std::ostream& terminal, std::size_t width);

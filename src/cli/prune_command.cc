@@ -32,8 +32,8 @@ struct PruneArguments {
   bool dry_run = false;
 };
 
-/// Returns a backup's creation time: the earlier of its write time through godwit and its original
-/// file mtime. The store's own timestamp is only the upload time, which may be years later.
+/// Returns a backup's creation time: when godwit wrote it, or the source file's mtime if earlier.
+/// The store's Last-Modified is not used, because a copy made years later would look new.
 std::optional<WallTime> creation_time(std::string_view version, std::string_view modified) {
   const auto kept = transfer::parse_modified(modified);
   const auto written = Version::parse(version);

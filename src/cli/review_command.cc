@@ -88,7 +88,7 @@ Task<std::string> resolve_item(ServiceClient& client, const ReviewArguments& a,
                    .path = group_path(item.value("group", ""), "/review/resolve")};
   call.body = {{"id", item["id"]}, {"action", a.action}};
   const auto done = co_await client.call(call);
-  // The item is gone: resolving an earlier item, or the daemon's own retry, has settled it.
+  // The daemon no longer has this review item: a retry or an earlier action already resolved it.
   if (!done && done.error().code() == Code::not_found) co_return "gone";
   if (!done) co_return std::unexpected(done.error());
   if (a.action == "retry") co_return "delivered";

@@ -39,8 +39,8 @@ std::string reason_of(const ServiceJson& item) {
          (next.empty() ? "" : "; next retry " + next);
 }
 
-/// Rejects a selection that mixes conflicts and held deletions, for which an action has different
-/// meanings, or that would restore two versions of one key, where the last restore would win.
+/// Rejects a selection that mixes conflicts and deletions awaiting approval, since `action` differs
+/// for the two, or that would restore two versions of one key, where the last restore would win.
 Result<void> check_choice(const ServiceJson& chosen, ReviewAction action) {
   std::map<std::string, std::string> losers;  // IDs of losing versions, by key
   for (const ServiceJson& item : chosen) {

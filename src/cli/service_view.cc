@@ -90,7 +90,7 @@ std::string group_text(const ServiceJson& group) {
                     text_of(target, "state"), lag_of(target), tasks_of(target),
                     text_of(target, "compared"), text_of(target, "note")});
   }
-  // Without a primary, stores are compared only on request, so the column may have no data to show.
+  // Without a primary, stores are compared only on request, so there may be no comparison to show.
   const auto was_compared = [](const ServiceJson& each) {
     return each.contains("last_comparison");
   };

@@ -67,7 +67,7 @@ bool is_local_address(const std::string& address) {
   return is_bound;
 }
 
-/// Loads the shared passwords. The first machine generates them; the rest need a copy of its file.
+/// Loads the cluster's password file. The first machine generates the file; the rest need a copy.
 Result<Passwords> load_passwords(World& world, const Plan& plan, std::size_t machine) {
   const std::string path = patroni::passwords_path(plan.scope);
   GODWIT_TRY(const auto text, read_secret_if_there(world.disk(), path, kMaxFileSize));

@@ -13,7 +13,7 @@ namespace godwit::cli {
 bool occupy_standard_descriptors() {
   for (const int descriptor : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
     if (::fcntl(descriptor, F_GETFD) != -1) continue;
-    // Open in the opposite direction, so that using the descriptor still fails.
+    // Open stdin write-only and the outputs read-only, so that I/O fails as if they were closed.
     const int mode = descriptor == STDIN_FILENO ? O_WRONLY : O_RDONLY;
     if (::open("/dev/null", mode) != descriptor) return false;
   }

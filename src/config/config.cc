@@ -366,7 +366,7 @@ Result<void> Reader::read_primary(const toml::table& table, GroupDraft& draft) {
   return {};
 }
 
-/// Derives the change detection settings from the group's store types.
+/// Fills in how the group detects changes made without godwit, which depends on its store types.
 Result<void> Reader::read_detection(const toml::table& table, GroupDraft& draft) const {
   DetectConfig& detect = draft.detect;
   ReplicationConfig& group = draft.config;
@@ -380,7 +380,7 @@ Result<void> Reader::read_detection(const toml::table& table, GroupDraft& draft)
   GODWIT_CHECK(add_store(group.primary));
   for (const ReplicaTarget& target : group.targets) GODWIT_CHECK(add_store(target));
   for (const StoreConfig& replica : group.replicas) GODWIT_CHECK(add_store(replica));
-  // If the primary is on another node, any local store may become primary.
+  // Without a local primary, any local store accepts writes, or may do so after a failover.
   const bool writes_to_directory = std::ranges::any_of(detect.places, [&group](const auto& store) {
     const bool accepts_writes = group.primary.url.empty() || store.first == group.primary.name;
     return accepts_writes && store.second.scheme == "file";
@@ -465,7 +465,7 @@ Result<void> Reader::read_bucket(const std::string& name, const toml::node& node
   gateway::BucketLocation& bucket = s3.buckets[name];
   GODWIT_CHECK(read_table(node, bucket_keys(), "s3.buckets." + name, bucket));
   GODWIT_CHECK(check_group(bucket.group, node));
-  // In the group for client-created buckets, a new bucket could overlap this bucket's keys.
+  // Clients may create a bucket at any prefix of that group, which could overlap this bucket.
   if (bucket.group == s3.new_buckets_in) {
     return error_at(
         node, fmt::format("the group '{}' is reserved for client-created buckets", bucket.group),

@@ -35,7 +35,7 @@ struct ApiConfig {
   Duration request_timeout = std::chrono::seconds(60);
   std::uint32_t rate_limit = 0;  ///< requests per second per caller; 0: unlimited
   std::uint32_t rate_burst = 0;  ///< 0: twice `rate_limit`
-  std::string metrics_alias;     ///< name prefix for additional series; see `metrics_text`
+  std::string metrics_alias;     ///< name prefix for extra copies of four Prometheus metrics
   std::string certificate_file;
   std::string key_file;
 

@@ -13,7 +13,7 @@
 namespace godwit::config {
 namespace {
 
-/// Returns the member of a table `T` in which a key stores its value.
+/// A function that returns the member of the config struct `T` that holds a key's value.
 template <class T, class Member>
 using Field = Member& (*)(T&);
 
@@ -62,7 +62,7 @@ void add_secret(Keys<T>& keys, const std::string& name, SecretField field,
   add("", SecretSource::value, what + ", inline; keep the config file private");
 }
 
-/// Defines a key for a file that must exist now but is loaded later.
+/// Defines a config key that names a file. Parsing only checks the file, which is loaded later.
 template <class T>
 Key<T> file_key(const char* name, Field<T, std::string> field, const std::string& help) {
   return {{name, "text", "", help + kRelativePathHelp},
@@ -196,8 +196,9 @@ Keys<GroupDraft> make_write_keys() {
       key("min_sync_replicas", GODWIT_FIELD(config.min_sync_replicas),
           "number of targets that a `semi_sync` write waits for"),
       key("on_insufficient_acks", GODWIT_FIELD(config.on_insufficient_acks),
-          "result of a write that too few targets acknowledge in time; the write is kept either "
-          "way, and `degrade` does not wait for unreachable targets"),
+          "whether a write that too few targets acknowledge in time returns an error (`fail`) or "
+          "success (`degrade`); the write is kept either way, and `degrade` does not wait for "
+          "unreachable targets"),
       key("read_preference", GODWIT_FIELD(config.read_preference), "which stores serve reads")};
 }
 
@@ -206,10 +207,11 @@ Keys<GroupDraft> make_conflict_keys() {
   return {key("conflict_resolution", GODWIT_FIELD(config.conflict_resolution),
               "how concurrent writes to the same key are resolved"),
           key("merger", GODWIT_FIELD(config.merger),
-              "for `merge`: `json`, `join`, `counter`, `set`, `max` or `min`"),
+              "function that combines conflicting versions if `conflict_resolution` is `merge`: "
+              "`json`, `join`, `counter`, `set`, `max` or `min`"),
           key("conflict_retention", GODWIT_FIELD(config.conflict_retention),
-              "how long losing versions are kept for `godwit review`; 0: forever, as with "
-              "`manual`"),
+              "how long the version that lost a conflict is kept for `godwit review`; kept forever "
+              "if 0, or if `conflict_resolution` is `manual`"),
           key("keep_versions", GODWIT_FIELD(config.keep_versions),
               "how long overwritten and removed versions are kept for `godwit restore`, such as "
               "`30d`; 0: not kept")};
@@ -222,31 +224,34 @@ Keys<GroupDraft> make_health_keys() {
   using std::chrono::seconds;
   return {
       unit_key("max_replication_lag_ms", milliseconds(1), GODWIT_FIELD(config.max_replication_lag),
-               "maximum lag of a target that serves reads"),
+               "a target whose replication lag exceeds this limit serves no reads"),
       key("queue_alert", GODWIT_FIELD(config.alerts.queue),
-          "queue length of a target above which an event is emitted; can be reloaded"),
+          "an alert event is emitted when more writes than this are queued for a target; can be "
+          "reloaded"),
       key("max_clock_drift", GODWIT_FIELD(config.max_clock_drift),
-          "maximum tolerated offset of other clocks"),
+          "how far another node's timestamp may be ahead of the local clock before it is rejected"),
       unit_key("health_check_interval_seconds", seconds(1),
                GODWIT_FIELD(config.health_check_interval),
                "interval between health checks of each store"),
       key("health_check_timeout", GODWIT_FIELD(config.health_check_timeout),
           "timeout of a health check"),
       key("late_write_window", GODWIT_FIELD(config.late_write_window),
-          "how long a write whose response was lost may still take effect")};
+          "how long godwit assumes that a store may still apply a write whose response was lost; "
+          "the next write of the same key waits meanwhile")};
 }
 
 /// Keys for the timeout and the number of pending operations on a group, and for the lag alert.
 Keys<GroupDraft> make_limit_keys() {
   using T = GroupDraft;
   Keys<T> keys = {
-      key("call_timeout", GODWIT_FIELD(config.call_timeout), "default timeout of a call"),
+      key("call_timeout", GODWIT_FIELD(config.call_timeout),
+          "default timeout of an operation on the group, such as a read or a write"),
       key("max_pending_calls", GODWIT_FIELD(config.max_pending_calls),
-          "maximum number of pending calls; further calls are rejected")};
+          "maximum number of operations in flight on the group; further operations are rejected")};
   Key<T> lag{.info = {.name = "lag_alert",
                       .values = "duration",
-                      .help = "lag of a target above which an event is emitted (default: "
-                              "`max_replication_lag_ms`); can be reloaded"}};
+                      .help = "an alert event is emitted when a target's replication lag exceeds "
+                              "this limit (default: `max_replication_lag_ms`); can be reloaded"}};
   lag.parse = [](T& into, const Value& given) {
     return read_value(given, into.config.alerts.lag.emplace());
   };
@@ -290,13 +295,15 @@ void add_detection_keys(Keys<GroupDraft>& keys) {
   keys.push_back(std::move(detectors));
   keys.push_back(key(
       "scan_interval", GODWIT_FIELD(detect.scan_interval),
-      "interval between scans; 0: 15 minutes with `scan`, otherwise none. A continuously written "
-      "file is imported after this interval, or 5 minutes at most"));
+      "interval between scans for external changes. If 0, the interval is 15 minutes when "
+      "`detect_changes` includes `scan`, and periodic scans are otherwise off. A file that never "
+      "stops changing is replicated after this interval or 5 minutes, whichever is shorter"));
   keys.push_back(key("propagate_removals", GODWIT_FIELD(config.detection.propagate_removals),
-                     "replicate external removals from a store that accepts writes to all stores"));
-  keys.push_back(key(
-      "most_removals", GODWIT_FIELD(config.detection.most_removals),
-      "maximum external removals replicated per hour; further removals wait for `godwit review`"));
+                     "if another tool deletes an object from a store that accepts writes, delete "
+                     "the object from the other stores too"));
+  keys.push_back(key("most_removals", GODWIT_FIELD(config.detection.most_removals),
+                     "maximum number of deletions by other tools that are replicated per hour; "
+                     "further deletions wait for approval in `godwit review`"));
   add_secret(keys, "hook_secret", GODWIT_FIELD(detect.hook_secret),
              "the secret that authenticates webhook senders");
   add_secret(keys, "event_webhook", GODWIT_FIELD(event_webhook),
@@ -307,14 +314,13 @@ void add_failover_keys(Keys<GroupDraft>& keys) {
   using T = GroupDraft;
   keys.push_back(key("enable_failover", GODWIT_FIELD(config.failover.automatic),
                      "fail over automatically when the primary is unreachable"));
-  keys.push_back(
-      key("failover_check_interval", GODWIT_FIELD(config.failover.check_interval),
-          "interval between checks of the primary; a quarter of this during writes or after a "
-          "failure"));
+  keys.push_back(key("failover_check_interval", GODWIT_FIELD(config.failover.check_interval),
+                     "interval between health checks of the primary; checks run four times as "
+                     "often during writes or after a failure"));
   keys.push_back(key("failover_check_timeout", GODWIT_FIELD(config.failover.check_timeout),
-                     "timeout of a check; must exceed one round trip to the primary"));
+                     "timeout of a health check of the primary; must exceed one round trip"));
   keys.push_back(key("failover_detection_window", GODWIT_FIELD(config.failover.detection_window),
-                     "how long the primary must be unreachable to count as lost"));
+                     "how long the primary must be unreachable before an automatic failover"));
   keys.push_back(key("failover_cooldown", GODWIT_FIELD(config.failover.cooldown),
                      "minimum time between automatic failovers"));
   keys.push_back(key("failover_most_per_day", GODWIT_FIELD(config.failover.most_per_day),
@@ -326,8 +332,8 @@ void add_failover_keys(Keys<GroupDraft>& keys) {
   keys.push_back(
       {.info = {.name = kReplicas,
                 .values = "array of tables",
-                .help = "for the other topologies, instead of `primary` and `targets`: all stores, "
-                        "each with `store`, `name` and `region`"}});
+                .help = "all stores of a `multi_primary` or `leaderless` group, each with `store`, "
+                        "`name` and `region`; replaces `primary` and `targets`"}});
 }
 
 /// Keys for the addresses and credentials of a cluster's servers, etcd and Patroni.
@@ -338,12 +344,13 @@ Keys<patroni::ClusterConfig> make_connection_keys() {
           "required; the cluster's servers, each `HOST:PORT` or a connection string such as "
           "`host=a user=monitor`; the user needs the role `pg_monitor`"),
       key("etcd", GODWIT_FIELD(etcd.endpoints),
-          "required; Patroni's etcd endpoints, such as `http://a:2379`; `[]` if Patroni uses "
-          "another store, in which case only Patroni detects a dead leader"),
+          "required; Patroni's etcd endpoints, such as `http://a:2379`; `[]` if Patroni does not "
+          "use etcd, in which case only Patroni detects a dead leader"),
       key("scope", GODWIT_FIELD(scope), "the cluster's name in Patroni (default: NAME)"),
       key("namespace", GODWIT_FIELD(name_space), "Patroni's `namespace` setting"),
       key("etcd_user", GODWIT_FIELD(etcd.user),
-          "etcd user that may read the scope and end sessions (default: no authentication)"),
+          "etcd user that may read the cluster's keys and revoke the leader's lease (default: no "
+          "authentication)"),
       key("patroni_user", GODWIT_FIELD(login.user),
           "user from `restapi.authentication` in Patroni's config (default: none)")};
   add_secret(keys, "etcd_password", GODWIT_FIELD(etcd.password), "the password of `etcd_user`");
@@ -416,8 +423,8 @@ Keys<ApiConfig> api_keys() {
                      "maximum burst of requests; 0: twice `rate_limit`; can be reloaded"));
   const auto alias =
       key("metrics_alias", GODWIT_FIELD(metrics_alias),
-          "prefix for four additional series in `/metrics`, such as `genesis_replication_`, for "
-          "compatibility with existing queries");
+          "name prefix, such as `genesis_replication_`, under which `/metrics` also exports each "
+          "target's lag, queue size and write counts, for existing dashboards");
   keys.push_back(with_check(alias, check_metrics_alias));
   return keys;
 }
@@ -457,7 +464,7 @@ Keys<gateway::AccessKey> access_key_keys() {
   keys.push_back(
       key("write", GODWIT_FIELD(write), "buckets that the key may create and write objects to"));
   keys.push_back(key("delete", GODWIT_FIELD(remove),
-                     "buckets that the key may delete and delete objects from"));
+                     "buckets in which the key may delete objects or the bucket itself"));
   keys.push_back(key("list", GODWIT_FIELD(list), "buckets whose objects the key may list"));
   return keys;
 }
@@ -531,14 +538,15 @@ Keys<TargetDraft> target_keys() {
               "region of the target (default: the store's name)"),
           key("compression", GODWIT_FIELD(compression),
               "alternative to `compression` in the store's `[stores.NAME]` table"),
-          key("priority", GODWIT_FIELD(target.priority), "failover order, lowest first"),
+          key("priority", GODWIT_FIELD(target.priority),
+              "order in which targets are chosen as the new primary in a failover, lowest first"),
           key("is_read_replica", GODWIT_FIELD(target.is_read_replica),
               "never promoted, and not counted for `min_sync_replicas`"),
           unit_key("sync_timeout_seconds", seconds(1), GODWIT_FIELD(target.sync_timeout),
                    "how long a write waits for this target's acknowledgement"),
           key("max_retry_attempts", GODWIT_FIELD(target.max_retry_attempts),
-              "attempts before a write becomes a dead letter, which is retried every "
-              "`longest_retry_delay`"),
+              "failed attempts to copy a write to this target before the write is reported as a "
+              "dead letter; retries then continue every `longest_retry_delay`"),
           unit_key("retry_delay_seconds", seconds(1), GODWIT_FIELD(target.retry_delay),
                    "delay before the first retry; doubles with each attempt"),
           key("longest_retry_delay", GODWIT_FIELD(target.longest_retry_delay),
@@ -561,20 +569,21 @@ Keys<ReplicaDraft> replica_keys() {
 Keys<patroni::ClusterConfig> cluster_keys() {
   using T = patroni::ClusterConfig;
   Keys<T> keys = make_connection_keys();
-  append(keys,
-         {key("read_write", GODWIT_FIELD(proxy.read_write),
-              "ADDRESS:PORT of the proxy to the leader (default: disabled)"),
-          key("read_only", GODWIT_FIELD(proxy.read_only),
-              "ADDRESS:PORT of the round-robin proxy to the standbys"),
-          key("patience", GODWIT_FIELD(proxy.server_timeout),
-              "how long a new session waits for a leader"),
-          key("max_sessions", GODWIT_FIELD(proxy.max_sessions),
-              "maximum sessions on both ports combined; further sessions are rejected"),
-          key("fence_command", GODWIT_FIELD(fence_command),
-              "run with the leader's name and host as arguments when its machine is unreachable; "
-              "exit code 0 confirms that the machine is off (default: wait for Patroni's lease)"),
-          key("fence_timeout", GODWIT_FIELD(fence_timeout),
-              "timeout of `fence_command`; a timeout confirms nothing")});
+  append(
+      keys,
+      {key("read_write", GODWIT_FIELD(proxy.read_write),
+           "ADDRESS:PORT of the proxy to the leader (default: disabled)"),
+       key("read_only", GODWIT_FIELD(proxy.read_only),
+           "ADDRESS:PORT of the round-robin proxy to the standbys"),
+       key("patience", GODWIT_FIELD(proxy.server_timeout),
+           "how long the proxy lets a new client wait for a leader before rejecting the client"),
+       key("max_sessions", GODWIT_FIELD(proxy.max_sessions),
+           "maximum sessions on both ports combined; further sessions are rejected"),
+       key("fence_command", GODWIT_FIELD(fence_command),
+           "run with the leader's name and host as arguments when its machine is unreachable; "
+           "exit code 0 confirms that the machine is off (default: wait for Patroni's lease)"),
+       key("fence_timeout", GODWIT_FIELD(fence_timeout),
+           "timeout of `fence_command`; after a timeout, the machine is not assumed to be off")});
   return keys;
 }
 

@@ -18,7 +18,7 @@ namespace godwit::config {
 /// A raw config value. File values are typed; environment and flag values are always strings.
 struct Value {
   using Any = std::variant<std::string, std::int64_t, double, bool, std::vector<std::string>>;
-  World& world;  ///< for resolving references to variables and files
+  World& world;  ///< gives access to the environment variables and files that a value names
   Any any;
   bool is_untyped = false;  ///< the string in `any` may also be parsed as a number or a boolean
 

@@ -62,7 +62,7 @@ Result<RouteMatch> find_route(const std::string& method, const std::string& path
   return found;
 }
 
-/// The result of `check_hook`. With `undecided`, the request's token decides.
+/// The result of checking a webhook secret. With `undecided`, the API token is checked instead.
 enum class Hook : std::uint8_t { accepted, undecided, refused };
 
 /// Checks a webhook request against its group's hook secret.
@@ -77,7 +77,7 @@ Hook check_hook(Service& service, const http::RequestHead& head, const RouteMatc
        candidate_secrets(head.headers.find("Authorization").value_or(""), query)) {
     if (http::matches_token(candidate, secret)) return Hook::accepted;
   }
-  // If the API has no tokens, the later access check admits everyone, so refuse a bad secret now.
+  // An API without tokens admits every undecided request, so refuse a wrong webhook secret here.
   return service.config().api.has_tokens() ? Hook::undecided : Hook::refused;
 }
 
@@ -180,7 +180,7 @@ asio::awaitable<Reply> reply_to(Service& service, http::Exchange& exchange, cons
   Result<Reply> reply = co_await run_handler(call, *found->route);
   if (reply) co_return *std::move(reply);
   Reply failed = error_reply(reply.error(), id);
-  // A non-retryable limit means that the body is too large, so return 413 instead of 429.
+  // Non-retryable limit_exceeded means that the body is too large, so return 413 instead of 429.
   if (reply.error().code() == Code::limit_exceeded && reply.error().retry() == Retry::never) {
     failed.status = 413;
   }
@@ -242,7 +242,7 @@ unsigned status_of(Code code) {
     case Code::precondition_failed: return 409;
     case Code::limit_exceeded: return 429;
     case Code::unsupported: return 501;
-    // A store denied access to the daemon. An unauthorized API client never gets this far.
+    // Return 502, not 403: a store denied access to the daemon, which is not the client's fault.
     case Code::permission_denied:
     case Code::corrupted: return 502;
     case Code::throttled:

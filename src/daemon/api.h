@@ -87,7 +87,7 @@ struct Route {
 [[nodiscard]] std::optional<Access> granted_access(const Service& service,
                                                    const http::RequestHead& head);
 
-/// Maps an engine error code to an HTTP status.
+/// Maps the code of a godwit `Error` to an HTTP status.
 [[nodiscard]] unsigned status_of(Code code);
 /// Builds the body of every error response: {"error":{"code","message",...},"request_id"}.
 [[nodiscard]] Json error_json(const Error& error, const std::string& request_id);
@@ -96,7 +96,7 @@ struct Route {
 /// Serves one request: routes it, checks authorization and arguments, runs the handler, and logs.
 [[nodiscard]] asio::awaitable<void> serve(Service& service, http::Exchange& exchange);
 
-// Routes by subject.
+// Each function returns the HTTP API's routes for one subject.
 [[nodiscard]] std::vector<Route> system_routes();
 [[nodiscard]] std::vector<Route> group_routes();
 [[nodiscard]] std::vector<Route> target_routes();

@@ -9,15 +9,15 @@
 namespace godwit::daemon {
 namespace {
 
-/// Maximum notification size. SNS messages have at most 256 KiB.
+/// Maximum size of a webhook body: 1 MiB, well above the 256 KiB that Amazon SNS can send.
 constexpr Bytes kMaxNotificationBytes = kMiB;
 
-/// Describes an ignored event.
+/// Returns the response's JSON entry for a bucket event that was ignored for the reason `why`.
 Json ignored_event(const S3Event& event, const std::string& why) {
   return {{"event", event.name}, {"key", event.keys.front()}, {"why", why}};
 }
 
-/// Converts a bucket key to a store key. Returns nullopt if it is outside the store's prefix.
+/// Strips the store's prefix from a bucket's object key. Returns nullopt if the key lacks it.
 std::optional<std::string> key_in_store(const StoreSpec& store, const std::string& key) {
   if (!key.starts_with(store.prefix) || key.size() == store.prefix.size()) return std::nullopt;
   return key.substr(store.prefix.size());

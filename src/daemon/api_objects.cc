@@ -348,8 +348,8 @@ Task<Receipt> put_body(Call& call, node::Host& host, Body& body, const WriteOpti
   CrossLoopBody streamed(home, std::move(buffered), body);
   co_return co_await host.call([&](node::Session& session) -> Task<Receipt> {
     const Context context = session.streaming_context(options.timeout, options.request_id);
-    // On cancellation, abort a read that is waiting for the client. The abort is queued on the HTTP
-    // thread (`home`) ahead of this lambda's result, so `call` is still alive when it runs.
+    // On cancellation, abort a read that waits for the client's body. The abort runs on the HTTP
+    // thread (`home`) before this lambda's result arrives there, so `call` is still alive then.
     const CancelRegistration on_cancel = context.cancel().on_cancel(
         [&home, &call] { asio::post(home.executor(), [&call] { call.exchange.abort_body(); }); });
     const transfer::Incoming incoming{.body = &streamed, .size = size};

@@ -340,7 +340,7 @@ TEST_F(ApiTest, events_are_streamed_and_recent_events_are_listed) {
   const Json recent = ask("GET", kGroup + "/events").json()["events"];
   ASSERT_FALSE(recent.empty());
   const std::string after = recent.back()["number"].dump();
-  // More events may have occurred since.
+  // The group may have emitted events since the last request, so the list need not be empty.
   const Json later = ask("GET", kGroup + "/events?after=" + after).json()["events"];
   for (const Json& newer : later) {
     EXPECT_GT(newer["number"], recent.back()["number"]);
@@ -476,7 +476,7 @@ asio::awaitable<void> wait_for_close(node::Host& host) {
 TEST_F(ApiTest, calls_over_the_group_limit_get_a_retryable_error) {
   group = "max_pending_calls = 1\n";
   open();
-  // Wait for the first chart sample, so that sampling does not take the only allowed call.
+  // Sampling for the dashboard's charts would use up `max_pending_calls`, so let it finish first.
   ASSERT_TRUE(
       eventually_responds(kGroup + "/history", [](const Json& json) { return json["last"] == 1; }));
   TaskGroup waiting(world_.executor());

@@ -90,7 +90,7 @@ std::optional<Attention> threshold_problem(const TargetStatus& target,
       problem.message += ": " + target.last_error;
       problem.todo = "fix this error; replication then resumes automatically";
     }
-    // The target is waiting, not overloaded, so replace the default advice to add workers.
+    // More workers (the default advice) cannot speed up a comparison or an unconfirmed write.
     if (target.state == State::syncing || target.in_doubt > 0) {
       problem.todo = "wait a minute or two for a running comparison or for late writes; ";
       problem.todo += "then run godwit queue " + config.name;
@@ -158,7 +158,7 @@ std::vector<Attention> group_problems(const GroupStatus& status,
   return problems;
 }
 
-/// Reports conflicts and held deletions that await an operator. Failed copies are listed elsewhere.
+/// Reports conflicts and withheld deletions that an operator must resolve, but not failed copies.
 std::vector<Attention> review_problems(const GroupStatus& status, const ReplicationConfig& config) {
   std::vector<Attention> problems;
   if (status.conflicts > 0) {

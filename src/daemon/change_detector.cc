@@ -14,9 +14,9 @@ namespace {
 using std::chrono::minutes;
 using std::chrono::seconds;
 
-/// Maximum number of concurrent key checks. High, because the primary may be far away.
+/// Maximum number of keys checked for changes concurrently. High, to hide the store's latency.
 constexpr std::size_t kMaxConcurrentChecks = 64;
-/// Delay before retrying a failed check or watch.
+/// Delay before retrying after a failure to check a key for changes or to watch a directory.
 constexpr Duration kRetryDelay = seconds(2);
 constexpr Duration kScanTimeout = std::chrono::hours(1);
 constexpr Duration kDefaultScanInterval = minutes(15);
@@ -74,7 +74,7 @@ void ChangeDetector::on_primary_moved() {
   request_scan();
 }
 
-// Checks of single keys.
+// Checking single keys that a webhook or inotify reported as changed.
 
 Result<void> ChangeDetector::offer(std::vector<Change> changes) {
   if (stopped_.token().cancelled()) return fail(Code::unavailable, "the group is being closed");
@@ -125,7 +125,7 @@ void ChangeDetector::follow_up(Change change, const Result<ExternalChange>& foun
   }
 }
 
-// Scans.
+// Scanning whole stores for changes made without godwit.
 
 void ChangeDetector::request_scan() {
   is_scan_due_ = true;
@@ -168,7 +168,7 @@ void ChangeDetector::record_scan(const Result<ScanReport>& report) {
   fails_repeatedly_ = !scan_error_.empty() && !previous.empty();
   if (!scan_error_.empty()) {
     const bool is_closing = !report && report.error().code() == Code::cancelled;
-    // Warn only on repeated failures: the first scan can fail if a target is not compared yet.
+    // Warn only on repeats: a scan can fail while a target's initial comparison is still running.
     const LogLevel level = fails_repeatedly_ ? LogLevel::warning : LogLevel::debug;
     if (is_closing || !log_->wants(level)) return;
     log_->write(level, "scan may have missed external changes", {{"error", scan_error_}});
@@ -185,7 +185,7 @@ void ChangeDetector::record_scan(const Result<ScanReport>& report) {
                {"held", report->held}});
 }
 
-// inotify.
+// Watching directory stores with inotify.
 
 asio::awaitable<void> ChangeDetector::watch_loop(Watch watch) {
   while (!stopped_.token().cancelled()) {
@@ -230,7 +230,7 @@ asio::awaitable<void> ChangeDetector::read_watch(const Context& context, Watch& 
                          "fs.inotify.max_user_watches");
     }
     if (!co_await descriptor.wait(context, Ready::to_read)) co_return;
-    // Reading the events also lists each new directory, which blocks.
+    // Use the blocking pool: reading inotify events also lists each newly created directory.
     const auto seen = co_await run_blocking(context.world(), [&] { return directory.wait({}); });
     if (!seen) co_return;
     std::vector<Change> changes;

@@ -12,15 +12,15 @@
 
 namespace godwit::daemon {
 
-/// Delays before each check of a key named in a webhook. Checks stop once a change is seen. Some
-/// services notify before a change takes effect, and others are slow to make it visible.
+/// Delays before each attempt to see, in the store, a change that a webhook reported. Several are
+/// needed, because some S3 services send the notification before the change is visible.
 using CheckDelays = std::array<Duration, 3>;
 inline constexpr CheckDelays kCheckDelays{Duration::zero(), std::chrono::seconds(1),
                                           std::chrono::seconds(10)};
 
 /// Detects and imports external changes on a group's primary, or on all local stores if the group
 /// has no primary. Uses webhooks, inotify (for directories) and scans. A scan at startup finds the
-/// changes made while the daemon was down. Use only on the World's executor.
+/// changes made while the daemon was down. Use only on the main event loop.
 class ChangeDetector {
  public:
   /// Starts detecting. `host` must be open and must outlive this object.
@@ -37,14 +37,14 @@ class ChangeDetector {
   [[nodiscard]] std::string last_scan_error() const { return fails_repeatedly_ ? scan_error_ : ""; }
   /// Starts no further work. The scan at the next startup finds the changes that are still queued.
   void stop();
-  /// Waits for the checks and the scan in flight, which closing the host cancels. Await this after
+  /// Waits for running key checks and scans, which closing the group cancels. Await this after
   /// `stop` and before destruction.
   [[nodiscard]] asio::awaitable<void> join() { return tasks_.join(); }
 
  private:
   /// The state of the inotify watch on one directory store.
   struct Watch {
-    std::string store;         ///< empty: follow the current primary
+    std::string store;         ///< name of the watched store; empty: the current primary
     bool needs_scans = false;  ///< inotify does not cover the whole tree
   };
 

@@ -15,7 +15,7 @@ namespace godwit::daemon {
 /// How to interpret a key that is missing from the store.
 enum class Absence : std::uint8_t {
   is_removal,
-  removed_on_last_check,  ///< both a write and a deletion were reported; the last check decides
+  removed_on_last_check,  ///< both a write and a deletion were reported; deleted if still missing
   never_removal           ///< only writes were reported, and they may not be visible yet
 };
 
@@ -29,11 +29,11 @@ struct Change {
 };
 
 /// A bounded, deduplicating delay queue of keys to check for external changes.
-/// Use only on the World's executor.
+/// Use only on the main event loop.
 class ChangeQueue {
  public:
   static constexpr std::size_t kMaxQueued = 100'000;
-  /// At this queue length rechecks are dropped, in favour of keys that have not been checked yet.
+  /// From this queue length on, repeat checks of a key are dropped to make room for new keys.
   static constexpr std::size_t kFlood = kMaxQueued / 2;
 
   explicit ChangeQueue(World& world) : world_(world) {}

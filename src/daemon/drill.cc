@@ -23,7 +23,7 @@ constexpr std::size_t kMaxLeftovers = 1000;
 constexpr Bytes kMaxRecordBytes = kMiB;
 /// How often to poll a target for the test object, in case no event announces its arrival.
 constexpr Duration kFallbackPollInterval = std::chrono::seconds(1);
-/// Poll interval if a target is on another node, since no local event reports a copy to that node.
+/// Poll interval for a target on another node. Short, since no local event announces its copy.
 constexpr Duration kRemotePollInterval = std::chrono::milliseconds(10);
 /// Read timeout, so that a hung store does not delay the others.
 constexpr Duration kReadTimeout = std::chrono::seconds(10);

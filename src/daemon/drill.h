@@ -65,11 +65,11 @@ struct DrillOptions {
 /// first, and always attempts its own deletion (see `DrillReport::cleaned`).
 ///
 /// Store failures go in the report. Errors: cancelled. Cancelling `context` ends the waits, but not
-/// the calls to the group. Engine thread only. Run at most one drill per group at a time.
+/// the calls to the group. Call on the group's thread. Run at most one drill per group at a time.
 [[nodiscard]] Task<DrillReport> run_drill(const Context& context, node::Session& session,
                                           const DrillOptions& options);
 
-/// Persists a group's last drill report across restarts. Use only on the World's executor.
+/// Persists a group's last drill report across restarts. Use only on the main event loop.
 class DrillRecord {
  public:
   /// `directory` must exist before `save` is called.

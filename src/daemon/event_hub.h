@@ -44,7 +44,7 @@ class Subscription {
 [[nodiscard]] std::string format_server_sent_events(const std::deque<Json>& events);
 
 /// Distributes the events of all groups to subscribers.
-/// Use only on the World's executor, except for `publish`.
+/// Use only on the main event loop, except for `publish`.
 class EventHub : public std::enable_shared_from_this<EventHub> {
  public:
   explicit EventHub(World& world) : world_(world) {}

@@ -28,8 +28,8 @@ class EventRecord {
 
   /// Loads the saved events, if any, skipping unparsable lines. Fails on a disk error.
   [[nodiscard]] Result<void> load();
-  /// Records an event, ignoring duplicates and `write_replicated`. Appends are not synced, so a
-  /// power failure may lose them. On a disk error, the event is still kept in memory.
+  /// Records an event, ignoring duplicates and `write_replicated`. Does not call fsync, so a power
+  /// failure may lose recent events. On a disk error, the event is still kept in memory.
   [[nodiscard]] Result<void> append(const Event& event);
   /// Returns the events in API format, oldest first.
   [[nodiscard]] std::vector<Json> all() const;

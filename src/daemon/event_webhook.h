@@ -18,7 +18,7 @@ struct EventWebhook {
 
 /// Posts each event to the URL as a JSON object, until `context` is cancelled. Adds a `text` field
 /// for chat services. Retries a failed post for up to about a minute, then logs it and continues
-/// with the next event. Runs on the World's executor. `transport` and `log` must outlive the task.
+/// with the next event. Runs on the main event loop. `transport` and `log` must outlive the task.
 [[nodiscard]] asio::awaitable<void> post_events(Context context, http::Transport& transport,
                                                 LineLog& log, EventWebhook webhook,
                                                 std::shared_ptr<Subscription> events);

@@ -75,7 +75,7 @@ asio::awaitable<void> Groups::open_group(ServedGroup& group) {
              {"targets", config->targets.size() + config->replicas.size()}});
 }
 
-/// Sends the group's events to the subscribers, the event record and the log. The handler has its
+/// Sends the group's events to the subscribers, the event file and the log. The handler has its
 /// own thread, so a slow disk or log delays no event loop.
 asio::awaitable<void> Groups::publish_events(node::Host& host, const ServedGroup& group) {
   auto publish = [log = group.config->log, events = events_, name = group.config->name,

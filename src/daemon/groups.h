@@ -39,7 +39,7 @@ struct GroupClosing {
   Result<CloseReport> report;
 };
 
-/// Opens and owns all configured groups. Use only on the World's executor. Each group runs
+/// Opens and owns all configured groups. Use only on the main event loop. Each group runs
 /// on another event loop, and is reached through its `host`.
 class Groups {
  public:

@@ -93,7 +93,7 @@ Json History::series_json(const std::string& name, const Series& series,
 Json History::to_json(std::uint64_t after, WallTime wall_now, MonoTime mono_now) const {
   using std::chrono::milliseconds;
   const std::uint64_t oldest = last_ < kMaxSamples ? 1 : last_ - kMaxSamples + 1;
-  // If the client's sample number is ahead of ours, the daemon has restarted: send all samples.
+  // A client that asks for samples after our newest has seen an earlier daemon run: send them all.
   const std::uint64_t first = after > last_ ? oldest : std::max(oldest, after + 1);
   Json at = Json::array();
   for (std::uint64_t number = first; number <= last_; ++number) {

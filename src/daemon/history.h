@@ -12,7 +12,7 @@ namespace godwit::daemon {
 
 /// The last hour of per-target statistics for one group, for the dashboard's charts. Kept only in
 /// memory, at 16 bytes per target and sample; scrape `/metrics` for longer retention.
-/// Use only on the World's executor.
+/// Use only on the main event loop.
 class History {
  public:
   static constexpr Duration kInterval = std::chrono::seconds(5);

@@ -34,7 +34,7 @@ struct JobRequest {
   Duration timeout = std::chrono::hours(1);  ///< for a drill, `DrillOptions::timeout`
 };
 
-/// Runs long operations on groups and keeps their reports. Use only on the World's executor.
+/// Runs long operations on groups and keeps their reports. Use only on the main event loop.
 class Jobs {
  public:
   static constexpr std::size_t kMaxRunning = 8;

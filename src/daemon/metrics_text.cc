@@ -13,7 +13,7 @@
 namespace godwit::daemon {
 namespace {
 
-/// Formats `name="value"`, escaping the value.
+/// Formats a Prometheus label as `name="value"`, escaping the value.
 std::string label(std::string_view name, std::string_view value) {
   std::string escaped;
   for (const char c : value) {

@@ -9,7 +9,7 @@
 
 namespace godwit::daemon {
 
-/// The metric inputs of one group.
+/// The data from which one group's Prometheus metrics are rendered.
 struct GroupMetricsInput {
   GroupStatus status;
   ReplicationMetrics metrics;
@@ -17,13 +17,13 @@ struct GroupMetricsInput {
   Json last_drill;            ///< from `DrillRecord::last`
 };
 
-/// The metric inputs of one PostgreSQL cluster.
+/// The data from which one PostgreSQL cluster's Prometheus metrics are rendered.
 struct PostgresMetricsInput {
   std::string name;
   patroni::Status status;
 };
 
-/// The metric inputs of the process.
+/// The data from which the process-wide Prometheus metrics are rendered.
 struct ProcessMetricsInput {
   bool ready = false;
   std::size_t connections = 0;
@@ -31,7 +31,7 @@ struct ProcessMetricsInput {
 };
 
 /// Renders all metrics in the Prometheus text format (version 0.0.4). A non-empty `alias` adds four
-/// series per target: ALIASlag_seconds, ALIASqueue_size, ALIASsuccess and ALIAStotal.
+/// series per target, named `alias` followed by lag_seconds, queue_size, success and total.
 [[nodiscard]] std::string metrics_text(const std::vector<GroupMetricsInput>& groups,
                                        const std::vector<PostgresMetricsInput>& clusters,
                                        const ProcessMetricsInput& process,

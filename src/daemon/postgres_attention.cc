@@ -6,7 +6,7 @@ namespace godwit::daemon {
 
 std::optional<Bytes> wal_at_risk(const patroni::Status& status) {
   if (!status.state) return std::nullopt;
-  // Check the list, not the mode: in synchronous mode, commits succeed even if no standby is left.
+  // Only a listed synchronous standby proves safety: without any, synchronous mode still commits.
   if (!status.state->synchronous_standbys.empty()) return 0;
   std::optional<Bytes> min_lag;
   for (const postgres::ServerStatus& server : status.servers.servers) {

@@ -21,7 +21,7 @@ struct ServedCluster {
   std::uint64_t last_event = 0;  ///< number of the latest event
 };
 
-/// Opens and owns the clusters in [postgres]. Use only on the World's executor.
+/// Opens and owns the clusters in [postgres]. Use only on the main event loop.
 class PostgresClusters {
  public:
   /// The referenced objects must outlive this object.

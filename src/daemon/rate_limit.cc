@@ -10,7 +10,7 @@ double RateLimit::tokens_at(const Bucket& bucket, MonoTime now) const {
   return std::min(bucket.tokens + gained, rate_.burst);
 }
 
-/// Finds or creates a token bucket. To make room, evicts refilled buckets, which equal new ones.
+/// Finds or creates the caller's token bucket. To make room, evicts full buckets: no state is lost.
 RateLimit::Bucket& RateLimit::bucket_of(const std::string& caller, MonoTime now) {
   const auto found = buckets_.find(caller);
   if (found != buckets_.end()) return found->second;

@@ -15,7 +15,7 @@ struct Rate {
 };
 
 /// A rate limiter with one token bucket (about 100 bytes) per recent caller.
-/// Use only on the World's executor.
+/// Use only on the main event loop.
 class RateLimit {
  public:
   /// Maximum number of buckets. Further callers share one bucket.

@@ -27,7 +27,7 @@ struct ReloadReport {
 [[nodiscard]] Rate rate_of(const config::ApiConfig& api);
 
 /// Applies the config changes that do not need a restart. See "Start, stop, reload" in
-/// docs/guides/daemon.md. Use only on the World's executor.
+/// docs/guides/daemon.md. Use only on the main event loop.
 class Reload {
  public:
   /// The parts of the service that a reload updates. `config` is the running config.

@@ -102,7 +102,7 @@ struct Operation {
     Json right = Json::object();
     for (const std::string name : known.value("required", Json::array()))
       right[name] = kValid[name];
-    // Each of these fields, or an alternative to it, is required.
+    // A restore needs a key and a time. The schema marks neither required: both have alternatives.
     if (known["properties"].contains("at")) right.update({{"key", "k"}, {"at", "0s"}});
     return right.dump();
   }

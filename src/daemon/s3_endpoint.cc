@@ -5,7 +5,7 @@
 namespace godwit::daemon {
 namespace {
 
-/// Limit on pending calls into the gateway's loop. Reloads make one call at a time.
+/// Maximum number of calls queued for the S3 gateway's thread. Only config reloads make such calls.
 constexpr std::size_t kMaxCalls = 16;
 
 std::shared_ptr<EventLoop> loop_of(const gateway::Config& config, const Groups& groups) {
@@ -60,7 +60,7 @@ Task<void> S3Endpoint::renew_certificate(const http::TlsOptions& own) {
 
 asio::awaitable<void> S3Endpoint::close(Duration grace) {
   if (!engine_.refuse_calls()) co_return;
-  // Earlier `set_keys` and `renew_certificate` calls never suspend, so they end before `stop` runs.
+  // `stop` may destroy the gateway: earlier calls to it never suspend, so they have finished.
   const auto stop = [&]() -> Task<void> {
     co_await gateway_->stop(grace);
     gateway_.reset();

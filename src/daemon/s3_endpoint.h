@@ -10,7 +10,7 @@
 namespace godwit::daemon {
 
 /// Runs the S3 gateway (src/gateway) on the event loop of the groups that have buckets.
-/// Use only on the service's executor.
+/// Use only on the main event loop.
 class S3Endpoint {
  public:
   /// Does not listen yet. `groups` must be open, and must be closed after this endpoint.
@@ -29,7 +29,7 @@ class S3Endpoint {
 
  private:
   node::Engine engine_;
-  std::optional<gateway::Gateway> gateway_;  ///< used and destroyed on the engine thread
+  std::optional<gateway::Gateway> gateway_;  ///< used and destroyed on the gateway's thread
 };
 
 }  // namespace godwit::daemon

@@ -25,8 +25,8 @@ Schema derive(const Shape& shape) {
 /// Derives a response's schema from default-constructed values, of which only the types matter.
 Schema derive(const auto&... empty) { return derive(shape_of(empty...)); }
 
-// Most schemas are derived from a `shape_of` function. Responses without such a function get a
-// handwritten schema: small replies, the series of history.cc, the servers of postgres/json.cc.
+// Returns the JSON schemas of general API responses. A schema is derived from the response's
+// `shape_of` function (its list of fields) if there is one, and is otherwise written by hand.
 std::vector<Schema> system_schemas() {
   return {
       {"Error",

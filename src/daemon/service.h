@@ -22,10 +22,10 @@
 namespace godwit::daemon {
 
 /// The daemon without its process handling: groups, jobs and the HTTP API.
-/// Use only on the World's executor.
+/// Use only on the main event loop.
 class Service {
  public:
-  /// Recommended size of the World's blocking pool, which only performs file I/O and DNS lookups.
+  /// Recommended number of threads for blocking calls, which are only file I/O and DNS lookups.
   static constexpr std::size_t kBlockingThreads = 16;
   /// Rereads the config for a reload.
   using Reader = std::function<Result<config::Config>()>;

@@ -9,7 +9,7 @@
 #include "node/json_shapes.h"
 #include "patroni/managed_cluster.h"
 
-// JSON response shapes that extend the library's (node/json.h), and helpers for request arguments.
+// The fields of the API's JSON responses (extending node/json.h), and request argument parsers.
 namespace godwit::daemon {
 
 [[nodiscard]] Shape shape_of(const Attention& attention);

@@ -68,7 +68,7 @@ std::vector<Candidate> candidates_of(const State& state, const Reports& reports)
       const auto received = position_of(report->second);
       const bool follows =
           leader != reports.end() && timeline_of(leader->second) == timeline_of(report->second);
-      // The standby was queried after the leader, so its position may be higher.
+      // The standby was queried later than the leader and may seem ahead, so clamp the lag at 0.
       if (written && received && follows) {
         candidate.lag = *written - std::min(*written, *received);
       }

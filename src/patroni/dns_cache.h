@@ -15,7 +15,7 @@ namespace godwit::patroni {
 ///
 /// Runs at most one lookup per name at a time, and refreshes entries after 10 s. Serves the old
 /// addresses during a refresh and while DNS is down.
-/// Use only on the World's executor. Await `close` before destroying the cache.
+/// Use only on the event loop thread. Await `close` before destroying the cache.
 class DnsCache {
  public:
   using Addresses = std::vector<asio::ip::address>;

@@ -52,7 +52,7 @@ void check_settings(const State& state, const json& settings, Findings& findings
   const nlohmann::ordered_json good = dynamic_settings({});
   for (const Recommendation& recommendation : kRecommendations) {
     const std::string path = recommendation.path;
-    // Without synchronous replication a quick failover loses commits, so advise no shorter timeout.
+    // Shorter timeouts cause more failovers, which lose commits if replication is asynchronous.
     if (path.ends_with("_timeout") && state.synchronous == Synchronous::off) continue;
     const json::json_pointer pointer(path);
     const json now = settings.contains(pointer) ? settings[pointer] : default_of(path);

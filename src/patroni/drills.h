@@ -19,7 +19,7 @@ struct Drill {
 /// Returns Patroni's dynamic configuration, or an empty object if there is none.
 [[nodiscard]] nlohmann::json settings_of(const State& state);
 
-// Drills are stored in Patroni's dynamic configuration, which all nodes can read.
+// Drill results are stored in Patroni's dynamic configuration, which all nodes can read.
 
 /// Returns the recorded drills, oldest first.
 [[nodiscard]] std::vector<Drill> drills_of(const nlohmann::json& settings);

@@ -161,8 +161,8 @@ asio::awaitable<bool> Failover::hold_connection(const Context& context, const Le
   const Context limited = context.with_timeout(kProbeTimeout);
   Connected postgres = co_await machines_.connect(limited, leader.member.host, leader.member.port);
   if (postgres.port != Port::open) co_return false;
-  // Hold the idle connection only if the server is running. A shutdown in progress would wait for
-  // the connection, whereas a shutdown that starts later closes it.
+  // Keep this connection, whose closing reveals a crash, only if PostgreSQL is running. A shutdown
+  // already in progress would be delayed by the connection; a later shutdown just closes it.
   const Result<MemberReport> report = co_await api_.fetch_report(limited, leader.member);
   if (report && report->state == "stopping") watch_.doubt_leader();
   if (!report || report->state != "running") co_return true;
@@ -175,7 +175,7 @@ asio::awaitable<bool> Failover::hold_connection(const Context& context, const Le
   co_await machines_.wait_for_close(held.with_timeout(kIdleConnectionLifetime),
                                     std::move(postgres.socket));
   const bool has_fallen_silent = silence.token().cancelled();
-  // A close suggests a crash only if the previous idle connection lasted its full lifetime.
+  // An early close suggests a crash, unless the server also closed the previous connection early.
   const bool has_lasted = world_.mono_now() >= replaced;
   if (!has_lasted && !has_fallen_silent && stable_lease_ == leader.lease) watch_.doubt_leader();
   stable_lease_ = has_lasted ? leader.lease : 0;
@@ -221,7 +221,7 @@ asio::awaitable<void> Failover::examine(const Context& context, const Leader& le
     const MonoTime started = world_.mono_now();
     const Result<Evidence> evidence = co_await gather_evidence(context, leader);
     if (context.cancel().cancelled()) co_return;
-    // This process was stalled, so the evidence may be stale.
+    // The probes took far longer than their timeout, so we were stalled and they may be stale.
     if (world_.mono_now() - started > 2 * kProbeTimeout) {
       proofs = 0;
       silences = 0;

@@ -24,7 +24,7 @@ namespace godwit::patroni {
 ///    (`is_silent`), the fence command runs, once per lease. Its success counts as proof.
 ///
 /// Patroni then promotes a standby. A leader that is alive after all reacquires the leader key.
-/// Use only on the World's executor. Await `stop` before destroying this object.
+/// Use only on the event loop thread. Await `stop` before destroying this object.
 class Failover {
  public:
   using OnEvent = std::function<void(Event)>;

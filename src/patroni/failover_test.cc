@@ -225,7 +225,7 @@ TEST_F(FailoverTest, a_live_leader_reacquires_its_key) {
     co_await test.pass(100ms);
     test.give_key_to("a");
     co_await test.pass(5s);
-    // If the leader returns, godwit must not revoke its new lease during the cooldown.
+    // If the dead leader returns with a new lease, godwit must not revoke again so soon (cooldown).
     EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
     EXPECT_EQ(test.count(EventType::primary_moved), 0);
   });

@@ -116,7 +116,7 @@ asio::awaitable<void> LeaderWatch::follow_etcd() {
     const std::uint64_t before = changes_;
     const Result<void> asked = co_await poll_etcd();
     last_error_ = asked ? "" : asked.error().to_string();
-    // The key changed during the poll, so poll again immediately.
+    // The leader key in etcd changed during the poll, so poll again immediately.
     if (before != changes_) continue;
     Duration pause = awaits_promotion_ ? kShortInterval : until_next(world_, kInterval);
     if (is_doubted()) pause = kInterval / 10;
@@ -167,7 +167,7 @@ Task<void> LeaderWatch::poll_etcd() {
   awaits_promotion_ = state.leading() != nullptr && !is_writable;
   if (!is_writable) until = MonoTime::min();
   etcd_polled_at_ = begun;
-  // Discard the result if the key changed during the poll.
+  // Discard the result if the leader key in etcd changed during the poll.
   if (before == changes_) accept(std::move(state), until);
   co_return Result<void>();
 }
@@ -201,7 +201,7 @@ asio::awaitable<void> LeaderWatch::watch_key() {
     if (revision != 0)
       seen = co_await sources_.etcd->wait(context, sources_.prefix + "leader", revision);
     if (seen) {
-      // A change of the key is expected once the lease has expired, so keep the leader for now.
+      // If the lease expired in an etcd outage, the leader key changes without a new leader.
       if (has_outlived_lease()) {
         ++changes_;
       } else {

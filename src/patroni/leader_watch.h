@@ -68,7 +68,7 @@ class LeaderWatch final : public Leadership {
   [[nodiscard]] asio::awaitable<void> follow_patroni();
   [[nodiscard]] asio::awaitable<void> poll_members();
   [[nodiscard]] asio::awaitable<void> poll_member(const Context& context, Member& member, Key& key);
-  /// Stores `state`, a poll result. No other member can become leader before the time `until`.
+  /// Stores a polled cluster `state`. No other member can become leader before the time `until`.
   void accept(State state, MonoTime until);
   /// Returns true if the leader's etcd lease may have expired, though its Patroni claims to lead.
   [[nodiscard]] bool has_outlived_lease() const;

@@ -35,7 +35,7 @@ struct Connected {
 };
 
 /// Probes the machines of a cluster whose leader may be dead. Tests substitute a fake.
-/// Use only on the World's executor. Every call returns promptly once its context ends.
+/// Use only on the event loop thread. Every call returns promptly once its context ends.
 class Machines {
  public:
   virtual ~Machines() = default;

@@ -27,7 +27,7 @@ struct Status {
 /// Serves one Patroni cluster: tracks its leader, revokes the lease of a dead leader to speed up
 /// failover, and proxies clients. Never promotes a server and stores no state, so any number of
 /// nodes may serve the same cluster.
-/// Use only on the World's executor. Await `close` before destroying this object.
+/// Use only on the event loop thread. Await `close` before destroying this object.
 class ManagedCluster {
  public:
   using OnEvent = std::function<void(Event)>;

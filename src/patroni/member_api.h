@@ -24,7 +24,7 @@ struct MemberReport {
 
 /// Client for Patroni's REST API: https://patroni.readthedocs.io/en/latest/rest_api.html
 /// Errors: those of the transport; precondition_failed or permission_denied with Patroni's message.
-/// Use only on the World's executor.
+/// Use only on the event loop thread.
 class MemberApi {
  public:
   /// `transport` must outlive this object.

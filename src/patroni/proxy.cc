@@ -150,7 +150,7 @@ asio::awaitable<void> PostgresProxy::follow() {
 
 asio::awaitable<void> PostgresProxy::serve(Socket client, Access access) {
   ++connecting_;
-  // Fails only if the client disconnects.
+  // Ignore the result: starting a session fails only if the client disconnects.
   (void)co_await begin(client, access);
   --connecting_;
 }

@@ -39,7 +39,7 @@ struct ProxyCounts {
 /// missing TLS support. A cancel request inside TLS cannot be recognized, so on the read-only port
 /// it reaches only one server.
 ///
-/// Use only on the World's executor. Await `close` before destroying the proxy.
+/// Use only on the event loop thread. Await `close` before destroying the proxy.
 class Proxy {
  public:
   /// Starts a proxy, which is listening on return. `leadership` must outlive it.

@@ -109,7 +109,7 @@ bool Sessions::may_relay(const Server& server) const {
 
 void Sessions::end(Session& session) {
   for (End* end : {&session.client, &session.server}) {
-    // Remove the socket from epoll explicitly: close() does not while a child process shares it.
+    // Deregister from epoll first: close() would not do so while a child process has the socket.
     if (end->watch.is_open()) (void)end->watch.release();
     end->socket.close();
   }
@@ -119,7 +119,7 @@ void Sessions::end(Session& session) {
 
 void Sessions::cut(Session& session) {
   ++cuts_;
-  // Discard unsent data, which must not reach the server if it becomes reachable again.
+  // Discard unsent data, so that the former leader cannot receive and commit it later.
   session.server.socket.reset_when_closed();
   end(session);
 }

@@ -26,7 +26,7 @@ struct Server {
 /// Checks leadership before every write: no data may pass to or from a former leader, because
 /// commits that it acknowledges may be lost. Each relayed block costs three system calls. Sessions
 /// share one buffer, and allocate their own only when the receiver is slow.
-/// Use only on the World's executor. Await `close` before destroying this object.
+/// Use only on the event loop thread. Await `close` before destroying this object.
 class Sessions {
  public:
   /// `leadership` must outlive this object.
@@ -69,7 +69,7 @@ class Sessions {
 
   /// Relays one direction of a session.
   asio::awaitable<void> relay(std::shared_ptr<Session> session, End& from, End& to);
-  // These two return false when this direction is finished.
+  // These two functions return false once the session has no more data to relay in this direction.
   [[nodiscard]] bool relay_block(Session& session, const End& from, End& to);
   [[nodiscard]] bool send(Session& session, End& to, std::string_view bytes);
   void end(Session& session);

@@ -99,7 +99,7 @@ Json patroni_config(const Plan& plan, std::size_t machine, const Passwords& pass
   return {{"scope", plan.scope},
           {"name", name_of(plan, machine)},
           {"etcd3", {{"hosts", std::move(etcd)}}},
-          // Patroni's API gets an allowlist but no password, which etcd access would bypass anyway.
+          // Patroni's API gets only an IP allowlist: anyone with etcd access bypasses a password.
           {"restapi",
            {{"listen", at(own, kPatroniPort)},
             {"connect_address", at(own, kPatroniPort)},

@@ -31,7 +31,7 @@ Cluster::Impl::Impl(const ClusterOptions& given, std::vector<Address> addresses)
 
 Cluster::Impl::~Impl() {
   {
-    const std::scoped_lock lock(mutex);  // so that no watcher misses the notification
+    const std::scoped_lock lock(mutex);  // so that no polling thread misses the notification
     is_stopping = true;
   }
   changed.notify_all();

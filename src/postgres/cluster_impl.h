@@ -15,7 +15,7 @@
 
 namespace godwit::postgres {
 
-/// Maximum number of servers in a cluster. Each server needs a watcher thread.
+/// Maximum number of servers in a cluster. Each server needs its own polling thread.
 inline constexpr std::size_t kMaxServers = 32;
 
 /// State shared by all calls on a cluster. `mutex` guards `view`; each `Server` has its own lock.

@@ -61,7 +61,7 @@ Connection::~Connection() { PQfinish(raw_); }
 
 Result<void> Connection::finish_opening(const WaitLimit& limit, Reached& reached) {
   PostgresPollingStatusType wanted = PGRES_POLLING_WRITING;
-  bool is_connected = false;  // TCP alone does not count: a frozen server's kernel accepts too
+  bool is_connected = false;  // set by a reply, as even a frozen server accepts TCP
   while (PQstatus(raw_) != CONNECTION_BAD) {
     GODWIT_CHECK(await_socket(wanted == PGRES_POLLING_READING ? POLLIN : POLLOUT, limit));
     wanted = PQconnectPoll(raw_);

@@ -17,7 +17,7 @@ namespace {
 using Json = nlohmann::json;
 using Findings = std::vector<Finding>;
 
-/// Detects a failover manager by its sessions, and a managed cloud service by its admin role.
+/// SQL that reads a server's settings, and detects a failover manager or a managed cloud service.
 constexpr std::string_view kFacts = R"(
 select json_build_object(
   'is_standby', pg_is_in_recovery(),

@@ -111,7 +111,7 @@ TEST_F(DoctorTest, a_proxy_must_not_get_in_without_a_password) {
   EXPECT_EQ(of("trust"), Severity::warning);
   access[0]["address"] = "10.0.9.0";
   EXPECT_EQ(of("trust"), Severity::ok);
-  // The machine that runs the doctor may also run a proxy.
+  // A `trust` rule for the checking machine's own address is a risk too: a proxy may run there.
   servers[1].values["client"] = "10.0.9.9";
   EXPECT_EQ(of("trust"), Severity::warning);
   access = nullptr;

@@ -18,13 +18,13 @@ namespace {
 
 /// Number of commits before the crash, and again after it.
 constexpr std::uint64_t kCommits = 100;
-/// Generous timeout for the crash, which closes sessions within milliseconds.
+/// Timeout for the command that crashes the primary, which normally takes only milliseconds.
 constexpr Duration kCrashTimeout = std::chrono::seconds(10);
 
 /// Delay before retrying a failed commit.
 constexpr Duration kRetryDelay = std::chrono::milliseconds(10);
 
-/// SIGQUIT causes an immediate shutdown, without flushing or waiting for clients. The command runs
+/// SQL that crashes the server with SIGQUIT (no flush, no wait for clients). The shell command runs
 /// in the data directory. `kWaitForEnd` must then fail with a broken connection.
 constexpr std::string_view kCrash =
     "copy (select) to program 'kill -QUIT $(head -n 1 postmaster.pid)'";

@@ -136,8 +136,8 @@ class Cluster::Reading {
     return std::optional<Rows>(std::move(rows));
   }
 
-  /// Returns true if a poll made after `connection` was opened saw the caller's write on the
-  /// standby. Older polls are invalid because a restart can move a standby backwards.
+  /// Returns true if the standby had replayed the caller's write in a poll made after `connection`
+  /// was opened. Older polls do not count: a restart can move a standby's WAL position backwards.
   bool was_polled_past_token(std::size_t server, const Connection& connection) const {
     const std::scoped_lock lock(cluster_.mutex);
     const PollResult* report = cluster_.view.report(server);

@@ -127,7 +127,7 @@ Result<std::size_t> View::primary(MonoTime now) const {
     const Server& server = servers_[i];
     if (!claims_writes(server, now)) continue;
     claims += (claims.empty() ? "" : " and ") + server.name + timeline_of(*server.report);
-    // Equal start times mean one server listed twice, or a cloned machine. Refuse writes for both.
+    // Equal start times mean one primary listed twice, or a cloned machine. Refuse all writes.
     if (found && server.report->started &&
         server.report->started == servers_[*found].report->started) {
       return fail(

@@ -41,14 +41,14 @@ class View {
  public:
   View(std::vector<std::string> names, Duration max_lag, Duration check_interval);
 
-  // Inputs from the watchers.
+  // These functions record the progress of the threads that poll the servers.
   void on_poll_started(std::size_t server, MonoTime now);
   void on_poll_succeeded(std::size_t server, const PollResult& report);
   void on_poll_failed(std::size_t server, const Error& error, Reached reached);
   /// Records the end positions of earlier timelines, from the primary's history file.
   void record_timeline_ends(const std::map<std::uint32_t, std::uint64_t>& ends);
 
-  // Queries.
+  // The functions below query the recorded state.
 
   /// Returns the primary's index. Errors: precondition_failed if two servers claim to be primary;
   /// unavailable, listing every server's state, if there is none.

@@ -81,7 +81,7 @@ Result<Watcher::Poll> Watcher::query_server(const WaitLimit& limit) {
   report.position = number<std::uint64_t>(rows, 1).value_or(0);
   timeline_ = std::max(timeline_, number<std::uint32_t>(rows, 2).value_or(0));
   report.timeline = timeline_;
-  // The last replayed position marks a promotion only if the server was a standby at connect time.
+  // If the server was promoted since we connected, its last replayed position marks the promotion.
   if (connection_->server_info().is_standby) report.promoted_at = number<std::uint64_t>(rows, 3);
   report.clock = seconds(rows, 4).value_or(Duration::zero());
   report.last_commit = seconds(rows, 5);

@@ -51,7 +51,7 @@ Result<Server::Lease> Cluster::Impl::lease_primary(MonoTime deadline) {
     Result<Server::Lease> lease =
         servers[*primary]->lease(Connection::Use::write, {.deadline = deadline});
     if (lease && !(*lease)->server_info().is_standby) return lease;
-    // Nothing was sent, so retry. Discard a connection opened while the server was a standby.
+    // The write was not sent, so retry. A connection opened before the promotion is discarded.
     if (lease) lease->discard();
     if (real_mono_now() + kRetryDelay >= deadline) {
       return lease ? fail(Code::unavailable, servers[*primary]->address().name + " is a standby")
