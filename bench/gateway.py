@@ -71,7 +71,7 @@ http {{
     proxy_set_header Host $http_host;
     proxy_buffering off;
     proxy_request_buffering off;
-    # Its default of 4 KiB at a time would make nginx easy to beat.
+    # Enlarge nginx's 4 KiB default buffer, which would make the comparison unfair to nginx.
     location / {{ proxy_pass http://rgw; proxy_buffer_size 8k; }}
     location ~ /large {{
       proxy_pass http://rgw; proxy_buffer_size 256k; proxy_buffers 4 256k; client_body_buffer_size 256k;

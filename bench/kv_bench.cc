@@ -93,7 +93,7 @@ std::string chunk_key(int i) {
   return text;
 }
 
-/// Writes bodies in chunks, syncing every fourth. Rewrites them `rounds` times, erasing old chunks.
+/// Writes all chunks `rounds` times, erasing old chunks, with an fsync after every fourth chunk.
 void write_chunks(Database& database, int rounds) {
   std::mt19937_64 random(3);
   std::string bytes(kChunk, '\0');

@@ -149,8 +149,8 @@ def measure_memory(lab, make_proxies, server):
     print(f"{IDLE} idle sessions:")
     for make in make_proxies:
         proxy = make()
-        # PgBouncer logs in itself and needs a real server, but its idle clients use no server
-        # session.
+        # PgBouncer logs in to PostgreSQL itself, so the stub SilentServer cannot stand in. The real
+        # server suffices, because PgBouncer's idle clients hold no server session.
         is_pooler = proxy.name == "pgbouncer"
         silent = SilentServer()
         clients = []

@@ -59,7 +59,7 @@ class Bare {
 };
 
 constexpr const char* kInsert = "insert into t values ($1, 'x')";
-// Avoid pg_is_in_recovery(): pgpool-II assumes that it may write, and routes it to the primary.
+// Not pg_is_in_recovery(): pgpool-II assumes the function writes, and sends it to the primary.
 constexpr const char* kLook = "select current_setting('port') from t where i = $1";
 
 /// Three background writers that run during a measurement.

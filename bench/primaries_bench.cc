@@ -284,7 +284,7 @@ void follow(kv::Database& database, const CatalogTables& peer) {
   }
 }
 
-/// Advances a catalog's position to the end of a peer's change feed, without applying any change.
+/// Marks all changes in the catalog `peer` as already received by `database`, without applying any.
 void note_equal(kv::Database& database, const CatalogTables& peer) {
   CatalogTables state = must(CatalogTables::load(database, 1));
   RowBatch changes(database);

@@ -76,7 +76,7 @@ class InFlightCall {
     if (is_over_) raise(Error(Code::precondition_failed, "the interpreter is shutting down"));
   }
   [[nodiscard]] static int count() { return count_; }
-  /// Makes `refused` reject all further calls. Both functions require the GIL.
+  /// Marks the interpreter as shutting down, so `refused` returns true. Both require the GIL.
   static void refuse() { is_over_ = true; }
   [[nodiscard]] static bool refused() { return is_over_; }
   /// Counts a long call as in flight again before it reacquires the GIL. Never returns if the
@@ -105,7 +105,7 @@ auto without_gil(F work) {
   return value_of(std::move(result));
 }
 
-int long_calls = 0;  ///< number of `at_length` calls in flight; guarded by the GIL
+int long_calls = 0;  ///< number of running calls that may take minutes; guarded by the GIL
 
 /// Like `without_gil`, for calls that may take minutes. Interpreter shutdown does not wait for
 /// them.
@@ -405,7 +405,7 @@ class NativeReplicatedStore {
     return to_dict(without_gil([&] { return store.move_primary(options); }));
   }
 
-  // The review list and older versions.
+  // Conflicts and failed copies that await an operator, and retained older object versions.
 
   py::dict review(const std::string& kind, const std::string& at_store,
                   const std::string& start_after, std::size_t most) {
@@ -552,7 +552,7 @@ class NativeReplicatedStore {
   template <class T, class F>
   static T wait_for(F start) {
     struct Answer {
-      /// Held until the result is set. A Python lock is cheapest, and signals interrupt the wait.
+      /// Locked until `result` is set. A Python lock is used because Ctrl-C interrupts its wait.
       std::unique_ptr<void, void (*)(void*)> lock{PyThread_allocate_lock(), PyThread_free_lock};
       std::optional<Result<T>> result;
     };

@@ -159,7 +159,7 @@ async def test_calls_do_not_block_the_event_loop(manager, primary, sgp1, nyc3):
         manager.sync_all_backups,
         manager.verify_replication,
     ):
-        # Only this coroutine ends the hang, so the call succeeds only if the loop keeps running.
+        # This coroutine heals the link, so a call that blocked the event loop would hang forever.
         sgp1.link.hang()
         task = asyncio.create_task(call())
         await asyncio.to_thread(nyc3.keys)  # This round trip gives the call time to start.

@@ -38,7 +38,7 @@ def test_blocked_event_handler_does_not_prevent_exit(home):
 def test_recreated_stores_are_refused_with_a_remedy(home, open_store, directory):
     with open_store(directory("copy")) as store:
         store.save({"id": "x"})
-        # Make godwit record the target. An unrecorded empty target looks new and can be promoted.
+        # Fill the target once. If godwit never saw data there, the emptied target would look new.
         store.full_sync("t0")
     for name in ("primary", "copy"):
         shutil.rmtree(f"{home}/{name}")

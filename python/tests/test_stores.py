@@ -411,7 +411,7 @@ async def test_async_saves_do_not_block_the_event_loop(open_store, directory):
     gated = GatedStore()
     async with open_store(directory("copy"), gated, mode=ReplicationMode.SYNC) as store:
         saves = [asyncio.create_task(store.save_async({"id": str(i)})) for i in range(200)]
-        # Only this coroutine opens the gate, so the saves finish only if the loop keeps running.
+        # This coroutine releases the saves, so a save that blocked the event loop would hang.
         assert await asyncio.to_thread(gated.entered.wait, DEFAULT_TIMEOUT)
         assert not any(save.done() for save in saves)
         gated.gate.set()

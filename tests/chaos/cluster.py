@@ -71,10 +71,10 @@ list = ["bucket"]
 
 
 def gateway_mode(options):
-    """Returns the replication mode for --gateway. S3 clients infer from it where a write is."""
+    """Returns the replication mode for --gateway, which implies the stores that hold each write."""
     if options.topology == "primary_replica":
         return "semi_sync"  # With async, any write may be lost with the primary.
-    # S3 responses do not say which store a single daemon wrote to, so require all stores.
+    # S3 responses do not name the store that took a write, so with one daemon wait for all stores.
     return "sync" if options.topology == "multi_primary" and not options.nodes else "async"
 
 
@@ -283,8 +283,8 @@ class Daemon:
         if options.gateway:
             group = re.sub(r"(?m)^\s*mode\s*=.*", "", group) + f'\nmode = "{self.mode}"\n'
             group += GATEWAY.format(port=self.s3_port)
-            # Use the last store's region. With one store of each kind, that store is the bucket, so
-            # the bucket receives the multipart uploads.
+            # Place the daemon in the last store's region, so that multipart uploads go to that
+            # store. With one store of each kind, the last store is the S3 bucket.
             region = f'region = "{self.names[-1]}"'
         stores = "".join(STORE.format(name=store.name, url=store.url)
                          + (KEYS if store.kind == "s3" else "") for store in self.stores)

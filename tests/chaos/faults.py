@@ -52,7 +52,7 @@ def without_primary(options):
 
 
 def may_partition(options):
-    """Returns True if a store may be partitioned: no primary, and S3 writes need not reach it."""
+    """Returns True if a store may be partitioned: no primary, and no write waits for all stores."""
     return without_primary(options) and not (options.gateway and gateway_mode(options) == "sync")
 
 
@@ -318,8 +318,8 @@ def cloned(round_, seconds, rng):
         copy = DirectoryStore(store.kind, name, home)
         clone = Daemon(cluster, [copy], os.path.join(home, "daemon"), os.path.join(home, "data"))
         if cluster.options.topology == "multi_primary":
-            # A write that only the clone holds is lost when the clone is killed, so writes must
-            # wait for all stores. S3 requests cannot ask for that, so make it the default.
+            # The clone will be killed, so use mode `sync`, in which writes wait for all stores.
+            # An S3 request cannot select a mode, so make `sync` the clone's configured default.
             clone.mode = "sync"
         clone.write_config()
         with daemon.lock, daemon.node.frozen():

@@ -147,7 +147,7 @@ class Round:
                 store = self.cluster.stores[name]
                 keys = [] if store.kind == "rocksdb" else HOT + COLD
                 contents = {key: store.read(key) for key in keys}
-                if name in self.replaced:  # Checked last, because a fault may start mid-read.
+                if name in self.replaced:  # A fault may have started during the reads above.
                     continue
                 for key, body in contents.items():
                     self.load.record(key, Operation(

@@ -73,8 +73,8 @@ def test_killed_encrypted_copy_repeats_few_parts(godwit, source, target, proxy, 
     url = f"{target.url(via=proxy)}&compression=zstd&encryption_key_file={key_file}"
     with stalled_sync(url, parts=4) as process:
         process.kill()
-    # godwit records a part when the next upload returns, and two uploads run concurrently, so the
-    # last two parts may be unrecorded. Encrypted parts have 8 MiB.
+    # Four 8 MiB parts were uploaded. Each of the two concurrent transfers checkpoints a part only
+    # after its next part, so the last two parts may be missing from the checkpoint.
     recorded = (4 - 2) * 8 * MIB
     result = summary(godwit, "sync", source, url)
     assert result["failed"] == 0

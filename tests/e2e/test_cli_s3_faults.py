@@ -44,7 +44,7 @@ def test_failed_listing_deletes_nothing(godwit, source, target, make_fake_s3, fa
 @pytest.mark.slow
 def test_listing_that_fails_on_page_500_deletes_nothing(godwit, make_fake_s3, fake_credentials):
     page_size = 100
-    # Both buckets have the same keys. The keys after the failure must not count as extra.
+    # The source listing fails midway. The remaining keys must not be deleted as extra.
     source, target = make_fake_s3(), make_fake_s3()
     objects = dict.fromkeys((f"{number:07}" for number in range(1000 * page_size)), Object(b"x"))
     source.memory.buckets["bucket"].page_size = page_size
@@ -75,7 +75,7 @@ def test_target_outage_is_reported_and_the_next_run_catches_up(godwit, source, t
         source.put(f"dir/{number:04}", os.urandom(200_000))
     with Relay(target.endpoint) as relay:
         sync = ("sync", "--delete", "--transfers", "16", source, target.url(via=relay))
-        # Pass the bytes of 25 objects. With 16 concurrent transfers, some are then complete.
+        # Stall after 25 objects' worth of bytes, so that some of the 16 transfers have finished.
         relay.hang(after_bytes=25 * 200_000)
         with godwit.background("--json", *sync, stderr=subprocess.PIPE) as process:
             eventually(lambda: relay.is_hanging)

@@ -50,7 +50,7 @@ def test_writes_wait_for_a_failover_instead_of_failing(daemon, tmp_path):
         remove_store(tmp_path / "a")
         eventually(lambda: daemon.status()["primary"] != "a")
         load.wait_for_writes()
-    # Only a write that was in flight during the removal may fail, and never as "not applied".
+    # Only writes in flight when the primary was removed may fail, and never as "not applied".
     assert [error for error in load.errors if b'"outcome":"not_applied"' in error] == []
     assert len(load.errors) <= len(load.threads)
     primary = tmp_path / daemon.status()["primary"]
@@ -86,7 +86,7 @@ def test_a_paused_target_keeps_its_backlog_across_a_restart(daemon, tmp_path):
 @pytest.mark.slow
 def test_a_stop_does_not_wait_for_a_write_to_a_hung_store(daemon, tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as hung, ThreadPoolExecutor(1) as pool:
-        # The write's timeouts are far longer than stop() waits.
+        # Store b never responds, so a write is still waiting when the 1 s shutdown drain ends.
         daemon.write_config(daemon.base_config(node='drain = "1s"\n') + f"""
             [stores.a]
             url = "file://{tmp_path}/a"

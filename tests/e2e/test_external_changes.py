@@ -170,7 +170,7 @@ def test_an_emptied_primary_does_not_empty_the_targets(daemon, tmp_path):
     held = remaining()
     assert held >= 15
 
-    # Detecting the loss of the primary takes longer than one scan interval.
+    # A failover outlasts one scan interval, so waiting for a failover lets another scan run.
     remove_store(tmp_path / "a")
     eventually(lambda: daemon.status()["primary"] != "a")
     daemon.put("barrier")

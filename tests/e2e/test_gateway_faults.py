@@ -26,7 +26,7 @@ def primary(request, gateway, monkeypatch):
         monkeypatch.delenv("AWS_CA_BUNDLE", raising=False)
     with FakeS3(upstream) as s3:
         gateway.stores = {"s3": s3.url(bucket), "dir": gateway.stores["dir"]}
-        # A write of unknown outcome blocks its key for late_write_window. Waiting would hang.
+        # A write of unknown outcome blocks its key this long, so waiting for the key would hang.
         gateway.start("s3", group='late_write_window = "1h"\n')
         yield s3
 

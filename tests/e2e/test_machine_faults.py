@@ -50,7 +50,7 @@ def assert_unaffected(daemon, load):
 
 @pytest.mark.slow
 def test_suspension_for_a_minute_causes_no_error_and_no_failover(daemon):
-    # The default request timeout would correctly fail the requests that are in flight.
+    # Raise the request timeout, or requests in flight would time out during the suspension.
     daemon.configure(failover=True, api='request_timeout = "5m"\n').start()
     with WriteLoad(daemon, timeout=300) as load:
         load.wait_for_writes()

@@ -173,7 +173,7 @@ TEST_F(Directories, a_file_changed_at_the_target_is_restored) {
 TEST_F(Directories, a_file_unchanged_since_its_upload_needs_no_head) {
   Bucket bucket(make_memory_store(world, "b"));
   write("s/f", "AAAA");
-  // The comparison allows for 2 s of clock skew, and a test cannot backdate the ctime of a file.
+  // Sync trusts a listing only if the copy is 2 s newer than the file's ctime, so wait that long.
   ASSERT_TRUE(test::eventually([&] { return world.wall_now() > ctime_of("s/f") + 2100ms; }));
   sync_between(*open("s"), bucket);
   bucket.heads = 0;

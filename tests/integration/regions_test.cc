@@ -154,7 +154,7 @@ TEST_F(Regions, a_read_replica_paused_across_a_restart_catches_up) {
   ASSERT_TRUE(store_->resume("base"));
   ASSERT_TRUE(test::eventually([&] { return settled(); }));
   const ReadOptions nearest{.preference = ReadPreference::nearest, .region = "base"};
-  // A bucket that an earlier test used is rescanned first. Meanwhile the primary serves reads.
+  // The primary serves reads until godwit has scanned the nearest store, so wait for that scan.
   ASSERT_TRUE(test::eventually([&] {
     const auto first = store_->get("p/0", nearest);
     return first && first->head.from == "base";

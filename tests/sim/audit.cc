@@ -55,7 +55,7 @@ class Judge {
     return target != nullptr && target->doubtful;
   }
 
-  /// Returns true if a verify at the requested level can detect the key's difference.
+  /// Returns true if `verify`, at the requested comparison depth, can detect the key's difference.
   [[nodiscard]] bool shows(const std::string& key, Truth truth) const {
     switch (truth) {
       case Truth::same: return false;

@@ -15,7 +15,7 @@
 /// Oracles that check `verify`, `repair` and `gc` against the actual contents of the stores.
 namespace godwit::sim {
 
-/// Returns true if the event classifies its key, for example as missing or different.
+/// Returns true if the event reports a comparison result for a key, such as missing or different.
 [[nodiscard]] bool is_class(transfer::EventKind kind);
 
 /// One verify or repair run, with everything that the run reported and wrote.
@@ -27,7 +27,7 @@ struct Audit {
   bool quiet = false;
   /// Bodies may be corrupted in transit, so equal objects may appear different.
   bool flips = false;
-  std::multimap<std::string, transfer::EventKind> named;  ///< reported classes, by key
+  std::multimap<std::string, transfer::EventKind> named;  ///< reported differences, by key
   std::multiset<std::string> written;                     ///< keys written to the target
   std::optional<transfer::RepairSummary> summary;         ///< empty if the run failed
 };
@@ -56,7 +56,7 @@ struct Known {
 [[nodiscard]] std::vector<std::string> judge(const Audit& audit, const Sides& sides,
                                              const Known& known);
 
-/// The incomplete uploads and temporary files before and after a gc.
+/// The incomplete uploads and temporary files before and after a garbage collection (`godwit gc`).
 struct Sweep {
   transfer::Run run = transfer::Run::real;
   WallTime surely_old{};    ///< uploads started by this time are old enough to collect

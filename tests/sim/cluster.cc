@@ -182,7 +182,7 @@ asio::awaitable<void> Cluster::start(Node& node) {
       .nodes = node.links->nodes(),
       .has_etcd = has_etcd};
   if (options_.gateway) {
-    // An S3 request cannot choose a read preference, so each process picks one at random.
+    // S3 requests cannot carry a read preference, so vary the node's default preference at random.
     constexpr std::array kPreferences{ReadPreference::primary, ReadPreference::secondary,
                                       ReadPreference::nearest};
     roles.read_preference = kPreferences[world_.random() % kPreferences.size()];
@@ -224,7 +224,7 @@ asio::awaitable<void> Cluster::kill(Node& node, Crash how) {
   node.reaches_etcd = false;
   network_.refuse(node.name, how == Crash::process);
   for (const std::string& name : kStores) away_[name] = away_[name] || &node_of(name) == &node;
-  // A real crash writes nothing, but `end` shuts down cleanly, so restore this state file after.
+  // Unlike a real crash, `end` updates the rollback-detection file, so save and restore the file.
   const std::string path = "/data-" + node.name + "/markers-g";
   const auto markers = read_file(world_.disk(), path, kMiB);
   co_await end(node);

@@ -29,7 +29,7 @@ class Cluster {
     bool nodes = true;
     bool etcd = true;  ///< the nodes coordinate through etcd
     Mode mode = Mode::semi_sync;
-    double late = 0;  ///< fraction of store writes that get no response and apply later
+    double late = 0;  ///< fraction of store writes that get no response but take effect later
     Duration keep_versions{};
     Detection detection = {};
     bool gateway = false;  ///< each node serves the group as the S3 bucket S3Workload::kBucket
@@ -78,7 +78,7 @@ class Cluster {
   [[nodiscard]] std::string primary() const;
   /// Returns the number of nodes that would currently accept a write as the primary.
   [[nodiscard]] std::size_t serving();
-  /// Returns the messages that nodes reported about primary changes, by time.
+  /// Returns the messages in which nodes reported a failover or switchover, by time.
   [[nodiscard]] const std::multimap<MonoTime, std::string>& moves() const { return moves_; }
 
  private:
@@ -94,7 +94,7 @@ class Cluster {
   StoreRegistry registry_;
   TaskGroup landings_;
   double lost_ = 0;
-  std::vector<std::unique_ptr<LocalCoordinator>> etcd_;  ///< only the last instance is live
+  std::vector<std::unique_ptr<LocalCoordinator>> etcd_;  ///< one per restart; the last is live
   std::map<std::string, std::unique_ptr<Store>> stores_;
   std::map<std::string, bool> away_;
   std::vector<Node> nodes_;

@@ -221,7 +221,7 @@ class FailoverRun {
     }
   }
 
-  /// Makes external changes to dedicated keys and to the clients' keys, with occasional scans.
+  /// Writes directly to the primary store, bypassing godwit, and sometimes has the store scanned.
   asio::awaitable<void> others() {
     Store& store = cluster_.store(cluster_.primary());
     Node& node = cluster_.node_of(cluster_.primary());
@@ -230,7 +230,7 @@ class FailoverRun {
       const bool is_own = happens(world_, 0.7);
       const std::string key = (is_own ? "o" : "k") + std::to_string(world_.random() % 4);
       const std::string text = happens(world_, 0.3) ? "" : key + "-" + std::to_string(++last_);
-      // The time at which the group detects the change is unknown, so the write has no end time.
+      // This write takes effect whenever godwit detects it, so record no end time in the history.
       if (!is_own) history_[key].writes.push_back({.body = text, .begun = world_.mono_now()});
       if (is_own) of_others_[key] = text;
       MemoryBody body(text);
@@ -316,7 +316,7 @@ class FailoverRun {
                   [](const Call& each) { return each.outcome == godwit::Outcome::not_applied; });
     for (const Call& put : history.writes) {
       const auto may_replace = [&put](const Call& other) {
-        // An S3 write consists of several calls, so it can last longer than one timeout.
+        // A write with an unknown outcome may land late, so it may replace a put that began later.
         const bool is_in_doubt = other.outcome == godwit::Outcome::unknown &&
                                  other.begun + Cluster::kCallTimeout >= put.begun;
         return &other != &put && (is_in_doubt || other.ended >= put.begun);
@@ -337,7 +337,7 @@ class FailoverRun {
     for (const std::string& what : left) violate(what);
   }
 
-  /// Returns true if a failover shortly after the write reported the write as at risk.
+  /// Returns true if a failover shortly after the write reported that the write may have been lost.
   [[nodiscard]] bool is_named(const std::string& key, const Call& write) const {
     const auto names = [&key](const auto& move) {
       return move.second.contains("'" + key + "'") ||

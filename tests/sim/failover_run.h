@@ -17,14 +17,14 @@ struct FailoverScenario {
   /// Each fault is drawn at random from this list. Valid names: switchover, stop, kill, power_loss,
   /// cut_off, cut_from_nodes, cut_from_etcd, etcd_away, etcd_emptied, store_away, forced_failover.
   std::vector<std::string> kinds;
-  double late = 0;  ///< fraction of store writes that get no response and apply later
+  double late = 0;  ///< fraction of store writes that get no response but take effect later
   double lost = 0;  ///< fraction of messages between machines that are lost
-  /// An operator force-replaces live primaries, so only checks 1 to 3 of `simulate` apply.
+  /// An operator forces failovers from live primaries, so `simulate` checks only oracles 1 to 3.
   bool two_primaries = false;
   /// If non-zero, the run fails if writes stall for longer than this.
   Duration longest_pause{};
   bool nothing_fails = false;  ///< no write may fail at a node that keeps running
-  Duration keep_versions{};    ///< if non-zero, replaced versions must be kept this long
+  Duration keep_versions{};    ///< if non-zero, overwritten objects must be retained this long
   /// External writers change the primary store, and all stores must get their changes.
   bool others = false;
   /// Clients send S3 requests to the gateway of their node instead of calling the group.

@@ -141,7 +141,7 @@ void Parts::next_run() {
 
 void Parts::upload_begins(const std::string& id, const std::string& key, std::uint64_t version) {
   Upload upload{.key = key, .version = version, .done_in_run = {}};
-  // Parts that another upload of this version already sent count as resent.
+  // Inherit the parts of earlier uploads of this object version, so a repeat counts as a resend.
   for (auto& [other, sent] : uploads_) {
     if (sent.key != key || sent.version != version) continue;
     upload.done_in_run.insert(sent.done_in_run.begin(), sent.done_in_run.end());

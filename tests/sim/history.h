@@ -23,7 +23,7 @@ struct Found {
   Metadata metadata;
   WallTime modified{};
   bool doubtful = false;  ///< the store reports possible damage from a power loss
-  /// All empty objects compare equal, because a sync does not compare metadata.
+  /// All empty objects compare equal, because `godwit sync` does not compare their metadata.
   bool operator==(const Found& other) const {
     return bytes == other.bytes && (bytes.empty() || metadata == other.metadata);
   }
@@ -54,9 +54,9 @@ class History {
   [[nodiscard]] bool changed_since(std::uint64_t since) const { return last_change_ > since; }
   [[nodiscard]] const std::map<std::string, ObjectState>& source() const { return source_; }
 
-  /// Relaxes the checks after a power loss in a store without fsync. A sync compares contents,
-  /// so it cannot detect an empty object that lost its metadata, nor a wrong time if the source
-  /// keeps no times.
+  /// Tolerates damage that `godwit sync` cannot detect after a power loss in a store without fsync:
+  /// an empty object that lost its metadata, and a wrong modification time if the source store
+  /// keeps no modification times.
   void forgive() { forgiving_ = true; }
   /// Returns a violation if `found` matches no version of `key`. With `Times::kept`, the
   /// modification time must match too.
@@ -103,7 +103,7 @@ class Parts {
   void part_done(const std::string& id, std::uint32_t number);
   /// Records that an upload was completed or aborted, so its parts no longer count.
   void upload_ends(const std::string& id);
-  /// Returns the objects that resent more parts than earlier syncs had in flight concurrently.
+  /// Returns the objects for which more parts were resent than earlier runs had in flight at once.
   /// Parts in flight may be resent, because a part can arrive without being checkpointed.
   [[nodiscard]] std::vector<std::string> sent_too_often() const;
 

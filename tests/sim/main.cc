@@ -150,7 +150,7 @@ std::uint64_t run_scenario(const Runnable& scenario, const std::string& file,
   return bad + (idle ? 1 : 0);
 }
 
-/// Returns the number of coverage marks listed in `file` that no run hit.
+/// Returns how many of the rare code paths (coverage marks) listed in `file` no run reached.
 std::uint64_t count_untaken(const CoverageMarks& marks, const std::string& file) {
   std::ifstream stream(file);
   std::uint64_t missing = stream ? 0 : 1;

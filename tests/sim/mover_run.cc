@@ -129,7 +129,7 @@ class MoverRun {
     return with_retries(with_chaos(std::move(store), &side.calls));
   }
 
-  /// Counts one disk or store call of the process, and crashes the process when due.
+  /// Counts one disk or store call, and crashes the simulated process at the preselected call.
   void step() {
     if (!process_.step()) return;
     process_.lost_power = process_.dies_by == Crash::power;
@@ -186,7 +186,7 @@ class MoverRun {
     world_.disk().faults("/state") = {};
   }
 
-  // Reading back.
+  // Reading the stores' contents for the checks.
 
   Task<Contents> read(Store& store) {
     const SimDisk::Undisturbed looking(world_.disk());
@@ -215,12 +215,12 @@ class MoverRun {
     co_return Contents();
   }
 
-  // The run.
+  // The main loop of the simulation.
 
   asio::awaitable<void> play() {
     boot();
     for (std::uint64_t i = 0; i < scenario_.workload.keys; ++i) co_await writer_.change();
-    // This burst of changes has timestamps ahead of the clock, so let the clock catch up.
+    // These changes got increasing timestamps in zero simulated time, so let the clock pass them.
     (void)co_await world_.sleep_until(world_.mono_now() + 1s, {});
     for (std::uint64_t i = 0; i < scenario_.workload.syncs && outcome_.violations.empty(); ++i) {
       co_await plant_extras();
@@ -233,7 +233,7 @@ class MoverRun {
     if (outcome_.violations.empty()) co_await end_faults();
   }
 
-  /// Creates objects that exist only on the target, for a sync with `delete` to find.
+  /// Creates objects that exist only on the target, which `godwit sync --delete` must remove.
   asio::awaitable<void> plant_extras() {
     heal_faults();
     for (const char* key : {"a-extra", "k/5-extra", "z-extra"}) {
@@ -340,7 +340,7 @@ class MoverRun {
     check_done(source, after, {extra, began});
   }
 
-  // Between two syncs.
+  // Damage, verify and repair between two `godwit sync` runs.
 
   asio::awaitable<void> audits() {
     const Audits& often = scenario_.audits;
@@ -603,7 +603,7 @@ class MoverRun {
     heal_faults();
     healed_ = true;
     process_ = RunningProcess{};
-    // Changes between disk calls take no simulated time, so their timestamps may be in the future.
+    // Source changes can get timestamps ahead of the simulated clock, so let the clock pass them.
     (void)co_await world_.sleep_until(world_.mono_now() + 1h, {});
     parts_.next_run();
     if (scenario_.audits.damage > 0) {

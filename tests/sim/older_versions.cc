@@ -8,7 +8,7 @@ namespace {
 
 constexpr const char* kVersionsPrefix = ".godwit/versions/";
 constexpr const char* kConflictsPrefix = ".godwit/conflicts/";
-/// Time allowed for one store's expiry sweep to reach all other stores.
+/// Time allowed for the deletion of expired versions in one store to replicate to the others.
 constexpr Duration kFollowing = std::chrono::seconds(30);
 
 }  // namespace

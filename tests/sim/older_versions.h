@@ -9,20 +9,20 @@
 
 namespace godwit::sim {
 
-/// Checks the retention of older versions. Run the checks after all stores converge. Each check
-/// returns descriptions of the violations.
+/// Checks that stores retain overwritten object versions for the configured time. Run the checks
+/// after all stores converge. Each check returns descriptions of the violations.
 class OlderVersions {
  public:
   using Broken = std::vector<std::string>;
 
-  /// `keep` is the retention period. Zero disables the checks.
+  /// `keep` is how long stores must retain an overwritten object. If zero, nothing is checked.
   OlderVersions(World& world, Duration keep) : context_(world), keep_(keep) {}
 
   /// Records an acknowledged put. The body must be unique.
   void note(std::string key, std::string body, MonoTime begun);
 
-  /// Checks that each put younger than `keep` is the current object, an older version in every
-  /// store, or in some store's conflict archive.
+  /// Checks that the body of each put younger than `keep` still exists: as the current object, as a
+  /// retained version in every store, or among some store's archived conflict losers.
   [[nodiscard]] asio::awaitable<Broken> check_kept(std::vector<Store*> stores);
   /// Waits until all older versions have expired, then checks that none remains.
   [[nodiscard]] asio::awaitable<Broken> check_expiry(std::vector<Store*> stores);

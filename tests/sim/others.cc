@@ -115,7 +115,7 @@ Task<void> Others::begin_upload(Store& store) {
   co_return world_.disk().sync_all("/");
 }
 
-/// Leaves a temporary file as it would be just before its rename, with its source's time.
+/// Leaves a temporary file in the target, as a copy that crashed before its final rename would.
 Result<void> Others::leave_temporary_file() {
   std::array<char, 32> name{};
   std::snprintf(name.data(), name.size(), "%016llx",

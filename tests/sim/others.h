@@ -20,15 +20,15 @@ class Others {
  public:
   Others(SimWorld& world, Kind target) : world_(world), kind_(target), context_(world) {}
 
-  /// Changes or deletes some of the objects in `there`, and returns their keys.
+  /// Changes or deletes some objects in `store`, whose contents are `there`. Returns their keys.
   [[nodiscard]] Task<std::set<std::string>> damage(Store& store, const Contents& there);
   /// Records the state of the damaged `keys`, given the target's contents in `now`.
   void remember(const std::set<std::string>& keys, const Contents& now);
-  /// Clears the record after all damage has been repaired.
+  /// Forgets which objects were damaged. Call this after all damage has been repaired.
   void forget();
   /// Returns true if the object is still in its damaged state.
   [[nodiscard]] bool have_damaged(const std::string& key, const Found& found) const;
-  /// Like `have_damaged`, but only for damage that is detectable solely by content.
+  /// Like `have_damaged`, but only for damage that nothing except reading the body can reveal.
   [[nodiscard]] bool have_hidden(const std::string& key, const Found& found) const;
 
   /// Starts an upload that is never finished. In a directory, also leaves a temporary file.

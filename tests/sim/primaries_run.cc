@@ -34,8 +34,8 @@ constexpr Duration kTimeout = std::chrono::seconds(90);
 /// Part size, and the threshold for multipart uploads.
 constexpr Bytes kPart = 32;
 constexpr Bytes kLarge = 20 * kPart;
-/// Transfer time of one part. Short enough that a whole object arrives within the timeout of a
-/// copy.
+/// Simulated transfer time of one part. Short enough that replicating all parts of a large object
+/// does not time out.
 constexpr Duration kWay = std::chrono::seconds(10);
 /// Time within which a small write must reach all regions in the absence of faults.
 constexpr Duration kSoon = std::chrono::seconds(30);
@@ -43,7 +43,7 @@ constexpr Duration kSoon = std::chrono::seconds(30);
 /// A write, as observed at a store or by its client.
 struct Write {
   std::string key;
-  VersionVector context;  ///< covers the versions that the write replaces
+  VersionVector context;  ///< version vector of the earlier writes that this write replaces
   bool is_removal = false;
   bool is_acknowledged = false;
   std::string md5 = {};  ///< MD5 of the body; "" if unknown
@@ -142,8 +142,8 @@ class PrimariesRun {
         .land = [this](asio::awaitable<void> landing) { landings_.spawn(std::move(landing)); },
         .way_of_part = kWay,
         .region = region.store.get()};
-    // The recording wrapper (Border) sits below the fault injection, so a put is recorded even if
-    // its response is lost.
+    // Border, the wrapper that records puts, sits below the fault injection (`with_chaos`), so a
+    // put is recorded even if an injected fault drops the response.
     return with_chaos(with_border(open_disk(region), std::move(border)), &faults_);
   }
 
@@ -162,7 +162,7 @@ class PrimariesRun {
     }
   }
 
-  /// Returns true if the catalog has logged the write `dot` durably enough for a power loss.
+  /// Returns true if the catalog's record of the pending write with ID `dot` survives a power loss.
   static bool is_noted(const Region& region, const std::string& key, const Dot& dot) {
     kv::SimEngine left = region.node->engine;
     left.crash(Crash::power);
@@ -202,7 +202,7 @@ class PrimariesRun {
     for (const auto& node : nodes_) node->process = {};
   }
 
-  /// Checks that a small write overtakes a large object in flight.
+  /// Checks that a small write is replicated without waiting for a large object in flight.
   asio::awaitable<void> overtake() {
     const std::string small = "k0";
     const std::string large = "k1";
@@ -218,7 +218,7 @@ class PrimariesRun {
     co_await settle();
   }
 
-  /// Reads every key in every region, because reads detect external changes.
+  /// Reads every key in every region, because a read makes godwit notice changes that bypassed it.
   asio::awaitable<void> read_everything() {
     for (const Region& region : regions_) {
       for (std::uint64_t i = 0; i < scenario_.keys; ++i) {
@@ -250,8 +250,8 @@ class PrimariesRun {
     co_await clients.join();
     const bool all_live =
         std::ranges::none_of(nodes_, [](auto& each) { return each->process.dead; });
-    // The loss may follow any process, including the last one. After the last process, no later
-    // write can hide a deleted object that wrongly reappears.
+    // Pick at random the process after which a store or catalog is lost. Include the last process,
+    // after which no client write can hide a deleted object that wrongly reappears.
     const std::uint64_t left = scenario_.processes + 1 - ++ended_;
     const bool is_due = is_saved_ && !ruined_ && all_live && world_.random() % left == 0;
     const bool is_ruined = is_due && strikes(scenario_.ruins);
@@ -288,7 +288,7 @@ class PrimariesRun {
     co_await remove_all(context_, *region.store);
   }
 
-  /// Saves a snapshot for a later rollback.
+  /// Saves a snapshot of the stores and catalogs, to which a later fault rolls back.
   asio::awaitable<void> save() {
     is_saved_ = true;
     for (const auto& node : nodes_) {
@@ -388,7 +388,7 @@ class PrimariesRun {
     co_await network_.disconnect(node.name);
     const auto markers = read_file(world_.disk(), node.markers(), kMiB);
     (void)co_await node.group->close();
-    // A real crash writes nothing, so undo the simulated shutdown's changes to this state file.
+    // Unlike a real crash, the shutdown updated the rollback-detection file, so restore the file.
     if (node.process.dead && markers) {
       (void)replace_file(world_.disk(), node.markers(), as_bytes(*markers));
     }
@@ -439,7 +439,7 @@ class PrimariesRun {
     is_emptying_ = false;
   }
 
-  /// Records a deleted version as lost if no other copy exists. All other versions must return.
+  /// Records the externally deleted object `gone` as lost if no other store holds a copy.
   asio::awaitable<void> note_loss(Store& emptied, const ObjectInfo& gone) {
     for (const auto& [dot, write] : writes_) {
       const std::string archived = replica::archive_key(dot, write.key);
@@ -540,7 +540,7 @@ class PrimariesRun {
 
   /// Changes an object directly in the store, bypassing the replica.
   asio::awaitable<void> interfere(Store& store, const std::string& key) {
-    // Excuse the loss of the overwritten version, because this store may hold its only copy.
+    // This store may hold the only copy of the overwritten version, so permit that version's loss.
     const auto there = co_await head_if_exists(context_, store, key);
     const auto stamp =
         there && *there ? replica::stamp_of((*there)->metadata, {"g", key}) : std::nullopt;
@@ -675,7 +675,7 @@ class PrimariesRun {
         violate(key + ": the replicas record different versions");
       if (there != shown) violate(key + ": the stores hold different objects");
     }
-    // godwit assigns an ID to an external write on detection, so learn those IDs only now.
+    // Writes that bypassed godwit get a write ID only when detected, so collect those IDs now.
     for (const catalog::Version& each : first->versions) {
       if (scenario_.others > 0) writes_.try_emplace(each.dot, Write{.key = key});
     }
@@ -703,7 +703,7 @@ class PrimariesRun {
     for (const auto& [dot, write] : writes_) {
       if (write.key != key) continue;
       const auto replaces = [&](const auto& other) {
-        // A version whose only replacement was lost with its store must become current again.
+        // A write that was lost with its store does not count as replacing the earlier version.
         const bool is_lost = lost_.contains(other.first) && !holds(record, other.first);
         return other.second.key == key && other.first != dot && other.second.context.covers(dot) &&
                !is_lost;
@@ -754,7 +754,7 @@ class PrimariesRun {
   double late_ = 0;
   std::uint64_t last_ = 0;
   std::map<Dot, Write> writes_;
-  std::multimap<std::string, VersionVector> doubted_;  ///< what unconfirmed deletes may remove
+  std::multimap<std::string, VersionVector> doubted_;  ///< versions removable by in-doubt deletes
   std::set<Dot> overwritten_;                          ///< versions overwritten externally
   std::set<Dot> lost_;                         ///< versions lost with the only store that held them
   std::map<std::string, Register> registers_;  ///< by key

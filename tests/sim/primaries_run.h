@@ -27,15 +27,15 @@ struct PrimariesScenario {
   double lost = 0;  ///< fraction of messages between nodes that are lost
   /// Fraction of puts that write a large object, which has many parts and takes minutes.
   double large = 0;
-  double clocks = 0;     ///< fraction of processes preceded by a clock jump
+  double clocks = 0;     ///< fraction of process starts before which the wall clock jumps
   double crashes = 0;    ///< fraction of processes that crash
-  double new_disks = 0;  ///< fraction of processes followed by a disk loss; once per run
-  /// Fraction of processes after which a store or all catalogs are lost, or rolled back to their
-  /// state after the first process.
+  double new_disks = 0;  ///< probability that a disk is lost after a process; at most once per run
+  /// Probability that, after a process, a store or all catalogs are lost, or are rolled back to a
+  /// snapshot taken after the first process.
   double ruins = 0;
   double emptied = 0;        ///< fraction of calls after which a store is emptied externally
   double moves = 0;          ///< fraction of processes after which a machine moves to a new disk
-  Duration keep_versions{};  ///< if non-zero, replaced versions must be kept this long
+  Duration keep_versions{};  ///< if non-zero, overwritten objects must be retained this long
   Faults calls_fail;
 };
 

@@ -11,12 +11,12 @@
 
 namespace godwit::sim {
 
-/// Hooks and faults between a process and a region's store.
+/// Callbacks and fault settings of the wrapper through which a process accesses a region's store.
 struct Border {
   const bool* away = nullptr;
   /// Called on every request to the store.
   std::function<void()> on_call = [] {};
-  /// Called when an object is written, or when a late write is scheduled.
+  /// Called when an object is written, or when a write is scheduled to take effect after a delay.
   std::function<void(const std::string& key, const Metadata& metadata)> on_put = [](auto&&...) {};
   /// Draws the delay of a write whose response is lost. Returns nullopt for a normal write.
   std::function<std::optional<Duration>()> lateness;

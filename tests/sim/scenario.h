@@ -12,7 +12,7 @@ namespace godwit::sim {
 enum class Kind : std::uint8_t { memory, file };
 enum class Often : std::uint8_t { never, sometimes, always };
 
-/// How the source changes during a sync.
+/// How the source store changes while `godwit sync` copies from the store.
 enum class Writer : std::uint8_t {
   nobody,
   beside,        ///< a concurrent task makes occasional changes
@@ -24,14 +24,14 @@ struct Workload {
   Kind target = Kind::memory;
   std::uint64_t keys = 40;
   Bytes largest = 40'000;
-  std::uint64_t syncs = 4;  ///< number of syncs before the faults end
+  std::uint64_t syncs = 4;  ///< number of `godwit sync` runs with fault injection enabled
   Writer writer = Writer::beside;
   double removals = 0.25;  ///< fraction of changes that delete an object
-  double edits = 0;        ///< fraction of file changes made in place
-  double in_parts = 0;     ///< fraction of in-memory objects uploaded in parts
+  double edits = 0;        ///< fraction of file changes that overwrite the existing file in place
+  double in_parts = 0;     ///< fraction of a memory source's objects written as multipart uploads
 };
 
-/// Options of the sync under test.
+/// Options of each simulated `godwit sync` run.
 struct Call {
   std::string fsync = "always";
   Often removes_extras = Often::sometimes;
@@ -41,33 +41,33 @@ struct Call {
   bool keeps_state = true;
 };
 
-/// Maximum fault rates for one component. Each sync draws its rates up to these limits.
+/// Maximum fault rates of a store or disk. Each `godwit sync` run picks random rates up to these.
 struct Trouble {
   Faults calls;
   DiskFaults disk;
 };
 
 struct CrashPlan {
-  double share = 0;  ///< fraction of syncs that crash
+  double share = 0;  ///< fraction of `godwit sync` runs in which the process is crashed
   std::optional<Crash> kind;
   sim_storage::Losses losses = sim_storage::Losses::any_subset;
 };
 
-/// Operations on the target between syncs. Each rate is the fraction of syncs that it follows.
+/// Operations on the target store. Each rate is the probability after one `godwit sync` run.
 struct Audits {
   double damage = 0;  ///< external writers corrupt, change and delete target objects
   double verify = 0;
   double repair = 0;
-  double gc = 0;             ///< with foreign uploads present; half of the runs overlap a sync
-  Duration longest_pause{};  ///< maximum pause between syncs, which lets uploads age
+  double gc = 0;             ///< `godwit gc` of abandoned uploads; half overlap a `godwit sync`
+  Duration longest_pause{};  ///< maximum pause between runs, so that uploads get old enough for gc
 };
 
 /// Optional checks, in addition to those that always apply.
 struct Expectations {
-  bool resume = false;  ///< a resumed sync resends only the parts that were in flight
+  bool resume = false;  ///< a resumed copy must resend only the parts that were in flight
 };
 
-/// A scenario for the sync simulation. A scenario and a seed determine one run.
+/// A scenario for simulating `godwit sync`. A scenario and a random seed determine one run.
 struct Scenario {
   std::string name;
   std::string about;
@@ -77,7 +77,7 @@ struct Scenario {
   Trouble target;
   Trouble state;
   CrashPlan crash;
-  double cancel_share = 0;  ///< fraction of syncs that are cancelled
+  double cancel_share = 0;  ///< fraction of `godwit sync` runs that are cancelled midway
   Audits audits;
   Expectations expect;
 };

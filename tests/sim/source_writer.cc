@@ -11,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Minimum gap between versions. Comparisons treat closer timestamps as equal and miss the change.
+/// Minimum time between two writes. `godwit sync` treats closer modification times as unchanged.
 constexpr Duration kBetweenVersions = 2ms;
 
 /// Throws on failure. The writer is not subject to faults, so a failure is a simulator bug.

@@ -20,7 +20,7 @@ struct Testimony {
   std::function<void(const std::string&)> wrote;
 };
 
-/// Wraps a store directly, to record its responses and let the process crash at any call.
+/// Wraps a store to record the store's responses and to let the process crash at any store call.
 [[nodiscard]] std::unique_ptr<Store> with_witness(std::unique_ptr<Store> inner,
                                                   Testimony testimony);
 

@@ -6,7 +6,7 @@
 
 namespace godwit::test {
 
-/// After a given number of parts, stops the run or aborts the upload as `gc` would.
+/// Wraps a store and, at a chosen part of a multipart upload, fails the PUT or aborts the upload.
 class CutUploads final : public ForwardingStore {
  public:
   using ForwardingStore::ForwardingStore;

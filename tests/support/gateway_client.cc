@@ -195,7 +195,7 @@ class InProcessExchange final : public http::Exchange {
     if (co_await server_.world.sleep_until(time, finished_.token())) action();
   }
 
-  /// Waits for one piece to cross the connection. Always suspends, as a socket may.
+  /// Waits for the simulated network delay of one read or write. Always suspends, as a socket may.
   Task<void> transfer() {
     require(!std::exchange(is_busy_, true), "the handler made two calls concurrently");
     const Duration delay = std::min(behavior_.piece_delay, server_.options.idle_timeout);

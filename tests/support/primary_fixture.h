@@ -197,7 +197,7 @@ class PrimaryReplicaTest : public testing::Test {
     const auto there = bare(store);
     ASSERT_TRUE(run(there->put(context_, key, upload, options)));
   }
-  /// Returns an object's metadata, including godwit's write ID, which an in-place file edit keeps.
+  /// Returns an object's metadata straight from a store, including the write ID that godwit added.
   Metadata metadata_at(const std::string& store, const std::string& key) {
     const auto there = bare(store);
     return run(there->head(context_, key)).value().metadata;

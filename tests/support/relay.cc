@@ -27,7 +27,7 @@ using Time = Clock::time_point;
 
 /// Maximum number of bytes that a connection sends in one turn on the link.
 constexpr std::size_t kChunk = 16 << 10;
-/// How far ahead the link is scheduled. Must exceed the delay of a late wake-up.
+/// How far ahead transmissions are scheduled, so a late thread wake-up leaves the link no idle gap.
 constexpr auto kLinkAhead = std::chrono::milliseconds(10);
 constexpr int kMaxEpollEvents = 256;
 constexpr std::uint64_t kListenerTag = 0;

@@ -163,7 +163,7 @@ class ServiceTest : public testing::Test {
 
   std::string api;       ///< additional keys of [api]
   std::string group;     ///< additional keys of the group
-  std::string topology;  ///< a topology without a primary, where "a" is an ordinary replica
+  std::string topology;  ///< if set, a topology without a primary, such as "leaderless"
   std::string more;      ///< additional config tables
   std::vector<std::string> stores{"a", "b", "c"};
   std::string targets = R"({ store = "b" }, { store = "c" })";

@@ -374,7 +374,7 @@ def _compare(store: ReplicatedStore, timeout: float) -> tuple[dict[str, Any], li
     findings: list[tuple[str, str]] = []
     try:
         for failure in store.probe().values():
-            if isinstance(failure, NetworkError):  # other errors, like a full bucket, allow reads
+            if isinstance(failure, NetworkError):  # a full bucket, say, can still be compared
                 raise failure
         text, findings = store.verify(_target(store)["name"], timeout=timeout)
         report = json.loads(text)

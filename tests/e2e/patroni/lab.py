@@ -151,7 +151,7 @@ class Lab:
             "maximum_lag_on_failover": 1 << 20,
             "synchronous_mode": {"quorum": "quorum", "on": True, "off": False}[synchronous],
             "failsafe_mode": failsafe,
-            # Otherwise a former leader with too little WAL for pg_rewind stays down.
+            # Let Patroni rebuild a former leader if pg_rewind fails, or the server stays down.
             "postgresql": {
                 "use_pg_rewind": True,
                 "remove_data_directory_on_rewind_failure": True,

@@ -369,7 +369,7 @@ def test_failover_reports_every_lost_write(durable_pg):
     pg = durable_pg
     pg.write_and_read(20)
     kept = pg.write().token
-    pg.write()  # The WAL position in `kept` may be past its write. Replicate WAL beyond it.
+    pg.write()  # `kept` may point past its own write, so make the standbys replay further WAL.
     wait_for(
         "the standbys have the write",
         lambda: all(each.sql("select max(i) from t") == str(pg.last_id) for each in (pg.b, pg.c)),

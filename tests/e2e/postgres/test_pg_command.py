@@ -149,7 +149,7 @@ def test_add_replica_works_for_a_replication_role_and_lists_remaining_steps(godw
     a.sql("create role replicator login replication")
     a.configure(max_slot_wal_keep_size=-1)
     wait_for("no limit", lambda: a.sql("show max_slot_wal_keep_size") == "-1")
-    os.remove(f"{a.directory}/postgresql.conf")  # as on Debian
+    os.remove(f"{a.directory}/postgresql.conf")  # Debian keeps this file in /etc instead.
     text = godwit_pg(
         "add-replica",
         f"host=127.0.0.1 port={a.port} user=replicator",

@@ -138,7 +138,7 @@ TEST_P(Conditions, exactly_one_racing_replace_wins) {
     EXPECT_EQ(race.winners, 1);
     all_told = all_told && race.losers == kWriters - 1;
     EXPECT_EQ(get("d/race").value(), race.winner);
-    // Write a distinct body. The next race reuses the bodies, so the winner's MD5 could recur.
+    // Overwrite the winner, or the next race, which reuses the bodies, could produce the same ETag.
     etag = put("d/race", "round " + std::to_string(round))->etag;
   }
   EXPECT_TRUE(all_told || may_leave_losers_in_doubt(GetParam()));

@@ -6,7 +6,7 @@ namespace {
 
 class Copy : public Conformance {
  protected:
-  /// Encoded stores have no server-side copy, and must reject the call.
+  /// Stores that compress or encrypt do not support server-side copies, and must reject the call.
   void SetUp() override {
     if (can().server_side_copy) return;
     ASSERT_TRUE(put("from", "bytes"));

@@ -17,8 +17,8 @@ enum class Law {
   metadata_names_keep_underscores,  ///< underscores in names are kept, or the put is rejected
 };
 
-/// Succeeds if `kept` (the store obeyed the rule) matches deviations.cc. An obsolete row is a
-/// failure, which keeps the table accurate.
+/// Succeeds if `kept` (the store obeyed the rule) agrees with the known violations listed in
+/// deviations.cc. A listed violation that no longer occurs also fails, to keep the list accurate.
 [[nodiscard]] testing::AssertionResult keeps(Kind store, Law law, bool kept);
 
 /// Returns true if the losers of a put_if_match race may get an error with an unknown outcome. This

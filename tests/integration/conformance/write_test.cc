@@ -81,8 +81,8 @@ TEST_P(Write, a_failed_body_keeps_the_old_object) {
 TEST_P(Write, wrong_bytes_are_rejected_if_the_store_verifies_them) {
   PutOptions options;
   if (!can().put_returns_md5) {
-    // A store that does not hash the body only records the given ETag. The sender verifies the
-    // data.
+    // A store that does not hash the body cannot check the caller's ETag, and must return that ETag
+    // unchanged.
     options.content_etag = to_hex(md5(as_bytes("x")));
     EXPECT_EQ(put("k", "x", options)->etag, options.content_etag);
     return;

@@ -152,7 +152,7 @@ class Node:
         """Sends a request to the primary, with the epoch and a deadline (rule 1)."""
         timeout = self.host.now() + FORWARD_TIMEOUT
         reading, arrival = self.heartbeats[self.view.primary]
-        # At `timeout`, the primary's clock has certainly reached this deadline.
+        # Convert `timeout` to the primary's clock, early enough to allow for clock drift.
         deadline = reading._replace(time=reading.time + DRIFT_MARGIN * (timeout - arrival))
         response = await self.call(self.view.primary, "on_forward", request, self.view.epoch,
                                    deadline, deadline=timeout)

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 DRAIN_SECONDS = 10.0
 CALL_SECONDS = 60.0  # default call timeout; must outlast a failover
-_SELDOM = 24 * 3600.0  # stands for "no health checks"; failing targets are still probed
+_SELDOM = 24 * 3600.0  # an interval so long that periodic health checks are effectively off
 
 
 def open_group(
