@@ -12,7 +12,7 @@ namespace {
 godwit::ReplicationConfig make_config(const std::string& lab) {
   godwit::ReplicationConfig config;
   config.name = "backups";
-  config.data_dir = lab + "/data";  // the catalogs and the group state
+  config.data_dir = lab + "/data";  // godwit's own state, such as pending copies
   config.region = "sgp1";           // the region of this program
   config.primary = {.name = "sgp1", .url = "rocksdb://" + lab + "/sgp1", .region = "sgp1"};
   config.targets = {{.name = "nyc3", .url = "file://" + lab + "/nyc3", .region = "nyc3"},
