@@ -11,7 +11,7 @@
 namespace godwit {
 namespace {
 
-/// Both polynomials are in reflected (bit-reversed) form.
+/// The CRC-32C and CRC-64/NVME polynomials, in reflected (bit-reversed) form.
 constexpr std::uint32_t kCastagnoli = 0x82f63b78;
 constexpr std::uint64_t kNvme = 0x9a6c9329ac4bc9b5;
 

@@ -9,7 +9,7 @@
 namespace godwit {
 namespace {
 
-/// Transient errors are retryable by default.
+/// Returns the default retry policy for an error code: only transient errors are retryable.
 Retry default_retry(Code code) {
   switch (code) {
     case Code::throttled:

@@ -12,13 +12,13 @@ namespace godwit::gateway {
 ///
 /// Each streaming body holds a store connection, and a store has 256 for reads and 256 for writes.
 /// Slow clients must leave some free for small requests, replication and health checks; a failed
-/// health check could trigger a failover. Use only on the groups' executor.
+/// health check could trigger a failover. Use only on the event loop thread.
 class AdmissionControl {
  public:
   using Share = std::unique_ptr<Budget::Share>;
   static constexpr Bytes kMaxStreams = 160;
   static constexpr Bytes kMaxBufferedBytes = 256 * kMiB;
-  /// Bodies up to this size need no reservation. `max_connections` bounds their total memory.
+  /// Bodies up to this size bypass these limits: the connection limit bounds their total memory.
   static constexpr Bytes kMaxExemptSize = 64 * kKiB;
 
   explicit AdmissionControl(World& world) : world_(world) {}
@@ -34,12 +34,12 @@ class AdmissionControl {
     body.may_buffer = false;
     co_return co_await for_upload();
   }
-  /// Reserves an upload stream, waiting a few seconds if necessary. Errors: SlowDown.
+  /// Reserves one of the limited concurrent uploads, waiting up to 10 s. Errors: SlowDown.
   [[nodiscard]] S3Task<Share> for_upload() {
     GODWIT_CO_TRY(Share stream, co_await uploads_.take(world_, 1, kMaxStreams));
     co_return stream;
   }
-  /// Reserves a download stream. Never waits, because the caller already holds a store connection.
+  /// Counts a download against the limit. Never waits, because the caller holds a store connection.
   [[nodiscard]] S3Result<Share> for_download() {
     if (Share stream = downloads_.take_now(1, kMaxStreams)) return stream;
     return refuse(kSlowDown, "too many large objects are being read");

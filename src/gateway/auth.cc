@@ -77,7 +77,7 @@ S3Result<SignedHeaders> signed_headers(const Request& request, std::string_view 
       return refuse(kAccessDenied, fmt::format("the header '{}' is not signed", name));
     }
   }
-  // A proxy may handle Expect itself and strip the header.
+  // A proxy may have stripped the signed Expect header. Restore it so that the signature matches.
   if (std::ranges::count(names, "expect") > 0 && !request.headers.find("expect")) {
     headers.emplace_back("expect", "100-continue");
   }

@@ -94,7 +94,7 @@ Reply list_buckets(const Call& call) {
 }
 
 Reply create_bucket(const Call& call) {
-  // Ignore the requested region: a bucket exists in every region of its group.
+  // Discard the body, which names a region: a bucket exists in every region that has a replica.
   GODWIT_CO_CHECK(co_await call.payload.read_text());
   GODWIT_CO_CHECK(co_await call.buckets.create(call.request.bucket, call.id));
   http::ServerResponse response = call.response();
@@ -122,7 +122,7 @@ Reply get_location(const Call& call) {
   co_return call.xml_response(xml.finish());
 }
 
-/// Always reports an unversioned bucket. Versions retained by `keep_versions` are not exposed.
+/// Always reports an unversioned bucket, even if godwit retains old versions (`keep_versions`).
 Reply get_versioning(const Call& call) {
   GODWIT_CO_CHECK(co_await call.bucket());
   co_return call.xml_response(XmlWriter("VersioningConfiguration").finish());

@@ -14,7 +14,7 @@ namespace {
 /// Prefix of the empty objects that record which buckets exist. '_' is illegal in bucket names.
 constexpr const char* kMarkerPrefix = "_buckets/";
 constexpr Duration kBucketCacheTtl = std::chrono::seconds(10);
-/// Minimum transfer rate in bytes per second, used to compute deadlines.
+/// Slowest transfer rate allowed: an operation's timeout grows by its size divided by this rate.
 constexpr Bytes kMinBytesPerSecond = 16 * kKiB;
 
 std::unexpected<S3Error> no_bucket(const std::string& name) {

@@ -11,7 +11,7 @@
 
 namespace godwit::gateway {
 
-/// An open group on the gateway's event loop.
+/// A replication group (a set of stores with the same objects) that the gateway serves.
 struct Group {
   group::GroupInterface* replicas = nullptr;
   Context context;     ///< has no deadline
@@ -20,7 +20,7 @@ struct Group {
 };
 using Groups = std::map<std::string, Group>;
 
-/// A bucket resolved to its group and key prefix, for the duration of one request.
+/// An S3 bucket resolved to its replication group and key prefix, for the duration of one request.
 struct Bucket {
   group::GroupInterface* group = nullptr;
   std::string prefix;
@@ -28,11 +28,11 @@ struct Bucket {
   Duration timeout{};
   ReadOptions reads;  ///< the options for every read
 
-  /// Maps an S3 key to its key in the group. Rejects invalid, reserved and overlong keys.
+  /// Prepends the bucket's prefix to an S3 key. Rejects invalid, reserved and overlong keys.
   [[nodiscard]] S3Result<std::string> key_of(const std::string& key) const;
   /// Returns the context for one operation, whose deadline allows for transferring `size` bytes.
   [[nodiscard]] Context operation_context(Bytes size = 0) const;
-  /// Like `list_page`, with keys relative to the bucket.
+  /// Returns one page of the bucket's listing (see `list_page`), with the bucket's prefix removed.
   [[nodiscard]] Task<ListPage> list(PageQuery query) const;
 };
 
@@ -41,13 +41,13 @@ struct Bucket {
 /// A client-created bucket is the prefix NAME/ in the group `new_buckets_in`. The empty marker
 /// object `_buckets/NAME` records its existence, so the bucket replicates like any object. Markers
 /// are cached for a few seconds, during which another node may still serve a deleted bucket.
-/// Use only on the groups' executor.
+/// Use only on the event loop thread.
 class Buckets {
  public:
   /// `config` must outlive this object. `groups` must be open. `stop` cancels all operations.
   Buckets(const Config& config, Groups groups, const CancelToken& stop);
 
-  /// Resolves a bucket. Errors: NoSuchBucket; 503 if the bucket's group is not open.
+  /// Resolves a bucket name. Errors: NoSuchBucket; 503 if its replication group is not open.
   [[nodiscard]] S3Task<Bucket> find(const std::string& name, const std::string& request_id);
   /// Lists all buckets by name. `modified` is the creation time of a client-created bucket.
   [[nodiscard]] S3Task<std::vector<ListEntry>> all(const std::string& request_id) const;

@@ -10,10 +10,10 @@
 namespace godwit::gateway {
 namespace {
 
-/// Keep-alive interval. Clients time out after a minute without data.
+/// Interval between the spaces sent during a slow response. Clients time out after 60 s of silence.
 constexpr Duration kHeartbeatInterval = std::chrono::seconds(10);
 
-/// Sends the response head and the XML declaration the first time, and a space after that.
+/// Keeps a slow response alive. Sends the head and XML declaration once, then a space per call.
 Task<void> send_heartbeat(const Call& call) {
   if (call.exchange.has_responded()) co_return co_await call.exchange.send(as_bytes(" "));
   const http::ResponseLength unknown;
@@ -69,7 +69,7 @@ Reply reply_when_done(const Call& call, S3Task<std::string> work) {
   if (call.exchange.has_responded()) {
     const std::string remainder = document ? *document : error_document(document.error(), call.id);
     const Result<void> sent = co_await call.exchange.send(as_bytes(remainder));
-    // A failure means that the client has disconnected, so nobody is left to notify.
+    // Ignore a send failure: the client has disconnected, so nobody is left to notify.
     if (sent) std::ignore = co_await call.exchange.end();
   }
   if (!document) co_return std::unexpected(document.error());

@@ -10,7 +10,7 @@
 
 namespace godwit::gateway {
 
-/// The permission that an operation requires. `any` is met by each of the other permissions.
+/// The permission that an S3 operation requires. `any` means that any one of the four suffices.
 enum class Right : std::uint8_t { read, write, remove, list, any };
 
 /// An S3 access key and its permissions.
@@ -26,19 +26,19 @@ struct AccessKey {
   [[nodiscard]] bool may(Right right, std::string_view bucket) const;
 };
 
-/// The group and key prefix that hold a bucket's objects.
+/// The replication group and key prefix that hold a bucket's objects.
 struct BucketLocation {
   std::string group;
   std::string prefix = {};  ///< prepended to every key
 };
 
-/// The gateway's part of the [s3] table.
+/// The gateway's settings from the [s3] table of the config file.
 struct Config {
   std::string region = "us-east-1";  ///< reported to clients, which may sign for any region
   std::string domain = {};  ///< for `BUCKET.DOMAIN` hosts; empty allows only path-style URLs
   std::vector<AccessKey> keys = {};
   std::map<std::string, BucketLocation, std::less<>> buckets = {};
-  /// The group for client-created buckets. Empty disables CreateBucket.
+  /// The replication group that stores client-created buckets. Empty disables CreateBucket.
   std::string new_buckets_in = {};
 
   /// Returns true if `group` holds a configured bucket or the client-created buckets.

@@ -67,7 +67,7 @@ asio::awaitable<void> Gateway::handle(http::Exchange& exchange) {
   // The response has already started. If it failed, the server aborts the connection.
   if (exchange.has_responded()) co_return;
   http::ServerResponse response = reply ? *std::move(reply) : error_response(reply.error(), id);
-  // A failure means that the client has disconnected, so nobody is left to notify.
+  // Ignore a send failure: the client has disconnected, so nobody is left to notify.
   std::ignore = co_await exchange.respond(std::move(response));
 }
 
@@ -98,7 +98,7 @@ Reply Gateway::serve(http::Exchange& exchange, const std::string& id) {
   GODWIT_CO_TRY(const auto payload, Payload::open(exchange, request, signed_request.authenticated));
   const Call call{world_, config_, buckets_, admission_, exchange, id, request, key, *payload};
   S3Result<http::ServerResponse> reply = co_await route->handler(call);
-  // Prefer the payload's specific error: the store only knows that reading the body failed.
+  // If the request body was rejected, report why: the store's error only says that a read failed.
   if (const auto& why = payload->refusal()) co_return std::unexpected(*why);
   co_return reply;
 }

@@ -10,8 +10,8 @@
 
 namespace godwit::gateway {
 
-/// Serves the S3 API on top of groups. Requests run as coroutines, and each body streams to or from
-/// one store. Unsupported features return NotImplemented.
+/// Serves the S3 API on top of replication groups. Requests run as coroutines, and each body
+/// streams to or from one store. Unsupported features return NotImplemented.
 ///
 /// Use only on the executor that all groups share. Await `stop` before closing the groups or
 /// destroying the gateway.
@@ -20,7 +20,7 @@ class Gateway {
   /// Creates the HTTP server, like http::listen. Tests supply a server without sockets.
   using ServerFactory = std::function<decltype(http::listen)>;
 
-  /// `groups` are the open groups that `config` uses. They and `log` must outlive the gateway.
+  /// `groups` are the open replication groups in `config`. They and `log` must outlive the gateway.
   Gateway(World& world, Config config, Groups groups, LogSink& log);
   Gateway(Gateway&&) = delete;
 

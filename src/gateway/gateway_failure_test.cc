@@ -69,7 +69,7 @@ TEST_F(GatewayFailureTest, a_slow_download_outlasts_the_timeout_and_an_overwrite
 TEST_F(GatewayFailureTest, a_request_in_flight_survives_the_removal_of_its_access_key) {
   put("/data/source", "x");
   faults_.delay = 2s;
-  // The slow HEAD for If-Match delays the handler's check of read permission on the copy source.
+  // If-Match costs a slow HEAD, so the copy checks its read permission after the key is removed.
   const S3Response& copy =
       start({"PUT", "/data/source", "", {{"x-amz-copy-source", "data/source"}, {"if-match", "*"}}});
   advance(1s);
@@ -137,7 +137,7 @@ TEST_F(GatewayFailureTest, a_failing_store_body_never_looks_like_a_complete_obje
   EXPECT_EQ(status({"PUT", "/data/copy", "", {{"x-amz-copy-source", "data/large"}}}),
             "500 InternalError");
   EXPECT_EQ(get("/data/copy"), "404 NoSuchKey");
-  // A store reports a wrong checksum only after the last byte.
+  // Fail the body after its last byte, as a checksum error does. The client must get a short body.
   faults_.break_body = kMiB;
   EXPECT_LT(send({"GET", "/data/large"}).body.size(), kMiB);
 }

@@ -232,7 +232,7 @@ TEST_F(GatewayTest, aws_chunked_bodies_are_decoded) {
 
 TEST_F(GatewayTest, a_corrupted_body_never_replaces_the_object) {
   put("/data/k", "old");
-  // The gateway buffers the first size and streams the second.
+  // The gateway buffers the 1000-byte body in memory and streams the larger body.
   for (const Bytes size : {Bytes{1000}, transfer::kMaxBufferedBody}) {
     S3Request request{"PUT", "/data/k", pattern(size)};
     request.tamper = [](http::RequestHead&, std::string& body) { body[500] = '!'; };
@@ -250,7 +250,7 @@ TEST_F(GatewayTest, a_corrupted_body_never_replaces_the_object) {
 }
 
 TEST_F(GatewayTest, every_checksum_algorithm_is_verified) {
-  // The standard check values of "123456789".
+  // The published checksums of the standard test input "123456789", in base64.
   for (const auto& [algorithm, value] :
        std::vector<http::Headers::Field>{{"crc32", "y/Q5Jg=="},
                                          {"crc32c", "4waSgw=="},

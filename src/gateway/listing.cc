@@ -6,7 +6,7 @@
 namespace godwit::gateway {
 namespace {
 
-/// U+10FFFF, the highest code point. Used as an upper bound because S3 services accept only UTF-8.
+/// U+10FFFF, the highest code point. Appended to skip a prefix; S3 rejects 0xFF as invalid UTF-8.
 constexpr std::string_view kLastCharacter = "\xf4\x8f\xbf\xbf";
 
 /// Returns where to resume listing after `key`: past all keys that share its S3 common prefix.

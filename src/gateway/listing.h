@@ -29,7 +29,7 @@ struct ListPage {
   bool is_truncated = false;
 };
 
-/// Starts a listing of the underlying group or store.
+/// Starts a listing of the replication group or store that holds the bucket.
 using OpenListing = std::function<std::unique_ptr<Listing>(const ListOptions&)>;
 
 /// Returns one page of ListObjects. Keeps no state between pages, so any store can serve the next

@@ -106,7 +106,7 @@ S3Result<bool> replaces(const Request& request, const std::string& directive) {
 }
 
 /// Implements CopyObject. The data streams through this node, because the source and the
-/// destination may be in different groups.
+/// destination may be in different replication groups.
 S3Task<std::string> copy_object(const Call& call, const Object& object, WriteOptions options) {
   GODWIT_CO_TRY(const bool has_metadata, replaces(call.request, "x-amz-metadata-directive"));
   GODWIT_CO_TRY(const bool has_tags, replaces(call.request, "x-amz-tagging-directive"));

@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::string_view kChecksumPrefix = "x-amz-checksum-";
 constexpr Bytes kMaxPutSize = 5 * kGiB;
-/// Fits a DeleteObjects body with 1,000 long keys, or a multipart completion with 10,000 parts.
+/// Maximum XML request size: fits DeleteObjects with 1,000 long keys, or a list of 10,000 parts.
 constexpr Bytes kMaxXmlBodySize = 4 * kMiB;
 
 /// CRC-32 of ISO 3309, as in gzip.

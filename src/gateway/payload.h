@@ -36,7 +36,7 @@ class Payload final : public Body {
   /// Adds the verified checksum to a response; clients repeat it when they complete a multipart
   /// upload. REQUIRES: the body has been read to its end.
   void add_checksum_header(http::Headers& response) const;
-  /// Returns the reason if `read` has failed.
+  /// Returns the S3 error for the client if `read` has rejected the body.
   [[nodiscard]] const std::optional<S3Error>& refusal() const { return refusal_; }
 
  private:

@@ -19,7 +19,7 @@ constexpr std::string_view kUploadListParameters =
 constexpr std::string_view kReadParameters =
     "response-content-type response-cache-control response-content-disposition "
     "response-content-encoding response-content-language response-expires";
-/// Allowed on every route: the SigV2 parameters, and the operation name that SDKs add.
+/// Query parameters allowed on any request: those of SigV2, and the operation name that SDKs add.
 constexpr std::string_view kCommonParameters = "AWSAccessKeyId Expires Signature x-id";
 
 /// The first matching route wins.

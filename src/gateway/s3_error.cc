@@ -11,7 +11,7 @@ S3Code s3_code_of(Code code) {
     case Code::throttled: return kSlowDown;
     case Code::corrupted:
     case Code::internal: return kInternalError;
-    // These describe a store, because callers map the errors that concern the client's object.
+    // Callers map errors about the client's object earlier, so here these mean a store failure.
     case Code::not_found:
     case Code::precondition_failed:
     case Code::permission_denied:

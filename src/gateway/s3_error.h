@@ -56,7 +56,7 @@ inline constexpr S3Code kChunkSignatureMismatch{400, "SignatureDoesNotMatch"};
 /// An error to return to an S3 client.
 struct S3Error {
   S3Error(S3Code s3_code, std::string text) : code(s3_code), message(std::move(text)) {}
-  /// Default mapping from a group error. Errors not caused by the request become retryable 5xx.
+  /// Converts an internal error. Errors not caused by the request become retryable 5xx responses.
   S3Error(const Error& error);  // NOLINT(google-explicit-constructor): GODWIT_TRY converts
 
   S3Code code;

@@ -47,10 +47,10 @@ class RpcClient {
   /// an unknown outcome if the node may have received the whole body.
   [[nodiscard]] Task<std::string> send(const Context& context, const std::string& call,
                                        const std::string& arguments, Body& body, Bytes size) const;
-  /// Makes a call whose response is a byte stream. Returns while the body is still streaming.
+  /// Invokes an RPC method whose result is a byte stream. Returns before the stream has ended.
   [[nodiscard]] Task<Response> begin(const Context& context, const std::string& call,
                                      const std::string& arguments) const;
-  /// Sets the token list for subsequent calls.
+  /// Sets the bearer tokens (one per line) for subsequent RPCs.
   void set_token(std::string token) { node_.token = std::move(token); }
   [[nodiscard]] std::string url() const { return node_.endpoint.to_string() + path_; }
 
@@ -75,9 +75,9 @@ class RpcClient {
 [[nodiscard]] asio::awaitable<void> serve_call(World& world, Exchange& exchange,
                                                Task<std::string> work,
                                                const bool* is_reading = nullptr);
-/// Rejects a call with an HTTP status. REQUIRES: the response has not started.
+/// Rejects an RPC with an HTTP status. REQUIRES: the response has not started.
 [[nodiscard]] asio::awaitable<void> refuse_call(Exchange& exchange, unsigned status);
-/// Rejects a streaming call (`RpcClient::begin`) with `error`, sent as status 500.
+/// Rejects a streaming RPC (`RpcClient::begin`) with `error`, sent as status 500.
 [[nodiscard]] asio::awaitable<void> refuse_call(Exchange& exchange, const Error& error);
 
 }  // namespace godwit::http

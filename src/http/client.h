@@ -10,7 +10,7 @@ struct ClientOptions {
   Duration connect_timeout = std::chrono::seconds(10);  ///< covers DNS, TCP and the TLS handshake
   Duration idle_timeout = std::chrono::seconds(60);     ///< maximum time without any I/O progress
   Duration keep_alive = std::chrono::seconds(50);       ///< lifetime of an idle pooled connection
-  /// Maximum connections in use per host and quota (`Lane`). Further requests wait in FIFO order.
+  /// Maximum connections per host in each of two quotas (`Lane`). More requests wait in FIFO order.
   std::size_t connections_per_host = 256;
   TlsOptions tls;  ///< default for requests without their own TLS options
 };

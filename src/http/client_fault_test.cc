@@ -277,7 +277,7 @@ TEST_F(ClientFaults, receives_a_rejection_sent_during_the_upload) {
   if (results[0]) {
     EXPECT_EQ(results[0]->status, 403);
   } else {
-    // The TCP reset overtook the 403. The body was not fully sent, so the PUT had no effect.
+    // The TCP reset arrived before the 403 response. The PUT was not fully sent, so had no effect.
     EXPECT_EQ(error().outcome(), Outcome::not_applied);
   }
 }

@@ -145,7 +145,7 @@ Task<tcp::socket> Pool::connect_tcp(const Endpoint& to, Lease& lease) {
   for (std::size_t i = 0; i < addresses.size() && error && !lease->aborted; ++i) {
     const MonoTime now = world_.mono_now();
     const auto left = static_cast<Duration::rep>(addresses.size() - i);
-    // The last address gets all the remaining time. The pool's watchdog enforces that deadline.
+    // The host's last IP address gets all the remaining time, which the pool's watchdog enforces.
     const MonoTime until = left == 1
                                ? lease->expires + 1s
                                : now + std::min((lease->expires - now) / left, kAddressTimeout);
@@ -163,7 +163,7 @@ Task<tcp::socket> Pool::connect_tcp(const Endpoint& to, Lease& lease) {
 
 Task<void> Pool::tunnel(Lease& lease, tcp::socket& socket) {
   Endpoint to = lease->endpoint;
-  to.scheme = Scheme::http;  // makes authority() include port 443
+  to.scheme = Scheme::http;  // for https, authority() would omit port 443, which CONNECT needs
   const std::string name = to.port == 80 ? to.authority() + ":80" : to.authority();
   std::string request = fmt::format("CONNECT {0} HTTP/1.1\r\nHost: {0}\r\n", name);
   if (!lease->proxy->authorization.empty()) {
@@ -202,7 +202,7 @@ Task<void> Pool::secure(Lease& lease, tcp::socket socket) {
       tls_stream(std::move(socket), *server.tls->context, lease->endpoint.host, server.session);
   TlsStream& tls = *stream;
   lease->stream = std::move(stream);
-  // A timeout or cancellation while the TLS files loaded had no stream to close. Close it now.
+  // If the request was aborted while the TLS files loaded, no stream existed yet. Close it now.
   if (lease->aborted) lease->stream->close();
   const Result<void> shaken = co_await tls.handshake();
   if (lease->aborted) co_return fail(lease.explain("TLS with", {}));
@@ -219,7 +219,7 @@ Task<void> Pool::load_tls(const TlsOptions& requested_tls, TlsContext& tls) {
       co_await run_blocking(world_, std::move(load));
   tls.loading = false;
   tls.loaded.notify_all();
-  // A certificate file may be half written. Keep the old TLS context; the next connection reloads.
+  // If the reload failed (say, on a half-written certificate), keep the old TLS context for now.
   if (!loaded && tls.context) co_return Result<void>();
   if (!loaded) co_return fail(std::move(loaded).error());
   tls.context = *std::move(loaded);

@@ -97,7 +97,7 @@ struct Waiter {
   std::unique_ptr<Connection> connection;  // null: the waiter must open a new connection
 };
 
-/// The usage of one of a server's two connection quotas (see `Lane`).
+/// The usage of one of a server's two connection quotas, which keep GETs from starving their PUTs.
 struct LaneUse {
   std::size_t used = 0;         // slots in use or granted to a waiter
   std::deque<Waiter*> waiters;  // oldest first
@@ -112,7 +112,7 @@ struct Host {
   std::optional<Proxy> proxy;
   TlsContext* tls = nullptr;
   TlsSession session;
-  std::vector<std::unique_ptr<Connection>> idle;  // shared by both lanes; most recently used last
+  std::vector<std::unique_ptr<Connection>> idle;  // for both quotas; most recently used last
   std::array<LaneUse, 2> lanes;
 };
 
@@ -141,7 +141,7 @@ class Pool : public std::enable_shared_from_this<Pool> {
 
   [[nodiscard]] Result<Host*> host(const Request& request);
   [[nodiscard]] std::unique_ptr<Connection> take_idle(Host& server);
-  /// Waits for a free slot in the quota `lane`. Returns the slot's connection, or null if closed.
+  /// Waits until the connection quota `lane` has room. Returns a connection to reuse, or null.
   [[nodiscard]] Task<std::unique_ptr<Connection>> wait_for_slot(const Context& context,
                                                                 Host& server, Lane lane);
   /// Passes a slot of the quota `lane`, with its connection (may be null), to the longest-waiting

@@ -142,7 +142,7 @@ Task<void> ClientExchange::send_body() {
     if (!count) co_return source_failed(count.error());
     if (*count == 0) co_return ended_early(sent);
     sent += *count;
-    // Hold back the last bytes until the source confirms that the body is complete and valid.
+    // Send the last bytes only once the body has ended without error, so a bad body is not stored.
     if (sent == request_.body_size) {
       GODWIT_CO_CHECK(co_await check_end());
       sent_completely_ = true;
@@ -152,7 +152,7 @@ Task<void> ClientExchange::send_body() {
   co_return Result<void>();
 }
 
-/// Reads to the end of the body. Some sources detect corruption only at that point.
+/// Reads the request body to its end, because some bodies report corruption only at that point.
 Task<void> ClientExchange::check_end() {
   std::array<std::byte, 1> beyond{};
   const Result<std::size_t> more = co_await request_.body->read(beyond);

@@ -87,7 +87,7 @@ struct RequestParser::Impl final : beast::basic_parser<true> {
 RequestParser::RequestParser(Bytes max_head) : impl_(std::make_unique<Impl>()) {
   impl_->header_limit(static_cast<std::uint32_t>(
       std::min<Bytes>(max_head, std::numeric_limits<std::uint32_t>::max())));
-  // The handler that reads the body enforces its own limit.
+  // Disable Beast's body size limit: the handler that reads the body enforces its own limit.
   impl_->body_limit(boost::none);
 }
 

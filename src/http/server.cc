@@ -152,7 +152,7 @@ asio::awaitable<void> AsioServer::accept_all(AsioServer& server) {
         peer, asio::redirect_error(asio::use_awaitable, error));
     if (error == asio::error::operation_aborted) break;
     if (error) {
-      // For example, out of file descriptors. Retry after other connections have had time to close.
+      // accept() failed, perhaps for lack of file descriptors. Wait for other connections to close.
       (void)co_await context.sleep(kAcceptPause);
       continue;
     }
@@ -211,7 +211,7 @@ asio::awaitable<void> AsioServer::watch(AsioServer& server) {
     const MonoTime next = server.world_.mono_now() + until_next(server.world_, pause);
     (void)co_await server.world_.sleep_until(next, server.ended_.token());
     const MonoTime now = server.world_.mono_now();
-    // Waking over 1 s late means this process stalled. Skip a round: the clients are not at fault.
+    // Waking over 1 s late means this process stalled, not the clients. Skip this timeout check.
     if (now - next > std::chrono::seconds(1)) continue;
     for (ServerConnection* connection : server.connections_) connection->check_timeouts(now);
   }

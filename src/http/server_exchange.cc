@@ -17,7 +17,7 @@ constexpr std::size_t kReadSize = 64 * kKiB;
 constexpr std::size_t kIdleBufferSize = 8 * kKiB;
 /// Response bodies up to this size are sent in the same write as the head.
 constexpr std::size_t kMaxInlineBody = 64 * kKiB;
-/// Maximum amount of unread request data to discard.
+/// Maximum number of unread request bytes that the server reads and discards after responding.
 constexpr Bytes kMaxDrainedBytes = 16 * kMiB;
 constexpr Duration kMaxDrainTime = std::chrono::seconds(2);
 
@@ -51,7 +51,7 @@ bool ServerConnection::finish_io(const error_code& error) {
 
 void ServerConnection::check_timeouts(MonoTime now) {
   if (expires <= now) {
-    // Leave `expires` set: if the write continues with another step, the next poll interrupts it.
+    // Keep the deadline set, so that the next check also interrupts a write that has resumed.
     has_timed_out = true;
     stream->interrupt();
   }
@@ -273,7 +273,7 @@ asio::awaitable<void> ServerExchange::discard_body() {
   for (Bytes discarded = 0; !parser_.is_done() && discarded < kMaxDrainedBytes;) {
     const Duration left = deadline - connection_.world.mono_now();
     const Result<std::size_t> count = co_await read_piece(space, left);
-    // After a malformed chunk the end of the body is unknown, so drain the socket instead.
+    // After a malformed chunk the end of the body is unknown, so discard raw socket input instead.
     if (!count && count.error().code() == Code::invalid_argument) co_await connection_.drain();
     if (!count) break;
     discarded += *count;

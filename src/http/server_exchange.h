@@ -40,7 +40,7 @@ struct ServerConnection {
   bool idle = false;                ///< waiting for a request to start
   bool has_sent_request = false;    ///< a complete request head has been received
   bool is_authenticated = false;    ///< the client has authenticated
-  bool is_closing = false;          ///< evicted or rejected; not counted against the limit
+  bool is_closing = false;          ///< evicted or rejected; not counted in `max_connections`
   MonoTime waits_since{};           ///< when the wait for the current or next request began
   std::size_t* peer_connections{};  ///< number of connections from the same address
 

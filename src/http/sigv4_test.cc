@@ -24,7 +24,7 @@ std::vector<std::string> split(std::string_view text, char separator) {
   return pieces;
 }
 
-/// Encodes a target as a client does: keeps '=' and '&', and encodes the rest once.
+/// Encodes a query string as a client does: keeps '=' and '&', and percent-encodes the rest once.
 std::string encode_query(const std::string& raw) {
   std::string encoded;
   for (const std::string& item : split(raw, '&')) {
@@ -37,7 +37,7 @@ std::string encode_query(const std::string& raw) {
   return encoded;
 }
 
-/// The Authorization header for one line of the published vectors.
+/// Returns the Authorization header for one of the SigV4 test vectors that AWS publishes.
 std::string authorize(Signer& signer, const std::vector<std::string>& vector) {
   const Credentials credentials{"AKIDEXAMPLE", "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY", ""};
   const std::string path = uri_encode(vector[2], Slash::keep);

@@ -31,7 +31,7 @@ class AsioStream : public Base {
     const asio::mutable_buffer buffer(into.data(), into.size());
     const std::size_t count =
         co_await socket_.async_read_some(buffer, asio::redirect_error(asio::use_awaitable, error));
-    // A clean EOF is no error. EOF without TLS close_notify has another code and remains an error.
+    // A clean EOF is not an error. EOF without TLS close_notify has another code and still fails.
     if (error == asio::error::eof) error.clear();
     co_return count;
   }

@@ -92,7 +92,7 @@ class TlsStream : public Stream {
                                                     asio::ssl::context& tls, std::string host,
                                                     TlsSession& session);
 
-/// Creates a server context for TLS 1.2 or later, with the certificate in `own`.
+/// Creates a server TLS context (TLS 1.2 or later) with the certificate and key files in `own`.
 /// Errors: invalid_argument naming the file.
 [[nodiscard]] Result<std::unique_ptr<asio::ssl::context>> make_server_tls(const TlsOptions& own);
 /// Creates the server end of a stream. Requests no client certificate. May outlive `tls`.

@@ -12,7 +12,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// How often a waiting stream checks whether the timetable has lifted the limit.
+/// Interval at which a throttled transfer checks whether the scheduled bandwidth limit has ended.
 constexpr Duration kMaxSleep = 1s;
 /// Maximum burst after an idle period, expressed as time at the permitted rate.
 constexpr Duration kBurst = 100ms;

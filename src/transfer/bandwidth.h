@@ -28,7 +28,7 @@ class BandwidthTimetable {
   std::vector<Entry> entries_;  // sorted; the last entry continues past midnight
 };
 
-/// A token bucket shared by all streams of a run. Allows bursts of 100 ms at the current rate.
+/// A token bucket shared by all transfers of a sync run. Allows bursts of 100 ms at the set rate.
 /// Use only on the event loop thread.
 class BandwidthLimiter {
  public:

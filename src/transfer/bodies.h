@@ -25,7 +25,7 @@ class MeteredBody final : public Body {
   Bytes& counter_;
 };
 
-/// Wraps a body to compute its content ETag. Fails at the end if the ETag is not the expected ETag,
+/// Wraps a body to compute its MD5-based ETag. The last read fails unless the ETag is as expected,
 /// so that a store that commits at the end of the body never commits corrupt data.
 class HashingBody final : public Body {
  public:

@@ -19,18 +19,18 @@ namespace godwit::transfer {
 
 /// The state needed to resume an interrupted multipart copy.
 struct UploadState {
-  std::string source_etag;  ///< the source version being copied
+  std::string source_etag;  ///< ETag of the source object being copied
   Bytes size = 0;
   Bytes part_size = 0;
-  std::string metadata;  ///< `fingerprint` of the metadata that the upload was created with
+  std::string metadata;  ///< hash (`fingerprint`) of the object metadata given to the upload
   std::string upload_id;
-  std::vector<std::string> notes;  ///< the target's resume state (PartInfo::notes) for all parts
+  std::vector<std::string> notes;  ///< opaque data that the target store needs to resume the upload
   /// MD5s of the parts that were hashed and verified during the transfer, by part number.
   std::map<std::uint32_t, std::string> part_md5s;
 };
 
-/// Returns a hash of `metadata`, to detect changes: an upload keeps the metadata it was created
-/// with.
+/// Returns a hash of `metadata`. A multipart upload keeps the metadata that it was created with, so
+/// the upload cannot be resumed once the hash changes.
 [[nodiscard]] std::string fingerprint(const Metadata& metadata);
 
 /// Persists the state of one multipart copy, in a small file per source and target object. The list
@@ -49,9 +49,9 @@ class Checkpoint {
   [[nodiscard]] asio::awaitable<std::optional<UploadState>> load();
   /// Durably replaces the file with `state`.
   [[nodiscard]] Task<void> begin(const UploadState& state);
-  /// Appends a hashed part without syncing. If a crash loses the line, the part is sent again.
+  /// Appends a part's MD5 to the file, without fsync. A line lost in a crash means a resent part.
   [[nodiscard]] Task<void> add_part(std::uint32_t number, const std::string& md5);
-  /// Appends the resume state that the target returned for a part. Does not sync.
+  /// Appends the resume state that the target store returned for a part. Does not fsync the file.
   [[nodiscard]] Task<void> add_notes(const std::vector<std::string>& notes);
   [[nodiscard]] Task<void> remove();
 

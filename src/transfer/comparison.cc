@@ -8,15 +8,15 @@
 namespace godwit::transfer {
 namespace {
 
-/// Smaller time differences are ignored.
+/// Two modification times that differ by no more than this count as equal.
 constexpr Duration kTimePrecision = std::chrono::milliseconds(1);
 /// Assumed maximum skew between synchronized clocks.
 constexpr Duration kClocksDiffer = std::chrono::seconds(2);
-/// FAT and exFAT round times to 2 s, 1 s or 10 ms.
+/// The coarsest and the finest step to which FAT and exFAT round a file's modification time.
 constexpr Duration kCoarsest = std::chrono::seconds(2);
 constexpr Duration kFinest = std::chrono::milliseconds(10);
 
-/// Returns true if `target` could be `source` rounded down by a file system.
+/// Returns true if the mtime `target` could be the mtime `source`, rounded down by a file system.
 bool may_be_rounded(WallTime source, WallTime target) {
   return target < source && source - target < kCoarsest &&
          target.time_since_epoch() % kFinest == Duration::zero();
@@ -31,8 +31,8 @@ Verdict compare_etags(std::string_view source, std::string_view target, Bytes si
   if (source == target) return Verdict::same;
   if (a->parts != b->parts) return Verdict::unproven;
   if (a->parts <= 1) return Verdict::different;
-  // With the same part count, different digests prove different content only if the part sizes are
-  // equal. Assume that they are if only one plausible part size yields this count.
+  // Two multipart ETags with equal part counts prove different content only if the part sizes were
+  // equal too. Assume equal part sizes if only one plausible part size yields this part count.
   return guess_part_sizes(size, a->parts).size() == 1 ? Verdict::different : Verdict::unproven;
 }
 

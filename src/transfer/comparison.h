@@ -10,13 +10,13 @@ namespace godwit::transfer {
 
 enum class Verdict : std::uint8_t { same, different, unproven };
 
-/// The action for a key that exists on both sides.
+/// What a sync does with a key that exists in both the source store and the target store.
 enum class Decision : std::uint8_t {
   leave,
   copy,
-  ask_time,         ///< copy unless `same_time` (content_check.h)
-  ask_content,      ///< copy unless `same_content`
-  ask_permissions,  ///< copy unless `same_permissions`
+  ask_time,         ///< copy unless the object's metadata has the file's mtime
+  ask_content,      ///< copy unless the checksums of the contents match
+  ask_permissions,  ///< copy unless the two files have the same permissions
 };
 
 /// Compares the listing entries of a key in two stores. Does no I/O, because it runs for every key.
@@ -27,8 +27,8 @@ class Comparison {
   /// Compares sizes, then ETags if both are content hashes. Returns `unproven` if the sizes match
   /// but an ETag is missing, suspect after a power loss, or based on different part sizes.
   [[nodiscard]] Verdict content(const ListEntry& source, const ListEntry& target) const;
-  /// Decides whether to copy under `mode`. A doubtful target is copied in every mode. Under
-  /// Compare::automatic, `unproven` pairs are decided by time:
+  /// Decides whether to copy. A target that a power loss may have corrupted is always replaced.
+  /// Under Compare::automatic, times decide if sizes match and the ETags cannot be compared:
   /// - Two directories: the mtimes must match. If the target's file system may have rounded the
   ///   mtime, compare contents. If the source has the later ctime, compare permissions.
   /// - Two buckets: the target's upload time must not be older than the source's.

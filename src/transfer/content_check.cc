@@ -71,7 +71,7 @@ std::optional<VerifiableEtag> verifiable_etag_of(const Store& store, const std::
   if (part_size == Bytes{0}) return std::nullopt;
   if (part_size) return VerifiableEtag{etag, part_size};
   const std::vector<Bytes> sizes = guess_part_sizes(size, token->parts);
-  // With several candidate part sizes, a mismatch would prove nothing.
+  // If the part size is ambiguous, a recomputed ETag could differ even for identical content.
   if (sizes.size() != 1) return std::nullopt;
   return VerifiableEtag{etag, sizes.front()};
 }

@@ -19,13 +19,13 @@ class ContentTypes {
   explicit ContentTypes(const StorePair& stores);
   ContentTypes(ContentTypes&&) = delete;
 
-  /// Returns the hook for the `Copier`, or null if the source provides content types.
+  /// Returns a callback that sets each copy's content type, or null if the source has such types.
   [[nodiscard]] const Annotate* annotate() const { return are_lacking_ ? &annotate_ : nullptr; }
   /// Call before copying `key` over the existing `target_key`, to remember the existing object's
   /// type. Costs a HEAD if the source has no content types.
   [[nodiscard]] asio::awaitable<void> keep(const Context& context, const std::string& key,
                                            const std::string& target_key);
-  /// Call after the copy has ended.
+  /// Drops the content type remembered for `key`. Call after the copy of `key` has ended.
   void forget(const std::string& key) { kept_.erase(key); }
 
  private:

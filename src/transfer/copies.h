@@ -6,7 +6,7 @@
 
 namespace godwit::transfer {
 
-/// Provides the resources for copying single objects outside a sync run, without an observer.
+/// Owns the limits and counters needed to copy single objects outside a sync run. Emits no events.
 /// Use only on the event loop thread.
 class Copies {
  public:

@@ -29,8 +29,8 @@ Error unexpected_version(const Store& source, const std::string& key) {
       .at(location_of(source, "get", key));
 }
 
-/// How to verify the data read from the source during a streamed copy. A target with
-/// `put_returns_md5` verifies the data that it receives.
+/// How to verify the data read from the source during a streamed copy. Hashing is unnecessary for a
+/// single-part object if the target's PUT response has the MD5 of the received data.
 struct SourceCheck {
   bool hash = false;
   std::optional<Bytes> part_size;  // part size of the source's ETag
@@ -44,7 +44,7 @@ SourceCheck source_check_for(const StorePair& stores, const ObjectInfo& info) {
   if (token->parts == 0) {
     return {.hash = !target_returns_md5, .part_size = {}, .expected = info.etag};
   }
-  // Skip verification if the part size is unknown: a wrong guess would reject valid data.
+  // Without the part size, the multipart ETag cannot be recomputed, so skip the verification.
   const std::optional<Bytes> part_size = token->parts == 1 ? info.size : info.part_size;
   if (part_size.value_or(0) == 0) return {};
   return {.hash = true, .part_size = part_size, .expected = info.etag};
@@ -62,7 +62,7 @@ PutOptions put_options_for(const StorePair& stores, const ObjectInfo& info,
   PutOptions options;
   options.metadata = info.metadata;
   options.metadata.storage_class.clear();
-  // Pass the mtime on only if a store has real file times. Bucket-to-bucket copies add none.
+  // Set the copy's mtime only if the source or the target has file mtimes, which buckets do not.
   if (stores.source.capabilities().keeps_modified || stores.target.capabilities().keeps_modified) {
     options.modified = modified_of(info);
   }
@@ -79,8 +79,8 @@ struct Copier::Impl {
         resources(shared),
         bandwidth(shared.world, chosen.bandwidth) {}
 
-  /// Copies server-side. `info` is the version to copy; null copies the current version and
-  /// metadata.
+  /// Copies an object server-side. `info` identifies the source version to copy; null copies the
+  /// source's current version and metadata.
   Task<Bytes> in_service(const Context& context, const ListEntry& entry,
                          const std::string& target_key, const ObjectInfo* info) {
     CopySource from;
@@ -141,7 +141,7 @@ struct Copier::Impl {
     Store& target = stores.target;
     if (target.multipart() == nullptr) return false;
     if (entry.size > target.capabilities().max_put_size) return true;
-    // With `keeps_etag`, ignore the source's capabilities: a remote store may not know them yet.
+    // To preserve the ETag, parse it directly: a remote store's capabilities may not be known yet.
     const auto token =
         keeps_etag ? ContentEtag::parse(entry.etag) : content_etag_of(stores.source, entry.etag);
     const bool is_multipart = token && token->parts > 0;

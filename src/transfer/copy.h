@@ -22,7 +22,7 @@ struct StorePair {
 /// Returns true if the target can copy from the source server-side.
 [[nodiscard]] bool same_service(const StorePair& stores);
 
-/// A hook that adjusts a copy's put options, given the exact source version being copied.
+/// A callback that adjusts the PUT options of a copy, given the source version being copied.
 using Annotate = std::function<void(const ObjectInfo& source, PutOptions& copy)>;
 
 /// A condition on the target object that a copy replaces (RFC 9110, 13.1).
@@ -46,7 +46,7 @@ struct Copied {
   std::string etag;
 };
 
-/// The resources that all copies of a run share.
+/// The limits, counters and settings that all object copies of one sync run share.
 struct CopyResources {
   World& world;
   Slots& slots;  ///< concurrency limit; a copy takes more slots for parallel parts
@@ -84,7 +84,7 @@ class Copier {
   /// - precondition_failed if the source changed during a multipart copy or `replaced` is not met.
   [[nodiscard]] Task<Bytes> copy(const Context& context, const ListEntry& entry,
                                  const std::string& target_key, const Precondition& replaced = {});
-  /// Copies server-side exactly the version that a HEAD finds, provided that `fits` accepts it.
+  /// Sends a HEAD to the source, then copies exactly that version server-side if `fits` accepts it.
   /// Errors: as for `copy`; precondition_failed from the source if `fits` rejects the version.
   [[nodiscard]] Task<Bytes> copy_in_service(const Context& context, const ListEntry& entry,
                                             const std::string& target_key,

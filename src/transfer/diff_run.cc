@@ -13,7 +13,7 @@ namespace {
 Result<std::shared_ptr<void>> lock_file(Disk& disk, const std::string& directory,
                                         const std::string& path) {
   const Result<void> made = disk.make_directory(directory, Access::owner_only);
-  // Avoid precondition_failed, which would mean that another run holds the lock.
+  // Report any mkdir error as unavailable: callers read precondition_failed as "already locked".
   if (!made) return fail(Code::unavailable, made.error().message());
   return disk.lock(path);
 }
@@ -99,7 +99,7 @@ Task<SyncSummary> DiffRun::execute(std::string prefix) {
 
   RunErrors errors = run_errors_of(context_, listed, jobs_);
   if (options_.run == Run::real) {
-    // Sync the target to disk even after cancellation. This also covers the files of a killed run.
+    // Flush the target to disk even if cancelled. This also flushes files that a killed run wrote.
     const Context uninterruptible(context_.world());
     GODWIT_CO_CHECK(co_await stores_.target.flush(uninterruptible));
   }

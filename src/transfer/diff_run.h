@@ -17,8 +17,8 @@ namespace godwit::transfer {
 /// Checks that the stores do not overlap. Otherwise a sync could delete or overwrite its source.
 [[nodiscard]] Result<void> check_pair(const StorePair& stores);
 
-/// Locks out other runs for the same source and target on this machine, until the result is
-/// destroyed. Does nothing without a state directory.
+/// Takes a file lock that stops other syncs of this source and target on this machine, until the
+/// result is destroyed. Does nothing without a state directory.
 /// Errors: precondition_failed if the pair is already locked.
 [[nodiscard]] Task<std::shared_ptr<void>> lock_pair(const Context& context, const StorePair& stores,
                                                     const std::string& state_directory);
@@ -44,7 +44,7 @@ class DiffRun : public DiffSink, public Work {
   [[nodiscard]] bool is_selected(const ListEntry& entry) const {
     return options_.filter.takes(entry, started_);
   }
-  /// Copies the job's object, except in a dry run, and reports the copy. Returns the bytes copied.
+  /// Copies the job's object to the target (except in a dry run) and returns the bytes copied.
   [[nodiscard]] Task<Bytes> copy(const Job& job);
   /// Returns true, after counting and reporting a skip, if `error` occurred because the source has
   /// deleted or archived the job's object.

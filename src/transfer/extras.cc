@@ -156,7 +156,7 @@ asio::awaitable<void> Extras::drop_keys_in_source(std::vector<std::string>& keys
   std::erase(keys, std::string());
 }
 
-/// Sends a HEAD to the source and clears `key` unless it is absent. Releases a concurrency slot.
+/// Clears `key` unless a HEAD confirms that the source lacks the key. Releases a concurrency slot.
 asio::awaitable<void> Extras::confirm_absent(std::string& key) {
   const Result<ObjectInfo> in_source = co_await stores_.source.head(context_, key);
   const bool absent = !in_source && means_absent(in_source.error());

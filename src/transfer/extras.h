@@ -12,14 +12,14 @@
 
 namespace godwit::transfer {
 
-/// The reasons why a run is incomplete.
+/// The errors that left a sync, verify or repair run incomplete.
 struct RunErrors {
   std::optional<Error> listing_error;   ///< a listing failed
   std::optional<Error> interrupted;     ///< cancelled or timed out
   std::optional<Error> delete_refused;  ///< why target-only objects were not deleted
 };
 
-/// Determines why a run is incomplete. Call after joining `jobs`.
+/// Returns the errors that left a sync run incomplete. Call after all `jobs` have finished.
 [[nodiscard]] RunErrors run_errors_of(const Context& context, const Result<void>& listed,
                                       const Jobs& jobs);
 
@@ -46,9 +46,9 @@ class Extras {
   Extras(const Context& context, StorePair stores, ExtrasOptions options,
          const std::string& state_directory, CopyResources resources);
 
-  /// Maximum number of rejected copies to retry after the deletes. Any more fail immediately.
+  /// Maximum number of failed copies to retry once the target-only objects have been deleted.
   static constexpr std::size_t kMaxDeferredCopies = 10'000;
-  /// Maximum number of links and special files in the source. With more, nothing is deleted.
+  /// Maximum symlinks and special files tracked in the source. Beyond this, a sync deletes nothing.
   static constexpr std::size_t kMaxSkippedPaths = 100'000;
 
   void add(std::string key);
@@ -58,9 +58,9 @@ class Extras {
   /// Queues a failed copy for a retry after the deletes, if a target-only object may have been in
   /// the way (`x/old` blocks the file `x`). Returns false if the failure is final.
   [[nodiscard]] bool defer_copy(const ListEntry& source, const Error& error);
-  /// Records that the source is not empty. Filtered objects count too.
+  /// Records that the source has an object, even one that the filters exclude.
   void mark_source_non_empty() { is_source_non_empty_ = true; }
-  /// Moves excess keys from memory to disk. Call between listing pages. Errors: `KeySpool::spill`.
+  /// Moves the keys to delete from memory to disk, if there are many. Call between listing pages.
   [[nodiscard]] Task<void> spill() { return keys_.spill(); }
 
   /// Deletes the target-only objects, or records in `run` why that is unsafe. Then retries the

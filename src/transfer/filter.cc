@@ -150,7 +150,7 @@ struct Star {
 };
 
 /// Matches `pattern` at the start of `text`. `may_end(position)` decides where a match may end.
-/// Backtracks only to the last star of each kind, since extending an earlier star cannot help.
+/// Backtracks only to the last `*` and the last `**`: extending an earlier star cannot help.
 template <class F>
 bool match_here(std::string_view pattern, std::string_view text, F may_end) {
   Star single_star;

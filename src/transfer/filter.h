@@ -23,7 +23,7 @@ class Glob {
   [[nodiscard]] bool matches(std::string_view key) const;
   /// Returns true if the pattern matches `key` or any parent folder of `key`.
   [[nodiscard]] bool covers(std::string_view key) const;
-  /// Returns true for "all folders", a rule that rsync needs in order to descend into directories.
+  /// Returns true if the pattern matches every folder, as rsync rules use to descend into folders.
   [[nodiscard]] bool is_each_folder() const { return pattern_ == "*/" || pattern_ == "**/"; }
   [[nodiscard]] const std::string& pattern() const { return pattern_; }
 
@@ -41,7 +41,7 @@ struct FilterRule {
   Glob glob;
 };
 
-/// Selects the objects of a run. Other objects are not copied, deleted or counted.
+/// Selects the objects that a sync processes. Other objects are not copied, deleted or counted.
 struct Filter {
   /// The first matching rule decides. A key that matches no rule is included, unless all rules are
   /// include rules. Excluding a folder excludes everything under it.

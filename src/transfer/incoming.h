@@ -21,14 +21,14 @@ struct Uploaded {
 struct Incoming {
   Body* body = nullptr;
   std::optional<Bytes> size;  ///< the declared size, if any
-  /// Gives the object its MD5 as the ETag, by using a single put if the size allows.
+  /// If true, the object's ETag must be its MD5, so the body is sent in one PUT if the size allows.
   bool s3_etag = false;
-  /// The ETag, if known in advance. If it is an MD5, a mismatch fails the write at the body's end.
+  /// The ETag, if known in advance. If the ETag is an MD5, a body with another MD5 fails the write.
   std::string etag = {};
   /// False when memory is short. The body is then streamed in one put and cannot be sent to a
   /// second store.
   bool may_buffer = true;
-  const Uploaded* uploaded = nullptr;  ///< replaces `body` if set
+  const Uploaded* uploaded = nullptr;  ///< if set, the data comes from here, not from `body`
 };
 
 /// An incoming body whose first bytes have been read into memory.
@@ -46,10 +46,10 @@ inline constexpr Bytes kMaxBufferedBody = 8 * kMiB;
 /// size.
 [[nodiscard]] Task<PrefetchedBody> prefetch_body(const Incoming& incoming);
 
-/// Writes a body to `store`: in one put if it is buffered or needs an MD5 ETag, otherwise in parts
-/// as it arrives. Buffers a few parts (see `part_of_unknown_body`). A whole body can be put again.
+/// Writes a body to `store`: in one PUT if buffered or if the ETag must be an MD5, otherwise in
+/// parts as the data arrives, buffering a few parts. A fully buffered body can be written again.
 /// Errors: as for Store::put; the body's error; invalid_argument on a size mismatch; limit_exceeded
-/// for a large body of unknown length if the store has no multipart uploads.
+/// for a large body of unknown length if the store does not support multipart uploads.
 [[nodiscard]] Task<PutResult> put_body(const Context& context, Store& store, const std::string& key,
                                        PrefetchedBody& body, PutOptions options);
 

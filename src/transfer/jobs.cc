@@ -68,7 +68,7 @@ Job Jobs::pop() {
   return job;
 }
 
-// Starts queued jobs. Each finishing job calls this, so the queue is empty when no task is running.
+// Starts queued jobs while concurrency slots are free. Runs after each job, so no job is stranded.
 void Jobs::start_queued() {
   if (!context_.check()) {
     dropped_ = dropped_ || !heap_.empty();

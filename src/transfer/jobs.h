@@ -27,12 +27,12 @@ class Work {
   virtual ~Work() = default;
   /// Processes one job and returns the number of bytes transferred.
   [[nodiscard]] virtual Task<Bytes> run(const Job& job) = 0;
-  /// Called after a failed attempt that will be retried, and after the final failure.
+  /// A failed attempt is reported to `retrying` if a retry follows, otherwise to `gave_up`.
   virtual void retrying(const Job& job, const Error& error) = 0;
   virtual void gave_up(const Job& job, const Error& error) = 0;
 };
 
-/// A bounded priority queue that runs jobs as slots become free.
+/// A bounded priority queue that runs copy and compare jobs within a concurrency limit (`Slots`).
 ///
 /// A job with a transient failure is requeued after a jittered exponential backoff, during which it
 /// holds no slot. Use only on the event loop thread.

@@ -6,7 +6,7 @@
 namespace godwit::transfer {
 namespace {
 
-// Keys are treated as base-95 fractions, with one digit per printable character.
+// To find a midpoint, a key is read as a base-95 fraction, with a digit per printable character.
 constexpr unsigned kFirst = 0x20;
 constexpr unsigned kBase = 95;
 constexpr std::size_t kDigits = 9;  // 95^9 < 2^63

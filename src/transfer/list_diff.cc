@@ -19,7 +19,7 @@ namespace {
 
 /// Number of listing pages to read from a key range before each attempt to split the range.
 constexpr std::size_t kPagesBeforeSplit = 4;
-/// Maximum single-key LIST requests per search for a split point. A later search continues it.
+/// Maximum single-key LIST requests per search for the key at which to split a range in two.
 constexpr std::size_t kProbesPerSplit = 12;
 
 /// The keys in the open interval (after, before). An empty `before` means no upper bound.
@@ -156,7 +156,7 @@ class Diff {
     co_return co_await target.fill(context_);
   }
 
-  /// Merges the current pages into the sink. Returns true at the end of the range.
+  /// Merge-joins both stores' current listing pages into the sink. Returns true if `range` is done.
   bool merge(Range& range, Side& source, Side& target) {
     while (!source.needs_page() && !target.needs_page()) {
       ListEntry* s = source.front(range.before);

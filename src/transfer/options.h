@@ -36,17 +36,17 @@ enum class Order : std::uint8_t {
 struct TransferOptions {
   /// Number of concurrent transfers of objects or parts. If absent, adapts to the throughput.
   std::optional<std::size_t> transfers;
-  /// Number of key ranges listed concurrently, if the stores have `list_from_anywhere`.
+  /// Number of key ranges listed concurrently, if both stores can start a listing at any key.
   std::size_t listers = 8;
   BandwidthTimetable bandwidth;
   Order order = Order::listed;
-  /// Larger objects without a content ETag are copied in resumable parts.
+  /// Objects above this size whose ETag is not a content hash are copied in resumable parts.
   Bytes multipart_threshold = 64 * kMiB;
   /// Part size if the source has no part layout to preserve. Grows to fit the target's `max_parts`.
   Bytes part_size = 16 * kMiB;
   /// Number of concurrent part transfers per object over a high-latency link.
   std::size_t part_streams = 4;
-  /// Maximum attempts per object. Waiting for a retry does not count against `transfers`.
+  /// Maximum attempts per object. An object that awaits a retry is not counted in `transfers`.
   std::size_t attempts = 4;
   /// Absolute directory for checkpoints and locks. Empty disables locking and resuming across runs.
   std::string state_directory;

@@ -46,7 +46,7 @@ std::optional<PartLayout> layout_from_part_sizes(Bytes size, const std::vector<B
     end += part_sizes[i];
     layout.uneven_ends.push_back(end);
   }
-  // The last size applies to all remaining parts, so it must be 0 exactly when no bytes remain.
+  // The last listed size repeats to the object's end, so must be 0 exactly if no bytes remain.
   if ((part_sizes.back() == 0) != (end == size)) return std::nullopt;
   return layout;
 }
@@ -73,7 +73,7 @@ std::vector<Bytes> guess_part_sizes(Bytes size, std::uint32_t parts) {
 std::optional<PartLayout> choose_layout(Bytes size, Bytes wanted, const Capabilities& target) {
   const Bytes needed = divide_up(size, target.max_parts);
   PartLayout layout{size, std::max({wanted, target.min_part_size, needed, Bytes{1}})};
-  // Round an increased size to whole MiB, so that `guess_part_sizes` can recover it later.
+  // Round an increased part size up to whole MiB, so that it can later be guessed from the ETag.
   if (layout.part_size > wanted) layout.part_size = divide_up(layout.part_size, kMiB) * kMiB;
   layout.part_size = std::min(layout.part_size, target.max_part_size);
   if (!fits(layout, target)) return std::nullopt;

@@ -17,7 +17,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// If the first byte arrives faster than this, one stream can saturate the link.
+/// If a GET's first byte arrives within this time, one connection can saturate the network link.
 constexpr Duration kLowLatency = 10ms;
 /// Bytes read from the start of a source file before copying, to detect a rewrite afterwards.
 constexpr Bytes kPrefixLength = 4 * kKiB;
@@ -27,7 +27,7 @@ struct Plan {
   PartLayout layout;
   /// Hash the parts during the transfer, because only one of the two stores can report their MD5s.
   bool hash_parts = false;
-  /// The resulting ETag must equal the source's. A mismatch suggests a wrongly guessed layout.
+  /// The copy's ETag must equal the source's. A mismatch suggests wrongly guessed part sizes.
   bool must_match_source = false;
 };
 
@@ -88,14 +88,14 @@ class PartsCopy {
     options.etag = params_.replaced.etag;
     completes_ = true;
     GODWIT_CO_CHECK(co_await multipart_.complete(context_, upload_, parts, options));
-    // The copy has succeeded. A leftover checkpoint will be recognized as stale.
+    // Ignore a failure to delete the checkpoint: the copy succeeded, and a stale file is detected.
     (void)co_await checkpoint_.remove();
     co_return true;
   }
 
-  /// Verifies that a source file that changed during the copy was only appended to, like a log. The
-  /// parts were read at different times, so the copied range must still match them. The first
-  /// bytes, read before any part, detect a rewritten file.
+  /// Accepts a source file that changed during the copy only if the file was appended to, like a
+  /// log: rereads the copied range and compares its hash with the uploaded parts. Also compares the
+  /// file's first bytes with those read before the copy, to detect a rewritten file.
   Task<void> verify_source(const std::vector<std::string>& md5s) {
     if (!may_be_appended_to()) co_return Result<void>();
     Store& source = params_.stores.source;
@@ -121,7 +121,7 @@ class PartsCopy {
     co_return co_await read_all(*got->body, kPrefixLength);
   }
 
-  /// Reads from the source. An invalid range means that the source has shrunk.
+  /// Sends a GET to the source. An "invalid range" error means that the source object has shrunk.
   Task<GetResult> get(const GetOptions& options) {
     auto got = co_await params_.stores.source.get(context_, source_.key, options);
     const bool is_shorter = !got && got.error().code() == Code::invalid_argument;
@@ -225,7 +225,7 @@ class PartsCopy {
                                     moved_ - before);
   }
 
-  /// On a high-latency link, adds more part streams if slots are free.
+  /// On a high-latency link, uploads more parts concurrently if the concurrency limit allows.
   void add_streams(Duration first_byte_after) {
     if (std::exchange(has_added_streams_, true) || first_byte_after < kLowLatency) return;
     for (std::size_t i = 1; i < params_.options.part_streams; ++i) {
@@ -343,7 +343,7 @@ class PartsCopy {
   TaskGroup streams_;
 };
 
-/// Returns the part layouts to try, most likely to reproduce the ETag first. The last is no guess.
+/// Returns the part layouts to try: those that may reproduce the source's ETag, then a fallback.
 Result<std::vector<Plan>> plans_for(const PartsCopyParams& params, const ObjectInfo& info) {
   const Capabilities& from = params.stores.source.capabilities();
   const Capabilities& to = params.stores.target.capabilities();

@@ -12,7 +12,7 @@ bool lies_below(std::string_view key, std::string_view object) {
   return key.size() > object.size() && key.starts_with(object) && key[object.size()] == '/';
 }
 
-/// Returns true if "`object`/..." keys can still be listed after `key`: "a" < "a-b" < "a/b".
+/// Returns true if keys under "`object`/" may still follow `key` in a listing: "a" < "a-b" < "a/b".
 bool may_be_followed(std::string_view key, std::string_view object) {
   return key.starts_with(object) && static_cast<unsigned char>(key[object.size()]) < '/';
 }
@@ -42,7 +42,7 @@ bool PathGate::takes(ListEntry& source, const ListEntry* target) {
   return true;
 }
 
-/// Copies or skips each pending object once the key `next` shows if it is also a folder ("" = end).
+/// Copies each held-back object, or skips it if the next listed key (`next`; "" = end) is under it.
 void PathGate::decide(std::string_view next) {
   for (; !held_.empty(); held_.pop_back()) {
     Held& last = held_.back();

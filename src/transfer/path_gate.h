@@ -8,7 +8,7 @@
 
 namespace godwit::transfer {
 
-/// Filters out the objects that a target with path-like keys (`Capabilities::check_path`) can never
+/// Filters out the objects that a target whose keys are file paths, such as a directory, can never
 /// hold, so that they do not fail every run. Each is reported once and counted as skipped:
 /// 1. Keys that are not valid paths: "docs/", "a//b".
 /// 2. The object "a" if the source also has "a/b". If the target already has "a", that object stays

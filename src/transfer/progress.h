@@ -10,7 +10,7 @@
 
 namespace godwit::transfer {
 
-/// Live counters of a run, readable at any time on the event loop thread.
+/// Live counters of a sync run, readable at any time on the event loop thread.
 /// At the end of a run, replicated + skipped + failed == total.
 struct Progress {
   std::uint64_t total = 0;       ///< source objects seen, after filters
@@ -54,7 +54,7 @@ struct Event {
   std::string_view message;
 };
 
-/// Receives a run's events on the event loop thread. Callbacks block the engine and must be fast.
+/// Receives a sync's events on the event loop thread. Callbacks block that thread and must be fast.
 class Observer {
  public:
   virtual ~Observer() = default;

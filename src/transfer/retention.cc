@@ -16,7 +16,7 @@ using std::chrono::floor;
 using std::chrono::hours;
 using std::chrono::year_month_day;
 
-// These functions return the index of the period that contains `time`.
+// These functions return a number that identifies the hour, day, week, year or month of `time`.
 
 std::int64_t hour_of(WallTime time) { return floor<hours>(time).time_since_epoch().count(); }
 std::int64_t day_of(WallTime time) { return floor<days>(time).time_since_epoch().count(); }
@@ -31,7 +31,7 @@ std::int64_t month_of(WallTime time) {
   return year_of(time) * 12 + static_cast<unsigned>(year_month_day(floor<days>(time)).month());
 }
 
-/// Keeps the newest backup in each of the next `left` periods.
+/// A retention rule: keeps the newest backup in each of `left` more periods, such as days or weeks.
 struct Rule {
   const char* name = "";
   std::uint64_t left = 0;

@@ -13,7 +13,7 @@ namespace godwit::transfer {
 /// no more backups expire once new backups stop.
 struct Retention {
   std::uint64_t last = 0;     ///< keep this many of the newest backups
-  std::uint64_t hourly = 0;   ///< keep the newest backup of this many hours
+  std::uint64_t hourly = 0;   ///< keep the newest backup in each of this many hours
   std::uint64_t daily = 0;    ///< likewise for days
   std::uint64_t weekly = 0;   ///< likewise for weeks, starting on Monday
   std::uint64_t monthly = 0;  ///< likewise for months

@@ -8,7 +8,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration kShortestWindow = 150ms;
-/// The fixed cost per object, expressed in bytes of transfer.
+/// When measuring throughput, each object counts as this many extra bytes (its request overhead).
 constexpr double kObjectWork = 64.0 * kKiB;
 constexpr double kWorthwhile = 1.05;
 constexpr std::size_t kRestWindows = 12;
@@ -71,7 +71,7 @@ void Slots::observe(Bytes bytes) {
   if (window_count_ < 2 * limit_) return;
   const Duration elapsed = world_.mono_now() - window_start_;
   if (elapsed < kShortestWindow) return;
-  // Adapt the limit only if (nearly) all slots were busy. Otherwise it was not the bottleneck.
+  // Adapt the concurrency limit only if it was the bottleneck: (nearly) all slots were in use.
   const bool busy = used_ + 1 >= limit_;
   if (busy) close_window(window_work_ / std::chrono::duration<double>(elapsed).count());
   window_start_ = world_.mono_now();

@@ -55,7 +55,7 @@ class Slots {
   MonoTime window_start_;
   std::size_t window_count_ = 0;
   double window_work_ = 0;
-  // Hill-climbing state.
+  // State of the hill-climbing search for the concurrency limit with the best throughput.
   double best_ = 0;
   std::size_t before_climb_ = 0;  // the limit to fall back to
   std::size_t rest_windows_ = 0;

@@ -12,8 +12,8 @@ namespace {
 
 constexpr std::size_t kReadStep = 256 * kKiB;
 
-// A record is a 4-byte length followed by the key. Native byte order suffices, because the file
-// does not outlive the run.
+// Each key is stored as a 4-byte length followed by the key. Native byte order suffices, because
+// the temporary file does not outlive the run.
 void append_record(std::string& to, const std::string& key) {
   const auto length = static_cast<std::uint32_t>(key.size());
   to.append(reinterpret_cast<const char*>(&length), sizeof length);

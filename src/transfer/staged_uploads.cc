@@ -203,7 +203,7 @@ Task<PartInfo> StagedUploads::put_part(const Context& context, const UploadId& u
   GODWIT_CO_CHECK(co_await put_record(context, store_, key, record.take()));
   auto is_open = co_await open_upload(context, store_, upload);
   if (is_open) co_return info;
-  // The upload was completed or aborted meanwhile, and that cleanup may have missed this part.
+  // The upload was completed or aborted while this part was written. Delete the leftover part.
   if (is_open.error().code() == Code::not_found) (void)co_await abort(context, upload);
   co_return fail(std::move(is_open).error());
 }
@@ -247,7 +247,7 @@ Task<PutResult> StagedUploads::complete(const Context& context, const UploadId& 
 
 Task<void> StagedUploads::abort(const Context& context, const UploadId& upload) {
   GODWIT_CO_TRY(const std::string folder, folder_of(upload));
-  // Close the upload first. A part that arrives after the listing below then deletes itself.
+  // Mark the upload closed first, so that a concurrent part upload notices and deletes its part.
   const std::string record = folder + "upload";
   GODWIT_CO_CHECK(co_await remove_one(context, store_, record));
   GODWIT_CO_TRY(const std::vector<std::string> keys,

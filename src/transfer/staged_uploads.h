@@ -7,7 +7,7 @@
 
 namespace godwit::transfer {
 
-/// Emulates S3 multipart uploads (PutOptions::s3_etag) for stores without `s3_uploads`: databases,
+/// Emulates S3 multipart uploads for stores that do not support such uploads natively: databases,
 /// and stores that compress or encrypt and so need the body in order.
 ///
 /// Each part is an ordinary object under `.godwit/staged/`, encoded like any other. `complete`
@@ -20,7 +20,7 @@ class StagedUploads final : public Multipart {
   /// `store` must outlive this object.
   explicit StagedUploads(Store& store) : store_(store) {}
 
-  /// Returns the store's native multipart interface if it has `s3_uploads`, otherwise this object.
+  /// Returns the store's own multipart interface if that behaves like S3's, otherwise this object.
   [[nodiscard]] Multipart& or_native() {
     return store_.capabilities().s3_uploads ? *store_.multipart() : *this;
   }
@@ -36,7 +36,7 @@ class StagedUploads final : public Multipart {
   Task<PutResult> complete(const Context& context, const UploadId& upload,
                            std::span<const PartInfo> parts, const PutOptions& options) override;
   Task<void> abort(const Context& context, const UploadId& upload) override;
-  /// Leftovers of finished uploads, after a crash, are listed with an empty key.
+  /// Lists the uploads. Parts that a crash left behind from a finished upload have an empty key.
   Task<std::vector<UploadId>> list(const Context& context, const std::string& prefix) override;
 
  private:

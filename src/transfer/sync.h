@@ -13,7 +13,7 @@ struct SyncSummary {
   Progress progress;
   /// Set if a listing failed. The objects listed so far were copied, and nothing was deleted.
   std::optional<Error> listing_error;
-  /// Set if deletes were refused (empty source, `max_delete`, failed copies), with the reason.
+  /// Why target-only objects were not deleted: an empty source, too many deletes or failed copies.
   std::optional<Error> delete_refused;
   /// Set if the run was cancelled or timed out. Another run continues the work.
   std::optional<Error> interrupted;

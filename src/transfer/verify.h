@@ -11,8 +11,8 @@ namespace godwit::transfer {
 /// The result of comparing two stores. Each key is counted in exactly one class.
 struct VerifySummary {
   std::uint64_t total = 0;          ///< keys seen on either side, after filters
-  std::uint64_t same = 0;           ///< verified as equal at the requested level
-  std::uint64_t unproven = 0;       ///< same size, but not verifiable at this level
+  std::uint64_t same = 0;           ///< equal, as far as the requested verification level checks
+  std::uint64_t unproven = 0;       ///< same size, but the content could not be compared
   std::uint64_t missing = 0;        ///< only in the source
   std::uint64_t extra = 0;          ///< only in the target
   std::uint64_t different = 0;      ///< size or content differs

@@ -9,7 +9,7 @@
 
 namespace godwit {
 
-/// Maximum wait for a shared resource.
+/// Maximum time that a request waits for a shared resource, such as buffer memory or a connection.
 inline constexpr Duration kMaxAdmissionWait = std::chrono::seconds(10);
 
 /// Returns the retryable `throttled` error for a call that waited too long for a resource.

@@ -29,7 +29,7 @@ struct CancelToken::State {
     node->state.reset();
   }
 
-  // A listener may unregister any listener, so always restart from the head of the list.
+  // A listener may unregister other listeners, so take the head of the list again after each call.
   void cancel() {
     if (std::exchange(cancelled, true)) return;
     while (first != nullptr) {

@@ -11,8 +11,8 @@
 
 namespace godwit {
 
-/// Limits the retries of a whole run, so that an outage does not multiply the load. Each success
-/// earns a fraction of a retry, and each retry spends one.
+/// Limits the total retries of all requests in a run, so that an outage does not multiply the load.
+/// Each successful request adds a fraction of a retry to the budget, and each retry spends one.
 class RetryBudget {
  public:
   static constexpr double kLargest = 500;

@@ -20,7 +20,7 @@ struct FileStat {
   Bytes size = 0;
   WallTime modified{};
   /// The ctime: when the file's contents, metadata or name last changed, by the file system's
-  /// clock. Cannot be set. A power loss can revert it only together with the name.
+  /// clock. Cannot be set. After a power loss, a file that kept its name also keeps its ctime.
   WallTime changed{};
   std::uint64_t device = 0;  ///< `device` and `inode` together identify the file
   std::uint64_t inode = 0;
@@ -118,7 +118,7 @@ class Disk {
   [[nodiscard]] virtual Disk& without_links() { return *this; }
   /// Resolves the symbolic links in `path`. Components that do not exist are left unchanged.
   [[nodiscard]] virtual std::string resolve(const std::string& path) { return path; }
-  /// Returns a guard against `directory` being unmounted or replaced. Must not outlive `*this`.
+  /// Returns a guard that detects an unmounted or replaced `directory`. Must not outlive `*this`.
   [[nodiscard]] virtual std::unique_ptr<Root> root(const std::string& directory, Links links);
 
   [[nodiscard]] virtual Result<std::unique_ptr<File>> open(const std::string& path,

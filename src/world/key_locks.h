@@ -40,7 +40,7 @@ class KeyLocks {
   void release(const std::string& key);
 
   World& world_;
-  /// The waiters for each locked key. A waiter is woken by cancelling its sleep with this source.
+  /// The queue of waiters for each locked key. Cancelling a `CancelSource` wakes its waiter.
   std::unordered_map<std::string, std::deque<CancelSource*>> keys_;
 };
 

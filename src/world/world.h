@@ -50,11 +50,11 @@ class World {
   virtual void post_blocking(std::move_only_function<void()> work) = 0;
   [[nodiscard]] virtual Disk& disk() = 0;
   [[nodiscard]] virtual std::optional<std::string> environment(const std::string& name) = 0;
-  /// Records that the named rare code path was taken. Simulations count marks to check coverage.
+  /// Records that the named rare code path was taken. Simulations count these calls as coverage.
   virtual void mark(std::string_view /*path*/) {}
 };
 
-/// Runs `work` on the blocking pool and returns its result, without blocking the engine executor.
+/// Runs `work` on the blocking thread pool and returns its result. Does not block the event loop.
 /// Cancellation does not interrupt `work`, so keep the work short.
 template <class F>
 [[nodiscard]] asio::awaitable<std::invoke_result_t<F&>> run_blocking(World& world, F work) {

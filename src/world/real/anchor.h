@@ -22,7 +22,7 @@ class Descriptor {
   int number_ = -1;
 };
 
-/// Implements `Root::bind`: resolves paths through a directory after verifying its identity. The
+/// Resolves paths under a directory, after checking that the directory has not been replaced. The
 /// directory is open only during each call, so that its disk can be unmounted. Thread-safe.
 class Anchor {
  public:

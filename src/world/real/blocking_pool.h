@@ -19,8 +19,8 @@ class BlockingPool {
  public:
   using Work = std::move_only_function<void()>;
 
-  /// Throws if the first thread cannot start. Tolerates failures to start more, up to
-  /// `max_threads`.
+  /// Throws if the first thread cannot start. If a later thread (of up to `max_threads`) cannot
+  /// start, the existing threads run the work.
   explicit BlockingPool(std::size_t max_threads);
   BlockingPool(BlockingPool&&) = delete;
   /// Runs the queued work and joins the threads.

@@ -159,7 +159,7 @@ void DirectoryWatch::take(const inotify_event& event, const std::string& name, C
     }
     return;
   }
-  // A newly created file is reported later, on close. A second hard link is already complete.
+  // Report a new file later, when its writer closes it. A new hard link gets no close event.
   const bool begun = (event.mask & IN_CREATE) != 0 && !was_linked(path);
   if (!begun) changes.paths.push_back(path);
 }

@@ -298,8 +298,8 @@ class RealFile final : public File {
     return {begin, stop - begin};
   }
 
-  /// Extends the copy with a final hole. Checks the source size, because a truncated source also
-  /// appears to end in a hole.
+  /// Extends this file with a hole up to `end`, to match a sparse source. Checks the source's size,
+  /// because a truncated source also appears to end in a hole.
   Result<void> end_with_hole(RealFile& from, Bytes end) {
     GODWIT_TRY(const FileStat current, from.stat());
     if (current.size < end) return ended_early(from.path_);

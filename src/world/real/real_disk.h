@@ -12,7 +12,7 @@ namespace godwit {
 class RealDisk final : public Disk {
  public:
   explicit RealDisk(Links links = Links::follow);
-  /// Accesses paths through `anchor`, which fails them if its directory is unmounted or replaced.
+  /// Resolves paths through `anchor`, so calls fail if its directory is unmounted or replaced.
   RealDisk(Links links, std::shared_ptr<Anchor> anchor);
 
   [[nodiscard]] Disk& without_links() override;

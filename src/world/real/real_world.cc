@@ -94,7 +94,7 @@ MonoTime RealWorld::mono_now() { return real_mono_now(); }
 
 std::uint64_t RealWorld::random() { return impl_->generator(); }
 
-// Avoids `generator`: with its 32-bit seed, two processes could produce the same values.
+// Uses getrandom(2), not the PRNG `generator`, whose 32-bit seed two processes could share.
 void RealWorld::fill_secure_random(std::span<std::byte> into) {
   while (!into.empty()) {
     const ssize_t count = ::getrandom(into.data(), into.size(), 0);

@@ -10,7 +10,7 @@ namespace godwit {
 
 struct RealWorldOptions {
   /// Maximum number of threads for blocking work (file I/O, DNS), started on demand. May exceed the
-  /// core count: the threads wait for disks, and file systems batch concurrent syncs.
+  /// core count: the threads wait for disks, and file systems batch concurrent fsync calls.
   std::size_t blocking_threads = 8;
   /// An event loop thread to run on, which other `RealWorld` objects may share. If null, the thread
   /// that calls `run` runs the event loop.

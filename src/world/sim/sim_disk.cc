@@ -44,7 +44,7 @@ auto find_folded(Entries& entries, const std::string& name) {
       entries, [&](const auto& entry) { return equals_ignoring_case(entry.first, name); });
 }
 
-/// Added to the inode number when a name is looked up in different letter case, to imitate FUSE.
+/// Added to the inode number if a name is looked up in another letter case, as FUSE would report.
 constexpr std::uint64_t kOtherCaseInodeOffset = std::uint64_t{1} << 32U;
 
 Bytes bytes_in(const Inode& inode) {
@@ -147,7 +147,7 @@ void SimDisk::crash(Crash kind, sim_storage::Losses losses) {
   down_ = true;
   locks_.clear();
   if (kind == Crash::process) return;
-  // The fraction that the kernel had already written back varies from crash to crash.
+  // Pick at random the fraction of unsynced data that the kernel wrote back before the crash.
   const double survival = 0.1 * static_cast<double>(random_() % 11);
   names_.lose_power(random_, survival);
   root_->lose_power(random_, losses, survival);
@@ -308,7 +308,7 @@ Result<FileStat> SimDisk::stat(const std::string& path) {
   GODWIT_TRY(const Entry node, find(path, last));
   if (!node.inode) return no_such_file(path);
   FileStat found = stat_of(*node.inode);
-  // FUSE gives each name of a file its own inode number.
+  // Imitate a case-insensitive FUSE mount, where each spelling of a name has its own inode number.
   const std::string requested = path.substr(0, path.find_last_not_of('/') + 1);
   if (folds_case_ && !requested.ends_with(node.name)) found.inode += kOtherCaseInodeOffset;
   return found;

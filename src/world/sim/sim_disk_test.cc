@@ -110,7 +110,7 @@ TEST(SimDisk, a_file_moved_out_of_a_directory_is_not_lost_with_it) {
     ASSERT_TRUE(drive.disk().sync_all("/"));
     ASSERT_TRUE(drive.disk().rename("/d/a", "/a", OnExisting::replace));
     ASSERT_TRUE(drive.disk().remove_directory("/d"));
-    // Syncing "/" makes the rmdir durable, and with it the rename that had emptied "/d".
+    // An fsync of "/" makes the removal of "/d" durable, and with it the rename that emptied "/d".
     ASSERT_TRUE(drive.disk().sync_directory("/"));
   };
   EXPECT_EQ(outcomes(play, "/a"), Seen{"1"});

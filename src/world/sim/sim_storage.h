@@ -54,7 +54,7 @@ struct Inode {
   std::map<std::string, std::shared_ptr<Inode>> entries;  // directories only
   std::map<std::string, std::shared_ptr<Inode>> durable_entries;
 
-  /// Applies `change` to `live` and records the change as unsynced.
+  /// Applies `change` to the contents that processes see (`live`), and records it as not durable.
   void change(FileChange change);
   /// `sync` makes all changes durable. `drop_unsynced` models a failed fsync, which marks the
   /// changes clean without writing them.

@@ -37,7 +37,7 @@ struct SimWorld::Impl {
   }
 
   void add_to_trace(std::uint64_t value) {
-    // FNV-1a, word-wise.
+    // An FNV-1a hash step, applied to a 64-bit word instead of a byte.
     trace = (trace ^ value) * 0x100000001b3ULL;
   }
 
