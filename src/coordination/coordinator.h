@@ -14,7 +14,7 @@ namespace godwit {
 /// decides which node may write: leases do that, on monotonic clocks.
 struct FailoverCount {
   WallTime last{};
-  WallTime day{};  ///< the start of the day that `that_day` counts
+  WallTime day{};  ///< the start of the day whose failovers `that_day` counts
   std::uint32_t that_day = 0;
   bool operator==(const FailoverCount&) const = default;
 };
@@ -43,8 +43,8 @@ struct GroupSnapshot {
 inline constexpr std::size_t kMaxTargets = 64;  ///< maximum size of `fenced`
 
 /// The service through which the nodes of a group agree on the primary, the epoch and the fenced
-/// stores. Which node may write is decided by a lease (primary/primary_lease.h), or by the stores'
-/// markers if one node serves all stores.
+/// stores. Which node may write is decided by a lease (primary/primary_lease.h), or, if one node
+/// serves all stores, by an ownership marker object in each store.
 ///
 /// Changing the primary is a `compare_and_swap` to a higher epoch, made before the new primary
 /// accepts writes. Of two concurrent changes, one fails.

@@ -238,7 +238,7 @@ class GatewayClient final : public Client {
       keys.push_back(from_base64(key.is_string() ? key.get<std::string>() : "").value_or(""));
       puts.push_back({{"request_put", {{"key", key}}}});
     }
-    // A no-op permission test: etcd checks permissions even if a transaction's condition is false.
+    // Test write permission without writing: etcd checks it even if the txn's condition is false.
     const json always_false{{"key", attached->front()},
                             {"target", "CREATE"},
                             {"result", "LESS"},

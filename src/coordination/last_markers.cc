@@ -120,7 +120,7 @@ Task<void> LastMarkers::mark(NextMarker next) {
   co_return co_await save();
 }
 
-/// Records that a PUT of the store's marker object has an unknown outcome.
+/// Records that a PUT of the store's rollback-detection marker object has an unknown outcome.
 void LastMarkers::mark_in_doubt(const std::string& store) {
   in_doubt_until_[store] = world_.mono_now() + options_.late_write_window;
 }
@@ -141,7 +141,7 @@ Task<void> LastMarkers::close() {
   co_return co_await save();
 }
 
-/// Saves the marker numbers to disk. Calls that arrive during a save share the next save.
+/// Saves each store's last marker number to disk. Calls made during a save share the next save.
 Task<void> LastMarkers::save() {
   const std::uint64_t wanted = ++changes_;
   while (saved_ < wanted) {

@@ -22,7 +22,7 @@ struct LastMarker {
   bool operator==(const LastMarker&) const = default;
 };
 
-/// The result of comparing a store's marker number with this node's record.
+/// The result of comparing the number in a store's marker object with the last number written.
 enum class Continuity : std::uint8_t {
   unknown,      ///< this node has never written a marker object to the store
   same,         ///< the store holds the last marker, and so all writes before it
@@ -30,7 +30,7 @@ enum class Continuity : std::uint8_t {
   ahead         ///< the marker is newer than any sent: this node's state is outdated
 };
 
-/// Compares the `number` of a store's marker, absent if it has none, with this node's record.
+/// Detects a rollback by comparing the `number` in a store's marker object with the last written.
 [[nodiscard]] Continuity continuity_of(const std::optional<LastMarker>& recorded,
                                        const std::optional<std::uint64_t>& number);
 
@@ -42,7 +42,7 @@ struct NextMarker {
   std::function<Task<std::string>(std::uint64_t)> put;
 };
 
-/// The last marker that this node wrote to each store of a group, persisted next to the catalogs.
+/// Persists the number of the last marker object that this node wrote to each store of a group.
 ///
 /// A store is trusted only while it holds its last marker, which an emptied, unmounted or restored
 /// store does not. Conversely, a marker newer than any that this node sent shows that this node's
@@ -63,12 +63,12 @@ class LastMarkers {
   /// Loads the number of each store's last marker object. Errors: corrupted; disk errors.
   [[nodiscard]] static Task<std::unique_ptr<LastMarkers>> open(World& world, Options options);
 
-  /// Returns true if the directory was copied while in use. The original catalogs may have advanced
-  /// since, so nothing in the copy can be trusted.
+  /// Returns true if this directory is a backup taken while godwit ran. The original catalogs may
+  /// have advanced since, so nothing in the copy can be trusted.
   [[nodiscard]] bool is_copy() const { return is_copy_; }
   /// Returns the last marker object written to `store`, or nullopt if this node has written none.
   [[nodiscard]] std::optional<LastMarker> of(const std::string& store) const;
-  /// Writes the next marker. Calls for one store are serialized.
+  /// Writes a marker object with the next number to a store. Calls for one store are serialized.
   /// Errors: disk errors, in which case no marker is written; the errors of `next.put`.
   [[nodiscard]] Task<void> mark(NextMarker next);
   /// Records that the store, with its marker, has moved to the directory `location`.

@@ -15,7 +15,7 @@ std::string parent_of(const std::string& path) {
   return slash == 0 || slash == std::string::npos ? "/" : path.substr(0, slash);
 }
 
-/// Syncs `directory` and its possibly new ancestors: a file is durable only if its path is.
+/// Fsyncs `directory` and its possibly new ancestors: a file is durable only if its path is.
 Result<void> sync_path(Disk& disk, std::string directory) {
   const std::string own = directory;
   for (;;) {

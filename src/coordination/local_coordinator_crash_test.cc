@@ -32,7 +32,7 @@ class Machine {
     auto opened = run(LocalCoordinator::open(context_, directory_));
     if (opened) coordinator_ = *std::move(opened);
   }
-  /// Reads the state. The process may pass the result on, so the result counts as acknowledged.
+  /// Reads the group state. A state that was read must survive a crash, like an acknowledged write.
   void read() {
     if (!coordinator_) return;
     const auto snapshot = run(coordinator_->read(context_, group_));

@@ -42,7 +42,7 @@ class Conditions : public GroupFixture, public testing::WithParamInterface<Topol
     return std::make_unique<SlowStore>(GroupFixture::store_of(region));
   }
 
-  /// Reads the test key. The body is "R:N": N increments since the R-th unconditional overwrite.
+  /// Reads the test key. A body "3:7" means 7 increments since the third unconditional overwrite.
   Task<std::pair<std::string, Version>> read(std::string region) {
     const ReadOptions options{.region = region};
     GODWIT_CO_TRY(ReadResult got, co_await group_->get(context_, "k", options));

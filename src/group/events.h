@@ -16,8 +16,8 @@ namespace godwit {
 /// Thread safety: engine executor only.
 class Events {
  public:
-  /// Maximum length of each of three histories: replicated writes, other events about one key, and
-  /// events about the group. Frequent events therefore cannot evict rare ones.
+  /// Maximum number of events kept in each of three categories: replicated writes, other per-key
+  /// events, and group-wide events. Separate limits keep frequent events from evicting rare events.
   static constexpr std::size_t kMaxEvents = 1000;
 
   explicit Events(World& world) : world_(world) {}

@@ -7,7 +7,7 @@
 namespace godwit::group {
 
 void FailureDetector::tick(const Context& context, Member& store) {
-  // Limits the threads lost to a hung disk, where each check blocks a thread despite its timeout.
+  // A health check of a hung disk blocks a thread even after its timeout, so limit their number.
   constexpr std::size_t kMaxConcurrentChecks = 4;
   if (std::exchange(store_, &store) != &store) {
     last_result_.reset();

@@ -16,17 +16,17 @@ namespace godwit::group {
 /// Thread safety: engine executor only. Await `join` before destruction.
 class FailureDetector {
  public:
-  /// Notifies `checked`, which must outlive this object, whenever a check's result is recorded.
+  /// Notifies `checked`, which must outlive this object, after each health check of the store.
   FailureDetector(World& world, const FailoverConfig& config, ConditionVariable& checked)
       : world_(world), config_(config), checked_(checked), checks_(world.executor()) {}
 
-  /// Call several times per `check_interval`. Starts a check on every call while the store is in
-  /// use or failing, and otherwise once per interval. Passing a different store resets the state.
+  /// Call several times per `check_interval`. Starts a health check on every call while the store
+  /// is in use or failing, and otherwise once per interval. A different `store` resets the state.
   void tick(const Context& context, Member& store);
   void record_use() { is_used_ = true; }
-  /// Returns the result of the last check, or nullopt if none has finished.
+  /// Returns the result of the last health check, or nullopt if none has finished.
   [[nodiscard]] const std::optional<Result<void>>& last_result() const { return last_result_; }
-  /// Returns the start time of the last successful check.
+  /// Returns the start time of the last successful health check.
   [[nodiscard]] MonoTime last_success() const { return last_success_; }
   /// Returns true if the store is declared down.
   [[nodiscard]] bool is_lost() const;
@@ -43,7 +43,7 @@ class FailureDetector {
   std::optional<Result<void>> last_result_;
   MonoTime last_success_{};
   MonoTime first_failure_{};
-  int failures_ = 0;  ///< consecutive
+  int failures_ = 0;  ///< consecutive failed health checks
   TaskGroup checks_;
 };
 

@@ -9,18 +9,18 @@ namespace {
 
 /// Maximum number of keys per page of a peer's change feed.
 constexpr std::size_t kFeedPageSize = 1000;
-/// Maximum number of concurrent `replicate_now` calls.
+/// Maximum number of concurrent `replicate_now` calls, which copy a key ahead of the queue.
 constexpr std::size_t kMaxUrgent = 1000;
-/// Delay before retrying after a failed call.
+/// Delay before retrying after a failed request to the peer or the local store.
 constexpr Duration kFailurePause = std::chrono::seconds(1);
-/// Timeout per key, plus the transfer time at the rate kMinBytesPerSecond. A large object that
-/// times out resumes in the next attempt. The transport aborts stalled transfers much sooner.
+/// Base timeout for copying one key; the transfer time at kMinBytesPerSecond is added. A large copy
+/// that times out resumes in the next attempt. The transport aborts stalled transfers much sooner.
 constexpr Duration kKeyTimeout = std::chrono::minutes(10);
 constexpr Bytes kMinBytesPerSecond = 16 * kKiB;
 /// Interval for saving the position in the peer's change feed while the queue never drains.
 constexpr Duration kSaveInterval = std::chrono::seconds(1);
-/// Minimum interval between two pages that reach the end of the feed. Each page costs an fsync on
-/// both sides, however few keys it has. A write after an idle period is not delayed.
+/// Minimum interval between reads that reach the end of the peer's change feed, to batch writes:
+/// each read costs an fsync on both nodes. The first write after an idle period is not delayed.
 constexpr Duration kMinPageInterval = std::chrono::milliseconds(10);
 /// Initial retry delay of `replicate_now`. Doubles with each attempt.
 constexpr Duration kFirstRetryDelay = std::chrono::milliseconds(1);
@@ -125,7 +125,7 @@ Task<void> Follower::apply(const Context& context, const ReplicationQueue::Attem
 asio::awaitable<Fault> Follower::classify(const Context& context,
                                           const ReplicationQueue::Attempt& attempt,
                                           const Error& error) const {
-  // These errors are not the key's fault. not_found only means that the key is being overwritten.
+  // Errors that do not count against the key. not_found means that the peer is overwriting the key.
   constexpr std::array kStoreFaults{Code::not_found, Code::cancelled, Code::throttled,
                                     Code::no_space};
   if (std::ranges::find(kStoreFaults, error.code()) != kStoreFaults.end()) co_return Fault::store;
@@ -256,7 +256,7 @@ void Follower::begin_feed() {
   read_position_ = last_end_ = applied_end_ = saved_position();
   clear();
   pending_end_.reset();
-  // Report the position again, because the last report before a restart may have been lost.
+  // Resend our change feed position to the peer: the last report before a restart may be lost.
   acknowledged_position_ = {};
 }
 
@@ -277,7 +277,7 @@ Task<void> Follower::read_page(const Context& context) {
   for (catalog::FeedEntry& offer : page.offers) queue_.add(std::move(offer));
   read_position_ = page.end;
   if (page.is_last) last_end_ = page.end;
-  // Keep the catch-up goal fixed: under constant writes, the feed's latest end is never reached.
+  // Keep an earlier catch-up goal until it is met: under constant writes, the end keeps moving.
   if (page.is_last && !pending_end_)
     pending_end_ = {.position = page.end, .clock = std::move(page.clock)};
   progressed_.notify_all();

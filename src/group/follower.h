@@ -9,12 +9,12 @@
 
 namespace godwit::group {
 
-/// Replicates from one peer to one member: reads the peer's change feed from the saved position,
-/// applies each key, and saves its progress.
+/// Replicates from one peer to one local replica (the member): reads the peer's change feed from
+/// the saved position, applies each change to the member's store, and saves its progress.
 ///
 /// The follower keeps reading the feed while earlier keys are in flight or await a retry (see
-/// ReplicationQueue). It never reports a position past the oldest unapplied key, and joins the
-/// peer's clock only after those keys are applied. After a restart it resumes from the saved
+/// ReplicationQueue). It never reports a position past the oldest unapplied change, and merges the
+/// peer's version vector only after applying the changes. After a restart it resumes from the saved
 /// position. Thread safety: engine executor only.
 class Follower {
  public:
@@ -22,34 +22,34 @@ class Follower {
 
   /// Replicates until `context` is cancelled. After cancelling, call the peer's `wake`.
   [[nodiscard]] asio::awaitable<void> run(Context context);
-  /// Applies `entry`, a result of Peer::read_key, immediately and ahead of the feed.
+  /// Applies the peer's change `entry` to the local store now, without waiting for the change feed.
   /// Errors: as for Applier::apply; limit_exceeded if 1000 such calls are in flight, in which case
   /// the feed delivers the write later.
   [[nodiscard]] Task<void> replicate_now(const Context& context, const catalog::FeedEntry& entry);
-  /// Like `replicate_now`, for the peer's current state of `key`.
+  /// Like `replicate_now`, but first asks the peer for its current version of `key`.
   [[nodiscard]] Task<void> replicate_key(const Context& context, const std::string& key);
   [[nodiscard]] const Member& member() const { return member_; }
   [[nodiscard]] replica::Peer& peer() const { return peer_; }
-  /// Returns true if the member has every write that the peer has.
+  /// Returns true if the local replica has every write that the peer has.
   [[nodiscard]] bool has_all() const;
-  /// Returns true if the member has every write that the peer had when its feed ended at `end`.
-  /// Having read past `end` is not enough, because a key that changed again has moved to a later
+  /// Returns true if the local replica has every write that the peer had when the peer's change
+  /// feed ended at `end`. Reading past `end` is not enough: a rewritten key moves to a later
   /// position. REQUIRES: `end` was read after this process started.
   [[nodiscard]] bool has_all_up_to(catalog::FeedPosition end) const;
   /// Returns the age of the peer's oldest unapplied change, or 0 if there is none.
   [[nodiscard]] Duration lag(WallTime now) const;
-  /// Returns an upper bound on the number of the peer's writes that the member is missing.
+  /// Returns an upper bound on the number of the peer's writes that the local replica is missing.
   [[nodiscard]] std::uint64_t backlog() const;
-  /// Returns the keys that were read from the feed but are not yet applied.
+  /// Returns the changes that were read from the peer's change feed but are not yet applied.
   [[nodiscard]] const ReplicationQueue& queue() const { return queue_; }
-  /// Returns true if the feed has been read, though not necessarily applied, up to `position`.
+  /// Returns true if the peer's change feed has been read (not always applied) up to `position`.
   [[nodiscard]] bool has_read(catalog::FeedPosition position) const;
   /// Like `has_all_up_to`, but ignores keys that failed all their attempts (dead letters).
   [[nodiscard]] bool has_tried_up_to(catalog::FeedPosition end) const;
   /// Retries a key that failed all its attempts (a dead letter) now. Returns the new result.
   [[nodiscard]] Task<void> retry(const Context& context, const std::string& key);
-  /// Retires the follower when the member or the peer leaves the group, or reactivates it when both
-  /// are back. Reading then resumes from the position saved in the catalog.
+  /// Stops (retires) the follower when either of its two replicas leaves the group, or restarts it
+  /// when both are back. Replication then resumes from the change feed position in the catalog.
   void set_retired(bool is_retired);
   [[nodiscard]] bool is_retired() const { return is_retired_; }
   /// Makes the follower and the waiters of `progressed` check their state again.
@@ -60,7 +60,7 @@ class Follower {
   [[nodiscard]] const std::optional<Error>& last_error() const { return last_error_; }
 
  private:
-  /// A reader's replica ID and its position in the peer's feed.
+  /// The local replica's ID and its position in the peer's change feed.
   using ReaderPosition = std::pair<catalog::ReplicaId, catalog::FeedPosition>;
   /// The end of the peer's change feed at one moment, and the peer's version vector at that moment.
   struct FeedEnd {
@@ -97,11 +97,11 @@ class Follower {
   Events& events_;
   BusyTime& copy_time_;
   ReplicationQueue queue_;
-  catalog::ReplicaId feed_id_ = 0;           ///< the peer's replica ID when its feed was read
+  catalog::ReplicaId feed_id_ = 0;           ///< the peer's replica ID when reading began
   catalog::FeedPosition read_position_ = 0;  ///< how far the peer's change feed was read
-  std::optional<FeedEnd> pending_end_;       ///< its `clock` is merged once all is applied
+  std::optional<FeedEnd> pending_end_;       ///< the catch-up goal: a past end of the change feed
   catalog::FeedPosition last_end_ = 0;       ///< the latest end of the feed that was read
-  catalog::FeedPosition applied_end_ = 0;    ///< the latest end up to which everything is applied
+  catalog::FeedPosition applied_end_ = 0;    ///< all changes up to this end of the feed are applied
   ReaderPosition acknowledged_position_;     ///< the position last reported to the peer
   MonoTime next_save_{};
   MonoTime next_page_{};

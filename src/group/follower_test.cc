@@ -7,7 +7,7 @@ namespace {
 
 constexpr Bytes kPart = 8;
 
-/// Simulates the link for reads of objects whose keys begin with "large".
+/// Simulates a slow or failing network link for reads of objects whose keys begin with "large".
 struct Link {
   Duration pause{};  ///< delay before each response
   std::size_t gets = 0;
@@ -88,7 +88,7 @@ TEST_F(FollowerTest, lag_is_the_age_of_the_oldest_missing_write) {
   put("sgp1", "large", "a body of two parts");
   wait(2s);
   EXPECT_EQ(std::chrono::floor<std::chrono::seconds>(status("nyc3").lag), 2s);
-  // Compute the same lag from the other node's point of view.
+  // Compute the replication lag again, from the status that the store sgp1 reports to other nodes.
   const auto& missing = member("sgp1").replica->self().missing;
   ASSERT_TRUE(missing.contains(member("nyc3").replica->self().id));
   const HybridTime since{missing.begin()->second};

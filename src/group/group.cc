@@ -22,7 +22,7 @@ asio::awaitable<void> scan_store(const Context& context, Member& member, ScanRep
     report.failed += scanned->failed;
   } else {
     report.skipped.push_back(member.name());
-    // The report is about imported changes. A target imports none, so its errors are omitted.
+    // A target (non-primary store) imports no external changes, so omit its errors from the report.
     if (!report.error && !member.replica->is_target()) report.error = scanned.error();
   }
 }
@@ -103,7 +103,7 @@ Result<void> Group::set_workers(const std::string& store, std::size_t workers) {
 
 Task<ExternalChange> Group::import_change(const Context& context, const std::string& key,
                                           const ChangeHint& hint) {
-  // Without a primary, the notification's ETag may come from any store, so ignore the ETag.
+  // Without a primary, an event notification may describe any of the stores, so ignore its ETag.
   const ChangeHint store_hint{.may_be_removed = hint.may_be_removed,
                               .etag = replicas_.roles().has_primary ? hint.etag : std::nullopt};
   Result<ExternalChange> result = ExternalChange::none;

@@ -7,7 +7,7 @@
 namespace godwit::group {
 
 /// A group whose stores all accept writes. Each store has a replica (replica/replica.h) and follows
-/// the feeds of all other stores. Group implements the multi_primary and leaderless topologies, and
+/// all other stores' change feeds. Group implements the multi_primary and leaderless topologies and
 /// is the base on which src/primary builds. It owns the parts that do the work; see README.md.
 class Group final : public GroupInterface {
  public:
@@ -54,7 +54,7 @@ class Group final : public GroupInterface {
   [[nodiscard]] WritePath& writes() { return writes_; }
   [[nodiscard]] ReadPath& reads() { return reads_; }
 
-  /// Adds a store on this node and starts to fill it. Errors: as for ReplicaSet::add.
+  /// Adds a local store and starts copying the group's objects to it. Errors: see ReplicaSet::add.
   [[nodiscard]] Task<void> add_store(const Context& context, ReplicaStore store, TargetRole role);
   /// Removes a store, keeping its objects. It stays open until `close`. Errors: not_found.
   [[nodiscard]] Task<void> remove_store(const std::string& name) { return replicas_.remove(name); }
@@ -62,16 +62,16 @@ class Group final : public GroupInterface {
   /// writes. Errors: not_found.
   [[nodiscard]] Task<void> pause(const std::string& store) { return set_paused(store, true); }
   [[nodiscard]] Task<void> resume(const std::string& store) { return set_paused(store, false); }
-  /// Sets CopyLimits::workers for `store`. Errors: not_found.
+  /// Sets the number of concurrent copies to `store`. Errors: not_found.
   [[nodiscard]] Result<void> set_workers(const std::string& store, std::size_t workers);
   void set_alerts(const AlertLimits& alerts) { reporter_.set_alerts(alerts); }
   /// Counts a conflict that an operator has resolved, for `metrics`.
   void count_resolved_conflict() { ++counts_.conflicts_resolved; }
-  /// Stops starting copies, and waits briefly for the copies in flight. Call before `close`,
-  /// because an interrupted copy has an unknown outcome, which blocks its key after the restart.
+  /// Starts no new object copies, and waits briefly for those in flight. Call before `close`: an
+  /// interrupted copy has an unknown outcome, which delays writes of its key after the restart.
   [[nodiscard]] asio::awaitable<void> finish_copies(const Context& context);
 
-  /// See ReplicatedStore::import_change.
+  /// Replicates another program's write or delete of `key`. See ReplicatedStore::import_change.
   [[nodiscard]] Task<ExternalChange> import_change(const Context& context, const std::string& key,
                                                    const ChangeHint& hint);
   /// Compares each store with its catalog and imports external changes. Stores that cannot be

@@ -26,7 +26,7 @@ struct ClientWrite {
   const std::string& key;
   transfer::PrefetchedBody* body = nullptr;  ///< null for a delete
   const WriteOptions& options;
-  /// Versions to replace in addition to the store's own, such as those of earlier attempts.
+  /// Versions that this write supersedes besides the store's current ones, e.g. earlier attempts.
   catalog::VersionVector replaced = {};
 
   /// Returns true if the body is streamed rather than buffered, and so can be sent only once.
@@ -62,13 +62,13 @@ class GroupInterface {
   /// Creates a listing without performing I/O. The listing must not outlive the group.
   [[nodiscard]] virtual std::unique_ptr<Listing> list(const ListOptions& range,
                                                       const ReadOptions& options) = 0;
-  /// Returns the multipart uploads of `store`, or of the current writable store if `store` is
-  /// empty. Errors: not_found if the store no longer accepts writes through this node; unsupported
-  /// if it has no multipart uploads.
+  /// Returns the store that receives multipart uploads: `store`, or if `store` is empty the store
+  /// that now accepts writes. Errors: not_found if `store` no longer accepts writes through this
+  /// node; unsupported if the store does not support multipart uploads.
   [[nodiscard]] virtual Task<UploadStore> uploads(const Context& context,
                                                   const std::string& store) = 0;
 
-  /// Returns the status, except for the fields that ReplicatedStore adds.
+  /// Returns the group's status. ReplicatedStore later adds its event handler counters.
   [[nodiscard]] virtual GroupStatus status() const = 0;
   [[nodiscard]] virtual ReplicationMetrics metrics() const = 0;
   [[nodiscard]] virtual Events& events() = 0;
@@ -78,7 +78,7 @@ class GroupInterface {
   [[nodiscard]] virtual Task<void> close() = 0;
 };
 
-/// Returns the error for an upload that was started at `store`, which no longer accepts it.
+/// Returns the error for a multipart upload whose `store` no longer accepts writes.
 [[nodiscard]] inline std::unexpected<Error> upload_elsewhere(const std::string& store) {
   return fail(
       Error(

@@ -22,19 +22,19 @@ struct ReplicaStore {
 struct TargetRole {
   int priority = 1;              ///< failover order: the lowest value is preferred
   bool is_read_replica = false;  ///< never promoted; does not count for Mode::semi_sync
-  Duration sync_timeout{};       ///< maximum wait for its ack; 0: the call's timeout
+  Duration sync_timeout{};       ///< maximum wait for this store's ack; 0: the write's timeout
   CopyLimits limits = {};
 };
 
 struct GroupOptions {
   std::string group;
-  std::string region;    ///< this node's region; empty: the first store's
+  std::string region;    ///< this node's region; if empty, the region of the first store
   std::string data_dir;  ///< the directory of the catalogs
   Topology topology = Topology::multi_primary;
   std::string primary = {};  ///< primary_replica: the initial primary; empty if unknown
   Mode mode = Mode::async;   ///< default for writes that specify no mode
   OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
-  std::size_t min_sync_replicas = 1;  ///< acks that semi_sync needs in addition to the first store
+  std::size_t min_sync_replicas = 1;  ///< acks that a semi_sync write needs from other stores
   std::size_t read_quorum = 1;        ///< stores that must respond to a read
   ConflictPolicy policy = ConflictPolicy::last_write_wins;
   AnnotatedMerger merger = {};  ///< the merger for ConflictPolicy::merge
@@ -42,16 +42,16 @@ struct GroupOptions {
   Duration max_clock_drift = std::chrono::minutes(1);
   Duration health_check_interval = std::chrono::seconds(30);
   Duration health_check_timeout = std::chrono::seconds(5);
-  Bytes part_size = 16 * kMiB;  ///< see replica::ReplicaOptions
+  Bytes part_size = 16 * kMiB;  ///< part size for copying large objects between stores
   AlertLimits alerts = {};
   Duration max_replication_lag = std::chrono::seconds(5);  ///< default for `alerts.lag`
-  Duration archive_retention = std::chrono::days(30);      ///< for conflict losers; 0: forever
+  Duration archive_retention = std::chrono::days(30);      ///< keeps conflict losers; 0: forever
   Duration keep_versions{};                                ///< 0: keep no older versions
   Detection detection = {};
   std::vector<replica::RemoteReplica*> remote = {};  ///< must outlive the group
   std::map<std::string, TargetRole> roles = {};      ///< by store name
-  /// For a group whose stores are all served and pinged by one process (ping.h): if another
-  /// process has marked the stores, how long `open` waits for its response. 0: do not wait.
+  /// How long `open` waits to find out whether another process that last used these stores is still
+  /// running (ping.h). Only for groups whose stores are all served by one process. 0: do not wait.
   Duration other_process_timeout{};
   std::function<void(Duration)> on_wait = {};  ///< called when `open` starts that wait
 };

@@ -20,8 +20,8 @@ class HealthTracker {
 
  private:
   Health health_ = Health::unknown;
-  std::uint32_t failures_ = 0;   ///< consecutive
-  std::uint32_t successes_ = 0;  ///< consecutive
+  std::uint32_t failures_ = 0;   ///< consecutive failed requests
+  std::uint32_t successes_ = 0;  ///< consecutive successful requests
   std::string last_error_;
 };
 

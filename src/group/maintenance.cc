@@ -18,10 +18,10 @@ constexpr Duration kMinCheckInterval = std::chrono::milliseconds(250);
 constexpr Duration kScanInterval = std::chrono::hours(24);
 /// Interval for checking the status and emitting events about changes.
 constexpr Duration kStatusInterval = std::chrono::seconds(1);
-/// Minimum interval between two listings of a conflict archive that keeps growing.
+/// Minimum interval between two listings of a store's archive of versions that lost a conflict.
 constexpr Duration kConflictCountInterval = std::chrono::milliseconds(250);
-/// Schedule for deleting expired conflict losers. The first run comes early, because a process that
-/// restarts daily would otherwise never reach it.
+/// Schedule for deleting expired archived versions that lost a conflict. The first run comes early,
+/// because a process that restarts daily would otherwise never run the deletion.
 constexpr Duration kFirstConflictExpiry = std::chrono::hours(1);
 constexpr Duration kConflictExpiryInterval = std::chrono::days(1);
 /// Lower and upper limit of the interval between two deletions of expired older versions.
@@ -90,7 +90,7 @@ asio::awaitable<void> Maintenance::check_health(Member& member) {
                   .target = member.name(),
                   .message = trust.refusal()->to_string()});
   }
-  // This store's catalog proved outdated and got a new ID, so the other catalogs are outdated too.
+  // A new replica ID means that this catalog was outdated. All catalogs share data_dir: renew all.
   if (id != member.replica->self().id)
     co_await replicas_.renew_ids(replica::Outdated::yes, &member);
 }
@@ -98,7 +98,7 @@ asio::awaitable<void> Maintenance::check_health(Member& member) {
 asio::awaitable<void> Maintenance::watch_status() {
   MonoTime last = world_.mono_now();
   do {
-    // If this process was frozen, another may have taken over. Check the stores' marker objects.
+    // If this process was frozen, another may have taken over the stores, so trigger health checks.
     const MonoTime now = world_.mono_now();
     if (now - std::exchange(last, now) > 3 * kStatusInterval) {
       for (Member* const member : replicas_.members()) member->replica->report_failure();

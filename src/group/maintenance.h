@@ -21,10 +21,10 @@ class Maintenance {
         tasks_(tasks),
         context_(context) {}
 
-  /// Starts all tasks. The first health check of a store, which opens the store for clients, waits
-  /// until `startup` has verified the catalogs.
+  /// Starts all tasks. Clients can use a store only after its first health check, and that check
+  /// waits until `startup` has verified that the catalogs are not outdated.
   void start(StartupCheck& startup);
-  /// Maintains a member that was added after `start`, until the member is removed.
+  /// Starts the periodic work for a store added after `start`, until the store is removed.
   void add(Member& member);
 
  private:

@@ -10,7 +10,7 @@ Task<bool> is_rejected_object(const Context& context, const Member& member,
   const auto matches = [&](const catalog::Dot& dot) {
     return replica::archive_key(dot, key).ends_with("/" + name);
   };
-  // A rejected object is archived before the catalog records that, so check pending writes too.
+  // An object that the store rejects is archived before the catalog commit, so check pending too.
   const auto& pending = member.replica->status().pending;
   if (pending.contains(key) && matches(*pending.at(key).stored_dot)) co_return true;
   if (member.replica->self().refused == 0) co_return false;

@@ -7,7 +7,7 @@
 
 namespace godwit {
 
-/// An exponential moving average of durations with weight 1/8. Zero until the first sample.
+/// An exponential moving average of durations; a new sample has weight 1/8. Zero before any sample.
 struct MovingAverage {
   Duration value{};
   void add(Duration sample) {

@@ -7,8 +7,8 @@ namespace {
 
 const std::string kChallengeKey = std::string(kOwnKeys) + "candidate";
 
-/// Writes the challenge object and waits for another process to delete it, which cancels
-/// `deleted`. Always cleans up.
+/// Writes a challenge object to `store` and waits. A process that is serving the store deletes the
+/// object, and this function then cancels `deleted`. Never leaves the object behind.
 asio::awaitable<void> challenge(const Context& context, Store& store, Duration timeout,
                                 CancelSource& deleted) {
   constexpr Duration kPollInterval = std::chrono::milliseconds(100);

@@ -6,8 +6,8 @@
 
 namespace godwit::group {
 
-/// Sends one HEAD request to check a store and measure its latency. Also deletes the object with
-/// which another process asks whether the store is in use (see `is_served`).
+/// Sends one HEAD request to check a store and measure its latency. If a starting process has left
+/// a challenge object there, deletes the object to show that the store is in use (`is_served`).
 [[nodiscard]] Task<void> ping(const Context& context, Member& member, Duration timeout);
 
 /// Returns true if a running process pings any of `stores`. Writes `.godwit/candidate` to each

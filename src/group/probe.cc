@@ -31,7 +31,7 @@ Task<Duration> clock_offset(const Context& context, Store& store, const std::str
 
 }  // namespace
 
-/// Always deletes the test object, even if the put timed out.
+/// Writes, HEADs and deletes a test object. The delete is sent even if the put timed out.
 asio::awaitable<void> probe_store(const Context& context, Duration timeout, Store& store,
                                   StoreProbe& probe) {
   const std::string key = fmt::format("{}probes/{:016x}", kOwnKeys, context.world().random());

@@ -17,7 +17,7 @@ constexpr Duration kHedgeDelay = std::chrono::milliseconds(250);
 struct Reply {
   std::size_t rank = 0;  ///< index in `QuorumRead::order`
   Record record;         ///< the key's versions, and all writes that the replica has seen
-  bool counts = true;    ///< false for a new replica, which counts only if all replicas respond
+  bool counts = true;    ///< false for a new replica, which may lack acknowledged writes
 };
 
 /// The state of a quorum read in progress.
@@ -26,7 +26,7 @@ struct Tally {
   std::size_t next = 0;
   std::vector<Reply> replies = {};
   std::optional<Error> error = {};
-  CancelSource decided = {};  ///< cancelled when the read is decided
+  CancelSource decided = {};  ///< cancelled once a quorum, or every replica, has responded
 
   [[nodiscard]] std::size_t votes() const {
     return static_cast<std::size_t>(std::ranges::count(replies, true, &Reply::counts));
@@ -57,7 +57,7 @@ asio::awaitable<void> query_next(const Context& context, Tally& tally) {
   }
 }
 
-/// Queries one more replica every kHedgeDelay until the read is decided.
+/// Queries one more replica every kHedgeDelay until a quorum has responded.
 asio::awaitable<void> hedge(const Context& context, Tally& tally, TaskGroup& queries) {
   while (tally.next < tally.read.order.size()) {
     const auto slept = co_await context.sleep(kHedgeDelay);

@@ -26,7 +26,7 @@ class AckCollector {
     std::string store;
     bool seems_unreachable = false;
     std::function<Task<void>(const Context&)> send;
-    Duration timeout{};  ///< 0: none. After a timeout, the write is replicated later
+    Duration timeout{};  ///< 0: none. On timeout, background replication takes over
   };
 
   /// `needed` is the number of acknowledgements required from `requests`.
@@ -80,7 +80,7 @@ struct NewestVersion {
   /// ConflictPolicy::merge a holder must have all concurrent versions, so the list can be empty.
   std::vector<replica::Peer*> holders = {};
   std::vector<replica::Peer*> responders = {};  ///< the replicas that responded, in query order
-  catalog::VersionVector context = {};          ///< covers all current and replaced versions
+  catalog::VersionVector context = {};          ///< version vector of all versions that were seen
 };
 
 /// Finds the winning version of a key by querying the first `quorum` replicas, and further replicas

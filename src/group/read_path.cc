@@ -6,7 +6,7 @@
 namespace godwit::group {
 namespace {
 
-/// First delay of a read repair that waits for the source to record a version. Doubles per retry.
+/// Initial backoff (doubling) while a read repair waits for the source's catalog to list a version.
 constexpr Duration kFirstRepairDelay = std::chrono::milliseconds(1);
 
 /// Returns the members of `order` that are in `peers`.
@@ -18,7 +18,7 @@ std::vector<Member*> filter_members(std::vector<Member*> order,
   return order;
 }
 
-/// Returns the first result in `order` that satisfies `options.at_least`, and its store.
+/// Reads the stores in `order` until one has the version `options.at_least` or a newer version.
 template <typename T, typename Read>
 Task<std::pair<T, const Member*>> read_first(const std::vector<Member*>& order,
                                              const ReadOptions& options, const Read& read) {
@@ -61,7 +61,7 @@ class FallbackListing final : public Listing {
   }
 
  private:
-  /// Fails while the store is being refilled, as a partial listing would pass for a full one.
+  /// Fails while an emptied store is being refilled, because its listing would be incomplete.
   Task<std::vector<ListEntry>> next_page(const Context& context, replica::Replica& replica) {
     GODWIT_CO_CHECK(co_await replica.trust().until_open(context));
     const std::string folder = range_.prefix.substr(0, range_.prefix.rfind('/') + 1);

@@ -20,12 +20,12 @@ class ReadPath {
   [[nodiscard]] Task<Head> head(const Context& context, const std::string& key,
                                 const ReadOptions& options);
 
-  /// Both calls read from the first store in `order` that responds and has `options.at_least`.
+  /// Both calls use the first reachable store in `order` that is no older than `options.at_least`.
   [[nodiscard]] Task<ReadResult> get_from(const Context& context, std::vector<Member*> order,
                                           const std::string& key, const ReadOptions& options);
   [[nodiscard]] Task<Head> head_from(const Context& context, std::vector<Member*> order,
                                      const std::string& key, const ReadOptions& options);
-  /// Returns the members that `options` allows to serve a read, in order of preference.
+  /// Returns the local stores that `options` allows to serve a read, in order of preference.
   /// Errors: not_found for an unknown `options.from`; those of ReplicaSet::check_membership.
   [[nodiscard]] Result<std::vector<Member*>> candidates(const ReadOptions& options) const;
 

@@ -126,7 +126,7 @@ Task<Member*> ReplicaSet::add(const Context& context, ReplicaStore store, Target
               .with_hint("choose another name, or add the target to the config and restart"));
     }
   }
-  // Reject a store whose marker object names another group. Unreachable stores are checked later.
+  // Reject a store whose `.godwit/group` names another group. Unreachable stores are checked later.
   const auto marker = co_await member->replica->trust().is_outdated(context);
   if (!marker && marker.error().code() == Code::precondition_failed) {
     co_return std::unexpected(marker.error());
@@ -153,7 +153,7 @@ Task<void> ReplicaSet::remove(const std::string& store) {
   co_return co_await forget_former_peers();
 }
 
-/// Rebuilds the list of members, and gives each member a follower for every other replica.
+/// Rebuilds the list of local replicas (members), and makes each replicate from all other replicas.
 void ReplicaSet::connect_members() {
   members_.clear();
   for (Member& member : all_members_) {
@@ -200,7 +200,7 @@ Task<void> ReplicaSet::forget_former_peers() {
   co_return Result<void>();
 }
 
-/// Returns true if another member kept no tombstones for `member`, which may have missed deletes.
+/// Returns true if `member` may have missed deletes, as another replica kept no tombstones for it.
 bool ReplicaSet::was_forgotten(const Member& member) const {
   const catalog::ReplicaId id = member.replica->self().id;
   return std::ranges::any_of(members_, [&](const Member* other) {
@@ -322,7 +322,7 @@ Result<void> ReplicaSet::check_membership() const {
   for (const replica::RemoteReplica* const remote : options_.remote) {
     const std::optional<Error>& refusal = remote->refusal();
     if (!refusal) continue;
-    // A single node that knows another process under this node's name counts as a majority.
+    // One report of a second process under this node's name is enough, so count it as a majority.
     const bool is_duplicate = refusal->code() == Code::precondition_failed;
     rejections += is_duplicate ? size() : 1;
     if (!reason || is_duplicate) reason = Error(*refusal).with_context(remote->name());

@@ -31,21 +31,21 @@ class ReplicaSet {
   [[nodiscard]] Task<void> open(std::vector<ReplicaStore> stores);
   /// Closes all replicas. REQUIRES: the followers have stopped.
   [[nodiscard]] Task<void> close();
-  /// Adds a member. Call `start_followers` afterwards.
+  /// Adds a store as a local replica. Call `start_followers` afterwards.
   /// Errors: as for `open`; invalid_argument if the name is in use; precondition_failed if the
   /// store belongs to another group, or if a removed store had the same name and a different URL.
   [[nodiscard]] Task<Member*> add(const Context& context, ReplicaStore store, TargetRole role);
-  /// Removes a member and retires its followers. Errors: not_found.
+  /// Removes a local replica and stops replication to and from it. Errors: not_found.
   [[nodiscard]] Task<void> remove(const std::string& store);
   /// Runs the followers that are not running yet in `tasks`, until `context` is cancelled.
   void start_followers(TaskGroup& tasks, const Context& context);
   /// Makes all followers check again whether they are paused or cancelled.
   void wake_followers();
-  /// Makes the catalogs forget the peers that left the group. A returning store may hold objects
-  /// that were deleted in the meantime, so its feed must be read from the start. Does nothing until
+  /// Drops the change feed positions of peers that left the group. A returning store may hold
+  /// objects deleted meanwhile, so its feed must be read from the start. Does nothing until
   /// all remote replicas have reported their IDs, so call this periodically.
   [[nodiscard]] Task<void> forget_former_peers();
-  /// Gives every member but `except` a new replica ID, so outdated catalogs reuse no write IDs.
+  /// Gives each local replica but `except` a new ID, so a restored catalog cannot reuse write IDs.
   [[nodiscard]] asio::awaitable<void> renew_ids(replica::Outdated outdated,
                                                 const Member* except = nullptr);
   /// Sets the primary. Other programs' writes to the other stores are then not replicated.
@@ -59,7 +59,7 @@ class ReplicaSet {
 
   /// Returns the number of replicas on all nodes.
   [[nodiscard]] std::size_t size() const { return members_.size() + options_.remote.size(); }
-  /// Returns the members in config order.
+  /// Returns this node's replicas in config order.
   [[nodiscard]] const std::vector<Member*>& members() const { return members_; }
   /// Returns the members in order of preference: those in `region` (default: this node's) first,
   /// then in config order. Unhealthy members come last.
@@ -68,12 +68,12 @@ class ReplicaSet {
   [[nodiscard]] Member& home() const;
   /// Returns the member with the given name. Errors: not_found, with a suggestion.
   [[nodiscard]] Result<Member*> find(const std::string& store) const;
-  /// Returns all replicas of the group, starting with this node's.
+  /// Returns all replicas of the group, starting with this node's replicas.
   [[nodiscard]] std::vector<replica::Peer*> peers() const;
-  /// Returns the remote replicas, with unreachable and non-voting replicas last.
+  /// Returns the remote replicas. Those that are unreachable or do not count for quorums come last.
   [[nodiscard]] std::vector<replica::Peer*> remote_peers() const;
-  /// Pairs `target` with the primary, or in a group without a primary with the first other store,
-  /// preferring this node's. Errors: not_found for the primary or an unknown target;
+  /// Returns `target` and the store to compare it with: the primary or, without a primary, another
+  /// store, preferably local. Errors: not_found if `target` is unknown or is the primary;
   /// precondition_failed if another node serves the target.
   [[nodiscard]] Result<Pair> pair_of(const std::string& target) const;
 
@@ -85,7 +85,7 @@ class ReplicaSet {
 
   /// Returns true if `peer` is paused, unreachable, or failed its last health check.
   [[nodiscard]] bool is_unavailable(const replica::Peer& peer) const;
-  /// Checks that the other nodes accept this node, without which its reads and writes are useless.
+  /// Checks that the other nodes accept this node; if not, its writes would never be replicated.
   /// Errors: unavailable if they know another process under this node's name, or if at least half
   /// of the group has different settings.
   [[nodiscard]] Result<void> check_membership() const;

@@ -22,17 +22,17 @@ struct CopyLimits {
   Duration longest_retry_delay = std::chrono::minutes(1);
 };
 
-/// Why applying a key failed, which determines how it is retried.
+/// Why copying a key from a peer to the local store failed, which determines how it is retried.
 enum class Fault : std::uint8_t {
   store,     ///< a store is unreachable, throttling or full: retry after one second
-  key,       ///< the stores respond: retry with backoff, and eventually make a dead letter
+  key,       ///< only this key fails: retry with backoff, then list it for review (a dead letter)
   permanent  ///< a permanent error: list the key for review (a dead letter) immediately
 };
 
-/// The work queue of a Follower: the keys that were read from a peer's feed and are queued, in
-/// flight, or waiting for a retry.
+/// The work queue of a Follower: the keys that a peer has changed and whose copy to the local store
+/// is queued, in flight, or waiting for a retry.
 ///
-/// The follower keeps reading the feed, so one slow key does not block others. Only a few large
+/// The follower keeps reading new changes, so one slow key blocks no others. Only a few large
 /// objects are copied concurrently, and small objects overtake them.
 /// Thread safety: use from a single executor. No call blocks.
 class ReplicationQueue {
@@ -53,7 +53,7 @@ class ReplicationQueue {
   /// Adds a peer's change. If the key is already in the queue, the new change replaces the old one.
   void add(catalog::FeedEntry offer);
 
-  /// One attempt to apply a key.
+  /// One attempt to apply a peer's change of a key (a put or a delete) to the local store.
   struct Attempt {
     catalog::FeedEntry offer;
     bool has_failed = false;  ///< this is a retry, so the peer may have a newer version by now
@@ -64,7 +64,7 @@ class ReplicationQueue {
   [[nodiscard]] std::optional<Attempt> start(MonoTime now);
   /// Records a successful attempt, which removes the key unless it has changed again.
   void finish(const Attempt& attempt);
-  /// Records a failed attempt and schedules a retry. Dead letters are retried too.
+  /// Records a failed attempt and schedules a retry, even after the retry limit (a dead letter).
   void fail(const Attempt& attempt, const Error& error, Fault fault, MonoTime now);
   /// Makes `key` due immediately, and clears its dead-letter state until it fails again.
   void retry(const std::string& key);
@@ -82,12 +82,12 @@ class ReplicationQueue {
     const Failure& failure;
     MonoTime next_try;
   };
-  /// Returns the dead letters. The references are valid until the queue is next modified.
+  /// Returns the keys that failed all attempts. The references are valid until the queue changes.
   [[nodiscard]] std::vector<DeadLetter> dead_letters() const;
   [[nodiscard]] std::size_t dead_letter_count() const { return dead_; }
   /// Returns the failure state of `key`, or null if it has not failed.
   [[nodiscard]] const Failure* failure_of(const std::string& key) const;
-  /// Returns true if every change up to `end` is applied or is a dead letter.
+  /// Returns true if each change up to position `end` is applied or has failed all its attempts.
   [[nodiscard]] bool has_tried_up_to(catalog::FeedPosition end) const;
   [[nodiscard]] std::size_t active() const { return small_.active + large_.active; }
 
@@ -137,7 +137,7 @@ class ReplicationQueue {
   Lane small_;
   Lane large_;
   std::size_t failing_ = 0;               ///< keys whose last attempt failed
-  std::size_t dead_ = 0;                  ///< how many of those keys are dead letters
+  std::size_t dead_ = 0;                  ///< failing keys that have used up all their attempts
   std::size_t consecutive_failures_ = 0;  ///< failures since the last success
   MonoTime pause_until_{};
 };

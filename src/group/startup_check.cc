@@ -55,7 +55,7 @@ asio::awaitable<void> StartupCheck::verify_catalogs(const Context& context) {
   if (!outdated_->empty() || was_restored.value_or(false)) {
     co_await replicas_.renew_ids(replica::Outdated::yes);
   } else if (!was_restored.has_value()) {
-    // No node responded. Still count toward quorums, or a full restart would wait for every node.
+    // No peer could say if we were restored. Keep voting, or a full restart would need every node.
     co_await replicas_.renew_ids(replica::Outdated::maybe);
   }
 }

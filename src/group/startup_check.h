@@ -4,15 +4,15 @@
 
 namespace godwit::group {
 
-/// Finds out at startup whether this node's catalogs can be trusted. A store's marker is newer than
-/// its catalog if `data_dir` is new or was restored, or if another process serves the store.
+/// Finds out at startup whether this node's catalogs are current. Each store has a numbered marker
+/// object, which is ahead of the catalog if `data_dir` is new or restored, or another process runs.
 /// Call `claim_stores`, then `verify_catalogs`. Thread safety: engine executor only.
 class StartupCheck {
  public:
   explicit StartupCheck(ReplicaSet& replicas) : replicas_(replicas) {}
 
-  /// Takes over the stores whose marker object another process wrote. Does nothing unless
-  /// GroupOptions::other_process_timeout is set.
+  /// Takes over stores last used by another process, as their ownership marker object shows. Needs
+  /// GroupOptions::other_process_timeout, and does nothing if that is 0.
   /// Errors: precondition_failed if that process is still running; cancelled, timed_out.
   [[nodiscard]] Task<void> claim_stores(const Context& context);
   /// Gives all members new replica IDs if the catalogs may be outdated. A restored `data_dir` has
@@ -24,7 +24,7 @@ class StartupCheck {
   [[nodiscard]] asio::awaitable<void> read_markers(const Context& context);
 
   ReplicaSet& replicas_;
-  /// The members whose store has a marker object newer than their catalog. Absent until checked.
+  /// The stores whose rollback-detection marker is newer than their catalog. Absent until checked.
   std::optional<std::vector<Member*>> outdated_;
 };
 

@@ -66,13 +66,13 @@ TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const
 /// Adds the changes that `member` has not applied yet to `status`.
 void StatusReporter::add_backlog(const Member& member, WallTime now, TargetStatus& status) const {
   for (const Follower* const follower : replicas_.followers_of(member)) {
-    // Writes that only an unreachable target holds are reported in that target's status.
+    // Changes to be copied from an unreachable target count in that target's status, not here.
     const bool is_from_target =
         member.replica->is_target() && follower->peer().name() != replicas_.roles().primary;
     if (is_from_target && replicas_.is_unavailable(follower->peer())) continue;
     const bool is_committed = follower->peer().uncommitted_writes() == 0;
     status.caught_up = status.caught_up && is_committed && follower->has_all();
-    // Take the maximum, because a store's followers mostly work on the same keys.
+    // Take the maximum, not the sum: the queues from different peers mostly hold the same keys.
     status.active = std::max(status.active, follower->queue().active());
     // The backlog from a paused peer does not count as this store's lag.
     if (follower->peer().self().is_paused) continue;
@@ -106,8 +106,8 @@ replica::SelfReport StatusReporter::report_of(const std::string& store) const {
           .counted_since = status.counted_since};
 }
 
-/// Returns the status of a remote replica, from its node's report and from its progress in the
-/// local feeds. If the node is unreachable, only that progress is known.
+/// Returns the status of a remote replica, from its node's report and from how many local changes
+/// the replica has applied. If the node is unreachable, only the latter is known.
 TargetStatus StatusReporter::status_of(const replica::RemoteReplica& remote, WallTime now) const {
   const replica::SelfReport& report = remote.report();
   const bool is_reachable = remote.last_error().empty();

@@ -15,7 +15,7 @@ EventType event_of(Health health) {
   return health == Health::degraded ? EventType::target_degraded : EventType::target_unhealthy;
 }
 
-/// Rate limit for `removals_undone` events, since an S3 lifecycle rule can keep deleting for hours.
+/// Rate limit for events about restoring externally deleted objects: such deletes can last hours.
 constexpr Duration kMinUndoneInterval = std::chrono::minutes(10);
 
 }  // namespace
@@ -66,7 +66,7 @@ void StatusWatch::check_held_removals(const std::string& store, std::uint64_t he
                     "The other stores keep the remaining objects: see `godwit review`"});
 }
 
-/// Reports restored objects once their count stops growing, because there may be thousands.
+/// Emits one event for externally deleted objects that were restored, once the count stops growing.
 void StatusWatch::check_undone_removals(const TargetStatus& store, WallTime now,
                                         StoreState& state) {
   const std::uint64_t put_back = store.counts.put_back;

@@ -48,8 +48,8 @@ class StatusWatch {
     WallTime unreachable_since{};  ///< when the store became unhealthy; 1970 if it is not
     Alarm lag;
     Alarm queue;
-    std::uint64_t put_back = 0;           ///< TargetCounts::put_back at the last `check`
-    std::uint64_t reported_put_back = 0;  ///< the same at the last `removals_undone` event
+    std::uint64_t put_back = 0;           ///< objects restored to the store, as of the last `check`
+    std::uint64_t reported_put_back = 0;  ///< that count at the last `removals_undone` event
     WallTime reported_at{};
     bool has_held = false;
   };

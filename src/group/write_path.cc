@@ -103,8 +103,8 @@ Task<Receipt> WritePath::write_to(const Context& context, const std::vector<Memb
   const WriteOptions& options = write.options;
   const bool is_put = write.body != nullptr;
   GODWIT_CO_TRY(KeyRwLocks::Held lock, co_await lock_key(context, write));
-  // Deletes and leaderless puts also replace versions in other stores. Other puts do not: a merging
-  // put leaves those to be merged on read, and a primary leaves them to the conflict policy.
+  // Deletes and leaderless puts also supersede the versions that only other stores hold. Other puts
+  // leave such versions in place, to be merged on read or resolved by the conflict policy.
   if (!is_put || (!options.merge && options_.topology == Topology::leaderless)) {
     GODWIT_CO_TRY(const catalog::VersionVector versions,
                   co_await versions_to_replace(context, key));
@@ -220,8 +220,8 @@ Task<replica::Written> WritePath::attempt(const Context& context, const Member& 
   co_return co_await to.replica->put(context, write.key, request);
 }
 
-/// Copies the other members' changes of `key` to `to`, so that `to` can check a condition. Waits
-/// until their in-doubt writes of the key are resolved. REQUIRES: the key is locked exclusively.
+/// Copies the other local stores' changes of `key` to `to`, before a conditional write there. Waits
+/// for their writes of unknown outcome to be resolved. REQUIRES: the key is locked exclusively.
 Task<void> WritePath::catch_up(const Context& context, const Member& to, const std::string& key) {
   std::vector<Member*> others = replicas_.members();
   std::erase(others, &to);

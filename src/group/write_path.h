@@ -34,10 +34,10 @@ class WritePath {
   [[nodiscard]] Task<UploadStore> uploads(const Context& context, const std::string& store);
 
   /// Writes to the first store in `order` that accepts the write. After a failure,
-  /// `write.replaced` covers any version that this call may have stored.
+  /// `write.replaced` includes any version that this call may have stored, so a retry replaces it.
   [[nodiscard]] Task<Receipt> write_to(const Context& context, const std::vector<Member*>& order,
                                        ClientWrite& write);
-  /// Writes the entry `name` of `keeper`'s conflict archive as a new version of its key.
+  /// Restores `name`, a version that lost a conflict and is archived in `keeper`, as a new write.
   /// Errors: as for `put`; not_found; unsupported if another node serves the primary.
   [[nodiscard]] Task<void> restore_archived(const Context& context, Member& keeper,
                                             const std::string& name);

@@ -20,7 +20,7 @@ class MultiPrimary : public StoreTest {
     const auto put = store_->put(key, body, {.region = region});
     ASSERT_TRUE(put) << put.error().to_string();
   }
-  /// Returns each region's body of `key`, such as "1|1|-".
+  /// Returns the body of `key` in each region, such as "1|1|-", where "-" means no object.
   std::string bodies(const std::string& key) {
     std::string all;
     for (const StoreConfig& replica : config_.replicas) {
@@ -129,7 +129,7 @@ TEST_F(MultiPrimary, future_writes_and_deletes_with_a_time_are_rejected) {
   EXPECT_FALSE(store_->put("k", "3", {})->superseded);
 }
 
-// External changes.
+// Changes that other programs make directly in a store.
 
 TEST_F(MultiPrimary, stores_that_have_the_same_objects_already_copy_nothing) {
   for (const std::string region : {"sgp1", "nyc3", "fra1"}) {
@@ -176,7 +176,7 @@ TEST_F(MultiPrimary, expiry_deletes_propagate_when_configured) {
       eventually([&] { return !fs::exists(path("sgp1/k")) && !fs::exists(path("fra1/k")); }));
 }
 
-// Common accidents.
+// Common operator accidents.
 
 TEST_F(MultiPrimary, the_first_of_two_processes_serving_a_store_steps_down) {
   config_.health_check_interval = 200ms;
@@ -213,7 +213,7 @@ TEST_F(MultiPrimary, nothing_is_written_beneath_a_store_that_is_not_mounted) {
 }
 
 TEST_F(MultiPrimary, an_emptied_or_rolled_back_store_is_refilled) {
-  config_.health_check_interval = 1s;  // a second check confirms the store is intact
+  config_.health_check_interval = 1s;  // a refill takes two health checks
   open();
   put("sgp1", "old", "1");
   ASSERT_TRUE(eventually([&] { return is_caught_up(); }));
@@ -255,7 +255,7 @@ TEST_F(MultiPrimary, a_data_dir_that_is_lost_or_an_old_copy_loses_no_write) {
 }
 
 TEST_F(MultiPrimary, a_restored_machine_reuses_no_sequence_number) {
-  config_.health_check_interval = 1s;  // a second check confirms the store is intact
+  config_.health_check_interval = 1s;  // recovery takes two health checks
   open();
   put("sgp1", "old", "1");
   ASSERT_TRUE(eventually([&] { return is_caught_up(); }));

@@ -44,7 +44,7 @@ Result<CloseReport> ReplicatedStore::close(Duration drain_for) {
   return library::run_unadmitted(impl_->engine, impl_->session.close(drain_for));
 }
 
-// Objects.
+// Reads, writes and listings of objects.
 
 Result<Receipt> ReplicatedStore::put(std::string_view key, std::string_view body,
                                      const WriteOptions& options) {
@@ -145,7 +145,7 @@ Result<void> ReplicatedStore::remove_async(std::string key, WriteOptions options
   return impl_->start(std::move(callback), node::remove_object, std::move(key), std::move(options));
 }
 
-// External changes.
+// Changes that other programs make directly in a store.
 
 Result<ExternalChange> ReplicatedStore::import_change(std::string_view key,
                                                       const ChangeHint& hint) {
@@ -161,7 +161,7 @@ Result<ScanReport> ReplicatedStore::scan(Duration timeout) {
   return impl_->call(node::scan, timeout);
 }
 
-// Targets.
+// Management of replication targets.
 
 Result<void> ReplicatedStore::add_target(const ReplicaTarget& target) {
   return impl_->call(node::add_target, target);

@@ -158,7 +158,7 @@ TEST_F(StoreTest, a_paused_targets_backlog_survives_a_restart) {
   EXPECT_FALSE(left->drained);
   ASSERT_EQ(left->backlogs.size(), 1U);
   EXPECT_EQ(left->backlogs[0].target, "b");
-  EXPECT_GE(left->backlogs[0].tasks, 20U);  // counts keys or writes; one key has two writes
+  EXPECT_GE(left->backlogs[0].tasks, 20U);  // 20 keys, or 21 writes with the delete
   EXPECT_FALSE(fs::exists(path("b/k1")));
   store_.reset();
   open();

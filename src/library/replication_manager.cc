@@ -12,8 +12,8 @@
 namespace godwit {
 namespace {
 
-/// Runs a verify, repair or sync on the engine thread, and passes its findings and progress to the
-/// caller's sinks on the calling thread. Use each object for one operation.
+/// Runs a verify, repair or sync job on the event loop thread, and passes findings and progress to
+/// the caller's callbacks (sinks) on the calling thread. Use each object for one operation.
 template <class Report>
 class SinkRelay {
  public:

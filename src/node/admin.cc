@@ -28,7 +28,7 @@ Task<void> remove_target(Session& session, const std::string& target) {
 
 Task<void> pause(Session& session, const std::string& target) {
   const auto group = session.with_primary();
-  // The primary cannot be paused. For the primary, `pair_of` fails with an explanation.
+  // The primary cannot be paused. Call `pair_of` only for its error, which explains that.
   if (group && target == (*group)->primary())
     GODWIT_CO_CHECK(session.stores().replicas().pair_of(target));
   co_return co_await session.stores().pause(target);

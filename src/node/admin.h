@@ -28,11 +28,11 @@ namespace godwit::node {
 [[nodiscard]] Task<void> pause_failover(Session& session);
 [[nodiscard]] Task<void> resume_failover(Session& session);
 
-// External changes.
+// Changes that other programs make directly in a store.
 [[nodiscard]] Task<ExternalChange> import_change(Session& session, const std::string& key,
                                                  const ChangeHint& hint);
 [[nodiscard]] Task<ScanReport> scan(Session& session, Duration timeout);
-/// Returns the number of the new job in `Session::jobs`.
+/// Starts a job that tracks the replication of `key`, and returns its number in `Session::jobs`.
 [[nodiscard]] Task<std::uint64_t> replicate(Session& session, const std::string& key,
                                             Priority priority);
 

@@ -138,7 +138,7 @@ class ItemObjects final : public Driver {
   }
 
  private:
-  /// Runs `work` against the ItemStore on a new thread, and waits for at most kCallTimeout.
+  /// Runs `work` on the application's key-value store in a new thread; waits at most kCallTimeout.
   template <class T, class F>
   Task<T> call_store(const Context& context, F work) {
     GODWIT_CO_CHECK(context.check());
@@ -217,7 +217,7 @@ class ItemObjects final : public Driver {
     co_return PutResult{.etag = etag};
   }
 
-  /// Deletes the metadata item last. Without it, the object would look like an external write.
+  /// Deletes the metadata last, because a body without metadata would look like an external write.
   Task<void> remove_items(const Context& context, const std::string& key) {
     GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
     GODWIT_CO_CHECK(co_await erase(context, key));

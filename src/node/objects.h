@@ -15,7 +15,7 @@
 // Thread safety: engine thread only.
 namespace godwit::node {
 
-/// The number of bytes that a streaming transfer moves per thread switch.
+/// The number of bytes that a streaming transfer passes between threads at a time.
 inline constexpr std::size_t kChunkSize = 256 * kKiB;
 
 [[nodiscard]] Task<Receipt> put_object(Session& session, const std::string& key,
@@ -30,7 +30,7 @@ inline constexpr std::size_t kChunkSize = 256 * kKiB;
 /// An object whose body is read in chunks.
 struct OpenObject {
   struct Stream {
-    StopScope scope;  ///< the context of `body`
+    StopScope scope;  ///< provides the cancellation context for reads of `body`
     std::unique_ptr<Body> body = {};
   };
   Head head;

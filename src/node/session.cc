@@ -86,7 +86,7 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
   std::vector<group::ReplicaStore> stores;
   for (const Member& member : plan.members) {
     GODWIT_CO_TRY(auto store, opener_->open(member));
-    // Create stores only at the first open. Later, a missing store is lost or not mounted.
+    // Create a store's directory only at the first open. Later, its absence means a lost disk.
     if (is_first_open) co_await opener_->try_create(context, member, *store);
     stores.push_back(
         {.name = member.name, .region = region_of(config, member.name), .store = std::move(store)});

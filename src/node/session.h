@@ -45,11 +45,11 @@ class Session {
 
   /// Returns the group's status, including the counters of `handlers`.
   [[nodiscard]] GroupStatus status() const;
-  /// Returns the group as clients use it, whatever its topology.
+  /// Returns the interface for reading and writing the group's objects, whatever the topology.
   [[nodiscard]] group::GroupInterface& group() { return *group_; }
   /// Returns the stores of the group, without the routing to a primary.
   [[nodiscard]] group::Group& stores() { return *stores_; }
-  /// Returns the group if it has a primary. Errors: unsupported.
+  /// Returns the primary-replica interface of the group. Errors: unsupported in other topologies.
   [[nodiscard]] Result<primary::PrimaryReplica*> with_primary();
   [[nodiscard]] repair::Jobs& jobs() { return *jobs_; }
   [[nodiscard]] peers::Links& links() { return *links_; }

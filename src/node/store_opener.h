@@ -18,7 +18,7 @@ class StoreOpener {
   StoreOpener(World& world, http::Transport& transport, kv::RocksEngine& databases,
               std::string data_dir, const SlowCalls& slow);
 
-  /// Runs `check_data_dir` on the blocking pool.
+  /// Checks on a blocking-I/O thread that the store's directory and `data_dir` do not overlap.
   [[nodiscard]] Task<void> check_location(const Member& member);
   /// Returns the store, wrapped for retries, logging, compression and encryption. Performs no I/O.
   [[nodiscard]] Result<std::unique_ptr<Store>> open(const Member& member);

@@ -24,10 +24,10 @@ class Links {
   [[nodiscard]] KnownNodes known_nodes() const;
   /// Starts serving the local replicas to other nodes. Errors: as for PeerServer::start.
   [[nodiscard]] Result<void> listen(PeerServerOptions options, const Served& served);
-  /// Sends and requires `token` from now on, and reloads this node's certificate.
+  /// Uses `token` to authenticate requests between nodes from now on, and reloads the certificate.
   /// Errors: as for PeerServer::renew.
   [[nodiscard]] Result<void> renew(const http::TlsOptions& own, const std::string& token);
-  /// See PeerServer::drain.
+  /// Waits until no client call forwarded from another node is in flight, or until `context` ends.
   [[nodiscard]] asio::awaitable<void> drain(const Context& context) const;
   /// Stops the server. Call before closing the replicas.
   [[nodiscard]] asio::awaitable<void> stop_listening();

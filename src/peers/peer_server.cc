@@ -12,7 +12,7 @@
 namespace godwit::peers {
 namespace {
 
-/// Maximum duration of a `self` long poll.
+/// Maximum duration of a `self` call, the long poll with which a peer watches a replica's state.
 constexpr Duration kLongPollTimeout = std::chrono::seconds(15);
 /// How often a long poll checks for changes outside the catalog, such as the store's health.
 constexpr Duration kPollInterval = std::chrono::milliseconds(250);
@@ -105,7 +105,7 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
 }
 
 /// Checks that the caller is the process at its node's configured URL, and not a clone. If the
-/// check is inconclusive, the `self` poll is allowed, but calls that affect correctness fail.
+/// check is inconclusive, the status poll (`self`) is allowed, but replication calls fail.
 Task<void> PeerServer::verify_caller(const Context& context, const http::RequestHead& head,
                                      const std::string& call) const {
   const bool affects_correctness = call == "take" || call == "read" || call == "primary/heartbeat";
@@ -123,7 +123,7 @@ Task<void> PeerServer::verify_caller(const Context& context, const http::Request
               fmt::format("the remote node's config does not list '{}'", from.substr(0, space)))
             .with_hint("add the store to `targets` on all nodes, and restart the nodes"));
   }
-  // Reject a node whose settings differ. Only its `self` poll passes, which reports the mismatch.
+  // Reject a node whose settings differ, except for its status poll, which reports the mismatch.
   const auto& refusal = (*caller)->refusal();
   if (affects_correctness && refusal && refusal->code() == Code::invalid_argument) {
     co_return fail(Code::unavailable, "the nodes have different settings");

@@ -33,7 +33,7 @@ struct ForwardedBody final : Body {
   Bytes bytes_read = 0;
 };
 
-/// Maximum size of a packed Uploaded, enough for 10,000 parts.
+/// Maximum size of the serialized part list of a multipart upload, enough for 10,000 parts.
 constexpr Bytes kMaxUploadedSize = 2 * kMiB;
 
 Task<Receipt> execute_write(const Context& context, PrimaryReplica& group, const std::string& name,

@@ -8,7 +8,7 @@
 namespace godwit::peers {
 namespace {
 
-/// Packs `call` with a shortened timeout, so that the primary's response arrives in time.
+/// Serializes `call` with a shortened timeout, so that the primary responds before our deadline.
 std::string pack_call(const Context& context, Forwarded call) {
   constexpr Duration kResponseAllowance = std::chrono::milliseconds(500);
   if (context.deadline() != kNoDeadline) {
@@ -18,7 +18,7 @@ std::string pack_call(const Context& context, Forwarded call) {
   return pack(call);
 }
 
-/// Sends a put, delete or upload completion, and returns the packed WriteResult.
+/// Sends a put, delete or upload completion, and returns the serialized WriteResult.
 Task<std::string> send_write(const Context& context, const http::RpcClient& node, Forwarded call,
                              transfer::PrefetchedBody* body) {
   std::string name = body == nullptr ? "remove" : "put";

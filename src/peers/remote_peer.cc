@@ -29,7 +29,7 @@ RemotePeer::RemotePeer(World& world, http::Transport& transport, const NodeInfo&
 
 asio::awaitable<void> RemotePeer::run(Context context) {
   while (context.check()) {
-    // The node responds once its state differs from the one sent. After a failure, force that.
+    // The long poll returns once the state differs from ours. After a failure, send an empty state.
     const std::string request = pack(last_error_.empty() ? last_report_ : ReplicaReport());
     const auto response = co_await client_.ask(context, "self", request);
     Result<ReplicaReport> report =
@@ -95,7 +95,7 @@ Task<T> RemotePeer::call(const Context& context, std::string name, std::string a
   if (refusal_) co_return fail(Error(*refusal_));
   auto response = co_await ask<T>(context, client_, std::move(name), std::move(arguments));
   if (response) co_return response;
-  // Report not_applied, or a write that made this call would appear to have an unknown outcome.
+  // Report not_applied, or the client write that made this call would count as possibly applied.
   co_return fail(std::move(response).error().with(Outcome::not_applied));
 }
 

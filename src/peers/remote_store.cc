@@ -11,8 +11,8 @@ std::unexpected<Error> read_only() {
   return fail(Code::unsupported, "only the node that serves this store can write to it");
 }
 
-/// Marks read errors as not applied. Reads are POSTs, so the transport reports an unknown outcome,
-/// which would leave a copy's key in doubt although nothing was written.
+/// Marks read errors as `not_applied`. Reads use POST, so the transport reports an unknown outcome,
+/// and a failed copy would then count as a possibly applied write although nothing was written.
 class RemoteBody final : public Body {
  public:
   explicit RemoteBody(std::unique_ptr<Body> inner) : inner_(std::move(inner)) {}

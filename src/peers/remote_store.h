@@ -14,7 +14,7 @@ namespace godwit::peers {
 [[nodiscard]] std::unique_ptr<Store> make_remote_store(const http::RpcClient& client,
                                                        const bool& is_unresponsive);
 
-/// Returns the `head` that `send_object` sent, or an empty string if the response has none.
+/// Returns the serialized object attributes in `response`, or an empty string if there are none.
 [[nodiscard]] std::string object_head(const http::Response& response);
 /// Responds to a get with the body of `object`, and with `head` in kInfoHeader. `part` is the
 /// requested range. Errors: those of the body and of the connection.

@@ -9,7 +9,7 @@
 /// Client and server for multipart uploads that are forwarded to a remote primary; see wire.h.
 namespace godwit::peers {
 
-/// See primary::OtherNode::uploads. `client` must outlive the result.
+/// Returns a client for multipart uploads to a remote primary. `client` must outlive the result.
 [[nodiscard]] std::unique_ptr<Multipart> make_remote_uploads(const http::RpcClient& client,
                                                              std::string store);
 

@@ -61,7 +61,7 @@ inline constexpr std::uint64_t kProtocol = 5;
 inline constexpr Bytes kMaxArgumentsSize = 64 * kKiB;
 /// Maximum number of feed rows per response.
 inline constexpr std::uint64_t kMaxRows = 1000;
-/// The header that carries an object's packed attributes, in base64, when the body is the object.
+/// The header that carries an object's serialized attributes (base64) when the body is the object.
 inline constexpr const char* kInfoHeader = "X-Godwit-Object";
 
 /// The settings that must be equal on all nodes of a group, by config key.
@@ -111,7 +111,7 @@ struct Forwarded {
   ReadOptions read = {};
   ListOptions list = {};
   MoveOptions move = {};
-  bool s3_etag = false;  ///< for this field and `etag`, see transfer::Incoming
+  bool s3_etag = false;  ///< use the body's MD5 as the ETag; see transfer::Incoming
   std::string etag = {};
 };
 
@@ -129,7 +129,7 @@ struct WriteResult {
   Receipt receipt;
 };
 
-/// Packs the value of `result` as a response, or passes on its error.
+/// Serializes the value of `result` as a response, or passes on its error.
 template <class T>
 [[nodiscard]] Result<std::string> packed(const Result<T>& result) {
   if (!result) return std::unexpected(result.error());
@@ -137,13 +137,13 @@ template <class T>
   return "";
 }
 
-/// Unpacks `text` into `values`. Errors: corrupted.
+/// Deserializes `text` into `values`. Errors: corrupted.
 template <class... T>
 [[nodiscard]] Result<void> decode_into(std::string_view text, T&... values) {
   if (unpack(text, values...)) return {};
   return fail(Code::corrupted, "cannot decode a message from another node");
 }
-/// Unpacks `text` as one value. Errors: corrupted.
+/// Deserializes `text` as one value. Errors: corrupted.
 template <class T>
 [[nodiscard]] Result<T> decode(std::string_view text) {
   if constexpr (std::is_void_v<T>) {

@@ -17,7 +17,7 @@ struct HedgeCounts {
   std::uint64_t won = 0;  ///< reads to which the later store responded first
 };
 
-/// Returns true if another store would return the same `result`.
+/// Returns true if `result` is final: asking another store would give the same result.
 template <class T>
 [[nodiscard]] bool is_final(const Result<T>& result) {
   return result || result.error().code() == Code::not_found ||

@@ -25,7 +25,7 @@ struct Neighbour {
   /// The error of the last exchange, if it failed.
   std::optional<Error> failure = Error(Code::unavailable, "the node has not responded yet");
   MonoTime reachable_until{};
-  MonoTime follows_until{};  ///< end of its promise not to fail over, in the epoch of `response`
+  MonoTime follows_until{};  ///< until when the node has promised not to start a failover
   int refusals = 0;          ///< consecutive refused connections
 
   [[nodiscard]] const std::string& store() const { return node->replica().name(); }
@@ -216,7 +216,7 @@ class MultiNodeLease final : public PrimaryLease {
     }
   }
 
-  /// Exchanges heartbeats with all nodes that are not fenced.
+  /// Exchanges heartbeats with all nodes except former primaries that have not rejoined (fenced).
   asio::awaitable<void> exchange_all(const Context& context) {
     TaskGroup exchanges(world_.executor());
     for (Neighbour& other : others_) {
@@ -277,7 +277,7 @@ class MultiNodeLease final : public PrimaryLease {
     });
   }
 
-  /// Syncs with the coordinator. On the primary's node, also renews or acquires the lease.
+  /// Exchanges the group state with the coordinator. The primary also renews or acquires its lease.
   Task<void> renew(const Context& context) {
     const Context limited = context.with_timeout(ttl_);
     GODWIT_CO_CHECK(co_await role_.sync(limited));
@@ -350,7 +350,7 @@ class MultiNodeLease final : public PrimaryLease {
       return !other.failure && other.response.state == role_.state() &&
              other.response.finds_primary_dead;
     };
-    // The number of non-primary nodes, including this one, equals the size of `others_`.
+    // `others_` includes the primary but not this node, so its size is the number of targets.
     return finds_primary_dead() &&
            2 * (1 + std::ranges::count_if(others_, agrees)) > std::ssize(others_);
   }
@@ -387,7 +387,7 @@ class MultiNodeLease final : public PrimaryLease {
   const LocalNode& node_;
   PrimaryRole& role_;
   const ReplicaSet& replicas_;
-  Member& own_;  ///< this node's store
+  Member& own_;  ///< the store that this node serves
   Coordinator& coordinator_;
   const bool has_etcd_;
   const std::chrono::seconds ttl_;  ///< the lease period

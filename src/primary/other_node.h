@@ -42,8 +42,8 @@ class OtherNode {
   /// Returns true if the last exchange was refused: the machine is up, but no process is listening.
   [[nodiscard]] virtual bool refuses_connections() const = 0;
 
-  // PrimaryReplica calls that are forwarded to the primary named in `state`. The receiver learns
-  // `state` first, so it forwards a call again only to a newer primary, and calls cannot loop.
+  // Client calls, forwarded to the primary that `state` names. The receiver first adopts `state` if
+  // newer than its own, so a call is forwarded again only to a newer primary and cannot loop.
 
   [[nodiscard]] virtual Task<Receipt> write(const Context& context, const GroupState& state,
                                             const group::ClientWrite& write) = 0;
@@ -54,7 +54,7 @@ class OtherNode {
                                         const std::string& key, const ReadOptions& options) = 0;
   [[nodiscard]] virtual Task<NewestRecord> newest(const Context& context, const GroupState& state,
                                                   const std::string& key) = 0;
-  /// Returns the multipart uploads of the node's store, usable while that store is the primary.
+  /// Returns the multipart upload API of the node's store, usable while that store is the primary.
   /// Completing an upload and copying parts are not supported.
   [[nodiscard]] virtual Multipart& uploads() = 0;
   /// Returns the first page of a listing.

@@ -32,7 +32,7 @@ struct PrimaryLocation {
 /// This node's view of the node that serves a store. The defaults describe this node itself.
 struct NodeView {
   OtherNode* remote = nullptr;
-  bool is_reachable = true;  ///< has responded within the last lease period, and is not dead
+  bool is_reachable = true;  ///< responded within the last lease period and is not known to be down
   bool knows_epoch = true;   ///< reported the current epoch in response to the last heartbeat
   bool can_use_coordinator = true;
   bool is_stopping = false;
@@ -52,7 +52,7 @@ class PrimaryLease {
 
   [[nodiscard]] virtual PrimaryLocation locate_primary() const = 0;
   [[nodiscard]] virtual NodeView node_of(const std::string& store) const = 0;
-  /// Updates `node_of(store)` now, without waiting for the next heartbeat.
+  /// Refreshes this node's view of the node that serves `store`, ahead of the next heartbeat.
   [[nodiscard]] virtual asio::awaitable<void> refresh(const Context& context,
                                                       const std::string& store) = 0;
   /// Handles a heartbeat from another node and returns the response.
@@ -77,7 +77,7 @@ class PrimaryLease {
 
   /// Checks that the group is able to fail over without an operator. Errors: precondition_failed.
   [[nodiscard]] virtual Result<void> check_automatic_failover() const = 0;
-  /// Returns the targets whose store or node does not respond. May omit irrelevant targets.
+  /// Returns the targets whose store or node does not respond. A switchover may ping only one.
   [[nodiscard]] virtual asio::awaitable<StoreNames> unreachable_targets(
       const Context& context, const MoveOptions& options) = 0;
   /// Checks that an automatic failover cannot hide writes that only the `unreachable` targets have
@@ -124,7 +124,7 @@ struct Cluster {
 /// are in use (group::is_served).
 [[nodiscard]] std::unique_ptr<PrimaryLease> make_single_node_lease(const LocalNode& node);
 
-/// Creates the lease for a group with one node per store. Its two rules are mutually exclusive:
+/// Creates the lease for a group with one node per store. Two rules prevent two primaries:
 ///
 /// 1. The primary serves while it holds a lease, or while every other node has acknowledged one of
 ///    its heartbeats within the last lease period. It therefore survives an etcd outage.

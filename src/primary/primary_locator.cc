@@ -17,7 +17,7 @@ Task<PrimaryLocation> PrimaryLocator::until_serving(const Context& context) {
       const bool gives_up = monitor_.is_failover_held() || node_.world.mono_now() >= limit;
       if (gives_up) co_return std::unexpected(serving.error());
     }
-    // The limit does not apply while writes are blocked: a role change has its own timeouts.
+    // Set no deadline while a switchover or failover blocks writes: each has its own timeout.
     const MonoTime latest = serving ? kNoDeadline : limit;
     const Result<void> waited = co_await role_.availability().wait(context, latest);
     if (!waited) co_return std::unexpected(serving ? waited.error() : serving.error());

@@ -33,7 +33,7 @@ std::string describe_move(const MoveReport& move) {
                      fmt::join(keys, "', '"), count > kMaxNamedKeys ? " and others" : "");
 }
 
-/// Returns the error for a failover that policy forbids, for the duration `wait` if that is known.
+/// Returns the error for a failover that the config forbids. A nonzero `wait` is the retry delay.
 std::unexpected<Error> failover_forbidden(std::string reason, Duration wait = Duration::zero()) {
   Error error = Error(Code::precondition_failed, std::move(reason))
                     .with_hint("run `godwit failover` to fail over manually");
@@ -106,7 +106,7 @@ void PrimaryMonitor::check_primary(const Context& context) {
                       local != nullptr ? *local : *node_.group.replicas().members().front());
   if (const auto result = lease_.assess_primary()) health_.record(*result);
   check_etcd();
-  // A full or read-only disk passes the detector's checks, but fails the periodic marker PUT.
+  // A full or read-only disk passes the detector's HEADs, but fails the periodic health check PUT.
   const bool rejects_writes =
       local != nullptr && refusal_ && local->health.health() == Health::unhealthy;
   const bool is_lost = lease_.is_primary_lost() || rejects_writes;

@@ -41,8 +41,8 @@ Task<void> until_caught_up(const Context& context, PrimaryLocation primary,
   co_return Result<void>();
 }
 
-/// Returns the keys that `target` has not yet read from the primary's feed, and the keys being
-/// written, each with the time of its change.
+/// Returns the keys that `target` has not yet read from the primary's change feed, and the keys
+/// being written, each with the time of its change.
 Task<std::map<std::string, HybridTime>> unread_by(const Context& context, replica::Replica& primary,
                                                   const replica::Peer& target, HybridTime now) {
   std::map<std::string, HybridTime> keys;
@@ -66,7 +66,7 @@ asio::awaitable<bool> has_applied(const Context& context, replica::Peer& store,
 
 Task<MoveReport> PrimaryMover::move(const Context& context, const MoveOptions& options) {
   GODWIT_CO_CHECK(replicas_.check_membership());
-  // An automatic change is never forwarded, because the peer protocol does not carry `automatic`.
+  // Only a manual switchover or failover is forwarded: the protocol does not carry `automatic`.
   if (!options.automatic) co_await lease_.refresh(context, role_.primary());
   OtherNode* const node = lease_.locate_primary().remote;
   if (node != nullptr && !options.automatic) {
@@ -95,14 +95,14 @@ Task<MoveReport> PrimaryMover::move(const Context& context, const MoveOptions& o
   co_return moved;
 }
 
-/// Checks that the primary's node is able to perform the change itself.
+/// Checks that the primary's node is able to perform the switchover or failover itself.
 Result<void> PrimaryMover::check_remote_primary() const {
   GODWIT_CHECK(lease_.check_serving());
   if (lease_.node_of(role_.primary()).can_use_coordinator) return {};
   return fail(Code::unavailable, fmt::format("the primary {} cannot use etcd", role_.primary()));
 }
 
-/// Changes the primary from this node, and leaves writes blocked.
+/// Performs the switchover or failover on this node. The caller must unblock writes afterwards.
 Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOptions& options) {
   const bool is_failover = options.kind == MoveKind::failover;
   MoveReport report{.from = role_.primary(),
@@ -127,7 +127,7 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
   }
   if (is_failover && lease_.locate_primary().local != nullptr) {
     role_.abandon_primary();
-    // A write that is blocked on its client may not end in time. Its key is reported as at risk.
+    // A write may be stuck on a slow client. After a timeout, its key is reported as possibly lost.
     std::ignore = co_await role_.block_writes(context.with_timeout(kAbandonTimeout));
   }
   if (is_failover) GODWIT_CO_CHECK(co_await find_at_risk(context, *to, unreachable, report));

@@ -7,8 +7,8 @@
 
 namespace godwit::primary {
 
-/// Performs switchovers and failovers: chooses the new primary, lets it catch up or finds the
-/// writes at risk, and promotes it. Thread safety: engine executor only.
+/// Performs switchovers and failovers: chooses the new primary, lets it catch up or lists the
+/// writes it has missed, and promotes it. Thread safety: engine executor only.
 class PrimaryMover {
  public:
   /// Runs after this node has promoted a store, before writes are unblocked.
@@ -17,7 +17,7 @@ class PrimaryMover {
   PrimaryMover(ReplicaSet& replicas, PrimaryRole& role, PrimaryLease& lease, OnMoved on_moved)
       : replicas_(replicas), role_(role), lease_(lease), on_moved_(std::move(on_moved)) {}
 
-  /// See ReplicatedStore::move_primary. Forwards a manual change to a reachable remote primary.
+  /// Performs a switchover or failover. Forwards a manual request to a reachable remote primary.
   [[nodiscard]] Task<MoveReport> move(const Context& context, const MoveOptions& options);
 
  private:

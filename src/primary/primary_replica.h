@@ -86,7 +86,7 @@ class PrimaryReplica final : public group::GroupInterface {
   // Calls from other nodes (other_node.h).
 
   [[nodiscard]] Heartbeat receive(const Heartbeat& heartbeat) { return lease_->receive(heartbeat); }
-  /// Adopts the sender's state before a forwarded call. See PrimaryRole::learn.
+  /// Adopts the sending node's view of the primary and epoch, if newer, before a forwarded call.
   [[nodiscard]] Result<void> learn(const GroupState& state) { return role_.learn(state); }
   /// Executes a write that another node has forwarded. No local client uses this call.
   [[nodiscard]] Task<Receipt> write_forwarded(const Context& context, group::ClientWrite& write) {
@@ -96,7 +96,7 @@ class PrimaryReplica final : public group::GroupInterface {
   [[nodiscard]] Task<NewestRecord> newest(const Context& context, const std::string& key) {
     return reads_.newest(context, key);
   }
-  /// Checks that a write from `store` may be acknowledged. Errors: unavailable if it is fenced.
+  /// Checks that a write from `store` may be acked. Errors: unavailable for a deposed primary.
   [[nodiscard]] Result<void> check_writer(const std::string& store) const;
 
  private:

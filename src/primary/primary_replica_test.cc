@@ -157,7 +157,7 @@ TEST_F(PrimaryReplicaTest, a_failover_hold_of_the_previous_epoch_does_not_stop_a
   wait(10s);
   ASSERT_TRUE(group_->status().failover_hold);
   only_fails("nyc3");
-  // The write fails at the new primary before the monitor's next tick clears the hold.
+  // The put fails at the new primary while the status still says that no failover is possible.
   ASSERT_TRUE(group_->learn({.epoch = 2, .primary = "nyc3"}));
   const auto written = put("k", "1");
   ASSERT_TRUE(written) << written.error().to_string();
@@ -289,7 +289,7 @@ TEST_F(PrimaryReplicaTest, listings_are_never_incomplete_while_an_emptied_primar
   open();
   for (const char* key : {"a", "b"}) ASSERT_TRUE(put(key, "1"));
   wait(3s);
-  // The missing objects cannot be fetched for a while.
+  // Take the targets down, so that the objects deleted from the primary below cannot be restored.
   outages_["nyc3"] = outages_["fra1"] = Outage::refuses;
   const auto primary = registry_.open(world_, {.scheme = "memory", .name = "sgp1"}).value();
   for (const char* key : {".godwit/group", "a"})

@@ -40,11 +40,11 @@ class PrimaryRole {
 
   /// Adopts `state` if it is newer. Errors: not_found if its primary is not in this node's config.
   Result<void> learn(const GroupState& state);
-  /// Brings this node and the coordinator to the newer of their two states.
+  /// Compares this node's group state with the coordinator's, and updates whichever is older.
   [[nodiscard]] Task<void> sync(const Context& context);
   using Edit = std::function<Result<void>(GroupState&)>;
-  /// Syncs, and then applies `edit` to the state with compare-and-swap, retrying after a concurrent
-  /// change. Additional errors: the error of `edit`.
+  /// Calls `sync`, then applies `edit` to the group state with compare-and-swap, retrying after a
+  /// concurrent change. Additional errors: the error of `edit`.
   [[nodiscard]] Task<void> change(const Context& context, const Edit& edit);
   /// Makes `to` the primary in the next epoch.
   /// Additional errors: precondition_failed if the epoch or the lease differs from that in `from`.
@@ -84,7 +84,7 @@ class PrimaryRole {
   [[nodiscard]] Task<void> block_writes(const Context& context);
   [[nodiscard]] bool blocks_writes() const { return blocks_writes_; }
 
-  /// Returns a token for requests to the primary, which `abandon_primary` and failovers cancel.
+  /// Returns the cancellation token for requests to the primary. A failover cancels these requests.
   [[nodiscard]] const CancelToken& abandoned() const { return abandoned_.token(); }
   void abandon_primary() { std::exchange(abandoned_, CancelSource()).cancel(); }
 

@@ -33,7 +33,7 @@ Task<NewestRecord> resolved_record(const replica::Replica& primary, const std::s
   co_return co_await primary.record_of(key, replica::Pending::left_out);
 }
 
-/// Returns the subset of `stores` that are up to date with `wanted`, the primary's key state.
+/// Returns the `stores` that hold `wanted`, the primary's current versions of `key`.
 Task<std::vector<Member*>> fresh_stores(const std::vector<Member*>& stores, const std::string& key,
                                         const NewestRecord& wanted) {
   std::vector<Member*> fresh;
@@ -223,7 +223,7 @@ class ReadRouter::RoutedListing final : public Listing {
       return source.uncommitted_writes() > 0 || !source.trust().is_known() ||
              !router_.node_.group.replicas().follower(*store, source).has_all();
     });
-    // Targets on other nodes cannot serve the listing, so the primary stands in for them.
+    // Remote targets cannot serve the listing, so allow the primary even for secondary_only.
     const bool has_remote_targets = !router_.node_.group.options().remote.empty();
     const auto preference = options_.preference.value_or(router_.default_preference_);
     if (preference != ReadPreference::secondary_only || has_remote_targets) {

@@ -11,7 +11,7 @@
 namespace godwit::primary {
 
 /// Chooses the store that serves each read or listing. A target serves a key only if it has the
-/// primary's record of the key, so every read that names no store passes through `read_primary`.
+/// primary's version of the key, so every read that names no store passes through `read_primary`.
 /// The public calls are those of PrimaryReplica. Thread safety: engine executor only.
 class ReadRouter {
  public:

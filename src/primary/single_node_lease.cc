@@ -61,7 +61,7 @@ class SingleNodeLease final : public PrimaryLease {
  private:
   Member& primary() const { return **node_.group.replicas().find(node_.role.primary()); }
 
-  /// Waits for a store that responds again, which stays unhealthy until it passes two checks.
+  /// Waits until a store that responds again is marked healthy, which takes two health checks.
   static asio::awaitable<void> until_recovered(const Context& context, const Member& store) {
     const Context limited = context.with_timeout(std::chrono::seconds(5));
     while (store.health.health() == Health::unhealthy) {

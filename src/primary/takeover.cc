@@ -8,7 +8,7 @@ namespace godwit::primary {
 namespace {
 
 constexpr Duration kSourceTimeout = std::chrono::seconds(1);
-/// Minimum interval between two requests to a source that is not ready.
+/// Minimum interval between polls of a store that the new primary has yet to catch up with.
 constexpr Duration kPollInterval = std::chrono::milliseconds(20);
 
 }  // namespace
@@ -29,7 +29,7 @@ std::deque<Takeover::Source>& Takeover::sources() {
   return sources_;
 }
 
-/// Returns true if the source may have acknowledged a write that the primary lacks.
+/// Returns true if the store `source` may hold an acknowledged write missing from the primary.
 bool Takeover::is_pending(const Source& source) const {
   const bool is_removed = source.member != nullptr && source.member->is_removed;
   return !source.is_caught_up && !is_removed && !role_.state().fenced.contains(source.peer->name());
@@ -50,7 +50,7 @@ Task<void> Takeover::prepare_listing(const Context& context, const Member& prima
   constexpr Duration kMaxCatchUpTime = std::chrono::seconds(5);
   const Context limited = context.with_deadline(role_.since() + kMaxCatchUpTime);
   while (!is_done() && limited.check()) {
-    // A silent node stops counting as reachable when its time is up, without any notification.
+    // Poll, because nothing signals when a silent node times out and counts as unreachable.
     std::ignore = co_await advanced_.wait(limited, world_.mono_now() + kPollInterval);
   }
   GODWIT_CO_CHECK(co_await primary.replica->trust().until_open(context));
@@ -68,7 +68,7 @@ Task<void> Takeover::reconcile_if_renewed(const Context& context, const Member& 
                                           const Source& source, const std::string& key) const {
   const Member* const member = source.member;
   if (!is_pending(source) || member == nullptr) co_return Result<void>();
-  // Whether a catalog was lost is known once any local store is open, so wait for the primary.
+  // The primary's first health check reveals whether this node's catalogs were lost, so wait.
   GODWIT_CO_CHECK(co_await primary.replica->trust().until_open(context));
   const auto is_unchecked = [member] { return member->health.health() == Health::unknown; };
   if (!member->replica->trust().is_renewed() || !is_unchecked()) co_return Result<void>();
@@ -77,8 +77,8 @@ Task<void> Takeover::reconcile_if_renewed(const Context& context, const Member& 
   co_return is_unchecked() ? reconciled : Result<void>();
 }
 
-/// Returns the source's state of `key`. Returns nullopt if the source is not needed, or if it is
-/// unreachable and its feed has delivered no unapplied change of the key.
+/// Asks the store `source` for its versions of `key`. Returns nullopt if the primary has caught up
+/// with `source`, or if `source` is unreachable and no change of `key` from it is queued here.
 Task<std::optional<catalog::FeedEntry>> Takeover::query(const Context& context,
                                                         const Member& primary, const Source& source,
                                                         const std::string& key) const {
@@ -105,7 +105,7 @@ Task<void> Takeover::fetch(const Context& context, const Member& primary, const 
     if (!entry) continue;
     GODWIT_CO_TRY(const auto own,
                   co_await primary.replica->record_of(key, replica::Pending::left_out));
-    // Apply a delete even if the primary has no version: the deleted version may be in flight.
+    // Apply a delete even if the primary has no such object: a copy of the object may be in flight.
     const bool is_removal = entry->position != 0 && entry->record.versions.empty();
     if (!is_removal && !is_news(entry->record, own)) continue;
     world_.mark("a new primary fetches a key ahead of the feed");
@@ -149,7 +149,7 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
   replica::Peer& peer = *source.peer;
   const catalog::ReplicaId feed = peer.self().id;
   if (epoch_ != epoch || source.is_caught_up || feed == 0) co_return Result<void>();
-  // A store's change feed may omit objects until the store has passed its first check.
+  // A store's change feed may omit objects until the store has passed its first health check.
   const Member* const member = source.member;
   const bool is_unusable =
       member != nullptr && (member->health.health() == Health::unknown || member->is_removed);

@@ -30,7 +30,7 @@ class Takeover {
   [[nodiscard]] asio::awaitable<void> run(Context context);
   /// Returns true if no other store can have a write that the primary lacks.
   [[nodiscard]] bool is_done();
-  /// Gives a new primary a few seconds to catch up, because a listing cannot query every key.
+  /// Before a listing, waits a few seconds for a new primary to copy its missing writes.
   /// Additional errors: unavailable if the primary has not caught up with a local store whose
   /// catalog was lost, and so may lack any number of objects.
   [[nodiscard]] Task<void> prepare_listing(const Context& context, const Member& primary);
@@ -47,7 +47,7 @@ class Takeover {
   struct Source {
     replica::Peer* peer = nullptr;
     const Member* member = nullptr;  ///< null for a store on another node
-    catalog::ReplicaId feed = 0;     ///< the ID of the feed that `end` refers to; 0: not known yet
+    catalog::ReplicaId feed = 0;     ///< the store's replica ID when `end` was read; 0: unknown
     catalog::FeedPosition end = 0;
     bool is_caught_up = false;
   };

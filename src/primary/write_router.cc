@@ -40,7 +40,7 @@ Task<Receipt> WriteRouter::write(const Context& context, group::ClientWrite& wri
     bool retries = !write.is_large();
     if (written.error().outcome() == Outcome::unknown) {
       outcome = Outcome::unknown;
-      // A retry must supersede this attempt by its write ID, which only the primary's node knows.
+      // The write may have been applied. A retry must supersede it, so needs the primary's catalog.
       retries = retries && primary->local != nullptr && !write.options.expected;
     }
     if (retries) retries = co_await locator_.should_retry(context, written.error(), epoch);

@@ -22,7 +22,7 @@ class Jobs {
   Jobs(World& world, group::Group& stores)
       : world_(world), stores_(stores), tasks_(world.executor()) {}
 
-  /// Imports the key durably, starts a job and returns its number.
+  /// Records the primary's object `key` in the catalog, starts a job and returns its number.
   /// Errors: not_found if the primary has no such object; the primary's errors; precondition_failed
   /// if another node serves the primary; limit_exceeded.
   [[nodiscard]] Task<std::uint64_t> begin(const Context& context, const std::string& key,

@@ -60,7 +60,7 @@ Task<void> add_gaps(const Member& member, ReviewKind kind, const ReviewQuery& qu
   co_return Result<void>();
 }
 
-/// Returns true for an object that another program wrote to a target. Its timestamp is 0 or 1.
+/// Returns true if another program wrote the object to a target, shown by a timestamp of 0 or 1.
 bool is_unmanaged(const replica::Archived& archived) { return archived.version.time.value <= 1; }
 
 std::string reason_of(const replica::Archived& archived) {
@@ -78,7 +78,7 @@ Task<void> check_reachable(const Context& context, Member& member) {
   co_return co_await ping(context, member, kTimeout);
 }
 
-/// Returns the conflict losers after the name `after`, stopping once `limit` are found.
+/// Returns archived versions that lost a conflict, from the name `after` until `limit` are found.
 Task<std::vector<replica::Archived>> conflicts_of(const Context& context, Member& member,
                                                   std::string after, std::size_t limit) {
   GODWIT_CO_CHECK(co_await check_reachable(context, member));
@@ -123,7 +123,7 @@ std::unexpected<Error> not_listed(const std::string& id) {
                   .with_hint("`godwit review` lists the open items"));
 }
 
-/// Returns the member's dead letters that are retried automatically.
+/// Returns the keys whose copy to `member` keeps failing (dead letters) but is still retried.
 std::vector<ReviewItem> dead_letters(World& world, const ReplicaSet& replicas,
                                      const Member& member) {
   const auto wall_of = [&world](MonoTime time) {
@@ -202,7 +202,7 @@ Task<ReviewPage> review(const Context& context, const Group& stores, const Revie
       if (item.id > query.start_after) page.items.push_back(std::move(item));
     }
   }
-  // Remove duplicates: every store that saw a version lose has archived it.
+  // Remove duplicates: a version that lost a conflict may be archived in several stores.
   std::ranges::stable_sort(page.items, {}, &ReviewItem::id);
   const auto duplicates = std::ranges::unique(page.items, {}, &ReviewItem::id);
   page.items.erase(duplicates.begin(), duplicates.end());

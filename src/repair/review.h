@@ -3,7 +3,7 @@
 #include "godwit/review.h"
 #include "group/group.h"
 
-/// The review list: conflicts, dead letters and held deletes that await an operator's decision. See
+/// The review list: conflicts, failed copies and mass deletes awaiting an operator's decision. See
 /// ReplicatedStore::review and `resolve` for the effects and errors.
 /// Thread safety: engine executor only.
 namespace godwit::repair {

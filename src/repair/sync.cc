@@ -17,7 +17,7 @@ using group::Member;
 /// Interval for reporting progress and checking the target's health while the target catches up.
 constexpr Duration kProgressInterval = std::chrono::milliseconds(100);
 
-/// The state of one target's sync.
+/// The state of a sync run (bringing a store up to date with the primary) for one target.
 struct SyncPart {
   TargetSync report;
   Member* target = nullptr;  ///< null if the target cannot be synced
@@ -53,7 +53,7 @@ class Sync {
   }
 
   Task<SyncAllReport> run() {
-    // Import the primary's external writes once, for all targets.
+    // Find the objects that other programs wrote to the primary, once for all targets.
     replica::Replica& home = *stores_.replicas().home().replica;
     Result<ScanReport> imported;
     if (!home.is_target()) imported = co_await home.scanner().scan(context_, ComparedBy::sync);

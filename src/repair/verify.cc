@@ -61,7 +61,7 @@ class VerifyRun final : public transfer::Observer {
     if (std::ranges::count(kFindings, event.kind) > 0)
       suspects_.push_back({std::string(event.key)});
   }
-  /// Examines the keys that `on_event` has collected.
+  /// Examines the possibly differing keys collected so far. The listing waits in the meantime.
   Task<void> wait_for_capacity() override;
 
  private:
@@ -249,7 +249,7 @@ asio::awaitable<void> VerifyRun::compare(Difference& diff, const catalog::FeedEn
     diff.kind = FindingKind::different;
   } else if (!transfer::same_metadata(from, to, replica::without_stamp((*at_source)->metadata),
                                       replica::without_stamp((*at_target)->metadata))) {
-    // godwit's write ID in the metadata is ignored: only the copy of an external write has one.
+    // The metadata differs, ignoring godwit's write ID, which other programs' objects lack.
     diff.kind = FindingKind::metadata_only;
   }
 }
@@ -306,7 +306,7 @@ Task<void> VerifyRun::count(Difference diff) {
   co_return co_await sink_(std::move(finding));
 }
 
-/// Deletes target-only objects after counting them, so an emptied primary cannot empty a target.
+/// Deletes objects that only the target has, unless too many: the primary may have been emptied.
 Task<void> VerifyRun::remove_extras() {
   if (extras_.size() == 0 || report_.found.error) co_return Result<void>();
   const std::uint64_t limit = repair_->max_delete.value_or(report_.found.target_count / 2);
@@ -356,7 +356,7 @@ Task<ReplicaSet::Pair> pair_to_compare(const Context& context, Group& stores,
   const Context bounded = context.with_timeout(stores.options().health_check_timeout);
   GODWIT_CO_CHECK(co_await trust.until_known(bounded));
   GODWIT_CO_TRY(const bool is_intact, co_await trust.is_intact(bounded));
-  // A store whose catalog was lost still has all its objects.
+  // `is_renewed` means that only the catalog was lost; the store still has all its objects.
   if (is_intact || trust.is_renewed()) co_return pair;
   co_return fail(Error(Code::precondition_failed,
                        pair.source.name() + " was emptied or rolled back, and is being refilled")

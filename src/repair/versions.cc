@@ -21,13 +21,13 @@ using group::Member;
 
 /// Number of keys that are restored concurrently.
 constexpr std::size_t kRestorers = 8;
-/// Maximum number of catalog rows that a call reads per allowed step.
+/// Maximum number of catalog rows that a restore call reads for each key that it may restore.
 constexpr std::size_t kRowsPerStep = 100;
 
 /// Returns the retained version in `row`, or nullopt if there is none or it has expired.
 std::optional<ObjectVersion> older_version(const catalog::CatalogRow& row) {
   auto name = replica::parse_version_key(row.key);
-  // If several stores retained the version, the earliest has the most accurate replacement time.
+  // Several stores may have kept the version. The first to do so knows best when it was replaced.
   const auto* const kept = chosen(ConflictPolicy::first_write_wins, row.entry.record.versions);
   if (!name || kept == nullptr) return std::nullopt;
   return ObjectVersion{.key = std::move(name->key),
@@ -190,7 +190,7 @@ class Restore {
     co_return Result<void>();
   }
 
-  /// Plans the step for a current key that has no retained version from the restore time.
+  /// Plans the restore of an existing key that has no older version kept from the restore time.
   Task<void> plan_current(const catalog::CatalogRow& row) {
     const catalog::Entry& entry = row.entry;
     const auto* const current = chosen(stores_.options().policy, entry.record.versions);
@@ -205,12 +205,12 @@ class Restore {
     co_return Result<void>();
   }
 
-  /// Plans for a key with no known version at the restore time, though it may have had one.
+  /// For a key with no known version at the restore time, plans an error, or a delete if it is new.
   void plan_unknown(const std::string& key, const catalog::Entry& entry) {
     const auto is_since = [this](catalog::FeedPosition position) {
       return HybridTime{position}.wall() > *options_.at;
     };
-    // Date the change by its change feed position, because a file's mtime can be in the future.
+    // Use the time in the change feed position as the write time: a file's mtime can be wrong.
     if (entry.record.versions.empty() || !is_since(entry.position)) return;
     if (!is_since(entry.exists_since)) {
       report_.steps.push_back({key, ObjectVersion{.key = key},
@@ -242,7 +242,7 @@ class Restore {
   }
 
   Task<bool> equals_current(const ObjectVersion& version) {
-    // A target may lag, so its copy proves nothing.
+    // The local store is a target and may lag, so its object may not be the current version.
     if (home_.is_target()) co_return false;
     const std::string name = replica::version_key(version.key, version.id);
     GODWIT_CO_TRY(const Head kept, co_await home_.head(context_, name));
@@ -271,7 +271,7 @@ class Restore {
       co_return Result<void>();
     }
     if (!step.version->replaced) {
-      // The object was deleted externally here, and the other stores still hold it.
+      // Another program deleted the object from the local store. Copy it back from another store.
       GODWIT_CO_TRY(const catalog::Entry entry, co_await home_.catalog().find_latest(step.key));
       if (!entry.stored.is_removed()) co_return Result<void>();
       co_return co_await home_.reconciler().fill_gap(context_, step.key, entry.stored.gap);
@@ -319,7 +319,7 @@ Task<std::vector<ObjectVersion>> versions_of(const Context& context, const Group
   }
   if (const auto* const current = chosen(stores.options().policy, now.record.versions)) {
     const std::string id = replica::version_id(*current);
-    // Avoid listing the current version twice: a write that failed may already have retained it.
+    // A failed overwrite may have saved the current version as an older version. List it only once.
     std::erase_if(all, [&id](const ObjectVersion& version) { return version.id == id; });
     all.push_back({key, id, now.stored.size, current->time.wall(), std::nullopt});
   }
@@ -327,7 +327,7 @@ Task<std::vector<ObjectVersion>> versions_of(const Context& context, const Group
   co_return all;
 }
 
-/// Orders versions by replacement time, because external writers choose their own write times.
+/// Breaks ties by when a version was replaced, because external writers can set any write time.
 const ObjectVersion* version_at(const std::vector<ObjectVersion>& versions, WallTime time) {
   const auto order = [](const ObjectVersion& version) {
     return std::pair(version.replaced.value_or(WallTime::max()), std::string_view(version.id));

@@ -13,7 +13,7 @@ namespace godwit::repair {
 [[nodiscard]] Task<std::vector<ObjectVersion>> versions_of(const Context& context,
                                                            const group::Group& stores,
                                                            const std::string& key);
-/// Returns the one of a key's `versions` that was current at `time`, or null if none was. Pure.
+/// Returns the element of `versions` that was current at `time`, or null if none was. No I/O.
 [[nodiscard]] const ObjectVersion* version_at(const std::vector<ObjectVersion>& versions,
                                               WallTime time);
 /// Restores keys by writing through `group`, which must be built on `stores`.
