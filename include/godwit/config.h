@@ -59,7 +59,7 @@ struct ReplicaTarget {
   std::string url;               ///< see `StoreConfig::url`
   std::string region;            ///< see `StoreConfig::region`
   int priority = 1;              ///< failover order: the lowest value is preferred
-  bool is_read_replica = false;  ///< never promoted; does not count for `min_sync_replicas`
+  bool is_read_replica = false;  ///< never promoted; excluded from `min_sync_replicas`
   Duration sync_timeout = std::chrono::seconds(30);  ///< maximum wait for this target's ack
   /// After this many failed attempts a write becomes a dead letter (godwit/review.h) and is retried
   /// every `longest_retry_delay`. Attempts while the target is unreachable do not count.
@@ -77,8 +77,8 @@ struct ReplicaTarget {
 /// The configuration of one group, passed to `ReplicatedStore::open`.
 struct ReplicationConfig {
   std::string name;  ///< the group name; same syntax as a region name
-  /// Local directory for the catalogs and the record of the current primary. Created if missing.
-  /// Only one open ReplicatedStore can use the directory at a time.
+  /// Local directory for the catalogs (each store's key index) and the name of the current primary.
+  /// Created if missing. Only one open ReplicatedStore can use the directory at a time.
   std::string data_dir;
   std::string region;  ///< this process's region, for ReadPreference::nearest; optional
   Topology topology = Topology::primary_replica;
@@ -97,7 +97,7 @@ struct ReplicationConfig {
   /// overlaps every write quorum.
   std::size_t write_quorum = 0;
   std::size_t read_quorum = 0;
-  bool allow_weak_quorum = false;  ///< allow a smaller sum; reads may then miss writes
+  bool allow_weak_quorum = false;  ///< allow write + read quorum <= stores; reads may be stale
   OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
   ReadPreference read_preference = ReadPreference::primary;  ///< default for reads
   ConflictPolicy conflict_resolution = ConflictPolicy::last_write_wins;
@@ -110,7 +110,7 @@ struct ReplicationConfig {
   Duration conflict_retention = std::chrono::days(30);
   /// How long overwritten and deleted versions are kept (godwit/versions.h). 0 keeps none.
   Duration keep_versions{};
-  /// A target that lags more than this serves no reads.
+  /// A target whose replication lag exceeds this limit serves no reads.
   Duration max_replication_lag = std::chrono::seconds(5);
   AlertLimits alerts;
   /// How far a remote timestamp may be ahead of the local clock before it is rejected.
@@ -128,7 +128,7 @@ struct ReplicationConfig {
   std::size_t max_pending_calls = 10'000;           ///< further concurrent calls are rejected
   Duration slow_call{};  ///< log store calls that take longer than this; 0: disabled
   std::string ca_file;   ///< PEM file with additional CAs for HTTPS
-  std::shared_ptr<EventLoop> event_loop;  ///< null: the store creates its own
+  std::shared_ptr<EventLoop> event_loop;  ///< null: ReplicatedStore starts its own loop thread
   std::shared_ptr<LogSink> log;           ///< null: log lines are discarded
 
   /// Returns the name, region and node of each store that another node serves.

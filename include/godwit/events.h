@@ -12,7 +12,7 @@ namespace godwit {
 /// The kinds of event that a group reports.
 enum class EventType : std::uint8_t {
   target_healthy,      ///< a target became reachable, for the first time or again
-  target_degraded,     ///< a target failed once
+  target_degraded,     ///< a request to a healthy target failed
   target_unhealthy,    ///< a target is unreachable; its writes are queued
   lag_exceeded,        ///< a target's lag rose above `AlertLimits::lag`
   queue_exceeded,      ///< a target's backlog rose above `AlertLimits::queue`
@@ -20,12 +20,12 @@ enum class EventType : std::uint8_t {
   write_failed,        ///< a write could not be applied at `target`; see `message`
   insufficient_acks,   ///< too few targets acknowledged a write in time; the write is kept
   conflict_detected,   ///< a version at `target` lost a conflict and is kept for review
-  sync_started,        ///< a requested sync of `target` began
-  sync_completed,      ///< the sync ended; `failed` is set if it was aborted
+  sync_started,        ///< a requested full sync of `target` with the primary began
+  sync_completed,      ///< the full sync of `target` ended; `failed` is set if it was aborted
   removals_undone,     ///< objects deleted externally at `target` were restored
   removals_held,       ///< too many external deletes at `target`; the rest await review
   primary_healthy,     ///< the primary, `target`, is reachable again
-  primary_unhealthy,   ///< the primary is unreachable, or its identity does not match
+  primary_unhealthy,   ///< the primary is unreachable, or is not the store that the group used
   failover_triggered,  ///< a failover has replaced the primary `target`
   failover_failed,     ///< no target could be promoted; see `message`
   primary_moved,       ///< `target` is the new primary; `message` lists writes that it lacks

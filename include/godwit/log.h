@@ -25,7 +25,7 @@ struct LogField {
 /// The destination of log lines. The application implements this interface and chooses the format
 /// and the output.
 /// Thread safety: both methods are called concurrently from any thread and must not throw. A slow
-/// sink blocks the engine.
+/// sink stalls the thread that runs replication.
 class LogSink {
  public:
   virtual ~LogSink() = default;

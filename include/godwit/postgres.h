@@ -153,8 +153,8 @@ class Transaction {
 /// Cost: each call occupies one of a server's `max_connections` pooled connections.
 class Cluster {
  public:
-  /// Connects and queries the role of each server. Waits up to `connect_timeout` for unreachable
-  /// servers, which are not an error.
+  /// Connects to each server and queries whether it is a primary or a standby. Waits up to libpq's
+  /// `connect_timeout` for unreachable servers, which are not an error.
   /// Errors: invalid_argument for an empty server list, a malformed connection string, or servers
   /// that belong to different clusters (the message names them).
   [[nodiscard]] static Result<std::unique_ptr<Cluster>> open(const ClusterOptions& options);

@@ -29,7 +29,7 @@ struct WriteOptions {
   /// expected version. Costs one extra request to the primary.
   std::optional<Expected> expected;
   std::optional<Mode> mode;  ///< default: the group's mode
-  std::string region = {};   ///< multi-primary: the region to write to; empty: this node's
+  std::string region = {};   ///< multi-primary: region to write to; empty: the local region
   /// Multi-primary only: backdates the put to this time. If the key already has a version with the
   /// same or a later time, that version stays and the receipt reports `superseded`. Deletes keep no
   /// timestamp, so a put after a delete always applies.
@@ -86,7 +86,7 @@ struct ListRange {
   std::string start_after;  ///< exclusive; empty: start at the first key
 };
 
-/// The result of `full_sync`. The counts include other writes replicated during the sync.
+/// The result of `full_sync`. The counts include client writes replicated in the meantime.
 struct SyncReport {
   std::uint64_t items_synced = 0;  ///< objects copied or deleted
   std::uint64_t items_failed = 0;  ///< objects that became dead letters
@@ -103,7 +103,7 @@ struct TargetBacklog {
 /// The work outstanding when a store was closed. The work is durable and resumes at the next open.
 struct CloseReport {
   bool drained = false;                 ///< true if no work is outstanding
-  std::uint64_t in_doubt = 0;           ///< writes with an unknown outcome; see GroupStatus
+  std::uint64_t in_doubt = 0;           ///< writes that a store may or may not have applied
   std::vector<TargetBacklog> backlogs;  ///< only targets that have a backlog
 };
 
@@ -250,7 +250,7 @@ class ReplicatedStore {
   /// Asynchronous form of `import_change`. Same callback rules as `put_async`.
   [[nodiscard]] Result<void> import_change_async(std::string key, const ChangeHint& hint,
                                                  Callback<ExternalChange> callback);
-  /// Finds external changes of all keys by comparing each store of this node with its catalog, and
+  /// Finds other programs' changes by comparing each store of this node with its catalog, and
   /// restores objects that a target has lost. An error that aborts the scan, including timed_out,
   /// is returned in the report.
   /// Cost: one listing per store, and a HEAD for each object that differs.
@@ -284,8 +284,8 @@ class ReplicatedStore {
                                              Duration timeout = std::chrono::hours(1),
                                              const std::stop_token& stop = {},
                                              const ProgressSink& progress = {});
-  /// Replaces the peer `token` and reloads the certificate files. The listen address does not
-  /// change.
+  /// Replaces the node-to-node secret (`token`) and reloads the TLS certificate files. The listen
+  /// address does not change.
   /// Errors: invalid_argument, which names the bad file; precondition_failed if a certificate is
   /// given but the group was opened without one. Nothing changes on error.
   [[nodiscard]] Result<void> renew_nodes(const NodeLink& nodes);
@@ -305,8 +305,8 @@ class ReplicatedStore {
   // Older versions: godwit/versions.h.
 
   /// Returns all retained versions of a key, newest first, including the current version if any.
-  /// Reads only this node's catalog, so with several nodes the result can lag like this node's
-  /// store.
+  /// Reads only this node's catalog, so with several nodes the result omits writes that have not
+  /// been replicated to this node yet.
   [[nodiscard]] Result<std::vector<ObjectVersion>> versions(std::string_view key);
   /// Restores keys to an earlier state. Each restore is a new write, and the replaced version is
   /// retained. Repeat the call with the report's `next` until `next` is empty. Runs as long as data

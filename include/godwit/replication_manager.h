@@ -20,7 +20,7 @@ struct ReplicationStatus {
   std::string primary;
   std::string primary_region;                  ///< region of the current primary
   std::vector<std::string> secondary_regions;  ///< distinct target regions, sorted
-  std::uint64_t queue_size = 0;                ///< queued and in-flight tasks of all targets
+  std::uint64_t queue_size = 0;                ///< unreplicated writes, summed over all targets
   std::uint64_t active_replications = 0;       ///< copies in flight
   std::uint64_t workers = 0;                   ///< sum over all targets
   std::uint64_t total_replicated = 0;
@@ -36,7 +36,7 @@ struct ReplicationStatus {
 struct KpiLimits {
   Duration lag = std::chrono::seconds(300);  ///< upper limit for the lag of each target
   double success_rate_percent = 99.9;        ///< lower limit, as a share of finished writes
-  std::uint64_t queue = 10;                  ///< upper limit for the tasks of all targets
+  std::uint64_t queue = 10;                  ///< upper limit for all unreplicated writes
   double bytes_per_second = 10e6;            ///< lower limit for total copy throughput
 };
 
@@ -62,7 +62,7 @@ struct KpiReport {
   }
 };
 
-// Pure functions of a store's status and metrics.
+// Compute the reports from a ReplicatedStore's status and metrics, without I/O.
 [[nodiscard]] ReplicationStatus make_replication_status(const GroupStatus& group,
                                                         const ReplicationMetrics& metrics);
 [[nodiscard]] KpiReport make_kpis(const GroupStatus& group, const ReplicationMetrics& metrics,
@@ -95,8 +95,8 @@ class ReplicationJob {
 /// other tools wrote to the primary, and report KPIs. Intended for backups and mirrors.
 ///
 /// The class is stateless, so any number of managers can share one store. All copies use the
-/// store's normal replication path. In a group without a primary, the first other store of this
-/// node acts as the primary.
+/// store's normal replication path. In a group without a primary, a target is compared with the
+/// first other store that this node serves.
 /// Errors of all calls: those of ReplicatedStore; not_found for an unknown target;
 /// precondition_failed for a target that another node serves (call that node instead).
 /// Thread safety: callable from any thread except the engine thread (see ReplicatedStore).
@@ -120,9 +120,9 @@ class ReplicationManager {
   [[nodiscard]] Result<VerifyReport> verify(std::string_view target,
                                             const VerifyOptions& options = {},
                                             const FindingSink& sink = {});
-  /// Verifies a target and copies the objects that differ again, treating the primary as correct. A
-  /// replaced object that carried the right version is saved in the target's conflict archive
-  /// (godwit/review.h), because either copy could be the damaged one.
+  /// Verifies a target and recopies the objects that differ, treating the primary as correct. If a
+  /// differing object has the same version as the primary's, either copy could be the damaged one,
+  /// so the target's copy is first saved in its conflict archive (godwit/review.h).
   /// Errors: as for `verify`; precondition_failed if the target is paused; unavailable if it is
   /// unreachable. An error that aborts a running repair is returned in the report.
   [[nodiscard]] Result<RepairReport> repair(std::string_view target,

@@ -34,7 +34,7 @@ enum class ReviewAction : std::uint8_t {
 // Return the names used in JSON and on the command line, such as "dead_letter".
 [[nodiscard]] std::string_view to_string(ReviewKind kind);
 [[nodiscard]] std::string_view to_string(ReviewAction action);
-// Parse those names. Errors: invalid_argument, with the closest valid name.
+// Parse names such as "dead_letter". Errors: invalid_argument, with the closest valid name.
 [[nodiscard]] Result<ReviewKind> parse_review_kind(std::string_view name);
 [[nodiscard]] Result<ReviewAction> parse_review_action(std::string_view name);
 
@@ -45,7 +45,7 @@ struct ReviewItem {
   std::string id;
   ReviewKind kind = ReviewKind::conflict;
   std::string key;
-  std::string store;        ///< the affected store, or the first with the losing version
+  std::string store;        ///< the affected store; for a conflict, a store with the loser
   std::string region;       ///< conflicts: origin of the losing version; empty if external
   std::string reason;       ///< human-readable; for a dead letter, the error
   Bytes size = 0;           ///< size of the affected version; 0 if unknown

@@ -16,7 +16,7 @@ namespace godwit {
 /// Replication counters of one target.
 struct TargetCounts {
   std::uint64_t replicated = 0;  ///< writes applied, each counted once
-  std::uint64_t failed = 0;      ///< writes that became dead letters
+  std::uint64_t failed = 0;      ///< writes that failed all attempts (dead letters)
   std::uint64_t attempts = 0;    ///< copy attempts
   std::uint64_t conflicts = 0;   ///< conflicts detected at the target, each counted once
   std::uint64_t put_back = 0;    ///< objects restored after a loss or an external delete
@@ -53,7 +53,7 @@ struct LastComparison {
   /// Unmanaged objects: written externally to the target, under keys that the group does not have.
   std::uint64_t extra = 0;
   std::string prefix;  ///< the key prefix that was compared; empty: all keys
-  /// The verification level needed to detect the differences.
+  /// The least thorough verification level that can detect these differences.
   VerifyLevel level = VerifyLevel::listing;
 
   [[nodiscard]] bool found_nothing() const { return differ + extra == 0; }
@@ -71,7 +71,7 @@ struct TargetStatus {
   State state = State::active;
   std::string why_failed;  ///< the reason for State::failed
   std::string last_error;  ///< the most recent error while not healthy; otherwise empty
-  bool is_full = false;    ///< out of space: puts wait until one succeeds, deletes continue
+  bool is_full = false;    ///< out of disk space: puts are held back, but deletes continue
   TargetCounts counts;
   /// When `counts` started: when the group was opened, or when the store became a target.
   WallTime counted_since{};
@@ -124,13 +124,13 @@ struct GroupStatus {
   std::size_t read_quorum = 0;
   /// Writes whose response was lost and whose outcome is not yet known.
   std::uint64_t in_doubt = 0;
-  // Items that await review, in addition to each store's dead letters. See ReviewKind.
+  // Counts of items that await an operator's review. Dead letters are counted per target.
   std::uint64_t conflicts = 0;  ///< ConflictPolicy::manual only; counts up to 1000 per store
   std::uint64_t removals_held = 0;
   /// Objects that another program is still writing to the primary. They are imported when they stop
   /// changing, or after `Detection::longest_settle`.
   std::uint64_t being_written = 0;
-  std::uint64_t writes_degraded = 0;          ///< see ReplicationMetrics
+  std::uint64_t writes_degraded = 0;          ///< writes accepted with too few target acks
   std::optional<Refusal> refusal;             ///< set until a put succeeds again
   std::optional<FailoverHold> failover_hold;  ///< set while the primary is down
   std::optional<WallTime> last_failover;      ///< absent if there was no failover
@@ -173,7 +173,7 @@ struct TargetMetrics {
 struct ReplicationMetrics {
   std::uint64_t writes_to_primary = 0;
   std::uint64_t writes_replicated = 0;
-  std::uint64_t writes_failed = 0;  ///< writes that became dead letters
+  std::uint64_t writes_failed = 0;  ///< writes that failed all attempts (dead letters)
   /// Writes acknowledged although too few targets held them. See OnInsufficientAcks::degrade.
   std::uint64_t writes_degraded = 0;
   std::uint64_t conflicts_detected = 0;

@@ -62,7 +62,7 @@ enum class Health : std::uint8_t {
 enum class State : std::uint8_t {
   active,   ///< receives all writes and may serve reads
   paused,   ///< paused by an operator: no writes or reads; missed writes are queued
-  syncing,  ///< new, emptied or restored from a backup; being compared with its catalog
+  syncing,  ///< new, emptied or restored from a backup; a full comparison is running
   failed,   ///< belongs to another group or process and receives no writes; see `why_failed`
   removed   ///< no longer a target; never appears in a status
 };
@@ -71,7 +71,7 @@ enum class State : std::uint8_t {
 enum class ConflictPolicy : std::uint8_t {
   last_write_wins,   ///< the newer version wins
   first_write_wins,  ///< the older version wins, regardless of arrival order
-  primary_wins,      ///< the version with the higher epoch wins, then the newer version
+  primary_wins,      ///< the write of the most recently promoted primary wins, then the newer write
   merge,             ///< the bodies are merged (godwit/merge.h); a put wins over a delete
   manual             ///< reads return the newer version; the other awaits review (godwit/review.h)
 };
@@ -89,7 +89,7 @@ enum class Priority : std::uint8_t {
 [[nodiscard]] std::string_view to_string(Health health);
 [[nodiscard]] std::string_view to_string(State state);
 [[nodiscard]] std::string_view to_string(ConflictPolicy policy);
-// Parse those names. Errors: invalid_argument, with the closest valid name.
+// Parse names such as "semi_sync". Errors: invalid_argument, with the closest valid name.
 [[nodiscard]] Result<Topology> parse_topology(std::string_view name);
 [[nodiscard]] Result<Mode> parse_mode(std::string_view name);
 [[nodiscard]] Result<ReadPreference> parse_read_preference(std::string_view name);
@@ -153,7 +153,7 @@ enum class ExternalChange : std::uint8_t {
   own_write,  ///< the hint describes the group's own last write; the store was not queried
   written,    ///< an external write was imported
   removed,    ///< an external delete was imported
-  kept,       ///< the object is missing here, and is kept in the other stores; see Detection
+  kept,       ///< deleted externally at this store; the other stores keep their copies
   held        ///< the delete awaits review; see Detection::most_removals
 };
 
@@ -205,7 +205,7 @@ struct MoveOptions {
   MoveKind kind = MoveKind::switchover;
   std::string to;        ///< the target to promote; empty: the best candidate
   bool dry_run = false;  ///< report the result without changing anything
-  /// True if godwit initiated the change. It is then abandoned if too few other stores respond.
+  /// True if godwit itself starts the failover, which then aborts if too few other stores respond.
   bool automatic = false;
   /// How long a switchover waits for the new primary to nearly catch up. The same timeout applies
   /// again to the final catch-up, during which writes block.

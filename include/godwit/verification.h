@@ -67,7 +67,7 @@ struct VerifyReport {
   std::uint64_t target_count = 0;
   std::uint64_t total = 0;      ///< keys present in either store
   std::uint64_t same = 0;       ///< verified equal at the requested level
-  std::uint64_t unproven = 0;   ///< equal in size, but not verifiable at this level
+  std::uint64_t unproven = 0;   ///< equal in size; content not comparable at this VerifyLevel
   std::uint64_t in_flight = 0;  ///< differed, but being written or awaiting replication
   std::uint64_t missing = 0;
   std::uint64_t extra = 0;
@@ -111,7 +111,7 @@ struct RepairOptions {
   std::optional<std::uint64_t> max_delete = {};
   Duration timeout = std::chrono::hours(1);
   std::string prefix;           ///< see `VerifyOptions::prefix`
-  std::stop_token stop = {};    ///< cancels; repairs the findings so far, but deletes no extras
+  std::stop_token stop = {};    ///< cancels; differences found are still fixed, none deleted
   std::string request_id = {};  ///< see `WriteOptions::request_id`
   ProgressSink progress = {};   ///< see `VerifyOptions::progress`
 };
@@ -135,8 +135,8 @@ struct TargetSync {
   std::string target;
   std::uint64_t total = 0;       ///< keys present in either store
   std::uint64_t replicated = 0;  ///< copied or deleted
-  std::uint64_t skipped = 0;     ///< already equal, or unmanaged
-  std::uint64_t failed = 0;      ///< became dead letters
+  std::uint64_t skipped = 0;     ///< already equal, or only at the target and left there
+  std::uint64_t failed = 0;      ///< failed all attempts (dead letters)
   std::uint64_t pending = 0;     ///< unfinished when the sync was aborted; 0 without `error`
   Bytes bytes = 0;
   Duration duration{};

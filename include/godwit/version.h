@@ -31,7 +31,7 @@ inline constexpr const char* kVersionMetadata = "godwit-version";
 /// The version of an object or of a delete. Versions are totally ordered by the primary's epoch,
 /// then by time, then by the region of origin, so ties break the same way everywhere.
 struct Version {
-  std::uint32_t epoch = 0;  ///< 0 for an external write
+  std::uint32_t epoch = 0;  ///< incremented with each new primary; 0 for another program's write
   HybridTime time;
   std::string region;
 

@@ -44,7 +44,7 @@ Task<std::unique_ptr<Catalog>> Catalog::open(World& world, kv::Engine& engine,
   GODWIT_CO_TRY(auto database, co_await run_blocking(world, std::move(work)));
   auto catalog = std::unique_ptr<Catalog>(new Catalog(world, std::move(database)));
   catalog->tasks_.spawn(catalog->work());
-  // Make a new replica's ID durable before any peer can see it.
+  // Commit an empty update, so that a new replica's ID is on disk before any peer can see the ID.
   Step nothing = [](CatalogTables& /*tables*/, RowBatch& /*changes*/) -> Result<void> {
     return {};
   };

@@ -25,8 +25,8 @@ struct KeyState {
   Record record;
   StoredObject stored;
   std::optional<Dot> pending;         ///< the version that an unfinished write is storing, if any
-  Record change = {};                 ///< see PendingWrite
-  StoredObject expected_object = {};  ///< see PendingWrite
+  Record change = {};                 ///< the new key state if that write succeeds
+  StoredObject expected_object = {};  ///< predicted ETag and part sizes of that write's object
 };
 /// A key and its catalog entry.
 struct CatalogRow {
@@ -39,7 +39,7 @@ struct CatalogRow {
 /// share one fsync (group commit).
 ///
 /// Errors: all calls can fail with a database error. The call then has no effect; in particular, an
-/// intent that a failed `finish` should have ended remains. Thread safety: engine executor only.
+/// write stays logged as pending if `finish` fails. Thread safety: engine executor only.
 class Catalog {
  public:
   /// Opens or creates a catalog. Fails with precondition_failed if another process has it open.
@@ -63,14 +63,14 @@ class Catalog {
     if (!committed) co_return std::unexpected(std::move(committed).error());
     co_return *std::move(result);
   }
-  /// Sets one flag of the replica's state.
+  /// Sets a boolean field of ReplicaState, such as `is_paused`.
   [[nodiscard]] Task<void> set(CatalogTables::Flag flag, bool value, kv::Durability durability);
   /// `write_behind` does not wait: it calls `on_commit` on the executor with the commit's result.
   using OnCommit = std::move_only_function<void(const Result<void>&)>;
   void write_behind(Step step, OnCommit on_commit);
-  /// Returns up to `limit` changes after `after`. Fsyncs first, so peers see only durable state.
+  /// Returns up to `limit` changes after position `after`. Fsyncs first: peers see durable state.
   [[nodiscard]] Task<FeedPage> read_feed(FeedPosition after, std::size_t limit);
-  /// Returns the change feed entry of one key. Fsyncs first, as `read_feed` does.
+  /// Returns the current versions of one key, for a peer. Fsyncs first, so the result is durable.
   [[nodiscard]] Task<FeedEntry> read_key(const std::string& key);
   /// Returns the committed state of `key` without waiting for queued writes.
   [[nodiscard]] Task<KeyState> find(const std::string& key) const;
@@ -82,7 +82,7 @@ class Catalog {
   /// order. An empty result marks the end.
   [[nodiscard]] Task<std::vector<CatalogRow>> rows(const std::string& prefix,
                                                    const std::string& after) const;
-  /// Returns up to `limit` keys after `after` whose object is missing as `gap` (refused or held).
+  /// Returns up to `limit` keys after `after` whose object is missing for the reason `gap`.
   [[nodiscard]] Task<std::vector<CatalogRow>> gaps(Gap gap, const std::string& after,
                                                    std::size_t limit) const;
   [[nodiscard]] Task<std::optional<LastComparison>> last_comparison() const;

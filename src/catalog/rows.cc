@@ -39,7 +39,7 @@ bool read_versions(Unpacker& row, std::vector<Version>& versions) {
   return !row.is_broken();
 }
 
-// To keep rows small, trailing fields with default values are omitted, as for most keys.
+// To keep rows small, omit trailing fields that have their default values, as most keys do.
 
 bool has_epochs(const std::vector<Version>& versions) {
   return std::ranges::any_of(versions, [](const Version& version) { return version.epoch != 1; });

@@ -33,7 +33,7 @@ using FeedPosition = std::uint64_t;
 /// A change feed position after all rows. A read from here returns only the feed's current end.
 inline constexpr FeedPosition kEndOfFeed = ~FeedPosition{0} - 1;
 
-/// Returns the position of `peer` in `ReplicaState::read_from` or `read_by`, or 0 if absent.
+/// Returns how far the change feed was read by or from `peer`, or 0 if `positions` omits `peer`.
 [[nodiscard]] inline FeedPosition position_of(const std::map<ReplicaId, FeedPosition>& positions,
                                               ReplicaId peer) {
   const auto found = positions.find(peer);
@@ -42,7 +42,7 @@ inline constexpr FeedPosition kEndOfFeed = ~FeedPosition{0} - 1;
 
 struct ReplicaState {
   ReplicaId id = 0;
-  std::uint64_t counter = 0;  ///< counter of the last local write that was begun
+  std::uint64_t counter = 0;  ///< sequence number of the latest write begun at this replica
   VersionVector clock;
   VersionVector seen_in_records;  ///< all write IDs in any row; may be ahead of `clock`
   FeedPosition last = 0;          ///< position of the newest change feed entry
@@ -54,8 +54,8 @@ struct ReplicaState {
   bool may_vote = false;
   /// For each lagging peer in `read_by`, the position of its oldest unread change. Not persisted.
   std::map<ReplicaId, FeedPosition> missing = {};
-  std::uint64_t refused = 0;  ///< number of keys with Gap::refused; not persisted
-  std::uint64_t held = 0;     ///< number of keys with Gap::held; not persisted
+  std::uint64_t refused = 0;  ///< keys whose object the store rejected; not persisted
+  std::uint64_t held = 0;     ///< keys whose external delete awaits review; not persisted
   bool operator==(const ReplicaState&) const = default;
 };
 
@@ -83,8 +83,8 @@ struct StoredObject {
 struct Entry {
   Record record;
   FeedPosition position = 0;
-  StoredObject stored;  ///< describes the version that readers get
-  /// A change feed position (and so a time) since which the key has existed here continuously.
+  StoredObject stored;  ///< size and ETag of the object in the store
+  /// When the key was last created (not overwritten), as a timestamp-based change feed position.
   FeedPosition exists_since = 0;
 };
 
@@ -98,9 +98,9 @@ struct Intent {
   Record change;
   Dot stored_dot;  ///< ID of the stored version after the write; counter 0 means no object
   /// The expected part sizes of an S3 client's object. For a multipart upload also the expected
-  /// ETag, because S3 stores that object without version metadata.
+  /// ETag, which identifies the object: an upload's metadata is fixed before the write has an ID.
   StoredObject expected_object = {};
-  /// A cache of the key's entry, which cannot change while the intent exists. Not persisted.
+  /// A cache of the key's catalog row, which cannot change until this write ends. Not persisted.
   std::optional<Entry> entry = {};
 };
 

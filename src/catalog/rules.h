@@ -54,14 +54,14 @@ class VersionVector {
 struct Version {
   Dot dot;
   HybridTime time;
-  std::uint32_t epoch = 1;  ///< 1, except under primary_wins: see IntentLog::epoch
+  std::uint32_t epoch = 1;  ///< higher wins under primary_wins; always 1 under other policies
   auto operator<=>(const Version&) const = default;
 };
 
 /// A replica's causal state for one key.
 struct Record {
   std::vector<Version> versions;  ///< concurrent versions that no write has replaced, sorted by dot
-  /// The causal context: this key's current and replaced writes that the replica's clock omits.
+  /// The IDs of this key's current and replaced writes, beyond the replica-wide version vector.
   VersionVector context;
   bool operator==(const Record&) const = default;
 };
@@ -69,11 +69,11 @@ struct Record {
 /// Returns true if one of `versions` has the ID `dot`.
 [[nodiscard]] bool holds(std::span<const Version> versions, const Dot& dot);
 
-/// Returns all writes of the key, current or replaced, that a replica with `clock` has seen.
+/// Returns the write IDs that a replica has seen for a key: `record.context` joined with `clock`.
 [[nodiscard]] VersionVector seen(const Record& record, const VersionVector& clock);
 
-/// Returns the record after a write that replaces all versions covered by `context`. `time` is
-/// absent for a delete.
+/// Returns a key's state after the write `dot`, which replaces all versions covered by `context`.
+/// `time` is absent for a delete.
 [[nodiscard]] Record after_write(const Record& old, const Dot& dot, std::optional<HybridTime> time,
                                  const VersionVector& context, std::uint32_t epoch = 1);
 
@@ -82,13 +82,13 @@ struct Merged {
   /// True if the peer sent a version that was already replaced here. The peer must be notified.
   bool is_stale = false;
 };
-/// Returns the versions that survive merging a peer's `offer` into the local record `old`. `known`
-/// is `seen()` of the local record, and `offer.context` is `seen()` of the peer's record.
+/// Merges a peer's state of a key (`offer`) into the local state `old`, and returns the surviving
+/// versions. `known` and `offer.context` are the write IDs that each side has seen, from `seen()`.
 [[nodiscard]] Merged merge(const Record& old, const VersionVector& known, const Record& offer);
 
-/// Merges two replicas' records of a key. Each `context` must be complete, as from `seen()`.
+/// Merges two replicas' states of a key. Each `context` must cover all write IDs its replica saw.
 [[nodiscard]] Record join(const Record& ours, const Record& theirs);
-/// Returns true if merging a peer's `offer` changes the versions of `known`. Contexts: see `join`.
+/// Returns true if a peer's state of a key (`offer`) adds or replaces a version of `known`.
 [[nodiscard]] bool is_news(const Record& offer, const Record& known);
 
 /// Returns the version that readers get, which is the same at every replica, or null if `versions`

@@ -8,7 +8,7 @@
 namespace godwit::catalog {
 namespace {
 
-/// An upper bound on the size of a feed row: a position plus the longest key.
+/// Upper bound on the size of a change feed row: an 8-byte position plus an object key.
 constexpr Bytes kMaxRowSize = 2 * kKiB;
 
 /// Returns the first key after all keys that start with `kind`.
@@ -169,15 +169,15 @@ Result<void> CatalogTables::set_read_by(ReplicaId peer, FeedPosition position) {
   return find_first_unread(peer);
 }
 
-/// Records the first feed position that `peer` has not read. The position is kept until the peer
-/// reads further, so that rewriting a key does not reduce the reported lag.
+/// Records the first change feed position that `peer` has not read. The position is kept until the
+/// peer reads further, so that rewriting a key does not reduce the reported lag.
 Result<void> CatalogTables::find_first_unread(ReplicaId peer) {
   self_.missing.erase(peer);
   const FeedPosition read_by = self_.read_by[peer];
   if (read_by >= self_.last) return {};
   const kv::Range next{.first = feed_key(read_by + 1), .end = end_of('f'), .max_rows = 1};
   GODWIT_TRY(const auto rows, database_->scan(next));
-  // If no row is found, the row is still uncommitted and so has the newest position.
+  // The scan sees only committed rows. If it found none, the unread change is the newest one.
   self_.missing[peer] = rows.empty() ? self_.last : number_of(rows.front().key);
   return {};
 }

@@ -14,25 +14,25 @@ namespace godwit::catalog {
 /// One row of a replica's change feed, also called an offer: a key and the key's current state.
 struct FeedEntry {
   std::string key;
-  Record record;  ///< in a FeedPage, `context` omits the writes that the page's `clock` covers
+  Record record;  ///< the key's versions; in a FeedPage, `context` omits IDs in the page's `clock`
   FeedPosition position = 0;
   StoredObject stored;
 };
 
-/// A page of a change feed, with the replica's clock at the time of the read.
+/// A page of a change feed, with the replica's version vector (`clock`) at the time of the read.
 struct FeedPage {
   std::vector<FeedEntry> offers;
-  FeedPosition end = 0;  ///< the reader's feed position after applying all `offers`
-  bool is_last = false;  ///< the feed ends here; only then may the reader join `clock`
+  FeedPosition end = 0;  ///< the position at which to read the next page
+  bool is_last = false;  ///< last page; only now may the reader merge `clock` into its own
   VersionVector clock;
 };
 
-/// A write sent to the store. `stored_dot` is the new version, absent once the intent ends.
+/// A write sent to the store. `stored_dot` is the new version's ID, absent once the write ends.
 struct PendingWrite {
   std::string key;
   std::optional<Dot> stored_dot;
   Record change = {};                 ///< merged into the key's catalog state if the write succeeds
-  StoredObject expected_object = {};  ///< see Intent
+  StoredObject expected_object = {};  ///< predicted ETag and part sizes of the object
 };
 
 /// The state and the transitions of a replica's catalog: the class `Node` of tests/model/catalog.py
@@ -45,7 +45,7 @@ class CatalogTables {
   /// Loads the tables. An empty database becomes a new replica with the ID `fresh_id`.
   [[nodiscard]] static Result<CatalogTables> load(kv::Database& database, ReplicaId fresh_id);
 
-  /// Creates the intent for a local write. Make the intent durable before writing to the store.
+  /// Logs a local write as pending (an intent). Commit the intent before writing to the store.
   /// `time` is absent for a delete. `context` is what the writer has read, and defaults to
   /// everything that this replica has seen. `epoch` is raised to the highest epoch of the key's
   /// versions. REQUIRES: the key has no intent.
@@ -60,12 +60,12 @@ class CatalogTables {
   [[nodiscard]] Result<void> finish(RowBatch& changes, const std::string& key,
                                     const std::optional<StoredObject>& stored);
   /// Merges `offer`, a peer's state of the key, into the local state of the key.
-  /// REQUIRES: the key has no pending write, and `offer.context` is complete, as from `seen()`.
+  /// REQUIRES: the key has no pending write; `offer.context` has all write IDs the peer has seen.
   [[nodiscard]] Result<void> take(RowBatch& changes, const std::string& key, const Record& offer);
-  /// Updates the stored attributes of the key without changing its version.
+  /// Records the size and ETag of the key's object, without changing the key's versions.
   [[nodiscard]] Result<void> set_stored(RowBatch& changes, const std::string& key,
                                         const StoredObject& stored);
-  /// Saves how far `peer`'s change feed was read. Pass the peer's `clock` only at the feed's end.
+  /// Saves how far `peer`'s change feed was read. Pass its version vector only at the feed's end.
   void advance(ReplicaId peer, FeedPosition position, const VersionVector* clock);
   /// Records that `peer` has read this replica's feed up to `position`.
   [[nodiscard]] Result<void> set_read_by(ReplicaId peer, FeedPosition position);
@@ -80,7 +80,7 @@ class CatalogTables {
   /// Garbage-collects the tombstones that all `peers` have read.
   [[nodiscard]] Result<void> collect(RowBatch& changes, const std::vector<ReplicaId>& peers);
 
-  /// Returns up to `limit` feed rows after position `after`. Sees only committed rows.
+  /// Returns up to `limit` change feed rows after position `after`. Sees only committed rows.
   [[nodiscard]] Result<FeedPage> page(FeedPosition after, std::size_t limit) const;
 
   [[nodiscard]] const ReplicaState& self() const { return self_; }
@@ -89,12 +89,12 @@ class CatalogTables {
   [[nodiscard]] std::vector<PendingWrite> take_pending() { return std::exchange(pending_, {}); }
   /// Sets the current time. Change feed positions are timestamps, and new ones are at least `now`.
   void set_time(HybridTime now) { now_ = now; }
-  /// Adds the replica's own state to `changes`. Call this for every batch.
+  /// Adds the ReplicaState row (ID, version vector, positions) to `changes`. Call for every batch.
   void save(RowBatch& changes) const { changes.put(kSelfKey, encode(self_)); }
 
   /// Returns the entry of `key`, including uncommitted `changes`.
   [[nodiscard]] static Result<Entry> find(const RowBatch& changes, const std::string& key);
-  /// Overwrites the versions of `key` with `record`, and moves the key to the change feed's end.
+  /// Saves `record` as the list of versions of `key`, and reports the key to peers as changed.
   [[nodiscard]] Result<void> keep(RowBatch& changes, const std::string& key, Record record);
 
  private:
@@ -113,10 +113,10 @@ class CatalogTables {
 
   kv::Database* database_;
   ReplicaState self_;
-  std::map<std::string, Intent> intents_;  ///< by key
+  std::map<std::string, Intent> intents_;  ///< unfinished store writes, by object key
   std::uint64_t last_intent_ = 0;
   std::vector<PendingWrite> pending_;
-  std::set<std::uint64_t> in_flight_;  ///< counters of the local writes in `intents_`
+  std::set<std::uint64_t> in_flight_;  ///< sequence numbers of unfinished local writes
   HybridTime now_;
 };
 

@@ -16,14 +16,14 @@ WallTime HybridTime::wall() const {
   return WallTime(std::chrono::milliseconds(value >> kCounterBits));
 }
 
-// A counter overflow carries into the milliseconds.
+// The low 16 bits count ticks within a millisecond. An overflow advances the millisecond.
 HybridTime HybridClock::tick(WallTime now) {
   last_ = std::max(HybridTime::at(now), HybridTime{last_.value + 1});
   return last_;
 }
 
 Result<void> HybridClock::observe(HybridTime remote, WallTime now) {
-  // Skip the drift check: this may be a local timestamp from before the wall clock was corrected.
+  // An old timestamp cannot move the clock, so accept it even if it is ahead of the wall clock.
   if (remote <= last_) return {};
   if (remote.wall() > now + max_drift_) {
     return fail(

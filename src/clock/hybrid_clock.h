@@ -18,10 +18,10 @@ namespace godwit {
 /// Thread safety: use from a single executor.
 class HybridClock {
  public:
-  /// All ticks will be later than `floor`, the bound that the previous process persisted.
+  /// All ticks will be later than `floor`, a saved upper bound on the previous process's ticks.
   HybridClock(Duration max_drift, HybridTime floor) : max_drift_(max_drift), last_(floor) {}
 
-  /// Returns the next timestamp. Check it against the persisted bound before publishing it.
+  /// Returns a timestamp later than all earlier ones. See the class comment for restarts.
   [[nodiscard]] HybridTime tick(WallTime now);
   /// Advances the clock so that later ticks follow `remote`, a timestamp from another clock.
   /// Errors: precondition_failed if `remote` is more than `max_drift` ahead of `now` and also later

@@ -128,7 +128,7 @@ class DocumentMerge {
     return ours_wins ? take(ours_, ours, pointer) : take(theirs_, theirs, pointer);
   }
 
-  /// Returns `value` unchanged, and records its version in `older_` if needed.
+  /// Returns `value` unchanged. Adds its fields to `older_` if they predate the newer document.
   Json take(const Document& side, const Json& value, const Pointer& pointer) {
     if (value.is_object()) {
       for (const auto& [name, member] : value.items()) (void)take(side, member, pointer / name);

@@ -49,7 +49,7 @@ class Mergers {
                                                               const std::vector<MergeSide>& samples,
                                                               const std::string& content_type);
 
-/// The user metadata key that holds a merged object's merge record. See `to_record`.
+/// The user metadata key that holds the checksum, version and note of a merge result (`to_record`).
 inline constexpr const char* kMergedMetadata = "godwit-merged";
 /// Encodes the merge record of a result: its body checksum, version and note. The write that stores
 /// the result gets a newer version than the inputs, but later merges must use the recorded version,

@@ -161,7 +161,7 @@ TEST_F(SimCrash, a_killed_process_loses_nothing_that_was_written) {
 }
 
 TEST_F(SimCrash, a_failed_write_may_reappear_after_a_restart) {
-  draw_ = 0;  // every fault is injected
+  draw_ = 0;  // fixes the simulator's random number, so that every possible fault occurs
   auto database = engine_.open("/d", {}).value();
   engine_.faults().write_error = 1;
   const auto failed = database->write(rows({{"a", "1"}}), Durability::now);

@@ -98,8 +98,8 @@ class RocksDatabase final : public Database {
     return value;
   }
 
-  /// Trusts only a non-empty value. `KeyMayExist` also returns false after an error, and may report
-  /// "found" with an empty value when a block is not cached.
+  /// Returns a cached value only if non-empty: RocksDB's `KeyMayExist` also returns false after an
+  /// error, and may report "found" with an empty value when a block is not cached.
   [[nodiscard]] std::optional<std::string> get_cached(std::string_view key) override {
     const std::shared_lock lock(use_, std::try_to_lock);
     if (!lock.owns_lock() || !check_open()) return std::nullopt;
@@ -201,7 +201,7 @@ class RocksDatabase final : public Database {
   std::atomic<bool> stopped_ = false;
 };
 
-/// Creates the directory and its parents, and syncs the new directory entries.
+/// Creates the directory and its parents, and fsyncs the new directory entries.
 Result<void> make_directory(rocksdb::Env& env, const std::string& path) {
   if (env.FileExists(path).ok()) return {};
   const std::size_t slash = path.find_last_of('/');

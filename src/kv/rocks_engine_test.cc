@@ -125,7 +125,7 @@ TEST_F(RocksFiles, damage_in_the_middle_of_the_log_is_corrupted_and_changes_noth
   fill(100, 200);
   const fs::path log = only(".log");
   const std::string whole = read_all_of(log);
-  // The offsets hit a checksum, a length, a type and the row data.
+  // The offsets hit a log record's checksum, length field, type field and payload.
   for (const std::size_t at : {0U, 5U, 6U, 100U, 10'000U}) {
     flip(log, at);
     for (int time = 0; time < 2; ++time) {
@@ -167,7 +167,7 @@ TEST_F(RocksFiles, a_damaged_table_fails_the_reads_that_touch_it) {
   fill(100, 2'000);
   {
     auto flushed = open();
-  }  // the log is flushed to a table
+  }  // opening the database flushes the write-ahead log to an SST file
   flip(only(".sst"), 50'000);
   auto database = open().value();
   const auto rows = database->scan({});
@@ -270,7 +270,7 @@ TEST_F(RocksFiles, a_read_only_directory_is_permission_denied) {
 struct InjectedFaults {
   std::atomic<bool> full = false;
   std::atomic<bool> broken = false;
-  std::atomic<bool> at_sync = false;  ///< the write succeeds and the sync fails
+  std::atomic<bool> at_sync = false;  ///< the write succeeds and the fsync fails
 
   [[nodiscard]] rocksdb::IOStatus status() const {
     if (broken) return rocksdb::IOStatus::IOError("Input/output error");

@@ -61,7 +61,7 @@ std::optional<Record> record_at(std::string_view block) {
 /// Scans write-ahead log files block by block, to find intact batches and damage.
 class Surveyor {
  public:
-  /// `last_wanted` is the sequence number after which `first_unwanted()` locates the first batch.
+  /// `first_unwanted()` will locate the first batch with a sequence number above `last_wanted`.
   explicit Surveyor(std::uint64_t last_wanted) : last_wanted_(last_wanted) {}
 
   void begin_file(std::string name) {

@@ -49,7 +49,7 @@ class SimDatabase final : public Database {
     return find(key);
   }
 
-  /// Treats half of the keys as cached, so that callers exercise both paths.
+  /// Treats half of the keys as cached, so that tests cover both cache hits and cache misses.
   [[nodiscard]] std::optional<std::string> get_cached(std::string_view key) override {
     if (generation_ != engine_.generation_ || key.empty() || key.back() % 2 != 0)
       return std::nullopt;

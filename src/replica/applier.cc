@@ -17,7 +17,7 @@ struct Applier::Effect {
   std::optional<catalog::Version> after;   ///< the version that the store should hold
   /// A concurrent version, local or the peer's, that loses the conflict and must be archived.
   std::optional<catalog::Version> loser;
-  StoredObject stored;         ///< the recorded attributes of `before`
+  StoredObject stored;         ///< size and ETag of the object that the store holds now
   bool is_peer_loser = false;  ///< a peer wrote `loser`, so that peer reports the conflict
 };
 
@@ -56,8 +56,8 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
   co_return co_await core_.catalog.write(step, kv::Durability::later);
 }
 
-/// If the peer overwrote the version while `offer` was queued, applies the peer's newer version
-/// under the same lock. Requeuing would never finish on a key that is overwritten constantly.
+/// If the peer overwrote the key while its change `offer` was queued, applies the newer version
+/// under the same key lock. Requeuing would never finish on a key that is overwritten constantly.
 Task<Applied> Applier::apply(const Context& context, Peer& peer, const FeedEntry& offer) {
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, offer.key));
@@ -78,7 +78,7 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
                                   const FeedEntry& offer) {
   GODWIT_CO_CHECK(co_await intents_.resolve(context, held));
   for (const catalog::Version& version : offer.record.versions) {
-    // Ignore a drift error: the version is still applied, but does not advance the local clock.
+    // If the peer's time is too far ahead, still store its version but leave the clock unchanged.
     (void)core_.clock.observe(version.time, core_.world.wall_now());
   }
   Applied applied;
@@ -102,7 +102,7 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
       co_return applied;
     }
     if (stored.error().code() != Code::precondition_failed) co_return fail(Error(stored.error()));
-    // The store holds an external write. Import it, so that it takes part in conflict resolution.
+    // Another program wrote the object. Record the write, so the conflict policy considers it.
     const ReconcileOptions options{.imports_unmanaged = true};
     GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, held, options));
   }
@@ -135,7 +135,7 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const Record& offer
 Task<bool> Applier::adopt_if_equal(const Context& context, const Effect& effect, Peer& peer,
                                    const FeedEntry& offer) {
   if (!effect.before) co_return false;
-  // Retained older versions need no comparison: their key names the version, and so the content.
+  // A saved copy of an old version needs no comparison: its key contains the version's unique ID.
   if (!is_version_key(offer.key)) {
     if (offer.stored.etag.empty() || offer.stored.size != effect.stored.size) co_return false;
     GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, offer.key));
@@ -189,7 +189,7 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
   const bool is_unmanaged = version.time == kUnmanagedObjectTime;
   if (is_unmanaged || version_keeper_.has_expired(replaced)) co_return Result<void>();
   auto kept = co_await version_keeper_.retain(context, held, version, effect.stored.etag, replaced);
-  // If the store lost the version or cannot hold the name, do not block the key forever.
+  // If the old version is gone or its copy's key is rejected, skip the copy: no retry can succeed.
   const bool is_impossible = !kept && (is_not_found(kept) || is_refused(core_.store, kept.error()));
   co_return is_impossible ? Result<void>() : kept;
 }

@@ -18,15 +18,15 @@ class Applier {
         reconciler_(reconciler),
         version_keeper_(version_keeper) {}
 
-  /// Applies the peer's changes that need no store request, and returns the rest, for `apply`.
-  /// REQUIRES: each `record.context` is complete, as from catalog::seen.
+  /// Records the peer's changes that affect only the catalog, and returns the rest, for `apply`.
+  /// REQUIRES: each `record.context` covers all write IDs that the peer has seen (catalog::seen).
   [[nodiscard]] Task<std::vector<catalog::FeedEntry>> apply_metadata_only(
       const Context& context, std::vector<catalog::FeedEntry> offers);
   /// Applies a change from `peer` to the store and then to the catalog. A version that loses a
   /// conflict is archived first.
   [[nodiscard]] Task<Applied> apply(const Context& context, Peer& peer,
                                     const catalog::FeedEntry& offer);
-  /// Fetches and applies every reachable peer's state of `key` immediately. Best effort.
+  /// Fetches each reachable peer's versions of `key` and updates this replica now. Best effort.
   [[nodiscard]] asio::awaitable<void> catch_up(const Context& context, const std::string& key);
   /// Durably records how far a peer's change feed has been applied.
   [[nodiscard]] Task<void> save_progress(const FeedProgress& progress);

@@ -24,10 +24,10 @@ struct Archived {
 
 /// Returns the archive key for version `dot` of `key`, truncated to the maximum key length.
 [[nodiscard]] std::string archive_key(const catalog::Dot& dot, const std::string& key);
-/// Like `archive_key`, for a version replaced by an operator, which needs no review.
+/// Like `archive_key`, but marks the entry as reviewed, for a version that an operator replaced.
 [[nodiscard]] std::string resolved_key(const catalog::Dot& dot, const std::string& key);
 [[nodiscard]] bool is_resolved(std::string_view name);
-/// Prepares the options of an archive copy. Saves `key` in the metadata if the name is truncated.
+/// Sets the put options for archiving `key`. Saves `key` in the metadata if the name is truncated.
 void prepare_archive_copy(const std::string& key, PutOptions& copy);
 
 /// Returns up to `limit` archive entries after the name `start_after`, in name order.
@@ -35,7 +35,7 @@ void prepare_archive_copy(const std::string& key, PutOptions& copy);
 [[nodiscard]] Task<std::vector<Archived>> list_archive(const Context& context, Store& store,
                                                        const std::string& start_after,
                                                        std::size_t limit);
-/// Returns the names of the unresolved entries on the first page of the archive. Cost: one LIST.
+/// Returns the names of unreviewed conflicts on the archive's first listing page. Cost: one LIST.
 [[nodiscard]] Task<std::vector<std::string>> archived_names(const Context& context, Store& store);
 /// Returns the original key of the entry `name`. Errors: not_found.
 [[nodiscard]] Task<std::string> archived_key(const Context& context, Store& store,

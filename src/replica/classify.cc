@@ -9,12 +9,12 @@ Finding classify(const FoundObject& object, const KeyRecord& record,
   if (object.stamp && !is_expected) {
     if (!record.seen.covers(object.stamp->dot)) return Finding::unknown_write;
     if (copy || record.is_at_target) return Finding::replaced_write;
-    // An old write ID may be an external write: a file keeps its metadata when edited or moved.
+    // Despite its old write ID, the object may be a new external write: edited files keep metadata.
     const bool is_edited =
         !record.has_late_writes && expected && object.modified >= expected->time.wall();
     return record.others_write || is_edited ? Finding::reused_stamp : Finding::replaced_write;
   }
-  // Even the expected write ID proves nothing, because a file edited in place keeps its metadata.
+  // A matching write ID does not rule out an external write: an edited file keeps its metadata.
   const Finding foreign = record.is_at_target ? Finding::unmanaged : Finding::external;
   if (!copy) return record.is_at_target && expected ? Finding::possibly_recorded : foreign;
   if (is_expected) {

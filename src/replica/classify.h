@@ -12,7 +12,7 @@ namespace godwit::replica {
 
 enum class Finding : std::uint8_t {
   external,           ///< an external write, to be imported as a write of this replica
-  unmanaged,          ///< an unmanaged object: an external write at a target, left untouched
+  unmanaged,          ///< another program's write at a target (non-primary); left untouched
   unknown_write,      ///< a write of the group that the catalog does not know yet
   replaced_write,     ///< a write of the group that has since been overwritten or deleted
   reused_stamp,       ///< has the ID of a replaced write, but appears to be an external write
@@ -33,8 +33,8 @@ struct KeyRecord {
   std::optional<catalog::Version> expected;  ///< the version that the store should hold, if any
   catalog::StoredObject stored;              ///< the recorded attributes of `expected`
   catalog::VersionVector seen;               ///< covers all known writes, current or replaced
-  bool is_at_target = false;                 ///< at a target, external writes replace no versions
-  bool others_write = false;                 ///< Detection::others_write
+  bool is_at_target = false;                 ///< the store is a target: external writes are ignored
+  bool others_write = false;                 ///< other programs are expected to write to the store
   bool has_late_writes = true;  ///< the store may still apply a request that was abandoned
 };
 
@@ -45,7 +45,7 @@ struct RestoredStore {
   WallTime made{};
 };
 
-/// Classifies `object`. `copy` is absent unless the store was emptied, restored or moved.
+/// Classifies an object that differs from the catalog. `copy` is set if the store was restored.
 [[nodiscard]] Finding classify(const FoundObject& object, const KeyRecord& record,
                                const std::optional<RestoredStore>& copy);
 

@@ -29,7 +29,7 @@ class Differences {
         listing_(store.list({.prefix = options_.prefix, .start_after = options_.start_after})),
         last_row_key_(options_.start_after) {}
 
-  /// Returns those of the next thousand keys that may differ. Errors: listing and catalog errors.
+  /// Compares about 1000 more keys and returns any mismatches. Errors: listing and catalog errors.
   [[nodiscard]] Task<std::vector<std::string>> next(const Context& context);
   [[nodiscard]] bool has_ended() const { return has_ended_; }
   [[nodiscard]] const std::string& last_key() const { return last_key_; }

@@ -19,16 +19,16 @@ class ExternalChanges {
   /// as still being written, until `forget`.
   [[nodiscard]] bool is_ready(const std::string& key, Duration age, MonoTime now);
   void forget(const std::string& key) { being_written_.erase(key); }
-  /// Forgets the keys not seen since `scan`, the start time of a completed scan.
+  /// Stops tracking keys last seen before `scan`, the start time of a completed scan.
   void forget_before(MonoTime scan);
   [[nodiscard]] std::size_t being_written() const { return being_written_.size(); }
-  /// Returns how long the oldest tracked key has waited, or 0 if there is none.
+  /// Returns the longest time that an object has waited to be imported, or 0 if none is waiting.
   [[nodiscard]] Duration longest_wait(MonoTime now) const;
 
   /// Returns how many more deletes may be propagated now. The limit is a token bucket that holds
   /// `most_removals` and refills in one hour.
   [[nodiscard]] std::uint64_t removals_left(MonoTime now) const;
-  /// Takes one token from that bucket. Returns false if the bucket is empty.
+  /// Counts one delete against the rate limit. Returns false if the limit is exhausted.
   [[nodiscard]] bool take_removal(MonoTime now);
 
  private:
@@ -41,7 +41,7 @@ class ExternalChanges {
 
   Detection detection_;
   std::unordered_map<std::string, Seen> being_written_;
-  double removals_ = 0;  ///< tokens taken from the bucket, as of the time `counted_`
+  double removals_ = 0;  ///< deletes counted against the rate limit, as of the time `counted_`
   MonoTime counted_{};
 };
 

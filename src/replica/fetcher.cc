@@ -22,7 +22,7 @@ bool can_check(const Store& store, Condition condition) {
   return condition == Condition::matches ? can.put_if_match : can.put_if_absent;
 }
 
-/// Converts a peer's error to unavailable, so that it is not mistaken for a missing object.
+/// Converts a peer's error to unavailable, so that callers do not assume a missing object.
 Error unreachable_error(const Peer& peer, const Error& error) {
   return Error(Code::unavailable, fmt::format("{} may hold the object but is unreachable: {}",
                                               peer.name(), error.message()));
@@ -81,7 +81,7 @@ Fetcher::Fetcher(const ReplicaCore& core, Peer& self, const StoreTrust& trust)
                            .part_size = core_.options.part_size,
                            .state_directory = core_.options.state_directory}) {}
 
-/// Lists a version's sources: replicas where it is current, then the conflict archives.
+/// Lists where a version can be read: replicas that serve the version, then conflict archives.
 Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyRequest& request) {
   const bool is_for_archive = request.target_key != request.key;
   std::vector<Peer*> replicas = core_.peers;
@@ -97,8 +97,8 @@ Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyReques
     if (!current || current->dot != request.version.dot) continue;
     sources.all.push_back(Source::of(*replica, *offer));
   }
-  // An outdated catalog may not know that the key was deleted. Do not resurrect a conflict's loser
-  // from the archives in that case, unless the loser is part of a merged value.
+  // A catalog restored from a backup may list a key that was deleted since. Do not recreate such a
+  // key from a conflict archive, unless the archived version is an input of a merged value.
   const bool may_be_removed =
       trust_.is_renewed() && request.replaced.condition == Condition::absent;
   if (may_be_removed && !is_for_archive && !core_.options.merger) co_return sources;
@@ -127,7 +127,7 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
     auto copied = co_await copy(context, source, request);
     if (copied) co_return copied;
     if (copied.error().code() == Code::not_found) {
-      // The source's store contradicts its catalog, so it was changed externally.
+      // The source's catalog lists a version that its store lacks, so ask the source to recheck.
       if (source.row.key == request.key) source.replica->recheck(request.key);
       continue;
     }
@@ -151,7 +151,7 @@ Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const Copy
   co_return co_await copy(context, own, request);
 }
 
-/// Copies from one source. Errors: also not_found if the source does not hold the version.
+/// Copies a version from `source` to this store. Errors: also not_found if `source` lacks it.
 Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& source,
                                           const CopyRequest& request) {
   Store& from = source.replica->store();
@@ -187,7 +187,7 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   const bool is_small = row.size <= std::min(kMaxStreamedSize, core_.options.part_size);
   const bool is_local_retention = is_retained_version && source.replica == &self_;
   const bool is_in_service = (!is_small || is_local_retention) && transfer::same_service(stores);
-  // Clearing the ETag forces a multipart copy, so that a failure loses only one part.
+  // Without a source ETag to preserve, the copier uses parts, so a failure loses only one part.
   if (row.size > core_.options.part_size && !is_in_service && source.part_sizes.empty())
     row.etag.clear();
   copier.keep_etag(source.part_sizes);
@@ -200,7 +200,7 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   }
   if (copied && copied->etag == source.row.etag) copied->part_sizes = source.part_sizes;
   if (!is_other) co_return copied;
-  // The source held another version. Unless the copy failed first, the wrong one is stored here.
+  // The source held the wrong version, which is now in this store unless the copy had no effect.
   const bool is_harmless = !copied && copied.error().outcome() == Outcome::not_applied;
   if (is_harmless) co_return fail(Code::not_found, "the store holds a different version");
   co_return fail(
@@ -249,7 +249,7 @@ Task<void> Fetcher::archive_object(const Context& context, const ObjectInfo& obj
                                    std::string archived) {
   const transfer::Annotate annotate = [&](const ObjectInfo& /*source*/, PutOptions& copy) {
     prepare_archive_copy(object.key, copy);
-    // A file that was edited in place keeps the write ID in its metadata, which is then wrong.
+    // A file edited in place keeps its old write ID in the metadata, so the ID may be wrong.
     const auto stamp = stamp_of(copy.metadata, core_.options.owner_of(object.key));
     const bool is_that_write = stamp && (archived == archive_key(stamp->dot, object.key) ||
                                          archived == resolved_key(stamp->dot, object.key));

@@ -25,7 +25,7 @@ class Fetcher {
   struct Source {
     Peer* replica = nullptr;
     ListEntry row;
-    std::vector<Bytes> part_sizes = {};  ///< see catalog::StoredObject
+    std::vector<Bytes> part_sizes = {};  ///< part sizes of a multipart object; empty if unknown
 
     /// Returns the location of the object that `peer` announced in the change feed entry `offer`.
     [[nodiscard]] static Source of(Peer& peer, const catalog::FeedEntry& offer) {
@@ -43,10 +43,10 @@ class Fetcher {
     std::optional<Stamp> stamp = {};  ///< write ID for the copy's metadata; default: the version's
   };
 
-  /// Copies a version into this replica's store from any replica that holds it, either as the
-  /// current object or in the conflict archive. Tries `first` first, unless its `replica` is null.
-  /// Errors: not_found if all peers responded and none holds the version; unavailable if a peer
-  /// that may hold it did not respond; precondition_failed if `request.replaced` fails; store
+  /// Copies a version into this replica's store from any replica's current object or conflict
+  /// archive. Starts with the source `first`, unless `first.replica` is null.
+  /// Errors: not_found if all peers responded and none holds the version; unavailable if a possible
+  /// source did not respond; precondition_failed if `request.replaced` does not hold; other store
   /// errors.
   [[nodiscard]] Task<catalog::StoredObject> fetch(const Context& context,
                                                   const CopyRequest& request, const Source& first);
@@ -55,8 +55,8 @@ class Fetcher {
   [[nodiscard]] Task<catalog::StoredObject> copy_own(const Context& context,
                                                      const CopyRequest& request,
                                                      const std::string& etag);
-  /// Copies `loser` to the conflict archive from any replica that holds it. Succeeds without a copy
-  /// if no replica does.
+  /// Copies `loser`, the losing version of a conflict, from any replica to the local conflict
+  /// archive. Succeeds without a copy if no replica holds the version.
   [[nodiscard]] Task<void> archive_version(const Context& context, const std::string& key,
                                            const catalog::Version& loser);
   /// Copies `object`, an object of this replica's store, to the key `archived` (see `archive_key`).
@@ -65,7 +65,7 @@ class Fetcher {
   /// Returns true if `source` has the same bytes and metadata as the local object `object`.
   [[nodiscard]] Task<bool> is_equal(const Context& context, const ObjectInfo& object,
                                     const Source& source);
-  /// Like `is_equal`, for any peer that holds `version`.
+  /// Returns true if some peer holds `version` with the same bytes and metadata as `object`.
   /// Errors: unavailable if no responding peer has an equal object and some peer did not respond.
   [[nodiscard]] Task<bool> is_held_by_peer(const Context& context, const ObjectInfo& object,
                                            const catalog::Version& version);

@@ -26,15 +26,15 @@ WallTime to_time(std::int64_t milliseconds) {
   return WallTime(std::chrono::milliseconds(milliseconds));
 }
 
-/// Returns the latest modification time that an object restored together with this marker can have.
-/// If the restore tool did not preserve times, the marker is newer than its recorded time, and any
-/// object may be a restored one.
+/// Returns the latest modification time of any object in the backup that contained `marker`, the
+/// `.godwit/group` object. If the restore tool did not preserve times, the marker is newer than the
+/// time written inside the marker, and any object may come from the backup.
 WallTime restored_until(const Json& marker, WallTime modified) {
   const WallTime put = to_time(marker.value("time", to_number(modified)));
   return modified - put < kTimeTolerance ? modified : WallTime::max();
 }
 
-/// Fails with precondition_failed if the marker has changed or is missing.
+/// Fails with precondition_failed if the object `.godwit/group` is missing or no longer has `etag`.
 Task<void> check_marker(const Context& context, Store& store, const std::string& etag) {
   GODWIT_CO_TRY(const auto current, co_await head_if_exists(context, store, kMarkerKey));
   if (current && current->etag == etag) co_return Result<void>();
@@ -59,7 +59,7 @@ Task<Continuity> Identity::check(const Context& context) {
   const Continuity continuity = has_moved ? Continuity::rolled_back : continuity_of(latest, number);
   if (continuity == Continuity::rolled_back) copy_ = RestoredStore{.made = restored_until_};
   if (has_moved) co_return continuity;
-  // Detect a takeover. An older marker number is only a delayed PUT of a previous process.
+  // Another process took over if it wrote the latest marker object. Older markers are late PUTs.
   const bool is_foreign = is_marked_ && writer_ != writer_id_ && latest && number_ >= latest->sent;
   if (!is_foreign) co_return continuity;
   co_return fail(
@@ -79,10 +79,10 @@ Task<bool> Identity::is_intact(const Context& context) const {
   co_return json.value("number", std::uint64_t{1}) >= latest->confirmed;
 }
 
-/// Returns true if the path now leads to a different directory that has this store's marker, that
-/// is, to a copy that may replace the store. Any other directory fails with unavailable, because it
-/// may be the empty mount point of an unmounted disk. The store is never bound to an unnamed
-/// location, even briefly, because concurrent writes would go there.
+/// Returns true if the store's path now leads to a different directory with this store's marker
+/// object, that is, to a copy of the store. Any other directory fails with unavailable, because it
+/// may be the empty mount point of an unmounted disk. The store stays pinned to a specific
+/// directory throughout, because concurrent writes would otherwise follow the path anywhere.
 Task<bool> Identity::has_moved(const Context& context) {
   MountPoint* const mount = store_.mount_point();
   const auto latest = markers_.of(name_);
@@ -174,7 +174,7 @@ Task<std::string> Identity::put(const Context& context, std::uint64_t number,
   const Capabilities& can = store_.capabilities();
   if (!etag_.empty() && can.put_if_match) options.condition = Condition::matches;
   if (etag_.empty() && can.put_if_absent) options.condition = Condition::absent;
-  // Directories have no conditional put. A final check keeps the race window small.
+  // A directory store has no conditional put, so check the ETag just before writing instead.
   if (!etag_.empty() && !can.put_if_match) {
     GODWIT_CO_CHECK(co_await check_marker(context, store_, etag_));
   }

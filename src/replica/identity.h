@@ -20,26 +20,26 @@ namespace godwit::replica {
 /// Thread safety: engine executor only, one call at a time.
 class Identity {
  public:
-  /// Binds a directory store to its recorded location. `store` and `markers` must outlive this.
+  /// Pins a directory store to its last known directory. `store` and `markers` must outlive this.
   Identity(Store& store, LastMarkers& markers, std::string group, std::string name);
 
-  /// Reads the store's marker and compares it with the latest marker written.
+  /// Reads the store's marker object and compares its number with the last number godwit wrote.
   /// Errors: precondition_failed if the store belongs to another group, has another name in the
   /// group, or was marked by another process after this process; unavailable if the path leads to a
   /// different directory; store errors.
   [[nodiscard]] Task<Continuity> check(const Context& context);
-  /// Returns true if the store holds the latest marker or a newer one, without the "copy" flag.
+  /// Returns true if the store's marker object is up to date and not flagged as a restored copy.
   /// Changes no state, so it may run concurrently with the other calls. Errors: store errors.
   [[nodiscard]] Task<bool> is_intact(const Context& context) const;
-  /// Returns true if the store had a marker at the last `check` or `mark`.
+  /// Returns true if the store had a marker object at the last `check` or `mark`.
   [[nodiscard]] bool has_marker() const { return number_ > 0; }
-  /// Set from when the store is found emptied or restored until it is known to be intact again.
+  /// Returns the details of an emptied or restored store, or nullopt once the store is intact.
   [[nodiscard]] const std::optional<RestoredStore>& copy() const { return copy_; }
-  /// Writes the next marker. Pass `copy` before a comparison, and nullopt once the catalog matches
-  /// the store. Errors: precondition_failed if the previous marker is gone; store errors.
+  /// Writes the next marker object. Pass `copy` for a restored store, and nullopt once the catalog
+  /// matches the store. Errors: precondition_failed if the previous marker is gone; store errors.
   [[nodiscard]] Task<void> mark(const Context& context, const std::optional<RestoredStore>& copy);
-  /// Overwrites the marker to notify its writer that another process now serves the store. This
-  /// process still treats the marker as foreign until `mark`. Call after `check`.
+  /// Overwrites the store's marker object, so that the previous process notices the takeover. This
+  /// process does not count as the store's owner until `mark`. Call after `check`.
   [[nodiscard]] Task<void> claim(const Context& context);
 
  private:
@@ -52,12 +52,12 @@ class Identity {
   LastMarkers& markers_;
   std::string group_;
   std::string name_;
-  std::uint64_t number_ = 0;   ///< the number of the store's marker; 0 if there is none
-  std::string etag_;           ///< the marker's ETag
-  std::string writer_;         ///< the process that wrote the marker
+  std::uint64_t number_ = 0;   ///< sequence number in the store's marker object; 0: no marker
+  std::string etag_;           ///< the marker object's ETag
+  std::string writer_;         ///< ID of the process that wrote the marker object
   WallTime restored_until_{};  ///< if the store was restored: the latest time of a restored object
   std::optional<RestoredStore> copy_;
-  std::string writer_id_;   ///< this process's writer ID in markers
+  std::string writer_id_;   ///< the ID that this process writes into marker objects
   bool is_marked_ = false;  ///< this process has written the store's marker object
 };
 

@@ -16,23 +16,23 @@ class Importer {
   Importer(ReplicaCore& core, IntentLog& intents, Fetcher& fetcher)
       : core_(core), intents_(intents), fetcher_(fetcher), throttle_(core.options.detection) {}
 
-  /// Records an external write as a local write at `time`.
+  /// Records another program's write in the catalog, as a write of this replica at `time`.
   [[nodiscard]] Task<void> import_write(const Held& held, const ObjectInfo& object,
                                         HybridTime time);
-  /// Like `import_write`, for an object that was classified as external or unmanaged.
+  /// Like `import_write`, but chooses the timestamp for another program's `object`.
   [[nodiscard]] Task<void> import_object(const Held& held, const ObjectInfo& object,
                                          Finding finding);
-  /// Records an external delete as a local delete.
+  /// Records another program's delete in the catalog, as a delete by this replica.
   [[nodiscard]] Task<void> import_removal(const Held& held);
   /// Records a group write that the catalog lacks, using the write ID in the object's metadata.
   [[nodiscard]] Task<void> import_version(const Context& context, const Held& held,
                                           const ObjectInfo& object, const Stamp& stamp);
-  /// Records the object's size and ETag, or why it is missing, without changing the key's versions.
+  /// Records the object's size and ETag, or the reason for its absence. Changes no versions.
   [[nodiscard]] Task<void> record_stored(const Held& held, catalog::StoredObject stored);
-  /// Records that an unmanaged object was found and not imported.
+  /// Counts an object that another program wrote to this target and that was not imported.
   void skip_unmanaged();
-  /// Records that this replica is no longer the primary. If external writes are expected, they are
-  /// still imported until the next scan completes.
+  /// Records that this replica is no longer the primary. If other programs write to the store, such
+  /// writes are still imported until the next scan completes.
   void record_demotion() { is_former_primary_ = core_.options.detection.others_write; }
 
   /// The state at the start of a scan.
@@ -48,14 +48,14 @@ class Importer {
   /// Returns true if a full scan is due: after a demotion, after a promotion with unmanaged
   /// objects, or to recount those objects.
   [[nodiscard]] bool needs_scan() const;
-  /// Returns true if the last comparison's count of unmanaged objects is current. In a store that
-  /// was filled before it joined the group, every object is unmanaged until the feed delivers its
-  /// key.
+  /// Returns true if the last count of unmanaged objects (unknown to the group) is current. In a
+  /// store filled before joining the group, every object is unmanaged until a peer's change feed
+  /// reports its key.
   [[nodiscard]] bool knows_unmanaged() const {
     return core_.catalog.self().may_vote && !is_count_stale_;
   }
   [[nodiscard]] bool has_unmanaged() const { return has_unmanaged_; }
-  /// Returns true if external writes become versions. Otherwise they are unmanaged objects.
+  /// Returns true if other programs' writes to this store are replicated, rather than ignored.
   [[nodiscard]] bool accepts_writes() const { return !core_.is_target() || is_former_primary_; }
   [[nodiscard]] ExternalChanges& throttle() { return throttle_; }
   [[nodiscard]] const ExternalChanges& throttle() const { return throttle_; }
@@ -65,7 +65,7 @@ class Importer {
   IntentLog& intents_;
   Fetcher& fetcher_;
   ExternalChanges throttle_;
-  bool is_former_primary_ = false;  ///< see `record_demotion`
+  bool is_former_primary_ = false;  ///< demoted, but still imports external writes
   bool has_unmanaged_ = false;
   bool is_count_stale_ = false;  ///< unmanaged objects were imported since the last scan began
   std::uint64_t skipped_ = 0;    ///< number of times that an unmanaged object was skipped

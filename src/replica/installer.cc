@@ -17,19 +17,19 @@ transfer::Precondition precondition_of(const ObjectInfo* object) {
   return unchanged(object == nullptr ? std::nullopt : std::optional(object->etag));
 }
 
-/// Returns true if `record` has seen version `dot` and has replaced it.
+/// Returns true if, according to the key's state `record`, a later write replaced version `dot`.
 bool has_replaced(const Record& record, const Dot& dot) {
   return record.context.covers(dot) && !holds(record.versions, dot);
 }
 
-/// Returns true if a write other than `lost` replaced version `dot`, which then cannot survive.
+/// Returns true if some replica's record shows that a write other than `lost` replaced `dot`.
 bool is_replaced(const std::vector<Record>& records, const Dot& lost, const Dot& dot) {
   return std::ranges::any_of(records, [&](const Record& record) {
     return !record.context.covers(lost) && has_replaced(record, dot);
   });
 }
 
-/// Returns the versions of `own` and `records` that could succeed the version `lost`.
+/// Returns the local (`own`) and peer (`records`) versions that could replace the version `lost`.
 std::vector<catalog::Version> survivors_of(const std::vector<Record>& records, const Record& own,
                                            const Dot& lost) {
   std::vector<catalog::Version> all = own.versions;
@@ -65,7 +65,7 @@ Task<StoredObject> Installer::install(const Context& context, const Held& held,
   }
   intents_.end(held, stored);
   if (stored) co_return stored;
-  // A client write that depends on this copy has not started, so report it as not applied.
+  // A client's write may be waiting for this copy. That write was never sent, so say not_applied.
   co_return fail(std::move(stored).error().with(Outcome::not_applied));
 }
 
@@ -125,8 +125,8 @@ Task<void> Installer::replace_lost(const Context& context, const Held& held, con
   co_return removed;
 }
 
-/// Writes a surviving version again under a new write ID, because peers that know the old ID as
-/// replaced would delete the object. The write replaces only the lost version and the old ID.
+/// Writes a surviving older version again under a new write ID, because peers regard the old ID as
+/// overwritten and would delete the object. The write replaces only the lost version and old ID.
 Task<void> Installer::restore_survivor(const Context& context, const Held& held,
                                        const catalog::Version& survivor, const Dot& lost,
                                        const ObjectInfo* object) {
@@ -150,8 +150,8 @@ Task<void> Installer::restore_survivor(const Context& context, const Held& held,
   co_return Result<void>();
 }
 
-/// Creates a retained version by a local copy of the key's current object, which avoids a transfer
-/// between stores. Errors: also not_found if the current object is a different version.
+/// Saves the current object as an old version (`keep_versions`) by a copy within the store, to
+/// avoid a transfer. Errors: also not_found if the current object is a different version.
 Task<StoredObject> Installer::copy_from_current(const Context& context,
                                                 const Fetcher::CopyRequest& retained) {
   const auto name = parse_version_key(retained.key);
@@ -164,8 +164,8 @@ Task<StoredObject> Installer::copy_from_current(const Context& context,
   co_return co_await fetcher_.copy_own(context, request, entry.stored.etag);
 }
 
-/// Handles a version that the store rejected. In a file system, a file yields to keys below its
-/// name ("a" to "a/b"), but a directory never yields to a file. If the store still cannot hold the
+/// Handles a version that the store rejected. A file system cannot hold both "a" and "a/b", so the
+/// file "a" is archived to make room for "a/b", never the reverse. If the store still rejects the
 /// version, archives the version and returns Gap::refused for the catalog to record.
 Task<StoredObject> Installer::handle_refusal(const Context& context,
                                              const Fetcher::CopyRequest& request,
@@ -189,7 +189,7 @@ Task<StoredObject> Installer::handle_refusal(const Context& context,
       .size = source.row.size, .gap = catalog::Gap::refused, .refusal = refusal.message()};
 }
 
-/// Evicts the file whose name is a parent directory of `key`. Returns false if there is none.
+/// Archives a file that blocks a parent directory of `key` ("a" for "a/b"). Returns false if none.
 Task<bool> Installer::evict_parent_file(const Context& context, const std::string& key) {
   if (core_.store.capabilities().check_path == nullptr) co_return false;
   for (std::size_t end = key.find('/'); end != std::string::npos; end = key.find('/', end + 1)) {
@@ -205,7 +205,7 @@ Task<bool> Installer::evict_parent_file(const Context& context, const std::strin
   co_return false;
 }
 
-/// Moves an object to the conflict archive, so that the store can hold keys below its name.
+/// Moves the file `key` to the conflict archive, so that a directory can take its name.
 Task<void> Installer::evict(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
   GODWIT_CO_CHECK(co_await intents_.reconcile(context, held));

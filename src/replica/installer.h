@@ -4,8 +4,8 @@
 
 namespace godwit::replica {
 
-/// Updates the store to hold a version that the catalog names, including when the store rejects the
-/// key or when no store holds the version any more.
+/// Writes the versions that the catalog lists to the store. Also handles a key that the store
+/// rejects, and a version that no store holds any more.
 class Installer {
  public:
   Installer(ReplicaCore& core, IntentLog& intents, Fetcher& fetcher, Importer& importer)
@@ -18,7 +18,7 @@ class Installer {
                                                     const std::optional<catalog::Version>& version,
                                                     const transfer::Precondition& replaced,
                                                     const Fetcher::Source& source);
-  /// Replaces `object` (null: no object) with the `expected` version, or with no object.
+  /// Repairs a key: replaces `object` (null: none) with version `expected`, or deletes if absent.
   [[nodiscard]] Task<void> restore(const Context& context, const Held& held,
                                    const std::optional<catalog::Version>& expected,
                                    const ObjectInfo* object, const Fetcher::Source& source);

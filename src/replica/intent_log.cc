@@ -100,7 +100,7 @@ void IntentLog::end(const Held& held, const Result<StoredObject>& response) {
   auto on_commit = [this, key](const Result<void>& committed) {
     --committing_;
     if (committed) return;
-    // The store has responded, so no late write can arrive and there is no need to wait.
+    // The store has responded, so the write cannot arrive later: its outcome can be checked now.
     mark_in_doubt(key, Duration::zero());
     uncommitted_.insert(key);
   };
@@ -207,7 +207,7 @@ Task<bool> IntentLog::try_resolve(const Context& context, const Held& held) {
     GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::later));
   }
   in_doubt_.erase(key);
-  // Reconcile, because a copy whose source changed may have stored an unexpected version.
+  // Recheck the key: if a copy's source was overwritten, the store may hold another version.
   const auto reconciled = co_await reconcile_(context, held);
   if (!reconciled) {
     in_doubt_.emplace(key, window_end);

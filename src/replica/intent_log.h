@@ -14,7 +14,7 @@ struct LocalWrite {
   catalog::VersionVector replaced = {};  ///< also replace these versions, even if not seen here
   /// If set, replace exactly these versions instead of all known versions.
   std::optional<catalog::VersionVector> merged = {};
-  catalog::StoredObject expected_object = {};  ///< see catalog::Intent
+  catalog::StoredObject expected_object = {};  ///< predicted ETag and part sizes
 };
 
 /// A write-ahead log for store writes. A `begin_` function logs an intent in the catalog before the
@@ -22,10 +22,10 @@ struct LocalWrite {
 class IntentLog {
  public:
   using Reconcile = std::function<Task<ExternalChange>(const Context&, const Held&)>;
-  /// Treats the writes that a previous process logged but never finished as in doubt.
+  /// Marks writes that a previous process logged but never finished as in doubt (outcome unknown).
   IntentLog(ReplicaCore& core, Reconcile reconcile);
 
-  /// Durably logs a local write before it is sent. First waits for any in-doubt write of the key.
+  /// Durably logs a write before it is sent. First waits for the outcome of the key's last write.
   [[nodiscard]] Task<catalog::Intent> begin_write(const Context& context, const Held& held,
                                                   const LocalWrite& write);
   /// Durably logs that `version` of the peer's change `offer` is about to be copied, or that the
@@ -41,8 +41,8 @@ class IntentLog {
   /// Logs a local delete, sends it, and records the response. For `write`, see `begin_write`.
   [[nodiscard]] Task<catalog::Intent> remove(const Context& context, const Held& held,
                                              const LocalWrite& write);
-  /// Records a change that the store has already applied as a local write. `time` is absent for a
-  /// delete.
+  /// Logs a change already present in the store as a write of this replica. `time` is absent for
+  /// a delete.
   [[nodiscard]] Task<void> record_applied(const Held& held, std::optional<HybridTime> time,
                                           catalog::StoredObject stored);
   /// Returns the write ID and version to put in object metadata. A delete is dated `removal_time`.
@@ -55,7 +55,7 @@ class IntentLog {
   [[nodiscard]] Task<void> until_resolved(const Context& context, const Held& held);
   /// Tries once to resolve each in-doubt write. Call this periodically.
   [[nodiscard]] Task<void> resolve_all(const Context& context);
-  /// Reconciles the key with the callback that the constructor received.
+  /// Makes the store and the catalog agree on the key, using the constructor's callback.
   [[nodiscard]] Task<ExternalChange> reconcile(const Context& context, const Held& held) const {
     return reconcile_(context, held);
   }
@@ -74,7 +74,7 @@ class IntentLog {
   [[nodiscard]] std::uint32_t epoch() const;
   /// Marks the key's write as in doubt. The store may still apply the write during `window`.
   void mark_in_doubt(const std::string& key, Duration window);
-  /// Returns true if the key has no in-doubt write any more.
+  /// Checks the store for the outcome of the key's unconfirmed write. Returns true once known.
   [[nodiscard]] Task<bool> try_resolve(const Context& context, const Held& held);
 
   ReplicaCore& core_;

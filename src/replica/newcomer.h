@@ -9,11 +9,11 @@
 namespace godwit::replica {
 
 /// Decides when a new replica may count toward a quorum. A replica that is new or has lost its
-/// state may have acknowledged writes that it no longer holds. Its response therefore counts only
-/// if all other replicas respond too, until both of these have happened:
-/// 1. Its store has been compared with its catalog, and all peers have read its feed, so that their
-///    feeds report any deletes that it missed.
-/// 2. It has read each peer's feed up to that peer's position at the time of step 1.
+/// state may have lost writes that it acknowledged. The new replica's response therefore counts
+/// only if all other replicas respond too, until both of these conditions hold:
+/// 1. The store has been compared with the catalog, and all peers have read the new replica's
+///    change feed, so that the peers' feeds report any deletes that the new replica missed.
+/// 2. The new replica has read each peer's feed up to the peer's position at the time of step 1.
 /// Example: stores A and B acknowledged a write while C was down. A loses its disk and B hangs. A
 /// and C both lack the write, so they must not form a quorum until A has caught up with B.
 /// Thread safety: engine executor only.
@@ -26,14 +26,14 @@ class Newcomer {
                                     const std::vector<Peer*>& peers);
 
  private:
-  /// The position in a peer's change feed that the new replica must reach (condition 2 above).
+  /// The position in a peer's change feed that the new replica must reach to count toward quorums.
   struct Goal {
     catalog::ReplicaId peer_id = 0;
     catalog::FeedPosition position = 0;
     catalog::VersionVector clock;
   };
   catalog::ReplicaId id_ = 0;               ///< the new replica's ID
-  catalog::FeedPosition own_feed_end_ = 0;  ///< the end of its feed when its store was compared
+  catalog::FeedPosition own_feed_end_ = 0;  ///< end of its change feed after the store comparison
   std::map<const Peer*, Goal> goals_;
 };
 

@@ -11,7 +11,7 @@ namespace godwit::replica {
 /// A replica's response to a quorum read.
 struct Vote {
   catalog::Record record;  ///< the key's versions, and all writes that the replica has seen
-  /// Set for a new replica: why the response counts only if all replicas respond (newcomer.h).
+  /// Why a new replica does not count toward quorums yet (newcomer.h); empty if the replica counts.
   std::string missing = {};
 };
 
@@ -19,17 +19,17 @@ struct Vote {
 struct SelfReport {
   Health health = Health::unknown;
   std::string last_error;      ///< why the replica is unhealthy or lagging
-  bool caught_up = false;      ///< holds every write that it knows about
-  std::uint64_t tasks = 0;     ///< writes from other replicas that it has not applied
-  WallTime lacks_since{};      ///< when the oldest of those writes was made; 1970 if none
-  std::uint64_t in_doubt = 0;  ///< keys with an in-doubt write
+  bool caught_up = false;      ///< has applied every write reported by other replicas
+  std::uint64_t tasks = 0;     ///< number of other replicas' writes not yet applied
+  WallTime lacks_since{};      ///< when the oldest unapplied write was made; 1970 if none
+  std::uint64_t in_doubt = 0;  ///< keys with a write whose outcome is unknown
   std::uint64_t replicated = 0;
   Bytes bytes = 0;  ///< total size of the replicated writes
   WallTime counted_since{};
   bool operator==(const SelfReport&) const = default;
 };
 
-/// The interface through which a replica is followed and queried by other replicas. The peer is
+/// The interface through which other replicas read a replica's changes and objects. The peer is
 /// either in this process or on another node (src/peers).
 ///
 /// Errors of all calls: catalog errors; unavailable or timed_out if the node does not respond.
@@ -44,7 +44,7 @@ class Peer {
   [[nodiscard]] virtual const catalog::ReplicaState& self() const = 0;
   /// Returns the number of acknowledged writes that are not yet in the peer's change feed.
   [[nodiscard]] virtual std::size_t uncommitted_writes() const = 0;
-  /// Returns why the peer is unreachable, or an empty string if it is reachable.
+  /// Returns why the peer is unreachable, or an empty string for a reachable peer.
   [[nodiscard]] virtual const std::string& last_error() const = 0;
   /// Waits until `self`, `uncommitted_writes` or `last_error` may have changed.
   [[nodiscard]] virtual asio::awaitable<void> changed() = 0;
@@ -60,7 +60,7 @@ class Peer {
                                                           const std::string& key) = 0;
   /// Returns the peer's versions of `key` for a quorum read, after checking them against its store.
   [[nodiscard]] virtual Task<Vote> state_of(const Context& context, const std::string& key) = 0;
-  /// Reports that `reader` durably applied the feed up to `position`, for tombstone collection.
+  /// Reports that `reader` durably applied the changes up to `position`, so tombstones can expire.
   [[nodiscard]] virtual Task<void> acknowledge_feed(const Context& context,
                                                     catalog::ReplicaId reader,
                                                     catalog::FeedPosition position) = 0;
@@ -68,11 +68,11 @@ class Peer {
   [[nodiscard]] virtual Store& store() = 0;
   /// Reports a failed call, which triggers an early health check.
   virtual void report_failure() = 0;
-  /// Asks the peer to check `key` soon, because its store lacks the version that it announced.
+  /// Asks the peer to compare `key` with its catalog soon, because a copy from the peer failed.
   virtual void recheck(const std::string& key) = 0;
 };
 
-/// A replica on another node. That node pulls changes from this node's replicas by itself.
+/// A replica on another node. The remote node itself pulls changes from this node's replicas.
 class RemoteReplica : public Peer {
  public:
   /// Returns the last report received. `last_error` indicates whether the node is still reachable.
@@ -83,9 +83,9 @@ class RemoteReplica : public Peer {
   /// Returns the highest write counter of `replica` that the remote replica knows, or 0.
   [[nodiscard]] virtual Task<std::uint64_t> last_of(const Context& context,
                                                     catalog::ReplicaId replica) = 0;
-  /// Returns why the remote node last rejected replication, if it did. precondition_failed means
-  /// that it knows another process under this node's name. Other codes mean that the settings
-  /// differ or that it does not know this node.
+  /// Returns why the remote node last rejected replication, if ever. precondition_failed means that
+  /// the remote node knows another process under this node's name. Other codes mean that the
+  /// settings differ or that this node is unknown there.
   [[nodiscard]] virtual const std::optional<Error>& refusal() const = 0;
   /// Returns true if a second process claimed to be the remote node and was rejected.
   [[nodiscard]] virtual bool has_duplicate() const = 0;

@@ -5,8 +5,8 @@
 
 namespace godwit::replica {
 
-/// Serves reads. Checks each response of the store against the catalog, and on a mismatch
-/// reconciles the key and reads again. Takes no lock unless there is a mismatch.
+/// Serves reads. Checks each response of the store against the catalog. On a mismatch, locks the
+/// key, makes store and catalog agree, and reads again. Otherwise takes no lock.
 class Reader {
  public:
   Reader(ReplicaCore& core, StoreTrust& trust, VersionMerger& merger, Reconciler& reconciler,
@@ -24,7 +24,7 @@ class Reader {
   /// Returns the versions of `key`, with a causal context that covers all writes that the replica
   /// has seen. Reads only the catalog.
   [[nodiscard]] Task<catalog::Record> record_of(const std::string& key, Pending pending) const;
-  /// See Peer::state_of.
+  /// Returns this replica's response to a quorum read: the key's versions, checked at the store.
   [[nodiscard]] Task<Vote> vote(const Context& context, const std::string& key);
 
  private:

@@ -37,17 +37,17 @@ Task<std::optional<Version>> Reconciler::match(const std::string& key, const Obj
   const bool is_stamped = stamp && stamp->dot == expected->dot;
   const bool is_etag_reliable = !state.stored.etag.empty() && !is_doubtful(object->etag);
   const bool is_as_recorded = is_etag_reliable && object->etag == state.stored.etag;
-  // Prefer the ETag to the write ID in the metadata, which a file keeps when edited in place.
+  // Trust the ETag over the write ID in the metadata: a file edited in place keeps its old ID.
   if (!is_as_recorded && (is_etag_reliable || !is_stamped)) co_return std::nullopt;
   if (is_stamped) co_return stamp->version;
-  // The metadata lacks the write ID, as for an imported external write, so report this region.
+  // An object written by another program has no region in its metadata, so report this region.
   co_return public_version(*expected, core_.options.region);
 }
 
 Task<KeyRecord> Reconciler::key_record(const std::string& key) const {
   GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   const auto expected = core_.winner(state.record.versions);
-  // Treat any change to a retained version as damage, never as an external write.
+  // Saved copies of old versions are immutable, so treat a change as damage, not as a new write.
   const bool is_at_target = !importer_.accepts_writes() || (expected && is_version_key(key));
   const bool may_be_external = !is_version_key(key) && !intents_.was_abandoned(key);
   co_return KeyRecord{
@@ -76,13 +76,13 @@ Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& h
   } else {
     change = co_await reconcile_absence(context, held, record, options);
   }
-  // Report "outcome unknown" instead, because not_found would mean that no object exists.
+  // Do not pass on not_found from a failed repair: callers would conclude that the key is absent.
   if (is_not_found(change)) co_return core_.in_doubt_error(key);
   co_return change;
 }
 
-/// Handles a missing object. Restores the object if the store lost it, or records an external
-/// delete if Detection allows external deletes.
+/// Handles an object that the catalog lists but the store lacks. Restores the object, or records an
+/// external delete if the Detection settings allow external deletes.
 Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const Held& held,
                                                    const KeyRecord& record,
                                                    ReconcileOptions options) {
@@ -120,7 +120,7 @@ Task<ExternalChange> Reconciler::reconcile_object(const Context& context, const 
   const std::optional<Stamp> stamp = core_.stamp(object, key);
   Finding finding = classify({stamp, object.size, object.modified}, record, trust_.copy());
   if (finding == Finding::reused_stamp) {
-    // This is an external write, unless the whole store was restored and that is not yet detected.
+    // The object looks like another program's write, but may come from an undetected restore.
     GODWIT_CO_TRY(const bool is_intact, co_await trust_.is_intact(context));
     finding = is_intact ? Finding::external : Finding::replaced_write;
   }
@@ -151,8 +151,8 @@ Task<ExternalChange> Reconciler::reconcile_object(const Context& context, const 
     GODWIT_CO_CHECK(co_await importer_.record_stored(held, stored));
     co_return ExternalChange::none;
   }
-  // The object is stale, or appears to be, so replace it. Archive it first unless it is certainly
-  // stale, because someone may have written it deliberately.
+  // The object appears to be an overwritten version, so replace it. If in doubt, archive the object
+  // first, because someone may have written the old content deliberately.
   const bool is_replaced = finding == Finding::replaced_write;
   if (!is_replaced || !(trust_.copy() || is_version_key(key))) {
     const Dot dot = is_replaced ? stamp->dot : dot_of_external(core_.catalog, object);
@@ -183,7 +183,7 @@ Task<void> Reconciler::reconcile_for_read(const Context& context, const std::str
 Task<void> Reconciler::reconcile_for_offer(const Context& context, const Held& held,
                                            const catalog::Record& offer) {
   if (trust_.is_known() && !importer_.has_unmanaged()) co_return Result<void>();
-  // Import another program's object: if it equals the peer's object, no copy is needed.
+  // Record another program's object first: if the peer's object is equal, no copy is needed.
   const ReconcileOptions options{.imports_unmanaged = !offer.versions.empty()};
   GODWIT_CO_CHECK(co_await reconcile(context, held, options));
   co_return Result<void>();
@@ -205,7 +205,7 @@ Task<ExternalChange> Reconciler::import_change(const Context& context, const std
   if (!hint.may_be_removed) options.absence = Absence::ignore;
   GODWIT_CO_TRY(const ExternalChange change, co_await reconcile(context, held, options));
   importer_.throttle().forget(key);
-  // `read_key` syncs the catalog, which makes the import durable.
+  // `read_key` fsyncs the catalog, which makes the imported change durable.
   if (change != ExternalChange::none) GODWIT_CO_CHECK(co_await core_.catalog.read_key(key));
   co_return change;
 }
@@ -249,7 +249,7 @@ Task<void> Reconciler::accept_removal(const Context& context, const std::string&
                    core_.options.name + " was emptied or rolled back, and is being refilled");
   }
   GODWIT_CO_CHECK(co_await importer_.import_removal(held));
-  GODWIT_CO_CHECK(co_await core_.catalog.read_key(key));  // syncs the catalog
+  GODWIT_CO_CHECK(co_await core_.catalog.read_key(key));  // fsyncs the catalog
   co_return Result<void>();
 }
 
@@ -283,9 +283,9 @@ asio::awaitable<void> Reconciler::stop() {
   co_await rechecks_.join();
 }
 
-/// Runs in the background, because the requesting peer holds its lock on the key and reconciling
-/// may query that peer. The delay keeps two replicas from triggering each other's rechecks in a
-/// tight loop. Errors are dropped, because the peer asks again when it retries its copy.
+/// Rechecks `key` for a peer. Runs in the background, because the peer holds its lock on the key
+/// and the check may query the peer. The delay keeps two replicas from triggering each other in a
+/// tight loop. Errors are dropped, because the peer asks again with each retry of its copy.
 asio::awaitable<void> Reconciler::run_recheck(std::string key) {
   const Context context =
       Context(core_.world).with_cancel(stopped_.token()).with_timeout(core_.options.probe_timeout);

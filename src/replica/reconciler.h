@@ -8,7 +8,7 @@ namespace godwit::replica {
 
 struct ReconcileOptions {
   bool wait_until_stable = false;  ///< postpone importing an object that may still be changing
-  bool imports_unmanaged = false;  ///< import an unmanaged object, because a write will replace it
+  bool imports_unmanaged = false;  ///< record even a target's external object, before a write
   /// How to treat a missing object: as a delete (`import`), by reporting ExternalChange::kept and
   /// changing nothing (`ignore`), or by holding the delete for review (`hold`).
   enum class Absence : std::uint8_t { import, ignore, hold } absence = Absence::import;
@@ -36,13 +36,13 @@ class Reconciler {
   /// Reconciles one key, and returns the external change that was found, if any.
   [[nodiscard]] Task<ExternalChange> reconcile(const Context& context, const Held& held,
                                                ReconcileOptions options = {});
-  /// Locks and reconciles one key, ignoring `Detection::settle`.
+  /// Locks `key` and makes store and catalog agree, even if the object may still be changing.
   [[nodiscard]] Task<void> reconcile(const Context& context, const std::string& key);
-  /// Reconciles a key after a read found `object` (null: no object), which did not `match`.
-  /// Errors: also not_found for an unmanaged object.
+  /// Makes store and catalog agree after a read found an unexpected `object` (null: no object).
+  /// Errors: also not_found for an object that another program wrote to a target.
   [[nodiscard]] Task<void> reconcile_for_read(const Context& context, const std::string& key,
                                               const ObjectInfo* object);
-  /// Reconciles a key before a peer's change is applied, unless the catalog is surely accurate.
+  /// Checks the key at the store before a peer's change is applied, if the catalog may be wrong.
   [[nodiscard]] Task<void> reconcile_for_offer(const Context& context, const Held& held,
                                                const catalog::Record& offer);
   /// See ReplicatedStore::import_change.
@@ -51,19 +51,19 @@ class Reconciler {
   /// Fails with unsupported if `key` has no object because the store rejected the object.
   [[nodiscard]] Task<void> check_refusal(const std::string& key) const;
 
-  /// Copies an object that is missing for the reason `gap` into the store. Errors: also not_found
-  /// if the key has no such gap; unsupported if the store rejects the object again.
+  /// Copies a rejected or externally deleted object (see `gap`) into the store. Errors: also
+  /// not_found if the key has no such gap; unsupported if the store rejects the object again.
   [[nodiscard]] Task<void> fill_gap(const Context& context, const std::string& key,
                                     catalog::Gap gap);
   /// Turns an object's absence from the store into a delete for the whole group.
   /// Errors: also precondition_failed if the object exists or the store may have lost it.
   [[nodiscard]] Task<void> accept_removal(const Context& context, const std::string& key);
-  /// Repairs a damaged or unmanaged object: archives it, and restores the state that the catalog
-  /// expects, copying from `source` if possible.
+  /// Archives a damaged or unexpected object, and restores the state that the catalog expects,
+  /// copying from `source` if possible.
   [[nodiscard]] Task<void> repair_object(const Context& context, const std::string& key,
                                          Peer& source);
 
-  /// Reconciles `key` soon, in the background. See Peer::recheck.
+  /// Compares `key` with the catalog soon, in the background, at a peer's request.
   void recheck(const std::string& key);
   /// Cancels and joins the background rechecks. Later calls of `recheck` do nothing.
   [[nodiscard]] asio::awaitable<void> stop();

@@ -15,7 +15,7 @@ Replica::Replica(World& world, const NodeResources& shared, std::unique_ptr<Stor
       intents_(core_, [this](const Context& context, const Held& held) {
         return reconciler_.reconcile(context, held);
       }) {
-  // Change feed positions are timestamps, and no version is later than the last. Resume from there.
+  // Start the clock after every recorded version. `last`, the latest change, is a timestamp.
   core_.clock.raise(HybridTime{catalog_->self().last});
 }
 
@@ -56,7 +56,7 @@ Task<void> Replica::run_maintenance(const Context& context) {
   };
   const bool have_all_reported = std::ranges::count(peers, 0U) == 0;
   if (have_all_reported) GODWIT_CO_CHECK(co_await catalog_->write(collect, kv::Durability::later));
-  (void)co_await trust_.begin_to_vote();  // `status` reports any unmet condition
+  (void)co_await trust_.begin_to_vote();  // join quorums if caught up; else `status` says why not
   co_return co_await intents_.resolve_all(context);
 }
 

@@ -12,8 +12,8 @@
 
 namespace godwit::replica {
 
-/// A store together with its catalog. Accepts writes, serves reads, and applies the changes that
-/// peers offer. This class is a facade that owns the components; README.md has a map of them.
+/// A store together with its catalog (key index). Accepts writes, serves reads, and applies peers'
+/// changes. This class is a facade that owns the components, which README.md lists.
 ///
 /// The store knows nothing about versions, and its responses can be lost. Four rules keep the
 /// replica correct (tests/model/replica.py):
@@ -37,7 +37,7 @@ class Replica final : public Peer {
   Replica(Replica&&) = delete;
   /// Sets the other replicas of the group, which must stay alive as long as this replica.
   void set_peers(std::vector<Peer*> peers) { core_.peers = std::move(peers); }
-  /// Stops background tasks. They use peers, so stop every replica of a group before closing any.
+  /// Stops background tasks. The tasks use peers, so stop all replicas before closing any.
   [[nodiscard]] asio::awaitable<void> stop() { return reconciler_.stop(); }
   /// Closes the catalog and the store. REQUIRES: no call is in flight, and none follows.
   [[nodiscard]] Task<void> close();
@@ -63,7 +63,7 @@ class Replica final : public Peer {
   [[nodiscard]] Task<catalog::Record> record_of(const std::string& key, Pending pending) const {
     return reader_.record_of(key, pending);
   }
-  /// Like `read_key`, but first waits until the outcome of any earlier write of the key is known.
+  /// Returns the key's versions, once the outcome of any earlier write of the key is known.
   [[nodiscard]] Task<catalog::FeedEntry> read_resolved_key(const Context& context,
                                                            const std::string& key);
   /// Returns the staging area for the parts of S3 multipart uploads, which `put` then completes.
@@ -126,7 +126,7 @@ class Replica final : public Peer {
   transfer::StagedUploads staged_{*store_};
   std::unique_ptr<catalog::Catalog> catalog_;
   ReplicaCore core_;
-  // Each component uses only those above it, except through the two callbacks in the constructor.
+  // Each component depends only on earlier members, apart from two callbacks (see the constructor).
   StoreTrust trust_;
   Fetcher fetcher_{core_, *this, trust_};
   VersionMerger merger_{core_, fetcher_};

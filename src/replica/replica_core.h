@@ -29,7 +29,7 @@ struct ReplicaCore {
   const Roles& roles;
   HybridClock& clock;
   const ReplicaOptions options;
-  /// Lock order: a key before its retained versions, and "a/b" before "a".
+  /// Per-key locks. Lock order: a key before the keys of its old versions, and "a/b" before "a".
   KeyLocks locks{world};
   std::vector<Peer*> peers = {};  ///< all other replicas of the group
 

@@ -48,7 +48,7 @@ class SilentPeer final : public Peer {
                                             catalog::FeedPosition position) override {
     return replica_.acknowledge_feed(context, reader, position);
   }
-  /// Object requests always succeed, as if the peer had recovered by then.
+  /// Returns the real store: object requests succeed even while the peer is unresponsive.
   [[nodiscard]] Store& store() override { return replica_.store(); }
   void report_failure() override { replica_.report_failure(); }
   void recheck(const std::string& key) override { replica_.recheck(key); }
@@ -58,7 +58,7 @@ class SilentPeer final : public Peer {
 };
 
 /// A store without conditional writes, like a directory. The store can be emptied once, right after
-/// its marker is read.
+/// the replica reads the marker object `.godwit/group`.
 class EmptiedStore final : public ForwardingStore {
  public:
   EmptiedStore(std::unique_ptr<Store> inner, bool& is_due)
@@ -133,7 +133,7 @@ class ReplicaTest : public testing::Test {
     region.replica.reset();
   }
   void verify_store(Region& region) { EXPECT_TRUE(run(region.replica->trust().verify(context_))); }
-  /// Repeats the check until a store that was rolled back is trusted again.
+  /// Repeats `verify_store` until the replica regards its rolled-back store as complete again.
   void verify_until_trusted(Region& region) {
     for (int i = 0; i < 3; ++i) verify_store(region);
     EXPECT_EQ(region.replica->trust().incomplete(), "");
@@ -316,7 +316,7 @@ TEST_F(ReplicaTest, a_store_is_incomplete_while_external_deletes_continue) {
     EXPECT_NE(a_.replica->trust().incomplete(), "") << key;
     empty(a_, key);
   }
-  stop(a_);  // a restart does not clear the condition
+  stop(a_);  // after a restart, the replica must still repair the emptied store
   start(a_);
   verify_store(a_);
   EXPECT_EQ(bodies("3"), "3|3");

@@ -5,7 +5,7 @@
 namespace godwit::replica {
 namespace {
 
-/// Asks one node for this node's write counters, retrying until some node has responded.
+/// Asks a remote node how many local writes it knows of, retrying until some node has responded.
 asio::awaitable<void> compare_counters(const Context& context, const std::vector<const Peer*>& own,
                                        RemoteReplica& other, std::optional<bool>& knows_more) {
   constexpr Duration kTimeout = std::chrono::seconds(1);

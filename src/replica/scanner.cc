@@ -115,7 +115,7 @@ asio::awaitable<void> Scanner::scan_keys(const Context& context, std::vector<std
     // One unreadable file does not abort the scan. Only reads of that key fail.
     ++report.failed;
     if (affects_only_one_key(change.error().code())) continue;
-    // Probe the local store: the scan is aborted if that store is unreachable, but not for a peer.
+    // Find out whether the local store or a peer failed. Only a local failure aborts the scan.
     const auto probe = co_await head_if_exists(context, core_.store, key);
     if (probe) scan.result.missing_reason = change.error().to_string();
     if (!probe) report.error = change.error();
@@ -123,7 +123,7 @@ asio::awaitable<void> Scanner::scan_keys(const Context& context, std::vector<std
 }
 
 Task<ExternalChange> Scanner::scan_key(const Context& context, const std::string& key, Scan& scan) {
-  // Retry a rejected object, because the object that blocked its key may be gone.
+  // Retry an object that the store rejected: a file or directory with its name may be gone now.
   const bool has_refusals = core_.catalog.self().refused > 0;
   if (has_refusals) (void)co_await reconciler_.fill_gap(context, key, catalog::Gap::refused);
   if (core_.catalog.pending().contains(key)) {

@@ -22,9 +22,9 @@ class Scanner {
   /// Scans the entire store, and imports or repairs external writes and deletes.
   [[nodiscard]] Task<ScanReport> scan(const Context& context, ComparedBy by = ComparedBy::scan,
                                       const ScanWatch* watch = nullptr);
-  /// Like `scan`, for StoreTrust: does not wait until the store is trusted.
+  /// Like `scan`, but also runs on a store that may have been emptied or restored from a backup.
   [[nodiscard]] Task<Comparison> compare(const Context& context);
-  /// Reconciles about a thousand keys under `prefix` after `after`, as reading each key would.
+  /// Makes store and catalog agree on about 1000 keys that start with `prefix` and follow `after`.
   /// Returns the last key examined, or an empty string at the end.
   [[nodiscard]] Task<std::string> reconcile_some(const Context& context, const std::string& prefix,
                                                  const std::string& after);

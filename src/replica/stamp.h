@@ -19,7 +19,7 @@ inline constexpr const char* kStampMetadata = "godwit-write";
 struct Stamp {
   catalog::Dot dot;
   Version version;  ///< time and region of the write
-  /// The versions that the write replaced. Empty if the context is too long for the metadata.
+  /// IDs of the writes that this write replaced. Empty if there are too many for the metadata.
   catalog::VersionVector context;
   bool operator==(const Stamp&) const = default;
 };

@@ -23,8 +23,8 @@ StoreTrust::StoreTrust(const ReplicaCore& core, LastMarkers& markers, Compare co
       identity_(core_.store, markers, core_.options.group, core_.options.name) {}
 
 bool StoreTrust::is_outdated(Continuity continuity) const {
-  // Without a saved marker number, the catalog is a copy if it has writes, or is new if the store
-  // has a marker object. `counter` restarts with each replica ID, so check `last` for writes too.
+  // If `data_dir` has no record of the store's marker object, any sign of earlier use means the
+  // catalog is outdated. `counter` restarts with each replica ID, so check `last` for writes too.
   const ReplicaState& self = core_.catalog.self();
   const bool has_begun = self.counter > 0 || self.last > 0 || identity_.has_marker();
   const bool is_copy = continuity == Continuity::unknown && has_begun;
@@ -76,7 +76,7 @@ Task<void> StoreTrust::verify(const Context& context) {
   const bool is_same = continuity == Continuity::same && core_.catalog.self().is_complete;
   const bool is_unchanged = is_same && !copy_;
   if (is_unchanged && is_known_ && last == marked_) co_return Result<void>();
-  // A restored store can serve requests, because every response is reconciled with the catalog.
+  // A restored store can serve requests, because each response is checked against the catalog.
   is_known_ = is_known_ || is_same || continuity == Continuity::rolled_back;
   is_open_ = core_.roles.has_primary;
   readiness_changed_.notify_all();
@@ -86,7 +86,7 @@ Task<void> StoreTrust::verify(const Context& context) {
   }
   newcomer_.record_comparison(core_.catalog.self());
   set_known();
-  // Writes sent before the catalog's rollback may arrive late, so keep comparing for a while.
+  // The previous process's writes may still reach the store, so keep comparing until they cannot.
   const bool expects_late_writes =
       renewed_ && core_.world.mono_now() < *renewed_ + core_.options.late_write_window;
   if (expects_late_writes) co_return Result<void>();
@@ -162,7 +162,7 @@ Task<bool> StoreTrust::is_intact(const Context& context) {
   co_return has_marker && !copy_;
 }
 
-// Comparison results.
+// Functions that load, combine and save the results of store comparisons.
 
 std::optional<LastComparison> after_comparison(std::optional<LastComparison> previous,
                                                const LastComparison& found,
@@ -174,7 +174,7 @@ std::optional<LastComparison> after_comparison(std::optional<LastComparison> pre
   if (covers_previous) return found;
   if (found.found_nothing()) return previous;
   if (previous->found_nothing()) return found;
-  // The two results may overlap, so take the maximum. Widen the level and prefix to cover both.
+  // Both comparisons may count the same objects, so take the larger counts instead of the sums.
   LastComparison both = found;
   both.differ = std::max(previous->differ, found.differ);
   both.extra = std::max(previous->extra, found.extra);
@@ -199,7 +199,7 @@ Task<void> StoreTrust::record_comparison(LastComparison found, ComparisonCoverag
   co_return co_await core_.catalog.write(step, kv::Durability::later);
 }
 
-// Whether the replica counts toward quorums (votes).
+// Functions that decide whether the replica counts toward quorums ("votes").
 
 std::string StoreTrust::missing_for_vote() {
   return core_.catalog.self().may_vote ? "" : newcomer_.missing(core_.catalog.self(), core_.peers);
@@ -219,8 +219,8 @@ Task<void> StoreTrust::stop_voting() {
   return core_.catalog.set(&ReplicaState::may_vote, false, kv::Durability::later);
 }
 
-/// Waits only briefly, which suffices for new replicas that start together and have few changes to
-/// exchange. Polls, because the conditions depend on the reports of all peers.
+/// Waits briefly until the replica counts toward quorums, which suffices for new replicas that
+/// start together. Polls, because the conditions depend on the reports of all peers.
 Task<void> StoreTrust::until_voting(const Context& context) {
   const Context bounded = context.with_timeout(kVoteTimeout);
   while (true) {

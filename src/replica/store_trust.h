@@ -11,10 +11,10 @@
 
 namespace godwit::replica {
 
-/// Whether a catalog is outdated and therefore needs a new replica ID.
+/// Whether a catalog is older than its store, as after a restore, and so needs a new replica ID.
 enum class Outdated : std::uint8_t {
   yes,   ///< the replica must catch up with its peers before it counts toward quorums again
-  maybe  ///< could not be determined
+  maybe  ///< unknown whether the catalog is outdated
 };
 
 /// The result of comparing a store with its catalog.
@@ -24,7 +24,7 @@ struct Comparison {
   std::string missing_reason;  ///< why an object could not be restored; empty if none is missing
 };
 
-/// The coverage of a comparison: which differences it could have detected.
+/// Describes which differences a comparison of two stores was able to detect.
 struct ComparisonCoverage {
   VerifyLevel level = VerifyLevel::listing;
   bool covers_all_keys = true;  ///< every key under the comparison's prefix was checked
@@ -36,9 +36,9 @@ struct ComparisonCoverage {
                                                              const LastComparison& found,
                                                              const ComparisonCoverage& coverage);
 
-/// Tracks whether a replica can be trusted. The store matches its catalog as long as it holds the
-/// latest marker (identity.h). Otherwise the two are compared in full, and only then is the store
-/// marked again. A new catalog must also read its peers' feeds before it votes (newcomer.h).
+/// Tracks whether a store still matches its catalog. The two match as long as the store holds the
+/// latest marker object (identity.h). Otherwise they are compared in full before a new marker is
+/// written. A new replica must also catch up with its peers to count toward quorums (newcomer.h).
 ///
 /// Errors of all calls: those of Identity and of the catalog.
 /// Thread safety: engine executor only; one `verify` at a time.
@@ -50,14 +50,14 @@ class StoreTrust {
   /// Returns true if the store's marker object is newer than the catalog. `data_dir` is then an old
   /// copy, so the catalogs of all other stores are outdated too.
   [[nodiscard]] Task<bool> is_outdated(const Context& context);
-  /// See Identity::claim. Call after `is_outdated`, without waiting for the comparison.
+  /// Makes the store's previous process notice the takeover. Call right after `is_outdated`.
   [[nodiscard]] Task<void> claim(const Context& context) { return identity_.claim(context); }
   /// Gives an outdated catalog a new replica ID, so that no write ID is reused.
   [[nodiscard]] Task<void> renew(Outdated outdated);
   /// Returns true from `renew` until the catalog has been rebuilt by comparing it with the store.
   [[nodiscard]] bool is_renewed() const { return renewed_.has_value(); }
 
-  /// Checks the store's marker; call this periodically. If the store was emptied, restored or
+  /// Checks the store's marker object; call periodically. If the store was emptied, restored or
   /// copied, or the catalog is new or outdated, runs a full comparison, which can take a long time.
   /// Additional errors: those of the comparison.
   [[nodiscard]] Task<void> verify(const Context& context);
@@ -69,17 +69,17 @@ class StoreTrust {
   /// because comparing a bucket can take hours. Until `is_known`, each operation must first
   /// reconcile its key.
   [[nodiscard]] Task<void> until_open(const Context& context);
-  /// Returns true if the store is intact, so that a missing object was deleted rather than lost.
+  /// Returns true if the store was not emptied or restored, so a missing object implies a delete.
   [[nodiscard]] Task<bool> is_intact(const Context& context);
-  /// Returns why this replica must not serve the store, if there is a reason.
+  /// Returns the error that forbids using the store, such as a takeover by another process, if any.
   [[nodiscard]] const std::optional<Error>& refusal() const { return refusal_; }
-  /// Set while the store is known to be emptied, restored or moved, and may not match the catalog.
+  /// Returns a value while an emptied, restored or moved store may not match the catalog.
   [[nodiscard]] const std::optional<RestoredStore>& copy() const { return copy_; }
   /// Returns why the store may lack objects that the catalog lists. Empty if the store is complete.
   [[nodiscard]] const std::string& incomplete() const { return incomplete_; }
   /// Returns true until a comparison has restored all objects. Listings are incomplete until then.
   [[nodiscard]] bool lacks_objects() const { return lacks_objects_; }
-  /// Records a failed call, which makes `verify` due.
+  /// Records that a request failed, so that the next health check (`verify`) runs early.
   void report_failure() { has_failed_.cancel(); }
   /// Returns a token that is cancelled from `report_failure` until the next `verify` begins.
   [[nodiscard]] const CancelToken& has_failed() const { return has_failed_.token(); }
@@ -93,7 +93,7 @@ class StoreTrust {
   [[nodiscard]] std::string missing_for_vote();
   /// Durably lets the replica count toward quorums. Errors: unavailable, naming an unmet condition.
   [[nodiscard]] Task<void> begin_to_vote();
-  /// Like `begin_to_vote`, but waits briefly for the conditions to be met.
+  /// Waits briefly for the replica to catch up, and then lets the replica count toward quorums.
   [[nodiscard]] Task<void> until_voting(const Context& context);
   /// Excludes the replica from quorums until it has read all peers' change feeds again.
   [[nodiscard]] Task<void> stop_voting();
@@ -109,17 +109,17 @@ class StoreTrust {
   Identity identity_;
   Newcomer newcomer_;
   bool is_known_ = false;  ///< the catalog knows what the store holds, or held before a restore
-  bool is_open_ = false;   ///< see `until_open`
+  bool is_open_ = false;   ///< requests may be served; see `until_open`
   std::optional<Error> refusal_;
   ConditionVariable readiness_changed_;  ///< for `is_known_`, `is_open_` and `refusal_`
   std::optional<LastComparison> last_;
-  catalog::FeedPosition marked_ = 0;  ///< the feed's end when the last marker was written
+  catalog::FeedPosition marked_ = 0;  ///< change feed position at the last marker object write
   std::optional<MonoTime> renewed_;   ///< when the catalog got a new replica ID
   std::optional<RestoredStore> copy_;
   std::string incomplete_;
   bool lacks_objects_ = false;
   CancelSource has_failed_;
-  std::optional<Error> marker_error_;  ///< why the last read of the marker failed
+  std::optional<Error> marker_error_;  ///< why the last read of the marker object failed
 };
 
 }  // namespace godwit::replica

@@ -30,7 +30,7 @@ struct ReplicaOptions {
   AnnotatedMerger merger = {};  ///< the merger for ConflictPolicy::merge
   /// How long a write that got no response may still be applied by the store.
   Duration late_write_window = std::chrono::minutes(1);
-  Duration probe_timeout = std::chrono::seconds(5);  ///< for reading the marker object
+  Duration probe_timeout = std::chrono::seconds(5);  ///< timeout of a store health check
   Detection detection = {};
   Duration keep_versions{};  ///< retention of replaced versions; 0: none are kept
 
@@ -48,7 +48,7 @@ struct Roles {
 struct NodeResources {
   kv::Engine& engine;
   LastMarkers& markers;
-  HybridClock& clock;  ///< shared, so a write is later than all versions in the node's stores
+  HybridClock& clock;  ///< shared, so that new writes are later than any local store's versions
   const Roles& roles;
 };
 

@@ -13,7 +13,7 @@ Task<void> VersionKeeper::retain_current(const Context& context, const Held& hel
   auto retained = co_await retain(context, held, *current, entry.stored.etag, time);
   if (retained) co_return retained;
   Error error = std::move(retained).error().with_context("keep_versions");
-  // This error is about saving the old version. A client must not take it for its write's result.
+  // Saving the old version failed. Hide not_found, which a client would attribute to its own key.
   if (error.code() == Code::not_found) error = Error(Code::unavailable, error.message());
   co_return fail(std::move(error).with(Outcome::not_applied));
 }

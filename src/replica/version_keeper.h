@@ -5,20 +5,20 @@
 
 namespace godwit::replica {
 
-/// Retains replaced versions for `ReplicaOptions::keep_versions`. See version_key.h.
+/// Keeps copies of overwritten and deleted objects for the period `keep_versions` (version_key.h).
 class VersionKeeper {
  public:
   VersionKeeper(ReplicaCore& core, StoreTrust& trust, IntentLog& intents, Fetcher& fetcher)
       : core_(core), trust_(trust), intents_(intents), fetcher_(fetcher) {}
 
-  /// Retains the key's current version, if any, before a local write at `time`.
+  /// Saves a copy of the key's current version, if any, before a write at `time` replaces it.
   [[nodiscard]] Task<void> retain_current(const Context& context, const Held& held,
                                           HybridTime time);
-  /// Retains `version`, which the store holds with `etag`, as a local write at the time `replaced`.
+  /// Saves a copy of `version`, whose object has `etag`. The copy gets the timestamp `replaced`.
   [[nodiscard]] Task<void> retain(const Context& context, const Held& held,
                                   const catalog::Version& version, const std::string& etag,
                                   HybridTime replaced);
-  /// Returns true if the retention of a version that was replaced at `replaced` has ended.
+  /// Returns true if a version overwritten at the time `replaced` is older than `keep_versions`.
   [[nodiscard]] bool has_expired(HybridTime replaced) const {
     return replaced.wall() + core_.options.keep_versions <= core_.world.wall_now();
   }

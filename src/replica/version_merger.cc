@@ -16,7 +16,7 @@ constexpr std::size_t kArchivePageSize = 1000;
 /// Archive entries younger than this are kept, because the catalog may not list their version yet.
 constexpr Duration kMinDropAge = std::chrono::hours(1);
 
-/// Reads one input of a merge. An earlier merge's result uses the version saved in its metadata.
+/// Reads one input of a merge. If the object is itself a merge result, uses its saved version.
 Task<MergeSide> side_of(ReadResult& got) {
   GODWIT_CO_TRY(std::string body, co_await read_all(*got.object.body, kLargestMergeBody));
   MergeSide side{.body = std::move(body), .version = got.version};
@@ -98,7 +98,7 @@ Task<ReadResult> VersionMerger::read_merged(const Context& context, const std::s
     if (is_large || !joined) co_return co_await range_of(options, std::move(current), current_body);
     merged = *std::move(joined);
   }
-  current.object.info.etag += fmt::format("+{}", others.size());  // no store has the merged body
+  current.object.info.etag += fmt::format("+{}", others.size());  // a merged body gets a new ETag
   current.object.info.metadata.user[kMergedMetadata] = to_record(merged);
   co_return co_await range_of(options, std::move(current), std::move(merged.body));
 }

@@ -7,8 +7,8 @@
 
 namespace godwit::replica {
 
-/// What a merged read does if no store holds one of the versions, because a write that has not
-/// arrived yet replaced the version or an operator dropped it.
+/// Whether a read fails or skips a concurrent version that no store holds. A version can be missing
+/// because an operator dropped it, or because a write not yet replicated here replaced it.
 enum class IfMissing : std::uint8_t { fail, skip };
 
 /// Merges all concurrent versions of a key into one object (ConflictPolicy::merge).
@@ -31,7 +31,7 @@ class VersionMerger {
   /// Errors: the merger's errors; limit_exceeded if a body is too large.
   [[nodiscard]] Task<void> merge_into(ReadResult stored, transfer::PrefetchedBody& body,
                                       Metadata& metadata) const;
-  /// Deletes archived versions that a later write has replaced.
+  /// Deletes the conflict archive's copies of versions that a later write has replaced.
   [[nodiscard]] Task<void> drop_replaced(const Context& context);
 
  private:

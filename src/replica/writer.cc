@@ -11,8 +11,8 @@ namespace {
 
 using catalog::StoredObject;
 
-/// Converts `time`, keeping the fraction of the millisecond in the counter bits, so that two writes
-/// within one millisecond stay ordered.
+/// Converts `time` to a hybrid timestamp. The logical counter holds the fraction of a millisecond,
+/// so that two writes within one millisecond stay ordered.
 HybridTime exact_time(WallTime time) {
   const HybridTime rounded = HybridTime::at(time);
   const auto rest = static_cast<std::uint64_t>(std::max((time - rounded.wall()).count(), 0L));
@@ -57,7 +57,7 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
     co_return std::unexpected(std::move(put).error());
   }
   written.etag = std::move(put->etag);
-  // If the size is unknown, record no attributes. A later copy then gets them from the store.
+  // If the body's size is unknown, record no size or ETag. Replication reads both from the store.
   StoredObject stored;
   if (size)
     stored = {.size = *size, .etag = written.etag, .part_sizes = write.expected_object.part_sizes};
@@ -81,8 +81,8 @@ Task<Written> Writer::remove(const Context& context, const std::string& key,
   co_return Written{.stamp = intents_.stamp(intent, time), .etag = {}};
 }
 
-/// Locks the key, reconciles it if the write depends on the version that it replaces, and checks
-/// the precondition `expected`.
+/// Locks the key and checks the precondition `expected`. If the write depends on the current
+/// version, first makes the catalog agree with the store.
 Task<Held> Writer::prepare(const Context& context, const std::string& key,
                            const std::optional<Expected>& expected) {
   GODWIT_CO_CHECK(check_user_key(key));
@@ -117,8 +117,8 @@ Task<void> Writer::archive_current(const Context& context, const Held& held) {
   co_return co_await fetcher_.archive_object(context, *object, resolved_key(current->dot, key));
 }
 
-/// Merges all stored versions of the key into `body`. Returns the context that covers the merged
-/// versions, which the write must replace exactly.
+/// Merges all stored versions of the key into `body`. Returns a version vector of the merged
+/// versions, so that the write replaces those versions and no others.
 Task<catalog::VersionVector> Writer::merge_stored(const Context& context, const Held& held,
                                                   transfer::PrefetchedBody& body,
                                                   Metadata& metadata) {
@@ -129,8 +129,8 @@ Task<catalog::VersionVector> Writer::merge_stored(const Context& context, const 
   }
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
   GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, held));
-  // Read through the write queue, to see the result of the previous write. Capture the context now:
-  // versions that arrive later may enter the record without being merged into the body.
+  // Read via the catalog's write queue, to see the previous write's result. Save the version vector
+  // now, so that the write does not replace versions that arrive later and were never merged.
   auto step = [&](catalog::CatalogTables& tables,
                   catalog::RowBatch& changes) -> Result<catalog::VersionVector> {
     GODWIT_TRY(const catalog::Entry old, catalog::CatalogTables::find(changes, key));

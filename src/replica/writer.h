@@ -6,8 +6,8 @@
 
 namespace godwit::replica {
 
-/// Executes the puts and deletes of clients: lock the key, check the precondition, retain the old
-/// version, log the intent, write to the store, and end the intent.
+/// Executes the puts and deletes of clients: lock the key, check the precondition, save the old
+/// version, log the write in the catalog, send the write to the store, and log the result.
 class Writer {
  public:
   Writer(ReplicaCore& core, StoreTrust& trust, IntentLog& intents, Fetcher& fetcher,
