@@ -6,8 +6,8 @@
 
 namespace godwit {
 
-/// User metadata that describes the content and becomes stale when the content changes. `md5chksum`
-/// is the MD5 that rclone attaches to multipart uploads.
+/// User metadata names whose values become stale when the content changes: the file's mtime, and
+/// `md5chksum`, the MD5 that rclone attaches to multipart uploads.
 inline constexpr std::array kMetadataOfBytes = {kModifiedMetadata, "md5chksum"};
 
 }  // namespace godwit

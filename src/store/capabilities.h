@@ -17,14 +17,14 @@ struct Capabilities {
   bool remove_if_match = false;  ///< atomic delete, conditional on the ETag
   bool get_if_match = false;     ///< `get` can be conditional on the ETag
   bool list_has_etag = false;    ///< listings include the ETag
-  bool etag_is_md5 = false;      ///< MD5-style ETags identify the content; see ObjectInfo::etag
+  bool etag_is_md5 = false;      ///< an ETag in MD5 format is really a hash of the content
   /// `put` and `put_part` return the MD5 of the received data. `put` verifies that MD5 against the
   /// data sent. For a part the caller verifies, since it may know the MD5 without hashing.
   bool put_returns_md5 = false;
   bool list_after_write = false;  ///< a listing started after a put returns includes the object
   bool user_metadata = false;
   bool tags = false;
-  bool server_side_copy = false;    ///< between stores with the same `service`
+  bool server_side_copy = false;    ///< `copy` works between stores on the same storage service
   bool multipart = false;           ///< Store::multipart() is not null
   bool s3_uploads = false;          ///< multipart uploads have S3's ETags and need no part offsets
   bool list_from_anywhere = false;  ///< a listing can start at any key without scanning up to it

@@ -8,7 +8,7 @@
 #include "base/result.h"
 #include "store/etag.h"
 
-// The errors that all drivers report in the same words.
+// Constructors for common errors, so that all store backends use the same messages.
 namespace godwit {
 
 /// Returns the error for an object whose ETag is not the required ETag.

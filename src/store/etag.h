@@ -20,7 +20,7 @@ struct ContentEtag {
   [[nodiscard]] static std::optional<ContentEtag> parse(std::string_view etag);
 };
 
-/// ETag prefix of an object that a power loss may have corrupted (see `fsync=batch` of `file:`).
+/// ETag prefix of a local file that a power loss may have corrupted before the file was fsynced.
 /// The size, time and metadata of such an object are unreliable too.
 inline constexpr std::string_view kDoubtful = "doubtful-";
 [[nodiscard]] inline bool is_doubtful(std::string_view etag) { return etag.starts_with(kDoubtful); }

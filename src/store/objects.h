@@ -13,7 +13,7 @@ namespace godwit {
 inline constexpr std::string_view kOwnKeys = ".godwit/";
 /// Checks that `key` is valid and not reserved for godwit. Errors: invalid_argument.
 [[nodiscard]] Result<void> check_user_key(std::string_view key);
-/// Returns false for a valid key that this store can never contain, such as "a/" in a directory.
+/// Returns false if this store can never hold `key`, such as "a/" in a file system store.
 [[nodiscard]] bool can_hold(const Store& store, std::string_view key);
 
 /// Like `Store::head`, but returns nullopt instead of not_found.

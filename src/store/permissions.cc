@@ -13,7 +13,7 @@ constexpr std::uint32_t kExecute = 0111;
 Permissions replacing(const Permissions& replaced, const Permissions& source) {
   Permissions wanted = replaced;
   wanted.mode &= kReadAndWrite & (source.mode | kOwnerBits);
-  // Allow execution to users who can read the file or could execute the replaced file.
+  // Copy the source's execute bits, but only for users who can read or could already execute.
   const std::uint32_t executors = (wanted.mode & kRead) >> 2 | replaced.mode;
   wanted.mode |= executors & source.mode & kExecute;
   return wanted;

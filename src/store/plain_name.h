@@ -7,10 +7,10 @@
 
 namespace godwit {
 
-/// Parses a name that takes no options: a path, or the text after "REMOTE:". The name is literal,
-/// except for the closing '?' described at `needs_closing` (spec.h).
-/// Errors: invalid_argument if the name appears to end in options. A user who asks for encryption
-/// must not get a plaintext directory named after the option.
+/// Parses a location that takes no options: a path, or the text after "REMOTE:". The text is
+/// literal, except that a final '?' added as an escape is removed (see `needs_closing` in spec.h).
+/// Errors: invalid_argument if the text appears to end in URL options. Otherwise a request for
+/// encryption would silently create an unencrypted directory with the option in its name.
 [[nodiscard]] Result<std::string> parse_plain_name(std::string_view text);
 
 }  // namespace godwit

@@ -52,9 +52,9 @@ bool is_secret(std::string_view name) {
   return std::ranges::find(kSecretOptions, name) != kSecretOptions.end();
 }
 
-/// Returns true if any item in `query` names an option, with or without a value. Near misses with a
-/// value count too: treating a misspelt option as part of the key would write to the wrong
-/// location.
+/// Returns true if any item in `query` names an option, with or without a value. A misspelt option
+/// name followed by a value also counts, because treating that text as part of the key would write
+/// to the wrong location.
 bool names_options(std::string_view query) {
   while (!query.empty()) {
     const std::string_view item = take_until(query, '&');
@@ -198,7 +198,7 @@ std::string_view without_options(std::string_view url) {
 }
 
 bool needs_closing(std::string_view location) {
-  // Ignore trailing '?'s: the key "a?region=x?" needs one more, as parsing strips the last '?'.
+  // Ignore trailing '?'s: URL parsing strips one, so the key "a?region=x?" needs an extra '?' too.
   location = location.substr(0, location.find_last_not_of('?') + 1);
   const std::size_t last = location.rfind('?');
   return last != std::string_view::npos && names_options(location.substr(last + 1));

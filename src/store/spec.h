@@ -42,8 +42,8 @@ struct StoreSpec {
 [[nodiscard]] bool is_store_url(std::string_view text);
 /// Returns `url` without its options.
 [[nodiscard]] std::string_view without_options(std::string_view url);
-/// Returns true if a URL ending in this prefix or key would appear to have options ("a?region=x").
-/// Such a URL needs a closing '?', which is not part of the key.
+/// Returns true if the end of this prefix or key looks like URL options, as in "a?region=x". The
+/// URL then needs an extra '?' at the end, as an escape that is not part of the key.
 [[nodiscard]] bool needs_closing(std::string_view location);
 
 /// Describes a store option. docs/reference/stores.md is generated from these descriptions.

@@ -82,7 +82,7 @@ enum class Depth : std::uint8_t {
 
 struct ListOptions {
   std::string prefix;
-  // The bounds apply to entries: a common prefix is listed if the prefix itself is in range.
+  // These two bounds also apply to common prefixes, which are compared as if they were keys.
   std::string start_after;  ///< exclusive; empty: from the start
   std::string end_before;   ///< exclusive; empty: to the end
   Depth depth = Depth::all;
@@ -122,8 +122,8 @@ struct PartInfo {
 
 /// The position of a part. Stores without numbered parts write the part at `offset`.
 struct PartPosition {
-  /// The offset follows from the sizes of the parts passed to `complete`. Use for all parts of an
-  /// upload or for none.
+  /// An `offset` that lets the store derive the position from the parts passed to `complete`. Use
+  /// for all parts of an upload or for none.
   static constexpr Bytes kAnyOffset = ~Bytes{0};
 
   std::uint32_t number = 0;
@@ -137,7 +137,7 @@ enum class MetadataFrom : std::uint8_t {
   options  ///< replaced by `PutOptions::metadata`
 };
 
-/// The source of a server-side copy: an object or range in a store with the same `service`.
+/// The source of a server-side copy: an object or byte range on the same storage service.
 struct CopySource {
   Store* store = nullptr;  ///< may be a wrapper; `driver()` returns the backend
   std::string key;
@@ -210,7 +210,7 @@ class Store {
   /// Errors: not_found; precondition_failed; invalid_argument for a range outside the object.
   [[nodiscard]] virtual Task<GetResult> get(const Context& context, const std::string& key,
                                             const GetOptions& options) = 0;
-  /// Writes an object, durably unless the store was opened to defer syncs (see `flush`).
+  /// Writes an object, durably unless the store was opened to defer fsyncs (see `flush`).
   /// Errors: precondition_failed; no_space; invalid_argument above `max_put_size`.
   [[nodiscard]] virtual Task<PutResult> put(const Context& context, const std::string& key,
                                             Upload upload, const PutOptions& options) = 0;
@@ -236,7 +236,7 @@ class Store {
   [[nodiscard]] virtual Multipart* multipart() = 0;
   /// Returns the store's own `MountPoint`, or null if the URL always refers to the same location.
   [[nodiscard]] virtual MountPoint* mount_point() { return nullptr; }
-  /// Makes all earlier puts durable if the store syncs in batches. Otherwise does nothing.
+  /// Makes all earlier puts durable if the store defers its fsyncs. Otherwise does nothing.
   [[nodiscard]] virtual Task<void> flush(const Context& context) = 0;
   /// Stops background work. No call may be in flight or follow.
   [[nodiscard]] virtual Task<void> close() = 0;
@@ -251,8 +251,8 @@ inline constexpr std::size_t kLongestKey = 1024;
 [[nodiscard]] Result<void> check_key(std::string_view key);
 /// Checks that `parts` is non-empty and in ascending order. Errors: invalid_argument.
 [[nodiscard]] Result<void> check_parts(std::span<const PartInfo> parts);
-/// Returns the final put options for an upload with `PutOptions::s3_etag`. `created` is the
-/// metadata that was passed to `create`.
+/// Returns the options for completing a multipart upload with S3 semantics, where the object gets
+/// the metadata that was passed to `create` (`created`).
 [[nodiscard]] PutOptions completed_like_s3(PutOptions options, Metadata created,
                                            std::span<const PartInfo> parts);
 /// Builds an error location: `fail(Error(...).at(location_of(*this, "put", key)))`.

@@ -162,10 +162,10 @@ TEST(Permissions, a_new_version_keeps_the_existing_mode_but_is_no_wider_than_its
     std::uint32_t replaced, source, wanted;
   };
   for (const auto& [replaced, source, wanted] : {Case{0644, 0644, 0644},
-                                                 {0600, 0644, 0600},  // made private by hand
+                                                 {0600, 0644, 0600},  // the target stays private
                                                  {0644, 0600, 0600},  // the source became private
                                                  {0640, 0644, 0640},
-                                                 {0644, 0755, 0755},  // now executable
+                                                 {0644, 0755, 0755},  // source became executable
                                                  {0600, 0755, 0700},
                                                  {0755, 0644, 0644},
                                                  {0711, 0711, 0711},

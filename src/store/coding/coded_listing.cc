@@ -34,7 +34,7 @@ asio::awaitable<void> resolve_entries(const Context& context, DecodingReader& re
       const ListEntry row = entry;
       entry.size = decoded->info.size;
       entry.etag = decoded->info.etag;
-      // The object may have been replaced since the listing, so use the newer time.
+      // The object may have been overwritten between the listing and the HEAD. Use the newer time.
       entry.modified = std::max(entry.modified, decoded->info.modified);
       if (cache != nullptr && is_listed(*decoded, row)) cache->insert(row, entry);
     } else if (decoded.error().code() == Code::not_found) {

@@ -22,7 +22,7 @@ constexpr Bytes kEncodingThreshold = kMaxInMemoryBody;
 std::string etag_of(const std::string& bytes) {
   Xxh128 hash;
   hash.update(as_bytes(bytes));
-  // The prefix keeps the ETag from being mistaken for an MD5.
+  // The "x" keeps callers from mistaking this 128-bit XXH3 hash for an MD5 ETag.
   return "x" + to_hex(hash.finish());
 }
 
@@ -32,8 +32,8 @@ std::unexpected<Error> content_changed(std::uint32_t number) {
                   .with_hint("restart the upload"));
 }
 
-// An upload ID consists of the inner store's ID followed by the metadata fields of the
-// object's `EncodingInfo`.
+// An upload ID consists of the wrapped store's upload ID, followed by the metadata fields that
+// describe the object's compression and encryption (`EncodingInfo`).
 
 UploadId with_encoding_fields(UploadId inner_upload, const Metadata& marked) {
   for (const auto& [name, value] : marked.user)
@@ -89,7 +89,7 @@ class CodedMultipart::OpenUpload {
 
   [[nodiscard]] Task<PartInfo> put(const Context& context, std::uint32_t number, Upload part);
   [[nodiscard]] std::vector<PartInfo> parts() const;
-  /// Encodes and sends the remaining parts of `wanted`.
+  /// Compresses, encrypts and uploads the parts in `wanted` that are not yet processed.
   [[nodiscard]] Task<void> finish(const Context& context, std::span<const PartInfo> wanted);
   void end() {
     is_closed_ = true;
@@ -103,7 +103,7 @@ class CodedMultipart::OpenUpload {
  private:
   struct Part {
     PartInfo info;
-    std::optional<std::string> bytes;  // nullopt once encoded
+    std::optional<std::string> bytes;  // the part's plaintext; nullopt once encoded
   };
 
   [[nodiscard]] Task<void> admit(const Context& context, std::uint32_t number, Bytes size);
@@ -129,13 +129,13 @@ class CodedMultipart::OpenUpload {
   CodedUpload coded_;
   std::map<std::uint32_t, Part> parts_;
   std::uint32_t next_ = 1;  // number of the next part to encode
-  /// Plaintext bytes to skip because another process has sent them, and the part in which those
-  /// bytes end.
+  /// When resuming: the plaintext bytes to skip because the previous process uploaded them, and the
+  /// part in which those bytes end.
   Bytes sent_before_;
   std::optional<PartInfo> resumed_part_;
   std::vector<PartInfo> parts_without_notes_;
   Bytes buffered_ = 0;        // bytes of parts that are buffered or being received
-  bool is_encoding_ = false;  // a caller is encoding
+  bool is_encoding_ = false;  // a call is compressing or encrypting buffered parts
   bool is_closed_ = false;
   MonoTime last_progress_;
   ConditionVariable changed_;  // notified when buffer space, `is_encoding_` or `is_closed_` changes
@@ -169,7 +169,7 @@ std::vector<std::string> CodedMultipart::OpenUpload::take_notes() {
 Task<void> CodedMultipart::OpenUpload::admit(const Context& context, std::uint32_t number,
                                              Bytes size) {
   while (!fits(number, size)) {
-    // No timeout is needed while another call is encoding, because that call has its own deadline.
+    // Wait for earlier parts with a timeout, unless another call is encoding and so freeing space.
     const MonoTime until = is_encoding_ ? kNoDeadline : last_progress_ + kEarlierPartTimeout;
     GODWIT_CO_CHECK(co_await changed_.wait(context, until));
     if (is_closed_) co_return no_such_upload();
@@ -293,7 +293,7 @@ Task<void> CodedMultipart::OpenUpload::encode_rest(const Context& context,
                                                    std::span<const PartInfo> wanted) {
   for (const PartInfo& part : wanted) {
     if (part.number < next_) continue;
-    // Skip the part numbers that the caller omitted.
+    // The final part list may have gaps in its numbering, so jump to this part's number.
     next_ = part.number;
     GODWIT_CO_CHECK(co_await encode_next(context));
   }
@@ -411,7 +411,7 @@ Task<void> CodedMultipart::abort(const Context& context, const UploadId& upload)
   co_return co_await inner_.multipart()->abort(context, inner_id);
 }
 
-/// Lists unfinished uploads. IDs of this process's uploads include their encoding parameters.
+/// Lists unfinished uploads. Uploads open in this process get the same ID that `create` returned.
 Task<std::vector<UploadId>> CodedMultipart::list(const Context& context,
                                                  const std::string& prefix) {
   GODWIT_CO_TRY(std::vector<UploadId> uploads, co_await inner_.multipart()->list(context, prefix));

@@ -28,7 +28,7 @@ class CodedMultipart final : public Multipart {
   static constexpr Bytes kMaxBufferedTotal = 64 * kMiB;
   static constexpr Bytes kLargestPart = 64 * kMiB;
   static constexpr Duration kEarlierPartTimeout = std::chrono::minutes(1);
-  /// With parts of `kLargestPart` bytes, this limit exceeds every service's maximum object size.
+  /// Maximum number of parts. High enough that the service's object size limit is reached first.
   static constexpr std::uint32_t kMaxPartCount = 100'000;
   /// Maximum number of open uploads.
   static constexpr std::size_t kMaxOpenUploads = 1000;

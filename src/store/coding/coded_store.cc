@@ -23,12 +23,12 @@ class CodedStore final : public ForwardingStore {
         reader_(inner(), keys_ ? &*keys_ : nullptr),
         writer_(world, inner(), reader_, spec, keys_ ? &*keys_ : nullptr),
         multipart_(world, inner(), writer_) {
-    // A distinct service name prevents server-side copies, which would copy the encoded bytes.
+    // Use a distinct service name, so that no server-side copy bypasses compression or encryption.
     identity_.service.insert(0, "coded ");
     capabilities_.server_side_copy = false;
     capabilities_.put_returns_md5 = capabilities_.remove_if_match = false;
     capabilities_.list_has_etag = true;
-    // No S3-style uploads: clients may send parts in any order, and early parts wait in memory.
+    // S3 clients may send parts in any order, but this wrapper can buffer only a few early parts.
     capabilities_.s3_uploads = false;
     if (!capabilities_.multipart) capabilities_.max_put_size = kMaxInMemoryBody;
     if (!capabilities_.multipart || !spec.changes()) return;

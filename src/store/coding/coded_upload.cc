@@ -6,7 +6,7 @@
 namespace godwit::coding {
 namespace {
 
-/// Bytes encoded per step. Keeps the unsent data from growing much beyond one part.
+/// Plaintext bytes to compress or encrypt per step, so that the output barely overshoots a part.
 constexpr std::size_t kPiece = kMiB;
 constexpr std::size_t kPartsOfOneSize = 1000;
 constexpr std::size_t kTries = 3;
@@ -33,7 +33,7 @@ Bytes CodedUpload::part_size() const {
 Task<void> CodedUpload::add(const Context& context, std::string plain) {
   Result<void> sent;
   for (std::size_t at = 0; at < plain.size(); at += kPiece) {
-    // Encode all input even after a failed send: a retry resends encoded data, not this input.
+    // Keep encoding after a failed part upload: a retry resends the buffered output, not `plain`.
     auto encode = [this, piece = std::string_view(plain).substr(at, kPiece), size = part_size(),
                    may_continue = sent.has_value()] {
       encoder_.add(as_bytes(piece), unsent_);
@@ -82,7 +82,7 @@ Task<void> CodedUpload::send(const Context& context) {
   co_return Result<void>();
 }
 
-/// Records the resume state for the last part sent, which ends on a frame and chunk boundary.
+/// Saves the encoder's state after the part just uploaded, so that another process can resume.
 void CodedUpload::record_sent_part() {
   const std::span<const std::uint32_t> frames = encoder_.frames().subspan(frames_sent_);
   SentPart part{.info = parts_.back(),

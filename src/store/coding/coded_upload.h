@@ -32,7 +32,7 @@ class CodedUpload {
   [[nodiscard]] Task<void> abort(const Context& context);
 
   [[nodiscard]] bool finished() const { return finished_; }
-  /// Returns the plaintext MD5 after `finish`, or nullopt without compression.
+  /// Returns the plaintext MD5 after `finish`, or nullopt: only compression computes an MD5.
   [[nodiscard]] std::optional<Md5Digest> md5() const { return encoder_.md5(); }
   /// Returns the parts that `add` has sent since the last call, for resuming in another process.
   [[nodiscard]] std::vector<SentPart> take_sent() { return std::exchange(sent_, {}); }

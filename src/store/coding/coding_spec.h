@@ -27,8 +27,8 @@ struct CodingSpec {
 /// Returns the encoding options, which all store types accept (see docs/reference/stores.md).
 [[nodiscard]] const std::vector<OptionInfo>& coding_options();
 
-/// Removes the encoding options from `spec` and returns them. Returns nullopt if there are none;
-/// the store then exposes its stored bytes unchanged. Errors: invalid_argument.
+/// Removes the compression and encryption options from `spec` and returns them, or nullopt if there
+/// are none (the store then reads and writes raw bytes). Errors: invalid_argument.
 [[nodiscard]] Result<std::optional<CodingSpec>> take_coding(StoreSpec& spec);
 
 }  // namespace godwit::coding

@@ -24,8 +24,8 @@ using test::read_object;
 struct Below {
   std::size_t heads = 0;
   std::size_t gets = 0;
-  std::vector<std::string> parts;  ///< the data of each attempt
-  std::size_t failing_parts = 0;   ///< number of attempts that fail without effect
+  std::vector<std::string> parts;  ///< the data of each attempt to upload a part
+  std::size_t failing_parts = 0;   ///< number of part uploads that will fail without effect
   std::optional<Bytes> cut_at;     ///< each body fails once at this offset
   std::string gone;                ///< a key to delete after it has been listed
 };
@@ -256,7 +256,7 @@ TEST_F(CodedTest, a_corrupted_or_truncated_encrypted_body_is_rejected) {
 
 TEST_F(CodedTest, keys_rotate_and_a_missing_one_is_named) {
   ASSERT_TRUE(put(open(sealed_), "old"));
-  const std::string old_line = new_key_line(world_, "x");  // differs from the key k1
+  const std::string old_line = new_key_line(world_, "x");  // an unrelated key, not in the key file
   std::ifstream file(world_.path("keys"));
   const std::string k1((std::istreambuf_iterator<char>(file)), {});
   write_keys("keys", new_key_line(world_, "k2") + "\n" + k1);
@@ -557,7 +557,7 @@ class ResumedParts : public CodedParts {
 };
 
 TEST_F(ResumedParts, resume_after_the_stored_parts_and_form_one_object) {
-  // Some of the data is compressible, so frames end at arbitrary offsets.
+  // Mix random data with text, so that compressed frames vary in size and end at arbitrary offsets.
   const std::string plain = noise_of(9 * kMiB) + text_of(2 * kMiB) + noise_of(12 * kMiB + 500'005);
   for (const CodingSpec& spec : {zstd_, sealed_, both_}) {
     upload_ = {};

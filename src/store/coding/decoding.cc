@@ -92,7 +92,7 @@ Result<void> Decoding::decode(std::string& plain) {
   return {};
 }
 
-/// Trims the output after offset `from` to the requested range.
+/// Trims the bytes just decoded, from offset `from` of `plain`, to the range the caller asked for.
 void Decoding::cut(std::string& plain, std::size_t from) {
   const std::size_t skipped = std::min<Bytes>(plain.size() - from, plan_.skip_plain);
   plain.erase(from, skipped);

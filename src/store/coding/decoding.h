@@ -24,7 +24,7 @@ struct DecodingPlan {
 
   Bytes skip_plain = 0;
   Bytes plain_size = 0;  ///< plaintext bytes to return
-  /// True when reading the whole body. The index is then read and verified too.
+  /// True when reading the whole body, in which case the trailing frame index is verified too.
   bool whole = false;
 };
 

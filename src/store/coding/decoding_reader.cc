@@ -76,7 +76,7 @@ bool needs_index(const EncodingInfo& encoding) {
 }  // namespace
 
 std::string etag_from_stored(const std::string& stored_etag) {
-  // Keep a "doubtful-" ETag unchanged, so that callers still see that the object may be corrupt.
+  // Keep an ETag that starts with "doubtful-": the prefix warns of possible power-loss damage.
   return is_doubtful(stored_etag) ? stored_etag : "coded-" + stored_etag;
 }
 
@@ -133,7 +133,7 @@ Task<GetResult> DecodingReader::get_whole(const Context& context, const std::str
       co_return version_mismatch();
     co_return got;
   }
-  // Release this connection before requesting the index, to avoid deadlock in the connection pool.
+  // Close this GET before another GET reads the frame index, or the connection pool may deadlock.
   if (needs_index(*encoding)) got.body.reset();
   GODWIT_CO_TRY(DecodedInfo decoded, co_await describe(context, std::move(stored)));
   if (!options.if_match.empty() && decoded.info.etag != options.if_match)

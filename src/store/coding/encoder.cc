@@ -5,7 +5,7 @@
 namespace godwit::coding {
 namespace {
 
-/// Number of frames stored uncompressed after a frame that did not shrink.
+/// After a 1 MiB frame fails to shrink, skip compression for this many frames, to save CPU.
 constexpr std::size_t kFramesToSkip = 7;
 
 }  // namespace
@@ -63,7 +63,7 @@ void Encoder::align(std::string& coded) {
     encrypt(as_bytes(format_of(compression_).padding(gap)), coded);
     index_.coded_sizes.back() += static_cast<std::uint32_t>(gap);
   }
-  // Not the body's final chunk: at least the frame index is still to be written.
+  // `false`: not the last encrypted chunk, because at least the compression index still follows.
   encrypt_chunk(false, coded);
 }
 

@@ -16,10 +16,10 @@ struct Coding {
   int level = 0;
   std::optional<EncryptionParams> encryption;
   MasterKey key;         ///< the master key named by `encryption`
-  NoncePrefix prefix{};  ///< random per process and body
+  NoncePrefix prefix{};  ///< random nonce prefix, new for each process and body
 };
 
-/// The state needed to resume encoding a body, at a frame and chunk boundary.
+/// The state needed to resume compressing and encrypting a partly uploaded body.
 struct CodedSoFar {
   std::uint64_t chunks = 0;
   std::vector<std::uint32_t> frames;  ///< compressed size of each frame
@@ -40,8 +40,8 @@ class Encoder {
 
   /// Consumes `plain` and appends any finished output to `coded`.
   void add(ByteSpan plain, std::string& coded);
-  /// Pads and flushes the current chunk, so that `coded` ends on a frame and chunk boundary and
-  /// matches `frames` and `md5_state`. With both compression and encryption, wastes up to a chunk.
+  /// Pads and flushes the current encryption chunk, so that the output `coded` ends where
+  /// another process can resume. With both compression and encryption, wastes up to one chunk.
   void align(std::string& coded);
   /// Appends the remaining output. No `add` may follow.
   void finish(std::string& coded);
@@ -49,7 +49,7 @@ class Encoder {
   [[nodiscard]] std::span<const std::uint32_t> frames() const { return index_.coded_sizes; }
   /// Returns the intermediate MD5 state. Valid only before `finish`.
   [[nodiscard]] Md5Digest md5_state() const { return md5_.state(); }
-  /// Returns the plaintext MD5 after `finish`, or nullopt without compression.
+  /// Returns the plaintext MD5 after `finish`, or nullopt: only compression computes an MD5.
   [[nodiscard]] std::optional<Md5Digest> md5() const;
 
  private:
@@ -63,7 +63,7 @@ class Encoder {
   NoncePrefix prefix_;
   std::string started_;  // the encryption header, until it is written
   std::string frame_;    // plaintext of the incomplete frame
-  std::string chunk_;    // a chunk that is incomplete or may be the last
+  std::string chunk_;    // an encryption chunk, held back while incomplete or possibly the last
   std::uint64_t chunks_ = 0;
   std::size_t frames_to_skip_ = 0;  // number of upcoming frames to store uncompressed
   Md5 md5_;

@@ -171,7 +171,7 @@ Task<PutResult> EncodingWriter::put_small(const Context& context, const std::str
   co_return plaintext_result(stored, coded.etag, std::nullopt);
 }
 
-/// Puts a large body. The first `kMaxInMemoryBody` bytes decide whether compression is worthwhile.
+/// Puts a body too large for memory. Compresses only if the first `kMaxInMemoryBody` bytes shrink.
 Task<PutResult> EncodingWriter::put_large(const Context& context, const std::string& key,
                                           Upload upload, const PutOptions& options) {
   GODWIT_CO_TRY(std::string begun, co_await read_piece(upload, kMaxInMemoryBody));
@@ -213,7 +213,7 @@ Task<PutResult> EncodingWriter::put_coded(const Context& context, const std::str
   }
   if (stored) co_return plaintext_result(*stored, options.content_etag, coded.md5());
   if (stored.error().outcome() != Outcome::unknown) {
-    // Abort on a best-effort basis, even after cancellation. `godwit gc` removes any leftovers.
+    // Abort the multipart upload even after cancellation. On failure, `godwit gc` cleans up later.
     const Context last = Context(world_).with_timeout(kAbortTimeout);
     (void)co_await coded.abort(last);
   }

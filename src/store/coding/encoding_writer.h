@@ -11,7 +11,7 @@
 
 namespace godwit::coding {
 
-/// The encoding and expected ETag of a started upload, as recorded in its `EncodingInfo`.
+/// How a multipart upload in progress is compressed and encrypted, and the upload's expected ETag.
 struct UploadEncoding {
   Coding coding;
   std::string etag;  ///< plaintext ETag; empty if unknown
@@ -30,10 +30,10 @@ class EncodingWriter {
 
   /// Returns true if new bodies are compressed or encrypted.
   [[nodiscard]] bool changes() const { return spec_.changes(); }
-  /// Returns the encoding for a new body, with a fresh salt. Callers may turn compression off.
+  /// Returns the compression and encryption parameters for a new body, with a fresh random salt.
   [[nodiscard]] Coding new_coding();
-  /// Returns the encoding for resuming another process's upload: the same salt, a new nonce prefix.
-  /// Errors: not_found if `marked` has no `EncodingInfo`; any from `extract_encoding`.
+  /// Returns the parameters for resuming another process's upload: same salt, new nonce prefix.
+  /// Errors: not_found if the metadata `marked` lacks encoding fields; see `extract_encoding`.
   [[nodiscard]] Result<UploadEncoding> resumed_encoding(Metadata marked);
   /// Returns `options` with the `EncodingInfo` added, for the inner store. `size` and `etag`
   /// describe the plaintext and may be unknown.

@@ -74,7 +74,7 @@ class FrameFormat {
   [[nodiscard]] virtual std::string encode(const FrameIndex& index) const = 0;
   /// Returns the size of an index of `frames` frames.
   [[nodiscard]] virtual Bytes index_size(std::uint64_t frames) const = 0;
-  /// Returns the position of the summary within the index.
+  /// Returns the byte range, within the index, of the plaintext size and MD5 (`FrameSummary`).
   [[nodiscard]] virtual ByteRange summary_position(std::uint64_t frames) const = 0;
   /// Reads the frame count from the last `kEndSize` bytes of a body. Errors: corrupted.
   [[nodiscard]] virtual Result<std::uint64_t> frames_at_end(ByteSpan end) const = 0;
@@ -85,13 +85,13 @@ class FrameFormat {
 };
 
 inline constexpr std::size_t kMinPadding = 32;
-/// Minimum size of a compressed body in either format.
+/// Length of the tail that holds a compressed body's frame count. No valid body is shorter.
 inline constexpr Bytes kEndSize = 60;
 
 /// Returns the format for `compression`, which must not be `none`.
 [[nodiscard]] const FrameFormat& format_of(Compression compression);
 
-// Helpers for the two formats.
+// Helpers shared by the zstd and gzip implementations.
 
 [[nodiscard]] const FrameFormat& zstd_frames();
 [[nodiscard]] const FrameFormat& gzip_frames();
@@ -101,7 +101,7 @@ inline constexpr Bytes kEndSize = 60;
 void add_number(std::string& to, std::uint64_t number, std::size_t bytes);
 [[nodiscard]] std::uint64_t number_at(ByteSpan bytes, std::size_t at, std::size_t count);
 
-/// A summary holds the frame count, the plaintext size and the MD5.
+/// Serialized size of a `FrameSummary`: frame count (8 bytes), plaintext size (8) and MD5 (16).
 inline constexpr std::size_t kSummarySize = 8 + 8 + 16;
 void add_summary(std::string& to, const FrameSummary& summary);
 /// Parses `kSummarySize` bytes. Errors: corrupted if the frame count does not match the size.

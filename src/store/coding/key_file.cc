@@ -48,7 +48,7 @@ Result<void> check_key_id(std::string_view id) {
         return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.';
       });
   if (right) return {};
-  // Do not echo the ID, because it may be a misplaced key.
+  // Omit the invalid ID from the error message, because the text may be a misplaced secret key.
   return fail(Error(Code::invalid_argument, "a key id is missing or invalid")
                   .with_hint("use 1 to 32 characters from a-z, 0-9, '-', '_' and '.'"));
 }

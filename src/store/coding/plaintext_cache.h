@@ -25,8 +25,8 @@ class PlaintextCache {
   struct Entry {
     std::uint64_t version = 0;  ///< hash of the stored size, mtime and ETag
     Bytes size = 0;
-    Md5Digest md5{};          ///< plaintext ETag's MD5, for EtagSource::content
-    std::uint32_t parts = 0;  ///< 0 for a single PUT
+    Md5Digest md5{};          ///< the MD5 in the plaintext ETag; only for EtagSource::content
+    std::uint32_t parts = 0;  ///< the ETag's multipart count; 0 for a single PUT
     EtagSource etag_source = EtagSource::stored;
   };
 

@@ -22,7 +22,7 @@ struct SentPart {
 };
 
 [[nodiscard]] std::string note_of(const SentPart& part);
-/// Serializes the resume state of a part, as the caller uploaded it (before encoding).
+/// Serializes the state needed to resume after one plaintext part, as uploaded by the caller.
 [[nodiscard]] std::string note_of(const PartInfo& part);
 
 /// The recovered progress of an upload.

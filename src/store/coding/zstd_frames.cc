@@ -18,9 +18,9 @@ constexpr std::uint32_t kSeekableMagic = 0x8F92EAB1;
 constexpr std::size_t kSkippableHeader = 8;
 constexpr std::string_view kGodwitTag = "GW\x01";
 constexpr std::size_t kSummaryFrame = kSkippableHeader + kGodwitTag.size() + kSummarySize;
-constexpr std::size_t kEntry = 8;   // compressed and uncompressed size
-constexpr std::size_t kFooter = 9;  // number of frames, descriptor, magic
-/// Window limit for 1 MiB frames. godwit never writes a frame that needs more memory.
+constexpr std::size_t kEntry = 8;   // seek table entry: compressed and uncompressed size
+constexpr std::size_t kFooter = 9;  // seek table footer: frame count, descriptor, magic
+/// log2 of the maximum zstd window. Frames hold 1 MiB (2^20), so none needs a larger window.
 constexpr int kWindowLog = 20;
 /// zstd's fastest level, which does almost no compression.
 constexpr int kFastestLevel = -(1 << 17);
@@ -84,7 +84,7 @@ class ZstdFrames final : public FrameFormat {
       ZSTD_CCtx* made = ZSTD_createCCtx();
       ~Context() { ZSTD_freeCCtx(made); }
     };
-    // A context is large, so keep one per thread instead of one per frame.
+    // A zstd compression context is large, so keep one per thread instead of one per frame.
     thread_local const Context context;
     if (context.made == nullptr) throw std::bad_alloc();
     ZSTD_CCtx_reset(context.made, ZSTD_reset_session_and_parameters);

@@ -63,7 +63,7 @@ Result<bool> FileCopy::was_appended_to() const {
   return changed();
 }
 
-/// Checks that a copied range still matches the source, which proves that the source only grew.
+/// Checks that a copied range still matches the source file, to tell an append from a rewrite.
 Result<void> FileCopy::compare(Bytes offset, Bytes count) const {
   std::array<std::string, 2> buffers = {std::string(kBuffer, '\0'), std::string(kBuffer, '\0')};
   for (const Bytes end = offset + count; offset < end;) {

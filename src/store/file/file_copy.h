@@ -30,7 +30,7 @@ class FileCopy {
   /// further steps compare the copied data with the source.
   /// Errors: precondition_failed if the source changed since `begin` other than by appending.
   [[nodiscard]] Result<bool> step();
-  /// Publishes the copy. Errors: see `Tree::commit`.
+  /// Atomically gives the finished copy its target name. Errors: see `Tree::commit`.
   [[nodiscard]] Result<PutResult> commit();
 
  private:
@@ -47,7 +47,7 @@ class FileCopy {
   std::string beginning_;
   std::optional<StagingFile> staged_;  ///< set by `begin`
   Bytes done_ = 0;
-  Bytes to_compare_ = 0;  ///< bytes at the end of the copy that remain to be compared
+  Bytes to_compare_ = 0;  ///< copied bytes still to recheck against a source that has grown
 };
 
 }  // namespace godwit::file

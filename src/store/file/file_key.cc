@@ -11,8 +11,8 @@ std::unexpected<Error> refused(std::string_view why) {
   return fail(Code::invalid_argument, "the key is not a valid file path: " + std::string(why));
 }
 
-/// Names under `.godwit/` that the replication code may write: group membership, the node that
-/// claims the group, feature probes, old versions, losers of conflicts and upload parts.
+/// Names under `.godwit/` that replication may write: the group's membership file, the claim of the
+/// node serving the group, test objects, old versions, losing writes of conflicts and upload parts.
 constexpr std::string_view kGroupMarker = "group";
 constexpr std::string_view kCandidate = "candidate";
 constexpr std::string_view kProbes = "probes";

@@ -6,7 +6,7 @@
 
 namespace godwit::file {
 
-/// The internal directory in a store's root, for temporary files, uploads and sidecars.
+/// The internal directory in a store's root, for temporary files, uploads and metadata files.
 inline constexpr std::string_view kOwnDirectory = ".godwit";
 
 /// Checks that `key` maps 1:1 to a path under the root: UTF-8, 1 to 1024 bytes, no NUL, and

@@ -65,8 +65,8 @@ class Walk {
   }
 
  private:
-  /// Enters the start directory. A missing prefix is empty. A missing root is an error, unless the
-  /// store was opened with `missing=empty`.
+  /// Opens the directory named by the key prefix; if absent, the listing is empty. A missing store
+  /// root is an error, unless the store was opened with `missing=empty`.
   Result<void> begin() {
     if (!root_.empty()) GODWIT_CHECK(check_key(root_.substr(0, root_.size() - 1)));
     const Result<void> entered = enter(root_);
@@ -116,8 +116,8 @@ class Walk {
     return key > options_.start_after || options_.start_after.starts_with(key);
   }
 
-  /// Checks that the first `levels` directories are still the directories that the walk entered.
-  /// Only then does not_found mean a deletion: an unmounted or replaced tree must not look empty.
+  /// Checks that the first `levels` directories on the current path still have the same inodes.
+  /// If not, the disk was unmounted or the tree replaced, and missing files are not deletions.
   Result<void> check_not_replaced(std::size_t levels) const {
     for (const Level& level : std::span(levels_).first(levels)) {
       const std::string path = tree_->path_of(level.prefix);

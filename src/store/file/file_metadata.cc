@@ -22,8 +22,8 @@ constexpr unsigned kFirstField = 2;  // bit position of kFields[0]
 
 constexpr const auto& kFields = kMetadataTextFields;
 
-/// The metadata name of the write ID, which every replicated object has. Encoding the name as one
-/// byte lets most files' metadata fit in the inode.
+/// The metadata name under which each replicated object stores the ID of the write that created it.
+/// The name is stored as the single byte `kFrequent`, so that most metadata fits in the inode.
 constexpr std::string_view kFrequentName = "godwit-version";
 constexpr char kFrequent = 1;
 /// Escape byte, written before a metadata name that itself starts with `kFrequent` or `kEscape`.

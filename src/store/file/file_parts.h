@@ -18,7 +18,7 @@ struct PartFile {
   Bytes size = 0;
   std::string md5 = {};  ///< empty if not computed
   Bytes own_file = 0;    ///< number of the part's own file; 0 if in the shared data file
-  Bytes line = 0;        ///< offset of the part's line in the list; unique per upload of the part
+  Bytes line = 0;        ///< offset of the part's line in the upload's log; identifies the attempt
 
   [[nodiscard]] PartInfo info() const;
 };

@@ -18,7 +18,7 @@ namespace godwit::file {
 /// Thread-safe; all calls block.
 class Records {
  public:
-  /// `directory` is created with the first sidecar.
+  /// `directory` holds the sidecar metadata files, and is created when the first is written.
   Records(Disk& disk, std::string directory) : disk_(disk), directory_(std::move(directory)) {}
 
   /// Returns the file's metadata, from the extended attribute `attribute` or from a sidecar file,

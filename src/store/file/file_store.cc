@@ -155,7 +155,7 @@ class FileStore final : public Driver, public MountPoint {
     capabilities_.put_if_absent = true;
     capabilities_.get_if_match = true;
     capabilities_.list_has_etag = true;
-    // An MD5-style ETag is trustworthy: once a file changes, its ETag has a different format.
+    // An ETag in MD5 format is the real MD5: a file edited externally gets an ETag of another form.
     capabilities_.etag_is_md5 = true;
     capabilities_.list_after_write = true;
     capabilities_.user_metadata = capabilities_.tags = true;

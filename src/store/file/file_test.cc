@@ -486,9 +486,9 @@ TEST_F(FileStoreTest, a_torn_line_in_the_part_list_affects_no_other_line) {
   const std::string key = "a";
   const UploadId upload = run(store->multipart()->create(context_, key, {})).value();
   const std::string list = root_ + "/.godwit/uploads/" + upload.id + "/parts";
-  std::ofstream(list, std::ios::app) << "1";  // a torn "1 0 4 ."
+  std::ofstream(list, std::ios::app) << "1";  // a crash cut off the line "1 0 4 ."
   ASSERT_TRUE(put_part(*store, upload, "xxxx", 4));
-  std::ofstream(list, std::ios::app) << "7 4 1";  // a torn "7 4 16777216 ."
+  std::ofstream(list, std::ios::app) << "7 4 1";  // a crash cut off the line "7 4 16777216 ."
   const auto parts = run(store->multipart()->parts(context_, upload)).value();
   ASSERT_EQ(parts.size(), 1);
   EXPECT_EQ(parts[0].number, 1);
@@ -519,7 +519,7 @@ TEST_F(FileStoreTest, errors_of_uploads_name_store_and_key) {
 TEST_F(FileStoreTest, leftovers_of_a_killed_put_are_removed) {
   const auto store = open();
   ASSERT_TRUE(put(*store, "a", "1"));
-  ASSERT_TRUE(put(*store, "a", "2"));  // needs a temporary name
+  ASSERT_TRUE(put(*store, "a", "2"));  // an overwrite goes through .godwit/tmp
   EXPECT_EQ(fs::status(root_ + "/.godwit/tmp").permissions(), fs::perms::owner_all);
   write(".godwit/tmp/0123456789abcdef", "half");
   const std::string everything;
@@ -570,7 +570,7 @@ TEST_F(FileStoreTest, a_multi_step_copy_can_be_cancelled) {
   const PutOptions put;
   CancelSource cancel;
   const Context cancelled = context_.with_cancel(cancel.token());
-  // Runs while the first step is on the blocking pool.
+  // Cancel the copy while a worker thread is copying the first piece of the file.
   const auto executor = world_.executor();
   asio::post(executor, [&] { asio::post(executor, [&] { cancel.cancel(); }); });
   EXPECT_EQ(run(store->copy(cancelled, key, source, put)).error().code(), Code::cancelled);

@@ -14,7 +14,7 @@
 namespace godwit::file {
 namespace {
 
-/// Maximum size of the cache of durable directories. A full cache is cleared.
+/// Maximum number of directories remembered as already fsynced. When full, the set is cleared.
 constexpr std::size_t kMaxDurableDirs = 10'000;
 
 std::string parent_of(const std::string& path) {
@@ -204,7 +204,7 @@ Result<StagingFile> Tree::stage(const std::string& key, std::uint64_t random,
   return staged;
 }
 
-/// Creates an anonymous file in the key's directory, because file systems allocate by directory.
+/// Creates an O_TMPFILE in the key's directory, so that the file is allocated near its siblings.
 /// Uses the root if that directory does not exist yet, so that a failed put leaves no directory.
 Result<std::unique_ptr<File>> Tree::unnamed(const std::string& key, const Tree* model_tree) const {
   if (!has_unnamed_) return fail(Code::unsupported, "");
@@ -263,7 +263,7 @@ Result<Tree::Name> Tree::look_up(const std::string& path) const {
   return found;
 }
 
-// Checks the directory listing, not inode numbers: FUSE gives each spelling a different inode.
+// Detects case-insensitivity from the directory listing, since FUSE inode numbers vary by spelling.
 void Tree::learn_case(const std::string& path) const {
   if (case_ != Case::unknown) return;
   const std::string other = with_other_case(path);
@@ -330,7 +330,7 @@ Result<void> Tree::prepare_replacement(StagingFile& staged, const FileStat& repl
   GODWIT_TRY(const FileStat now, staged.file->stat());
   const bool changes = wanted != now.permissions;
   if (changes) GODWIT_CHECK(staged.file->set_permissions(wanted));
-  // Never replace an existing file with data that a power loss before the flush could destroy.
+  // Fsync before replacing a file, or a power loss could destroy both the old and the new content.
   const bool must_sync =
       options_.fsync == Fsync::batch || (changes && options_.fsync == Fsync::always);
   if (must_sync) return staged.file->sync();
@@ -352,7 +352,7 @@ Result<void> Tree::move_into_place(StagingFile& staged, const std::string& key,
 
 /// Removes a directory that contains only empty directories. Returns true on success.
 bool Tree::remove_empty_tree(const std::string& directory) const {
-  // A followed link could lead outside the root.
+  // Remove nothing if symbolic links are followed, because a link could lead outside the store.
   if (options_.symlinks == SymlinkPolicy::follow) return false;
   const Result<std::vector<DirectoryEntry>> entries = disk_.list(directory);
   if (!entries) return false;
@@ -375,8 +375,8 @@ Result<void> Tree::check_device(const FileStat& staged) const {
                   .with_hint("use a separate store with its own file:// URL"));
 }
 
-// An entry is durable only if its ancestors are. They may have just been created: by this put, by a
-// concurrent put that has not synced yet, or by a process that crashed before syncing.
+// Fsyncs `directory` and its ancestors, since a file is durable only if its whole path is. An
+// ancestor may be new and unsynced, created by this put, a concurrent put or a crashed process.
 Result<void> Tree::sync_names(std::string directory) const {
   std::vector<std::string> synced;
   for (;;) {

@@ -18,8 +18,8 @@ namespace godwit::file {
 /// When written data becomes durable.
 enum class Fsync : std::uint8_t {
   always,  ///< before each put returns
-  /// At `flush`. An earlier power loss may corrupt new files (see file_unflushed.h), but a file is
-  /// only ever replaced by durable data.
+  /// At `flush`. A power loss before the flush may corrupt new files (see file_unflushed.h). Data
+  /// that overwrites an existing file is still fsynced first.
   batch,
   never
 };
@@ -50,8 +50,8 @@ struct StagingFile {
   std::string spare_path;  ///< temporary name, used if the file has to be renamed into place
   bool described = false;  ///< the object's metadata is already written
   bool synced = false;     ///< with Fsync::batch: the data is already durable
-  /// New directories get the permissions of the same paths in this tree. If null, the umask
-  /// applies.
+  /// The source tree of a copy. New directories get the permissions of the same paths there. If
+  /// null, the umask applies.
   const Tree* model_tree = nullptr;
   std::optional<Permissions> permissions;  ///< the source's permissions, if the source is a file
 
@@ -75,7 +75,7 @@ struct OpenedFile {
   [[nodiscard]] ObjectInfo info(const std::string& key) const;
 };
 
-/// Length of the prefix that is compared to distinguish a rewritten file from an appended file.
+/// Number of leading bytes of a file to compare, to tell a rewritten file from an appended file.
 inline constexpr Bytes kPrefixLength = 4 * kKiB;
 /// Reads up to `max_size` bytes from the start of a file.
 /// Errors: a retryable precondition_failed if the file no longer matches `stat`.
@@ -131,7 +131,7 @@ class Tree {
   /// Makes the entries of `directory` durable, and the path that leads to it. Costs one sync, plus
   /// one per ancestor on the first call for a directory.
   [[nodiscard]] Result<void> sync_names(std::string directory) const;
-  /// With Fsync::batch, makes all earlier commits durable.
+  /// With Fsync::batch, makes all files written so far durable, using one `syncfs`.
   [[nodiscard]] Result<void> flush() const;
   /// Removes the file and any directories that become empty. Fails with Outcome::unknown if the
   /// removal is not durable; a retry makes it durable.

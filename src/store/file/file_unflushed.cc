@@ -15,11 +15,11 @@ using namespace std::chrono_literals;
 constexpr const char* kBootId = "/proc/sys/kernel/random/boot_id";
 constexpr int kMarkerFormat = 1;
 constexpr Bytes kMaxMarkerSize = 1 * kKiB;
-/// Maximum number of marker files, each left by an interrupted run. More are merged into one file.
+/// Each interrupted run leaves a file recording its unsynced period. Above this limit, they merge.
 constexpr std::size_t kMaxDoubtfulRanges = 8;
-/// Maximum attempts to find a name for a marker file that no concurrent process has taken.
+/// Maximum attempts to create the file that flags unsynced writes, if other processes interfere.
 constexpr int kMaxAttempts = 20;
-/// Widens the time range of suspect files, to allow for coarse timestamps and clock adjustments.
+/// Margin around the period whose files a power loss may have damaged, for imprecise timestamps.
 constexpr Duration kMargin = 2s;
 /// Assumed length of an interrupted run if the clock went backwards across the power loss.
 constexpr Duration kMaxRunDuration = 24h * 7;
@@ -67,7 +67,7 @@ std::string boot_of(Disk& disk) {
   return boot;
 }
 
-/// Marker file suffix after a failed syncfs: that run's files are suspect even without a reboot.
+/// Suffix added to the file that flags unsynced writes, if syncfs fails and the data may be lost.
 constexpr std::string_view kLost = ".lost";
 
 bool is_name(std::string_view name) {
@@ -90,7 +90,7 @@ Result<bool> Unflushed::in_doubt(const FileStat& file) const {
   const auto doubt = std::ranges::find_if(doubts_, covers_file);
   if (doubt == doubts_.end()) return false;
   if (doubt->until || file.changed <= open_at_) return true;
-  // Reread the marker files: another process may have closed this time range, then written `file`.
+  // The period of unsynced writes has no end yet. Reload: another process may have just ended it.
   loaded_ = false;
   GODWIT_CHECK(load());
   if (std::ranges::none_of(doubts_, covers_file)) return false;
@@ -132,7 +132,7 @@ Result<void> Unflushed::flush(const std::string& root) const {
   return fail(Error(*lost_));
 }
 
-// Marker files that other processes left for their unsynced writes.
+// Marker files, which flag unsynced writes on disk, as left by other processes.
 
 Result<std::vector<std::string>> Unflushed::paths() const {
   const auto entries = disk_.list(directory_);
@@ -195,7 +195,7 @@ Result<void> Unflushed::merge_doubts() const {
   return {};
 }
 
-/// Takes over the marker files of processes that exited without syncing since the last boot. Their
+/// Takes over the marker files (flags for unsynced writes) of processes that died since boot. Their
 /// data is still in the page cache, so the next `flush` makes the data durable.
 Result<void> Unflushed::adopt_abandoned(std::vector<Marker>& markers) const {
   if (boot_.empty()) return {};
@@ -212,7 +212,7 @@ Result<void> Unflushed::adopt_abandoned(std::vector<Marker>& markers) const {
   return {};
 }
 
-// Marker files for the unsynced writes of this process.
+// Marker files, which flag unsynced writes on disk, as created by this process.
 
 Result<void> Unflushed::create_marker(WallTime since) const {
   GODWIT_CHECK(disk_.make_directory(directory_, Access::shared));
@@ -231,7 +231,7 @@ Result<void> Unflushed::create_marker(WallTime since) const {
   return fail(Code::unavailable, directory_ + ": other processes are creating markers here");
 }
 
-/// Locks a new marker file. Returns null if another process took the unlocked file for abandoned.
+/// Locks a new marker file. Returns null if another process got there first, assuming a dead owner.
 Result<std::shared_ptr<void>> Unflushed::lock_marker(const std::string& path,
                                                      const std::string& text) const {
   auto lock = disk_.lock(path);
@@ -249,12 +249,12 @@ Result<void> Unflushed::remove(const std::vector<Marker>& markers) const {
     const Result<void> removed = disk_.remove_file(marker.path);
     if (!removed && removed.error().code() != Code::not_found) return removed;
   }
-  // Make the deletion durable: a marker file revived by a power loss would make good files suspect.
+  // Fsync the deletion, or a power loss could restore the marker and flag intact files as damaged.
   return disk_.sync_directory(directory_);
 }
 
-/// Records a failed sync by renaming the marker files, as the disk may accept no more data. If a
-/// power loss undoes the rename, the markers' outdated boot ID makes the same files suspect.
+/// Records a failed syncfs by renaming the marker files, since a write may fail too. If a power
+/// loss undoes the rename, the old boot ID in the markers still flags the same files as damaged.
 void Unflushed::mark_lost(const std::vector<Marker>& markers) const {
   for (const Marker& marker : markers) {
     (void)disk_.rename(marker.path, marker.path + std::string(kLost), OnExisting::replace);

@@ -18,7 +18,7 @@ namespace godwit::file {
 /// Before the first unsynced file is published, a durable marker (`Marker`) is written to
 /// `.godwit/unflushed`. The marker holds the start time, by the file system's clock, and the boot
 /// ID. `flush` syncs everything and removes the marker, so a marker from another boot indicates a
-/// power loss. Files changed since its start time are in doubt: their data, record and mtime are
+/// power loss. Files changed since the start time are in doubt: their data, metadata and mtime are
 /// unreliable. The next writer adds an end time to the marker, so that later files are sound. The
 /// marker then stays, because only a full scan could prove that it covers no file.
 ///

@@ -40,7 +40,7 @@ Result<void> remove_if_there(const Result<void>& removed) {
   return {};
 }
 
-/// S3's minimum part size. A smaller part is the last, so its size says nothing about the others.
+/// S3's minimum part size. Only a final part can be smaller, so never infer the part size from one.
 constexpr Bytes kMinStride = 5 * kMiB;
 
 /// Looks up the `wanted` parts in `list`, checking their ETags and offsets.
@@ -124,8 +124,8 @@ Result<Bytes> Uploads::add_line(const UploadId& upload, const std::string& line,
   return stat.size + (torn ? 1 : 0);
 }
 
-/// Chooses where to store a part. Requires `lines_`. Each offset is assigned only once, because an
-/// earlier attempt may still be writing there.
+/// Chooses a part's offset in the shared data file, or a separate file. Hold the mutex `lines_`.
+/// A retried part gets a separate file, because the first attempt may still be writing.
 Result<PartFile> Uploads::choose_location(const UploadId& upload, const PartList& list,
                                           PartFile part) const {
   std::optional<Bytes> stride = list.stride;
@@ -197,8 +197,8 @@ Result<std::vector<PartInfo>> Uploads::parts(const UploadId& upload) const {
   return parts;
 }
 
-/// Writes and syncs the metadata and mtime, even with Fsync::batch. The parts are durable already,
-/// so this cheap sync saves copying the large object again after a power loss.
+/// Writes and fsyncs the object's metadata and mtime, even with Fsync::batch. The parts are already
+/// durable, so this cheap fsync avoids having to copy a large object again after a power loss.
 Result<void> Uploads::describe(StagingFile& staged, const PutOptions& options, Bytes size) const {
   GODWIT_CHECK(staged.file->truncate(size));
   staged.synced = tree_->options().fsync == Fsync::batch;
@@ -243,7 +243,7 @@ Result<PutResult> Uploads::assemble(const UploadId& upload, std::span<const Part
   const PutOptions whole = metadata ? completed_like_s3(options, *metadata, wanted) : options;
   Bytes size = 0;
   for (const PartFile& part : parts) size += part.size;
-  // Invalidate the parts that the object omits, because they may be overwritten or truncated.
+  // Mark uploaded parts missing from `wanted` as invalid: assembly may overwrite their data.
   for (const auto& [number, part] : list.arrived) {
     if (std::ranges::binary_search(wanted, number, {}, &PartInfo::number)) continue;
     const std::lock_guard lock(lines_);
@@ -295,14 +295,14 @@ Result<std::vector<UploadId>> Uploads::list(const std::string& prefix) const {
     const std::string path = path_of(entry.name, "/key");
     const Result<std::string> key = read_file(disk, path, kLargestList);
     if (!key && prefix.empty()) {
-      // A crash interrupted the creation or removal. Report the leftover under its path.
+      // A crash left this upload directory without its key file, so list the path as the key.
       const Result<FileStat> stat = disk.stat(path_of(entry.name, ""));
       const std::string leftover = fmt::format("{}/uploads/{}", kOwnDirectory, entry.name);
       if (stat) found.push_back({leftover, entry.name, stat->changed});
     }
     if (!key || !key->starts_with(prefix)) continue;
     const Result<FileStat> stat = disk.stat(path);
-    // The upload may have just been completed.
+    // Skip the upload if its key file has just vanished, because the upload was completed.
     if (stat) found.push_back({*key, entry.name, stat->modified});
   }
   if (prefix.empty()) GODWIT_CHECK(add_staged(found));

@@ -7,7 +7,7 @@
 namespace godwit {
 
 struct DeadlinePolicy {
-  /// Base timeout of a call; a body adds its transfer time at `slowest_rate`. Zero disables.
+  /// Timeout of a store call, extended by size / `slowest_rate` for an upload. Zero means no limit.
   Duration per_call = std::chrono::minutes(5);
   /// Minimum average upload rate, in bytes per second.
   Bytes slowest_rate = 16 * kKiB;

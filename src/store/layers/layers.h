@@ -18,7 +18,7 @@ struct LayerOptions {
   DeadlinePolicy deadline;
   RetryPolicy retry;
   std::optional<double> calls_per_second;  ///< nullopt disables the throttle
-  SlowCalls slow;                          ///< measured including retries
+  SlowCalls slow;                          ///< logging of slow calls, timed including retries
   const Faults* faults = nullptr;          ///< null disables fault injection
 };
 

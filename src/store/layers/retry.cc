@@ -134,7 +134,7 @@ class RetryStore final : public ForwardingStore {
     return policy_.removals == LostDeletePolicy::repeat || error.outcome() != Outcome::unknown;
   }
 
-  /// Stores the results for the indices in `requested`, and returns the indices to retry.
+  /// Records the result of each delete in a batch, and returns the indices of the keys to retry.
   [[nodiscard]] std::vector<std::size_t> take_results(const std::vector<Result<void>>& results,
                                                       const std::vector<std::size_t>& requested,
                                                       std::vector<Result<void>>& outcome) const {

@@ -27,8 +27,8 @@ struct RetryPolicy {
 /// the service's Retry-After up to `longest_pause`.
 ///
 /// Retries head, get (until the body starts), listing pages and deletes (see `LostDeletePolicy`).
-/// Uploads are not retried here; the owner of the body decides. Each retry spends from the
-/// context's `RetryBudget`, and each success adds to it.
+/// Uploads are not retried here, because only the caller can resend the body. Each retry takes
+/// tokens from the context's `RetryBudget`, and each success returns some.
 [[nodiscard]] std::unique_ptr<Store> with_retries(std::unique_ptr<Store> inner,
                                                   RetryPolicy policy = {});
 

@@ -21,7 +21,7 @@ struct MemoryUpload {
   std::string key;
   WallTime started{};
   std::map<std::uint32_t, std::string> parts;
-  std::optional<Metadata> like_s3 = {};  ///< metadata from `create`, with PutOptions::s3_etag
+  std::optional<Metadata> like_s3 = {};  ///< with S3 semantics: metadata given to `create`
 };
 
 class MemoryBucket {

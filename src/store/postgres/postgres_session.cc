@@ -82,7 +82,7 @@ Session::Session(World& world, Connection connection)
   ::PQsetNoticeReceiver(connection_.get(), &Session::take_notice, this);
 }
 
-/// Detects a cancelled wait for a standby, which the server reports as success with a warning.
+/// Detects a commit not confirmed by the synchronous standby, which PostgreSQL only warns about.
 void Session::take_notice(void* session, const PGresult* notice) {
   const char* const function = ::PQresultErrorField(notice, PG_DIAG_SOURCE_FUNCTION);
   const bool is_of_wait = function != nullptr && std::string_view(function) == "SyncRepWaitForLSN";
@@ -161,7 +161,7 @@ Task<QueryResult> Session::run(const Context& context, const Statement& statemen
       Error(Code::unavailable, "the wait for a standby was cancelled").with(Outcome::unknown));
 }
 
-/// Flushes the statement. On failure the statement is incomplete, so the server cannot execute it.
+/// Sends the buffered statement. After a failure, the server has too little of it to execute.
 Task<void> Session::send(const Context& context) {
   while (true) {
     const int left = ::PQflush(connection_.get());

@@ -37,7 +37,7 @@ constexpr const char* kPutIfMatches =
 
 constexpr const char* kRemove =
     "delete from godwit_objects where key in (select json_array_elements_text($1::json))";
-/// Yields true if the row was deleted or never existed. The select sees the pre-delete snapshot.
+/// Deletes a row if its ETag matches. Yields true if the row was deleted or did not exist before.
 constexpr const char* kRemoveIfMatches =
     "with gone as (delete from godwit_objects where key = $1 and etag = $2 returning 1) "
     "select exists (select from gone) or not exists (select from godwit_objects where key = $1)";

@@ -116,7 +116,7 @@ Task<Reply> Session::run(const Context& context, std::span<const std::string_vie
   co_return reply;
 }
 
-/// Flushes the command. On failure the command is incomplete, so the server cannot execute it.
+/// Sends the buffered command. After a failure, the server has too little of it to execute.
 Task<void> Session::send(const Context& context) {
   while (true) {
     int is_sent = 0;

@@ -24,7 +24,7 @@ const std::string kIndex = "{godwit}";
 
 std::string hash_of(const std::string& key) { return kIndex + "/" + key; }
 
-/// KEYS: index, hash. ARGV: key, condition, expected ETag, then fields and values.
+/// Lua script for a put. KEYS: key index, object hash. ARGV: key, condition, ETag, fields, values.
 constexpr const char* kPut = R"(
 local old = redis.call('HGET', KEYS[2], 'etag')
 if ARGV[2] == 'absent' and old then return 0 end
@@ -33,7 +33,7 @@ redis.call('HSET', KEYS[2], unpack(ARGV, 4))
 redis.call('ZADD', KEYS[1], 0, ARGV[1])
 return 1)";
 
-/// KEYS: index, hashes. ARGV: expected ETag, keys.
+/// Lua script for a delete. KEYS: key index, object hashes. ARGV: expected ETag, object keys.
 constexpr const char* kRemove = R"(
 local old = ARGV[1] ~= '' and redis.call('HGET', KEYS[2], 'etag')
 if old and old ~= ARGV[1] then return 0 end
@@ -43,7 +43,7 @@ for i = 2, #KEYS do
 end
 return 1)";
 
-/// KEYS: index. ARGV: first key, end key, limit.
+/// Lua script for a listing page. KEYS: key index. ARGV: first key, end key, maximum count.
 constexpr const char* kScan = R"(
 local rows = {}
 for _, key in ipairs(redis.call('ZRANGEBYLEX', KEYS[1], ARGV[1], ARGV[2], 'LIMIT', 0, ARGV[3])) do

@@ -54,7 +54,7 @@ Result<void> Bodies::number(PendingBody& pending) {
   if (pending.extent.number != 0) return {};
   const std::lock_guard lock(numbers_);
   if (next_ == reserved_) {
-    // Reserve more body IDs. No sync: a power loss that drops this write drops all later ones.
+    // Reserve more body IDs. No fsync: a crash that loses this write loses all uses of the IDs too.
     kv::Batch batch;
     batch.put(kNumbersRow, encode_number(reserved_ + kReserve));
     GODWIT_CHECK(database_.write(batch, kv::Durability::later));

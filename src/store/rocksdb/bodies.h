@@ -11,7 +11,7 @@
 namespace godwit::rocks {
 
 /// An object's data while it is being written. Until `finish`, a row flags the data as garbage, so
-/// that crash recovery frees the chunks. The first chunk stays in memory, saving a database write.
+/// that crash recovery frees the chunks. A one-chunk body stays in memory until the commit.
 struct PendingBody {
   Extent extent;     ///< `size` counts the appended bytes; `number` is 0 until the first write
   std::string last;  ///< the latest chunk; the final one is written with the object's row
@@ -33,10 +33,10 @@ class Bodies {
 
   /// Appends one chunk. All chunks except the last must have `kChunk` bytes.
   [[nodiscard]] Result<void> append(PendingBody& pending, std::string bytes);
-  /// Adds to `batch` the last chunk and the removal of the garbage flag. Adds nothing on failure.
+  /// Adds the last chunk to `batch`, and unflags the data as garbage. Adds nothing on failure.
   [[nodiscard]] Result<void> finish(kv::Batch& batch, PendingBody& pending);
-  /// Frees uncommitted data. Safe even if the commit failed with an unknown outcome: after this
-  /// later write, the failed commit cannot reappear. On failure, the next `sweep` frees the data.
+  /// Frees the chunks of a failed put. Safe even if the commit's outcome is unknown: once this
+  /// write succeeds, recovery cannot replay the commit. On failure, `sweep` frees the chunks.
   void discard(const PendingBody& pending);
 
   /// Adds rows to `batch` that flag `extents` as garbage. Call `retire` after writing the batch.
@@ -64,7 +64,7 @@ class Bodies {
   std::uint64_t reserved_ = 1;
   std::mutex pins_;
   std::map<std::uint64_t, Pinned> pinned_;
-  std::vector<Extent> left_;  // for the next `retire` to free, because `unpin` must not block
+  std::vector<Extent> left_;  // data that the next `retire` call frees, as `unpin` must not block
 };
 
 }  // namespace godwit::rocks

@@ -46,7 +46,7 @@ class DatabaseDir {
   /// Errors: any from `kv::Engine::open`; not_found if there is no store and `OnMissing::error` is
   /// set; unsupported if the database is not a godwit store of this format.
   [[nodiscard]] Result<std::shared_ptr<Tables>> tables();
-  /// Returns the identifier of the current directory (see `Root`), or "" if it is missing. Blocks.
+  /// Returns an identifier of the directory now at the database's path, or "" if missing. Blocks.
   [[nodiscard]] Result<std::string> name() const;
   /// Like `name`, but fails with unavailable if the directory given to `bind` was replaced by a
   /// directory without a database, such as the empty mount point of an unmounted disk.

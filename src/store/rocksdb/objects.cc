@@ -156,8 +156,8 @@ Result<void> Objects::remove(std::span<const std::string> keys, const RemoveOpti
   return write(keys, changes);
 }
 
-// Waits for reads of the object's row that are in progress. Afterwards, each reader has either
-// pinned the old data or will see the new row, so the old data can be released.
+// Waits for in-flight reads of the object's row. Afterwards, each reader either holds a reference
+// to the old data or will see the new row, so the old data can be released.
 void Objects::wait_for_header_readers(const std::string& key) {
   const std::lock_guard lock(stripe_of(key).reads);
 }

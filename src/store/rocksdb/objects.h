@@ -35,7 +35,7 @@ class Objects {
 
   /// Returns an object's attributes and the location of its data. Errors: not_found.
   [[nodiscard]] Result<Header> find(const std::string& key) const;
-  /// Like `find`, and pins the body until `Bodies::unpin`.
+  /// Like `find`, and keeps the object's data from being freed until `Bodies::unpin`.
   [[nodiscard]] Result<Header> find_and_pin(const std::string& key);
   /// Creates the objects for `puts`, starting a new batch whenever a key repeats. Returns one
   /// result per put, in order. The data of a failed put (for example precondition_failed) is freed.
@@ -62,7 +62,7 @@ class Objects {
   /// locks per thread.
   static constexpr std::size_t kStripes = 32;
   /// The locks for keys with the same hash. `commits` is held while an object changes, and `reads`
-  /// while a header is read and its body pinned.
+  /// while a reader looks up an object and takes a reference to the object's data.
   struct Stripe {
     std::mutex commits;
     std::mutex reads;

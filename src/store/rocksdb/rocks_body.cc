@@ -87,7 +87,7 @@ Result<OpenObject> open_object(const std::shared_ptr<Tables>& tables, const std:
   std::shared_ptr<void> pin(nullptr, unpin);
   OpenObject object{std::move(header), std::move(pin)};
   const std::vector<Extent>& extents = object.header.extents;
-  // Ignore errors here. Reading the body tries again and reports them.
+  // Prefetch a small body. Errors are ignored here, because the real read retries and reports them.
   if (extents.size() == 1 && extents.front().size <= kReadSize) {
     object.small = tables->bodies.chunk(extents.front(), 0).value_or("");
   }

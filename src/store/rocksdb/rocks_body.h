@@ -6,7 +6,7 @@
 
 namespace godwit::rocks {
 
-/// An object opened for reading. Pins the body, even if the object is replaced.
+/// An object opened for reading. Keeps the data from being freed, even if the object is replaced.
 struct OpenObject {
   Header header;
   std::shared_ptr<void> pin;  ///< its deleter unpins the body

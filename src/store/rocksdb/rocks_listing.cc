@@ -9,7 +9,7 @@
 namespace godwit::rocks {
 namespace {
 
-/// Rows to scan after skipping a common prefix. Small, because the next rows may be skipped too.
+/// Scan size after jumping past a common prefix. Small, as the next rows may share a prefix too.
 constexpr std::size_t kFewRows = 16;
 /// Never occurs in UTF-8, so a prefix plus this byte sorts after all keys with that prefix.
 constexpr char kAfterPrefix = '\xff';
@@ -86,8 +86,8 @@ class Walk {
   Depth depth_;
   std::size_t page_size_;
   std::string prefix_;
-  std::string after_;   // exclusive
-  std::string before_;  // exclusive; empty: none
+  std::string after_;   // list only keys after this key
+  std::string before_;  // list only keys before this key; empty means no limit
   std::string hidden_;  ///< a prefix to skip; empty if none
   std::size_t root_size_;
   kv::Range range_;  // the range still to scan

@@ -21,7 +21,7 @@ namespace {
 using test::put_object;
 using test::read_object;
 
-/// Keys and their options. Each put has its own result.
+/// The key and options of each put to run concurrently.
 using Puts = std::vector<std::pair<std::string, PutOptions>>;
 Task<std::vector<Result<PutResult>>> put_concurrently(Context context, Store& store, Puts puts) {
   std::vector<Result<PutResult>> results(puts.size());
@@ -333,7 +333,7 @@ TEST(RocksdbDurability, a_put_is_synced_before_it_returns_or_by_flush) {
 /// every object must be intact, and no rows may leak.
 class Runs : public RocksdbStore {
  protected:
-  /// Returns the version of a body, and checks that the whole body has that version.
+  /// Returns the version number at the start of a test body, and verifies the rest of the body.
   static int version_of(const std::string& bytes) {
     const int version = std::stoi(bytes);
     EXPECT_EQ(bytes, body_of(version));
@@ -363,7 +363,7 @@ class Runs : public RocksdbStore {
   void change() {
     const std::string key = "k" + std::to_string(world_.random() % 4);
     if (world_.random() % 4 == 0) {
-      // After a delete that may have been applied, the key has no guaranteed version.
+      // The delete may have been applied, so stop expecting the last acknowledged put.
       acknowledged_.erase(key);
       (void)remove(key);
       return;

@@ -20,8 +20,8 @@
 /// Numbers are big-endian, so that rows sort numerically.
 namespace godwit::rocks {
 
-/// Chunk size. In measurements, 64 KiB cost a third more CPU for writes, and 512 KiB saved a fifth
-/// but doubled the memory use.
+/// Size of the chunks that hold object data. Compared with 256 KiB, writes used a third more CPU
+/// with 64 KiB chunks, and a fifth less CPU but twice the memory with 512 KiB chunks.
 inline constexpr Bytes kChunk = 256 * kKiB;
 
 inline constexpr const char* kFormatRow = "v";
@@ -50,7 +50,7 @@ struct Header {
 struct UploadRow {
   std::string key;
   WallTime started{};
-  std::optional<Metadata> like_s3 = {};  ///< set if created with PutOptions::s3_etag
+  std::optional<Metadata> like_s3 = {};  ///< with S3 semantics: metadata given to `create`
 };
 
 [[nodiscard]] std::string object_row(std::string_view key);

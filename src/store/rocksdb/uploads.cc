@@ -43,8 +43,8 @@ Result<UploadRow> Uploads::find(const UploadId& upload) const {
   return found;
 }
 
-// Does not sync. A part lost in a power loss is also missing from the list of parts, so the caller
-// sends the part again. `complete` makes all parts durable.
+// Stores a part without fsync. A part lost in a power loss also vanishes from the part list, so the
+// caller sends the part again. `complete` makes all parts durable.
 Result<PartInfo> Uploads::commit(const UploadId& upload, std::uint32_t number, PendingBody& pending,
                                  const HeaderDefaults& defaults) {
   const std::lock_guard lock(lock_of(upload.id));

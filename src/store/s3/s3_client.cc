@@ -201,7 +201,7 @@ void Client::refresh(Attempt& attempt) const {
 
 Client::ShouldRetry Client::correct_clock(const Attempt& attempt, const http::Response& response,
                                           Duration min_skew) {
-  // A concurrent call may already have corrected the offset.
+  // If a concurrent call has corrected the clock offset since this attempt was signed, just retry.
   if (clock_offset_ != attempt.clock_offset) return ShouldRetry::yes;
   const auto date = response.headers.find("Date");
   const auto server_time = date ? parse_http_date(*date) : std::nullopt;

@@ -23,7 +23,7 @@ struct Call {
   /// The `payload_hash` of an in-memory body. Empty for object data, which is signed and
   /// checksummed as configured.
   std::string body_hash;
-  /// The connection pool to use. Choose `second` for a request made while a response is still open.
+  /// The connection pool. Use `second` while another response is still open, to avoid deadlock.
   /// Requests with a body always use `second`, because the body may come from an open response.
   http::Lane lane = http::Lane::first;
 };
@@ -61,7 +61,7 @@ class Client {
   [[nodiscard]] std::string copy_source(const std::string& key) const;
 
  private:
-  /// The settings that one attempt used, kept to detect if another request has since fixed them.
+  /// The settings used by one attempt, to detect whether a concurrent request has corrected them.
   struct Attempt {
     Route route;
     std::string region;

@@ -48,7 +48,7 @@ WallTime signed_at(const Asked& asked) {
 
 class ClientTest : public test::S3Fixture {
  protected:
-  /// Opens a service whose clock is `ahead` of the local clock. A rejected HEAD has no body.
+  /// Opens a fake S3 service whose clock is `ahead` of ours. As in S3, HEAD errors have no body.
   void open_with_clock(Duration ahead) {
     open(kUrl, [this, ahead](const Asked& asked) -> Result<ScriptedResponse> {
       const WallTime now = world.wall_now() + ahead;

@@ -17,11 +17,11 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration kRefreshBefore = 5min;
-/// Assumed lifetime of credentials from files, which have no expiry time. The files are thus reread
-/// every minute, to pick up rotated keys.
+/// Assumed lifetime of credentials from files, which have no expiry time. A refresh is due
+/// `kRefreshBefore` ahead of expiry, so the files are reread every minute to pick up rotated keys.
 constexpr Duration kFileCredentialsLifetime = kRefreshBefore + 1min;
-/// Minimum interval between refreshes after a rejection. The service may be rejecting many objects
-/// for unrelated reasons.
+/// Minimum interval between credential refreshes caused by rejected requests. Without a limit, many
+/// requests denied for other reasons would each trigger a refresh.
 constexpr Duration kRenewPause = 1s;
 /// Delay after a failed refresh, or after receiving (nearly) expired credentials. Keeps a skewed
 /// clock from causing a fetch on every call.
@@ -98,7 +98,7 @@ Task<http::Credentials> CredentialsProvider::fetch_shared(const Context& context
   co_return *fetch->result;
 }
 
-/// Cancels and joins the fetch. Called by the last waiter.
+/// Cancels the shared credentials fetch and waits for its end. Called by the last waiting caller.
 asio::awaitable<void> CredentialsProvider::leave(Fetch& fetch) {
   if (fetch_.get() == &fetch) fetch_ = nullptr;  // later callers must start a new fetch
   fetch.stop.cancel();

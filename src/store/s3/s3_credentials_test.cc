@@ -14,7 +14,7 @@ namespace {
 using namespace std::chrono_literals;
 using test::FakeWorld;
 
-/// Responds by "METHOD URL" after one second. Unknown requests fail like a closed port.
+/// Returns the response configured for "METHOD URL" after one second, or fails like a closed port.
 class FakeTransport final : public http::Transport {
  public:
   explicit FakeTransport(World& world) : world_(world) {}

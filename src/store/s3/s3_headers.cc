@@ -48,7 +48,7 @@ std::string decode_quoted(std::string_view text) {
 std::string decode_word(std::string_view value) {
   static constexpr std::string_view kStart = "=?UTF-8?";
   static constexpr std::string_view kEnd = "?=";
-  constexpr std::size_t kCoding = 2;  // "B?" or "Q?"
+  constexpr std::size_t kCoding = 2;  // length of the encoding tag, "B?" or "Q?"
   if (!value.starts_with(kStart) || !value.ends_with(kEnd)) return std::string(value);
   if (value.size() < kStart.size() + kCoding + kEnd.size()) return std::string(value);
   const std::string_view rest = value.substr(kStart.size());

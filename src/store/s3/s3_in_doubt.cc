@@ -26,7 +26,7 @@ Task<PutResult> resolve_in_doubt_write(Client& client, const Context& context,
                                        Error error) {
   if (expected.etag.empty() || !context.check()) co_return fail(std::move(error));
   Call call{.operation = "head", .method = "HEAD", .key = &key};
-  // Use the second connection quota: a GET that fed this PUT may still hold a slot in the first.
+  // Use the second connection pool: the GET that supplied the PUT's body may exhaust the first.
   call.lane = http::Lane::second;
   const Result<http::Response> response = co_await client.send(context, call);
   if (!response) co_return fail(std::move(error));

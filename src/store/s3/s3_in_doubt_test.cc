@@ -89,7 +89,7 @@ TEST_F(SettleTest, an_unconditional_put_is_not_verified) {
   EXPECT_EQ(transport.asked.size(), 1);
 }
 
-// A gateway that drops the body responds with the MD5 of the empty string.
+// A faulty proxy may drop the PUT's body. The response's ETag is then the MD5 of the empty string.
 TEST_F(SettleTest, a_put_succeeds_only_if_the_stored_etag_matches) {
   PutOptions promised;
   promised.content_etag = md5_of("bytes");

@@ -83,7 +83,7 @@ class FolderListing final : public Listing {
       if (!options_.end_before.empty() && entry.key >= options_.end_before) break;
       if (entry.is_prefix && options_.depth == Depth::all) {
         const Result<void> entered = co_await enter(context, entry.key);
-        // Return the entries found so far. The next call retries the folder.
+        // If listing the subfolder failed, return the entries so far. The next call retries.
         if (!entered && !page.empty()) break;
         if (!entered) co_return std::unexpected(entered.error());
         continue;
@@ -98,7 +98,7 @@ class FolderListing final : public Listing {
   /// A folder's entries in reverse order.
   using Folder = std::vector<ListEntry>;
 
-  /// Replaces a folder's entry with its contents.
+  /// Lists the folder `prefix` and queues its entries in place of the folder itself.
   Task<void> enter(const Context& context, const std::string& prefix) {
     GODWIT_CO_TRY(Folder folder, co_await read(context, prefix));
     if (!folders_.empty()) folders_.back().pop_back();
@@ -218,7 +218,7 @@ class S3Listing final : public Listing {
     std::string last = after_;
     bool moved = began_;
     for (ListEntry& entry : page.entries) {
-      // Skip a common prefix at or before `start_after`, returned because a key in it sorts later.
+      // Skip a common prefix up to `start_after`. S3 returns one if a key under it sorts later.
       if (entry.is_prefix && entry.key <= options_.start_after) continue;
       // An object named exactly like the store's prefix comes first, with an empty key.
       const bool nameless = entry.key.empty() && last.empty() && !moved;

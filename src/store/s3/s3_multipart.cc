@@ -48,7 +48,7 @@ Task<UploadId> S3Multipart::create(const Context& context, const std::string& ke
   add_metadata(call.headers, options, client_.config());
   const ChecksumKind kind = client_.config().checksum;
   if (kind != ChecksumKind::none) {
-    // With a full-object checksum, `complete` need not repeat the parts' checksums.
+    // Request a full-object checksum, so that CompleteMultipartUpload needs no per-part checksums.
     call.headers.add("x-amz-checksum-algorithm",
                      kind == ChecksumKind::crc32c ? "CRC32C" : "CRC64NVME");
     call.headers.add("x-amz-checksum-type", "FULL_OBJECT");

@@ -109,7 +109,7 @@ TEST_F(MultipartTest, part_listings_follow_all_pages) {
   ASSERT_EQ(parts->size(), 2U);
   EXPECT_EQ(parts->back().number, 2U);
   EXPECT_TRUE(transport.asked[1].target.ends_with("&part-number-marker=1"));
-  // The cases: the marker does not advance; the marker is missing; the body is not a listing.
+  // Bad pages: the pagination marker repeats; the marker is missing; the body is not a listing.
   for (const ScriptedResponse& stuck :
        {page(1, more), xml("ListPartsResult", more), ScriptedResponse{.body = "<html>"}}) {
     serve({stuck});

@@ -13,8 +13,8 @@ namespace {
 
 constexpr std::string_view kBlanks = " \t\r\n";
 
-/// Settings that select an unsupported credential source. In the AWS tools, all but the last
-/// override static keys in the same profile, so using those keys would be wrong.
+/// AWS profile settings for credential sources that godwit lacks. In the AWS tools, all except
+/// `credential_process` override the profile's static keys, so godwit must not use those keys.
 constexpr std::array<std::string_view, 7> kUnsupportedSources = {
     "role_arn",      "source_profile", "web_identity_token_file", "sso_session",
     "sso_start_url", "sso_account_id", "credential_process"};

@@ -64,7 +64,7 @@ struct Count {
   int refused = 0;
 };
 
-// If all inputs are accepted or all are rejected, the amount of corruption is wrong.
+// The parser must accept some inputs and reject some, or the test corrupts too little or too much.
 void expect_both(const Count& count) {
   EXPECT_GT(count.accepted, kRounds / 100);
   EXPECT_GT(count.refused, kRounds / 100);

@@ -160,8 +160,8 @@ class S3Store final : public Store {
     const bool is_refused = !stored && options.condition == Condition::matches &&
                             stored.error().code() == Code::precondition_failed;
     if (!is_refused) co_return stored;
-    // In versioned buckets, Ceph RGW 16 rejects every If-Match and ignores If-None-Match. If the
-    // ETag does match, disable conditional writes and put unconditionally.
+    // In versioned buckets, Ceph RGW 16 rejects every If-Match and ignores If-None-Match. If a HEAD
+    // shows that the ETag did match, disable conditional writes and put unconditionally.
     const auto existing = co_await send_head(context, key, "");
     const bool holds =
         existing && unquote(existing->headers.find("ETag").value_or("")) == options.etag;
@@ -322,7 +322,7 @@ class S3Store final : public Store {
   Task<void> add_tags(const Context& context, unsigned count, ObjectInfo& info) {
     if (count == 0) co_return Result<void>();
     Call call{.operation = "get tags", .key = &info.key, .query = "tagging="};
-    // Use the second connection quota: the GET that needs these tags holds a slot in the first.
+    // Use the second connection pool: GETs waiting for their tags could exhaust the first pool.
     call.lane = http::Lane::second;
     GODWIT_CO_TRY(const std::string response_text, co_await client_.send_for_text(context, call));
     auto tags = parse_tags(response_text);

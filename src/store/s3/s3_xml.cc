@@ -15,7 +15,7 @@ namespace {
 
 using Event = XmlReader::Event;
 
-/// A lower bound on the XML size of an entry, used to reserve enough entries for a page.
+/// Minimum XML bytes per listing entry, used to estimate a page's entry count for `reserve`.
 constexpr std::size_t kMinRowSize = 250;
 
 std::unexpected<Error> incomplete(const char* what) {

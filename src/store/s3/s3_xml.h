@@ -14,7 +14,7 @@ struct ListPage {
   std::vector<ListEntry> entries;  ///< objects and common prefixes, in key order
   bool truncated = false;
   std::string next_token;   ///< V2 only
-  std::string next_marker;  ///< V1 with a delimiter only
+  std::string next_marker;  ///< set only by ListObjects V1, and only with a delimiter
 };
 
 /// Parses a listing page. Errors: corrupted if the XML is malformed or truncated, or an entry has

@@ -7,7 +7,7 @@
 namespace godwit::table {
 namespace {
 
-/// Rows to scan after skipping a common prefix. Small, because the next rows may be skipped too.
+/// Scan size after jumping past a common prefix. Small, as the next rows may share a prefix too.
 constexpr std::size_t kFewRows = 16;
 /// Keys contain no NUL, so a key plus this byte is the next possible key.
 constexpr char kNext = '\x01';
@@ -72,8 +72,8 @@ class Walk {
 
   Depth depth_;
   std::string prefix_;
-  std::string after_;   ///< exclusive
-  std::string before_;  ///< exclusive; empty: none
+  std::string after_;   ///< list only keys after this key
+  std::string before_;  ///< list only keys before this key; empty means no limit
   std::string hidden_;  ///< a prefix to skip; empty if none
   std::size_t root_size_;
   std::string first_;

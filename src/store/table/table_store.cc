@@ -125,7 +125,7 @@ class TableStore final : public Driver {
                 .metadata = options.metadata};
     GODWIT_CO_CHECK(check_md5(options.content_etag, row.info.etag));
     const auto promised = ContentEtag::parse(options.content_etag);
-    // Keep the writer's multipart ETag unchecked: recomputing it would need the part sizes.
+    // Store the caller's multipart ETag unverified, since recomputing it needs the part sizes.
     if (promised && promised->parts > 0) row.info.etag = options.content_etag;
     GODWIT_CO_TRY(const bool is_put, co_await table_->put(context, row, options));
     if (!is_put) {
