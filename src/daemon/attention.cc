@@ -199,7 +199,7 @@ std::string group_remedy(const std::string& kind, const GroupStatus& status,
     std::string failover = "godwit failover" + group;
     if (!config.failover.automatic) return failover;
     if (const auto& hold = status.failover_hold) {
-      return fmt::format("{}; to fail over now: {}", describe_failover_hold(*hold, status.at),
+      return fmt::format("{}; to fail over now: {} --yes", describe_failover_hold(*hold, status.at),
                          failover);
     }
     if (!status.etcd_error.empty()) return "make the primary or etcd reachable again";

@@ -133,7 +133,7 @@ TEST(Attention, explains_a_blocked_failover_and_the_manual_override) {
       FailoverHold{.why = "the last failover was at 21:00:38", .until = now + 190s};
   EXPECT_EQ(attention_of(status, {.name = "g"})[0].todo,
             "automatic failover is blocked for 3m 10s more: the last failover was at 21:00:38; "
-            "to fail over now: godwit failover --group g");
+            "to fail over now: godwit failover --group g --yes");
   status.failover_hold = FailoverHold{.why = "no target answers either"};
   EXPECT_TRUE(attention_of(status, {.name = "g"})[0].todo.starts_with(
       "automatic failover is blocked: no target answers either; "));
