@@ -128,7 +128,7 @@ struct FailoverConfig {
 };
 
 /// How to treat external changes: writes and deletes that other programs make directly at a
-/// primary. An external write always becomes a write of the group once it is detected.
+/// primary. An external write is always replicated to the other stores once it is detected.
 struct Detection {
   /// True if other programs are expected to write to the primary. An object that they delete stays
   /// deleted at the primary and is kept at the targets. If false, or in a multi-primary group, the

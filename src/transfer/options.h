@@ -40,7 +40,7 @@ struct TransferOptions {
   std::size_t listers = 8;
   BandwidthTimetable bandwidth;
   Order order = Order::listed;
-  /// Objects above this size whose ETag is not a content hash are copied in resumable parts.
+  /// Larger objects are copied in resumable parts, unless that would change an ETag that is an MD5.
   Bytes multipart_threshold = 64 * kMiB;
   /// Part size if the source has no part layout to preserve. Grows to fit the target's `max_parts`.
   Bytes part_size = 16 * kMiB;

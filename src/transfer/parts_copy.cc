@@ -88,7 +88,7 @@ class PartsCopy {
     options.etag = params_.replaced.etag;
     completes_ = true;
     GODWIT_CO_CHECK(co_await multipart_.complete(context_, upload_, parts, options));
-    // Ignore a failure to delete the checkpoint: the copy succeeded, and a stale file is detected.
+    // The copy succeeded, so ignore a failure here: a later run discards a leftover checkpoint.
     (void)co_await checkpoint_.remove();
     co_return true;
   }

@@ -22,7 +22,7 @@ struct PartsCopyParams {
   std::vector<Bytes> part_sizes = {};  ///< see Copier::keep_etag
 };
 
-/// Returns the put options for a copy of `info`: metadata, mtime, permissions and content ETag.
+/// Returns the put options that preserve `info`'s metadata, mtime, permissions and MD5-based ETag.
 [[nodiscard]] PutOptions put_options_for(const StorePair& stores, const ObjectInfo& info,
                                          const Annotate* annotate);
 

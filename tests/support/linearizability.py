@@ -64,7 +64,7 @@ class Operation:
 
 
 class Violation(NamedTuple):
-    guarantee: str  # "G1" or "G2"
+    guarantee: str  # "G1" (each key is linearizable) or "G2" (a failed write never lands late)
     operation: Operation  # the operation whose result is wrong
     reason: str
 

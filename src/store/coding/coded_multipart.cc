@@ -298,7 +298,7 @@ Task<void> CodedMultipart::OpenUpload::encode_rest(const Context& context,
     GODWIT_CO_CHECK(co_await encode_next(context));
   }
   if (sent_before_ > 0) {
-    co_return fail(Error(Code::invalid_argument, "the upload already includes unlisted parts")
+    co_return fail(Error(Code::invalid_argument, "the part list omits an already stored part")
                        .with_hint("restart the upload"));
   }
   co_return co_await coded_.finish(context);
