@@ -140,7 +140,8 @@ void run(const std::string& directory, std::uint64_t rows) {
   measure("chunks read, MiB", mebibytes, [&] { read_chunks(*database, 0); });
   measure("chunks replaced twice, MiB", 3 * mebibytes, [&] { write_chunks(*database, 3); });
   measure("chunks read, MiB", mebibytes, [&] { read_chunks(*database, 2 * kChunks); });
-  std::printf("%-28s %12.0f MiB on disk of %.0f\n", "space", test::mebibytes_in(large), mebibytes);
+  std::printf("%-28s %12.0f MiB on disk for %.0f MiB of live data\n", "space",
+              test::mebibytes_in(large), mebibytes);
 }
 
 }  // namespace

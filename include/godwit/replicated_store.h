@@ -219,9 +219,9 @@ class ReplicatedStore {
   [[nodiscard]] Result<void> list(const ListRange& range, const ListSink& sink,
                                   const ReadOptions& options = {});
 
-  // Asynchronous object operations. These never block and may be called from callbacks. They fail
-  // immediately with limit_exceeded or precondition_failed (closed), without invoking the callback.
-  // Otherwise the callback runs exactly once, on the engine thread, with the result.
+  // Asynchronous object operations. These never block and may be called from callbacks. If
+  // `max_pending_calls` is reached (limit_exceeded) or the store is closed (precondition_failed),
+  // they fail without the callback. Otherwise the callback runs exactly once on the engine thread.
 
   template <class T>
   using Callback = std::move_only_function<void(Result<T>)>;

@@ -17,8 +17,8 @@ namespace godwit::cli {
 /// Returns the direct subcommand of `parent` with this name, or null.
 [[nodiscard]] const CLI::App* find_subcommand(const CLI::App& parent, const std::string& name);
 
-/// The subcommand to run. Each `add_*` function below sets `chosen` when its command is parsed.
-/// Most add the one command in their name.
+/// The subcommand to run. Each `add_X` function below registers the command X, or the commands that
+/// its comment lists, and sets its `chosen` parameter when one of those commands is parsed.
 using ChosenCommand = Session::Command;
 
 /// Adds `sync copy verify repair gc`.

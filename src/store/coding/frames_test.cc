@@ -133,7 +133,7 @@ TEST_P(Frames, a_flipped_bit_never_yields_wrong_data) {
     std::string rest;
     const auto back = decoded(format_, flipped, flipped.size(), rest);
     const auto index = back ? format_.index(as_bytes(rest)) : fail(Code::corrupted, "");
-    // A flipped bit may go undetected only if the output is unchanged, as for a timestamp bit.
+    // A flipped bit may go undetected only if the output is unchanged, e.g. in gzip's mtime field.
     const bool same = index && *back == plain && index->summary.md5 == md5(as_bytes(plain));
     const bool told = !same && (!back || !index || index->summary.md5 != md5(as_bytes(*back)));
     EXPECT_TRUE(same || told) << bit;

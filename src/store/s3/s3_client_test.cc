@@ -98,7 +98,7 @@ asio::awaitable<void> head_many(World& world, Store& store, int& succeeded) {
   co_await group.join();
 }
 
-// Concurrent requests are all rejected. The fix learned from one rejection must serve them all.
+// A wrong clock gets all concurrent requests rejected. One clock correction must serve them all.
 TEST_F(ClientTest, concurrent_calls_share_a_correction) {
   transport.delay = 1s;
   open_with_clock(1h);
