@@ -137,6 +137,11 @@ TEST_F(Nodes, every_node_reports_the_error_of_a_region_with_an_unmounted_disk) {
   Node nyc3 = start("nyc3");
   ASSERT_TRUE(sgp1->put("k", "1"));
   ASSERT_TRUE(eventually([&] { return read(nyc3, "k") == "1"; }));
+  // A node records which directory is its store only at the end of its first health check.
+  ASSERT_TRUE(eventually([&] {
+    return fs::exists(path("nyc3/.godwit/group")) &&
+           status_of(nyc3, "nyc3").health == Health::healthy;
+  }));
   nyc3.reset();
   fs::rename(path("nyc3"), path("disk"));
   fs::create_directory(path("nyc3"));
