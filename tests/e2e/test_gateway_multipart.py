@@ -40,14 +40,12 @@ def test_an_upload_survives_sigkill_and_completes_only_with_valid_parts(gateway)
         return gateway.complete_upload({**upload, **overrides},
                                        {number: etags.get(number, etags[1]) for number in numbers})
 
-    s3 = gateway.start().s3
-    upload = gateway.create_upload("dir/large", Metadata={"kept": "yes"})
+    upload = gateway.start().create_upload("dir/large", Metadata={"kept": "yes"})
     parts = {1: noise(5 * MIB), 3: b"small", 7: b"last"}
     etags = {number: gateway.upload_part(upload, number, body) for number, body in parts.items()}
     with raises_s3_error(400, "BadDigest"):
         gateway.upload_part(upload, 1, noise(5 * MIB, 1), ContentMD5=b64(bytes(16)))
-    gateway.daemon.kill()
-    gateway.daemon.start()
+    s3 = gateway.crash_and_restart().s3
 
     listed = s3.list_multipart_uploads(Bucket="bucket")["Uploads"]
     assert [entry["UploadId"] for entry in listed] == [upload["UploadId"]]

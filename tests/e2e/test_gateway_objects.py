@@ -90,8 +90,7 @@ def test_an_interrupted_put_leaves_the_old_object(gateway):
     send_part_of_a_body().close()
     assert gateway.get("k") == b"old"
     with contextlib.closing(send_part_of_a_body()):
-        gateway.daemon.kill()
-        gateway.daemon.start()
+        gateway.crash_and_restart()
     assert gateway.get("k") == b"old"
     assert list(gateway.list_store(gateway.primary)) == ["k"]
 

@@ -132,6 +132,15 @@ class Gateway:
         """Calls configure(), starts the daemon and waits until all targets have caught up."""
         self.configure(*arguments, **options)
         self.daemon.start().wait_settled()
+        return self._new_client()
+
+    def crash_and_restart(self):
+        """Kills and restarts the daemon. Replaces `s3`, whose pooled connections are now dead."""
+        self.daemon.kill()
+        self.daemon.start()
+        return self._new_client()
+
+    def _new_client(self):
         self.s3 = client_of(self.endpoint, verify=self.certificate and str(self.certificate))
         return self
 
