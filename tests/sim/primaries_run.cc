@@ -443,7 +443,8 @@ class PrimariesRun {
   asio::awaitable<void> note_loss(Store& emptied, const ObjectInfo& gone) {
     for (const auto& [dot, write] : writes_) {
       const std::string archived = replica::archive_key(dot, write.key);
-      if (gone.key != write.key && gone.key != archived) continue;
+      // A delete has no object to lose, and still replaces the earlier versions.
+      if (write.is_removal || (gone.key != write.key && gone.key != archived)) continue;
       bool is_left = false;
       for (const Region& region : regions_) {
         for (const std::string& place : {write.key, archived}) {
