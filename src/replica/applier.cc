@@ -101,6 +101,13 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
       applied.bytes = effect.after ? offer.stored.size : 0;
       co_return applied;
     }
+    if (is_not_found(stored) && effect.after && !holds(offer.record.versions, effect.after->dot)) {
+      // The peer's change exposes the loser of an earlier conflict, but no store holds the loser
+      // any more. No retry can succeed, so let the change replace the loser too.
+      FeedEntry extended = offer;
+      extended.record.context.raise(effect.after->dot);
+      co_return co_await apply_once(context, held, peer, extended);
+    }
     if (stored.error().code() != Code::precondition_failed) co_return fail(Error(stored.error()));
     // Another program wrote the object. Record the write, so the conflict policy considers it.
     const ReconcileOptions options{.imports_unmanaged = true};

@@ -308,6 +308,18 @@ TEST_F(ReplicaTest, an_object_lost_from_all_stores_is_deleted) {
   EXPECT_EQ(bodies("k"), "not_found|not_found");
 }
 
+TEST_F(ReplicaTest, a_delete_is_applied_although_the_conflict_loser_that_it_exposes_is_lost) {
+  put(a_, "k", "loser");
+  put(b_, "k", "winner");
+  const catalog::Dot loser = run(a_.replica->read_key(context_, "k"))->record.versions.front().dot;
+  follow(a_, b_, "k");
+  empty(a_, archive_key(loser, "k"));
+  remove(b_, "k");  // b has not seen the loser, so the delete replaces only the winner
+  follow(a_, b_, "k");
+  follow(b_, a_, "k");
+  EXPECT_EQ(bodies("k"), "not_found|not_found");
+}
+
 TEST_F(ReplicaTest, a_store_is_incomplete_while_external_deletes_continue) {
   for (const char* const key : {"1", "2", "3"}) put_everywhere(key, key);
   empty(a_, kMarker);
@@ -323,6 +335,23 @@ TEST_F(ReplicaTest, a_store_is_incomplete_while_external_deletes_continue) {
   verify_until_trusted(a_);
   for (const char* const key : {"1", "2", "3"}) {
     EXPECT_EQ(bodies(key), std::string(key) + "|" + key);
+  }
+}
+
+TEST_F(ReplicaTest, a_store_is_refilled_although_the_tool_that_empties_it_pauses) {
+  stop(a_);
+  late_write_window_ = std::chrono::minutes(1);
+  start(a_);
+  verify_store(a_);
+  for (const char* const key : {"1", "2"}) put_everywhere(key, key);
+  empty(a_, kMarker);
+  for (const char* const key : {"1", "2"}) {
+    verify_until_trusted(a_);
+    wait(late_write_window_ - std::chrono::seconds(1));
+    empty(a_, key);
+    wait(std::chrono::seconds(2));
+    verify_store(a_);
+    EXPECT_TRUE(run(open("a")->head(context_, key))) << key;
   }
 }
 

@@ -80,22 +80,24 @@ Task<void> StoreTrust::verify(const Context& context) {
   is_known_ = is_known_ || is_same || continuity == Continuity::rolled_back;
   is_open_ = core_.roles.has_primary;
   readiness_changed_.notify_all();
+  const MonoTime begun = core_.world.mono_now();
   if (!is_unchanged) {
     GODWIT_CO_TRY(const bool is_complete, co_await compare_store(context, continuity));
     if (!is_complete) co_return Result<void>();
   }
   newcomer_.record_comparison(core_.catalog.self());
   set_known();
-  // The previous process's writes may still reach the store, so keep comparing until they cannot.
-  const bool expects_late_writes =
-      renewed_ && core_.world.mono_now() < *renewed_ + core_.options.late_write_window;
-  if (expects_late_writes) co_return Result<void>();
+  incomplete_.clear();
+  // The previous process's writes may still reach the store, and a tool that empties the store may
+  // only have paused. Keep comparing until the store has been quiet for `late_write_window`.
+  const std::optional<MonoTime> disturbed = std::max(renewed_, repaired_);
+  if (disturbed && begun < *disturbed + core_.options.late_write_window) co_return Result<void>();
   GODWIT_CO_CHECK(
       co_await core_.catalog.set(&ReplicaState::is_complete, true, kv::Durability::now));
   const Context marking = context.with_timeout(core_.options.probe_timeout);
   GODWIT_CO_CHECK(co_await identity_.mark(marking, std::nullopt));
   copy_.reset();
-  incomplete_.clear();
+  repaired_.reset();
   marked_ = last;
   renewed_.reset();
   co_return Result<void>();
@@ -116,6 +118,9 @@ Task<bool> StoreTrust::compare_store(const Context& context, Continuity continui
   }
   GODWIT_CO_TRY(Comparison compared, co_await compare_(context));
   set_known();
+  if (copy_ && !renewed_ && (is_rolled_back || compared.restored > 0 || !repaired_)) {
+    repaired_ = core_.world.mono_now();
+  }
   if (!compared.missing_reason.empty()) {
     incomplete_ = std::move(compared.missing_reason);
     lacks_objects_ = true;

@@ -115,6 +115,7 @@ class StoreTrust {
   std::optional<LastComparison> last_;
   catalog::FeedPosition marked_ = 0;  ///< change feed position at the last marker object write
   std::optional<MonoTime> renewed_;   ///< when the catalog got a new replica ID
+  std::optional<MonoTime> repaired_;  ///< when an emptied or restored store last needed a repair
   std::optional<RestoredStore> copy_;
   std::string incomplete_;
   bool lacks_objects_ = false;
