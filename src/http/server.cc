@@ -230,6 +230,10 @@ asio::awaitable<bool> AsioServer::serve_request(ServerConnection& connection) {
   if (!has_request) co_await refuse(connection, has_request.error());
   if (!has_request || !*has_request) co_return false;
   RequestHead head = parser.take_head();
+  // A client that has disconnected may have sent a newer write elsewhere since, for example while
+  // this process was frozen. ServerExchange::read checks again at the end of the body.
+  const bool is_read = head.method == "GET" || head.method == "HEAD";
+  if (!is_read && connection.stream->peer_closed()) co_return false;
   head.peer = connection.peer;
   ServerExchange exchange(connection, parser, std::move(head), stopping_.token());
   co_await exchange.continue_empty_body();

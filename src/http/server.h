@@ -83,6 +83,7 @@ using Handler = std::function<asio::awaitable<void>(Exchange&)>;
 
 /// HTTP/1.1 server with keep-alive. Serves one request at a time per connection, bounds every wait
 /// and size by `ServerOptions`, and rejects malformed requests without calling the handler.
+/// Except for GET and HEAD, drops a request whose client has already closed the connection.
 /// Use only on the event loop thread. Await stop() before destroying the server.
 class Server {
  public:

@@ -188,8 +188,13 @@ Task<std::size_t> ServerExchange::read(MutableByteSpan into) {
   const bool is_awaited = !continued_ && !body_aborted_ && parser_.expects_continue();
   if (is_awaited) GODWIT_CO_CHECK(co_await send_continue());
   Result<std::size_t> count = 0;
+  const bool was_done = parser_.is_done();
   if (!body_aborted_) count = co_await read_piece(into, connection_.options.idle_timeout);
   if (body_aborted_) co_return fail(Code::cancelled, "reading of the body was cancelled");
+  // The client's disconnect arrives after the body, so a large body hides it until now.
+  if (!was_done && parser_.is_done() && connection_.stream->peer_closed()) {
+    co_return fail(Code::unavailable, "the client disconnected before its request was executed");
+  }
   co_return count;
 }
 
