@@ -8,6 +8,7 @@
 #include "catalog/rules.h"
 #include "godwit/replicated_store.h"
 #include "group/events.h"
+#include "replica/types.h"
 #include "store/store.h"
 #include "transfer/incoming.h"
 
@@ -28,6 +29,7 @@ struct ClientWrite {
   const WriteOptions& options;
   /// Versions that this write supersedes besides the store's current ones, e.g. earlier attempts.
   catalog::VersionVector replaced = {};
+  replica::WriteGuard guard = {};
 
   /// Returns true if the body is streamed rather than buffered, and so can be sent only once.
   [[nodiscard]] bool is_large() const { return body != nullptr && !body->is_whole; }

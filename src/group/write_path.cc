@@ -205,7 +205,8 @@ Task<replica::Written> WritePath::attempt(const Context& context, const Member& 
   const WriteOptions& options = write.options;
   if (options.expected) GODWIT_CO_CHECK(co_await catch_up(context, to, write.key));
   if (write.body == nullptr) {
-    co_return co_await to.replica->remove(context, write.key, options.expected, write.replaced);
+    co_return co_await to.replica->remove(context, write.key, options.expected, write.replaced,
+                                          write.guard);
   }
   const transfer::Uploaded* const uploaded = write.body->rest.uploaded;
   if (uploaded != nullptr && uploaded->store != to.name()) {
@@ -216,7 +217,8 @@ Task<replica::Written> WritePath::attempt(const Context& context, const Member& 
                                     .expected = options.expected,
                                     .time = options.time,
                                     .replaced = write.replaced,
-                                    .merges = options.merge};
+                                    .merges = options.merge,
+                                    .guard = write.guard};
   co_return co_await to.replica->put(context, write.key, request);
 }
 
@@ -316,9 +318,8 @@ Task<std::vector<AckCollector::Request>> WritePath::ack_requests(const Context& 
   for (replica::RemoteReplica* const remote : options_.remote) {
     if (remote->self().is_paused) continue;
     add(remote->name(), !remote->last_error().empty(),
-        [remote, from = writer.name(), entry](const Context& call) {
-          return remote->take(call, from, entry);
-        });
+        [remote, from = writer.name(), entry, epoch = replicas_.roles().epoch](
+            const Context& call) { return remote->take(call, from, entry, epoch); });
   }
   co_return requests;
 }

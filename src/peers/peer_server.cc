@@ -187,12 +187,13 @@ Task<void> PeerServer::apply_push(const Context& context, const std::string& sto
                                   const std::string& arguments) const {
   std::string from;
   catalog::FeedEntry entry;
-  GODWIT_CO_CHECK(decode_into(arguments, from, entry));
+  std::uint32_t epoch = 0;
+  GODWIT_CO_CHECK(decode_into(arguments, from, entry, epoch));
   GODWIT_CO_CHECK(co_await served_.stores.apply_pushed(context, store, from, entry));
   if (served_.with_primary == nullptr) co_return Result<void>();
   // Check for a failover only after applying. The write is then acknowledged only if this node had
   // it before learning of the failover, and the new primary fetches all such writes.
-  co_return served_.with_primary->check_writer(from);
+  co_return served_.with_primary->check_writer(epoch);
 }
 
 /// Long poll: waits until the replica's report differs from the caller's, or the poll times out.

@@ -36,29 +36,38 @@ struct ForwardedBody final : Body {
 /// Maximum size of the serialized part list of a multipart upload, enough for 10,000 parts.
 constexpr Bytes kMaxUploadedSize = 2 * kMiB;
 
-Task<Receipt> execute_write(const Context& context, PrimaryReplica& group, const std::string& name,
-                            const Forwarded& call, ForwardedBody& bytes) {
-  group::ClientWrite write{
-      .key = call.key, .body = nullptr, .options = call.write, .replaced = call.replaced};
-  if (name == "remove") co_return co_await group.write_forwarded(context, write);
+/// Prepares the body of a put or of an upload completion. The result may refer to `uploaded`.
+Task<transfer::PrefetchedBody> receive_body(const std::string& name, const Forwarded& call,
+                                            ForwardedBody& bytes, transfer::Uploaded& uploaded) {
   transfer::Incoming incoming{&bytes, bytes.exchange.body_size(), call.s3_etag, call.etag};
-  transfer::Uploaded uploaded;
   if (name == "complete") {
     GODWIT_CO_TRY(const std::string text, co_await read_all(bytes, kMaxUploadedSize));
     GODWIT_CO_CHECK(decode_into(text, uploaded));
     incoming = {.size = uploaded.size(), .uploaded = &uploaded};
   }
-  GODWIT_CO_TRY(transfer::PrefetchedBody body, co_await transfer::prefetch_body(incoming));
-  write.body = &body;
-  co_return co_await group.write_forwarded(context, write);
+  co_return co_await transfer::prefetch_body(incoming);
 }
 
 Task<std::string> serve_write(const Context& context, PrimaryReplica& group,
                               const std::string& name, Forwarded& call, ForwardedBody& bytes) {
   WriteResult result;
   call.write.receipt = &result.receipt;
-  const auto written = co_await execute_write(context, group, name, call, bytes);
-  if (!written) result.error = written.error();
+  group::ClientWrite write{.key = call.key, .options = call.write, .replaced = call.replaced};
+  transfer::Uploaded uploaded;
+  Result<transfer::PrefetchedBody> body;
+  if (name != "remove") {
+    body = co_await receive_body(name, call, bytes, uploaded);
+    if (!body) {
+      result.error = body.error();
+      co_return pack(result);
+    }
+    write.body = &*body;
+  }
+  const primary::WriteAttempt attempt =
+      co_await group.write_forwarded(context, write, call.state.epoch, call.deadline);
+  if (!attempt.result) result.error = attempt.result.error();
+  result.should_retry = attempt.should_retry;
+  if (attempt.should_retry) result.replaced = std::move(write.replaced);
   co_return pack(result);
 }
 
@@ -73,10 +82,13 @@ Task<std::string> serve_query(const Context& context, PrimaryReplica& group,
   co_return packed(co_await listing->next(context));
 }
 
-Task<std::string> serve_heartbeat(http::Exchange& exchange, PrimaryReplica& group) {
+Task<std::string> serve_heartbeat(const Context& context, http::Exchange& exchange,
+                                  PrimaryReplica& group) {
   GODWIT_CO_TRY(const std::string arguments, co_await exchange.read_body(kMaxArgumentsSize));
   GODWIT_CO_TRY(const auto heartbeat, decode<primary::Heartbeat>(arguments));
-  co_return pack(group.receive(heartbeat));
+  const primary::Heartbeat response = group.receive(heartbeat);
+  GODWIT_CO_CHECK(co_await group.save_epoch(context));
+  co_return pack(response);
 }
 
 Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, PrimaryReplica& group,
@@ -121,8 +133,8 @@ Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, Pri
 asio::awaitable<void> serve_primary_call(const Context& context, http::Exchange& exchange,
                                          PrimaryReplica& group, const std::string& call) {
   if (call == "heartbeat") {
-    constexpr bool kIsReading = true;  // the response follows the read immediately
-    auto response = serve_heartbeat(exchange, group);
+    constexpr bool kIsReading = true;  // the caller's timeout is too short for keep-alive bytes
+    auto response = serve_heartbeat(context, exchange, group);
     co_return co_await http::serve_call(context.world(), exchange, std::move(response),
                                         &kIsReading);
   }

@@ -66,17 +66,24 @@ Task<primary::Heartbeat> RemoteNode::exchange(const Context& context,
   co_return response;
 }
 
-Task<Receipt> RemoteNode::write(const Context& context, const GroupState& state,
-                                const group::ClientWrite& write) {
-  const Forwarded call{
-      .state = state, .key = write.key, .write = write.options, .replaced = write.replaced};
+Task<primary::WriteAttempt> RemoteNode::write(const Context& context, const GroupState& state,
+                                              primary::ClockReading deadline,
+                                              group::ClientWrite& write) {
+  const Forwarded call{.state = state,
+                       .key = write.key,
+                       .write = write.options,
+                       .replaced = write.replaced,
+                       .deadline = deadline};
   GODWIT_CO_TRY(const std::string response, co_await send_write(context, calls_, call, write.body));
   Result<WriteResult> result = decode<WriteResult>(response);
   if (!result) co_return fail(std::move(result).error().with(Outcome::unknown));
   const bool is_applied = !result->error || result->error->outcome() == Outcome::applied;
   if (is_applied && write.options.receipt != nullptr) *write.options.receipt = result->receipt;
-  if (result->error) co_return fail(*std::move(result->error));
-  co_return std::move(result->receipt);
+  write.replaced.join(result->replaced);
+  primary::WriteAttempt attempt{.result = std::move(result->receipt),
+                                .should_retry = result->should_retry};
+  if (result->error) attempt.result = fail(*std::move(result->error));
+  co_return attempt;
 }
 
 Task<group::ReadResult> RemoteNode::get(const Context& context, const GroupState& state,

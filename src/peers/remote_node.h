@@ -30,8 +30,9 @@ class RemoteNode final : public primary::OtherNode {
   [[nodiscard]] bool refuses_connections() const override { return refuses_; }
   [[nodiscard]] Task<primary::Heartbeat> exchange(const Context& context,
                                                   const primary::Heartbeat& own) override;
-  [[nodiscard]] Task<Receipt> write(const Context& context, const GroupState& state,
-                                    const group::ClientWrite& write) override;
+  [[nodiscard]] Task<primary::WriteAttempt> write(const Context& context, const GroupState& state,
+                                                  primary::ClockReading deadline,
+                                                  group::ClientWrite& write) override;
   [[nodiscard]] Task<group::ReadResult> get(const Context& context, const GroupState& state,
                                             const std::string& key,
                                             const ReadOptions& options) override;

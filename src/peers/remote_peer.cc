@@ -138,8 +138,8 @@ Task<replica::Vote> RemotePeer::state_of(const Context& context, const std::stri
 }
 
 Task<void> RemotePeer::take(const Context& context, const std::string& from,
-                            const catalog::FeedEntry& entry) {
-  return call<void>(context, "take", pack(from, entry));
+                            const catalog::FeedEntry& entry, std::uint32_t epoch) {
+  return call<void>(context, "take", pack(from, entry, epoch));
 }
 
 Task<std::uint64_t> RemotePeer::last_of(const Context& context, catalog::ReplicaId replica) {

@@ -54,7 +54,7 @@ class RemotePeer final : public replica::RemoteReplica {
   [[nodiscard]] Task<replica::Vote> state_of(const Context& context,
                                              const std::string& key) override;
   [[nodiscard]] Task<void> take(const Context& context, const std::string& from,
-                                const catalog::FeedEntry& entry) override;
+                                const catalog::FeedEntry& entry, std::uint32_t epoch) override;
   [[nodiscard]] Task<std::uint64_t> last_of(const Context& context,
                                             catalog::ReplicaId replica) override;
   [[nodiscard]] Task<void> acknowledge_feed(const Context& context, catalog::ReplicaId reader,

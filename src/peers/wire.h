@@ -56,7 +56,7 @@
 namespace godwit::peers {
 
 /// The protocol version. Nodes with a different version are rejected.
-inline constexpr std::uint64_t kProtocol = 5;
+inline constexpr std::uint64_t kProtocol = 6;
 /// Maximum size of a call's arguments, excluding object data.
 inline constexpr Bytes kMaxArgumentsSize = 64 * kKiB;
 /// Maximum number of feed rows per response.
@@ -113,6 +113,7 @@ struct Forwarded {
   MoveOptions move = {};
   bool s3_etag = false;  ///< use the body's MD5 as the ETag; see transfer::Incoming
   std::string etag = {};
+  primary::ClockReading deadline = {};  ///< for the start of a write, on the receiver's clock
 };
 
 /// The arguments of a multipart call. Each call uses only the fields that it needs.
@@ -127,6 +128,8 @@ struct UploadCall {
 struct WriteResult {
   std::optional<Error> error;
   Receipt receipt;
+  bool should_retry = false;             ///< see primary::WriteAttempt
+  catalog::VersionVector replaced = {};  ///< the versions that a retry must supersede
 };
 
 /// Serializes the value of `result` as a response, or passes on its error.
@@ -169,10 +172,11 @@ BOOST_DESCRIBE_STRUCT(ReplicaReport, (),
                       (protocol, id, last, is_paused, is_complete, may_vote, uncommitted_writes,
                        clock, node, duplicates, report))
 BOOST_DESCRIBE_STRUCT(Forwarded, (),
-                      (state, timeout, key, write, replaced, read, list, move, s3_etag, etag))
+                      (state, timeout, key, write, replaced, read, list, move, s3_etag, etag,
+                       deadline))
 BOOST_DESCRIBE_STRUCT(RemoteObjectInfo, (), (info, etag_is_md5))
 BOOST_DESCRIBE_STRUCT(UploadCall, (), (store, upload, metadata, part))
-BOOST_DESCRIBE_STRUCT(WriteResult, (), (error, receipt))
+BOOST_DESCRIBE_STRUCT(WriteResult, (), (error, receipt, should_retry, replaced))
 
 }  // namespace godwit::peers
 
@@ -196,9 +200,10 @@ BOOST_DESCRIBE_STRUCT(Uploaded, (), (store, upload, parts))
 }  // namespace godwit::transfer
 
 namespace godwit::primary {
+BOOST_DESCRIBE_STRUCT(ClockReading, (), (process, time))
 BOOST_DESCRIBE_STRUCT(Heartbeat, (),
                       (store, state, store_is_reachable, coordinator_is_reachable, is_serving,
-                       follows, finds_primary_dead, is_stopping))
+                       follows, finds_primary_dead, is_stopping, is_reconfiguring, clock))
 }  // namespace godwit::primary
 
 namespace godwit {

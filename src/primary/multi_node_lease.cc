@@ -15,6 +15,8 @@ constexpr Duration kRenewalInterval = std::chrono::milliseconds(500);
 constexpr std::chrono::seconds kMinTtl(3);
 /// The number of consecutive refused connections after which a node counts as dead.
 constexpr int kRefusalsUntilDead = 2;
+/// How long a primary that refuses connections must also be silent to count as dead.
+constexpr Duration kSilenceUntilDead = 3 * kHeartbeatInterval;
 /// How long a failover waits for other nodes to report which keys they hold.
 constexpr Duration kQueryTimeout = std::chrono::milliseconds(500);
 
@@ -24,7 +26,9 @@ struct Neighbour {
   Heartbeat response = {};  ///< the last response that arrived
   /// The error of the last exchange, if it failed.
   std::optional<Error> failure = Error(Code::unavailable, "the node has not responded yet");
+  MonoTime responded{};  ///< when `response` arrived
   MonoTime reachable_until{};
+  MonoTime vouches_until{};  ///< until when the node cannot find this node dead
   MonoTime follows_until{};  ///< until when the node has promised not to start a failover
   int refusals = 0;          ///< consecutive refused connections
 
@@ -75,7 +79,9 @@ class MultiNodeLease final : public PrimaryLease {
             .is_reachable = world_.mono_now() < other->reachable_until,
             .knows_epoch = !other->failure && other->response.state.epoch == role_.epoch(),
             .can_use_coordinator = other->response.coordinator_is_reachable,
-            .is_stopping = other->response.is_stopping};
+            .is_stopping = other->response.is_stopping,
+            .is_reconfiguring = !other->failure && other->response.is_reconfiguring,
+            .clock = {.reading = other->response.clock, .arrival = other->responded}};
   }
 
   asio::awaitable<void> refresh(const Context& context, const std::string& store) override {
@@ -111,8 +117,39 @@ class MultiNodeLease final : public PrimaryLease {
     return fail(Code::unavailable, std::move(reason));
   }
 
+  bool is_confirmed(MonoTime time) const override {
+    const auto may_find_dead = [&](const Neighbour& other) { return time >= other.vouches_until; };
+    return time <= confirmed_ ||
+           2 * std::ranges::count_if(others_, may_find_dead) <= std::ssize(others_);
+  }
+
+  Task<void> confirm(const Context& context, MonoTime time) override {
+    const auto has_turn = [&] { return !is_confirming_ || is_confirmed(time); };
+    GODWIT_CO_CHECK(co_await role_.availability().wait_until(context, has_turn));
+    if (is_confirmed(time)) co_return Result<void>();
+    const MonoTime requested = world_.mono_now();
+    const Context limited = context.with_timeout(node_.failover.check_timeout);
+    is_confirming_ = true;
+    Result<void> held = fail(Code::not_found, "the lease has ended");
+    if (has_lease()) held = co_await coordinator_.check_lease(limited, lease_);
+    is_confirming_ = false;
+    if (held) {
+      confirmed_ = requested;
+      role_.availability().notify_all();
+      co_return held;
+    }
+    // Leave the waiters to the next heartbeat or renewal, which paces their retries.
+    co_return fail(
+        Code::unavailable,
+        fmt::format("the primary {} reaches too few nodes and cannot confirm its lease: {}",
+                    own_.name(), held.error().message()));
+  }
+
+  bool is_own(const ClockReading& reading) const override { return reading.process == process_; }
+
   bool may_read_primary() const override {
-    return may_serve() && !role_.blocks_writes() && replicas_.check_membership();
+    return may_serve() && is_confirmed(world_.mono_now()) && !role_.blocks_writes() &&
+           replicas_.check_membership();
   }
 
   std::optional<Error> etcd_error() const override {
@@ -211,8 +248,10 @@ class MultiNodeLease final : public PrimaryLease {
 
   asio::awaitable<void> send_heartbeats(Context context, Neighbour& other) {
     while (context.check()) {
+      // Keep the rate on a slow link, so that `vouches_until` does not lapse between responses.
+      const MonoTime next = world_.mono_now() + kHeartbeatInterval;
       co_await exchange(context, other);
-      co_await role_.sleep(context, kHeartbeatInterval);
+      if (world_.mono_now() < next) co_await role_.sleep(context, next - world_.mono_now());
     }
   }
 
@@ -235,7 +274,10 @@ class MultiNodeLease final : public PrimaryLease {
     if (response) {
       other.failure.reset();
       other.response = *std::move(response);
-      other.reachable_until = world_.mono_now() + ttl_;
+      other.responded = world_.mono_now();
+      other.reachable_until = other.responded + ttl_;
+      other.vouches_until =
+          other.response.follows ? sent + less_drift(kSilenceUntilDead) : MonoTime();
       other.follows_until = other.response.follows ? end_of_lease(sent) : MonoTime();
       learn(other.response);
     } else {
@@ -252,7 +294,9 @@ class MultiNodeLease final : public PrimaryLease {
             .coordinator_is_reachable = !coordinator_error_,
             .is_serving = may_serve(),
             .finds_primary_dead = finds_primary_dead(),
-            .is_stopping = is_stopping_};
+            .is_stopping = is_stopping_,
+            .is_reconfiguring = role_.is_reconfiguring(),
+            .clock = {.process = process_, .time = world_.mono_now().time_since_epoch()}};
   }
 
   /// Adopts the sender's group state. If that names an unknown primary, `renew` reports the error.
@@ -266,7 +310,7 @@ class MultiNodeLease final : public PrimaryLease {
     return replaced_ && replaced_->epoch == role_.epoch() &&
            replaced_->lease == role_.state().lease;
   }
-  MonoTime end_of_lease(MonoTime requested) const { return requested + Duration(ttl_) * 9 / 10; }
+  MonoTime end_of_lease(MonoTime requested) const { return requested + less_drift(ttl_); }
 
   bool may_serve() const {
     if (!is_primary() || is_replaced()) return false;
@@ -341,7 +385,7 @@ class MultiNodeLease final : public PrimaryLease {
   bool finds_primary_dead() const {
     const Neighbour* const primary = find(role_.primary());
     return primary != nullptr && primary->refusals >= kRefusalsUntilDead &&
-           silence() >= 3 * kHeartbeatInterval;
+           silence() >= kSilenceUntilDead;
   }
 
   /// Returns true if a majority of the targets' nodes, including this node, find the primary dead.
@@ -394,6 +438,9 @@ class MultiNodeLease final : public PrimaryLease {
   std::vector<Neighbour> others_;
   LeaseId lease_ = 0;
   MonoTime lease_until_{};
+  MonoTime confirmed_ = MonoTime::min();  ///< when the last successful `confirm` was requested
+  bool is_confirming_ = false;
+  const std::uint64_t process_ = world_.random();  ///< see ClockReading
   MonoTime last_primary_heartbeat_{};
   /// The state whose primary this node has tried to replace, or from which it has stepped down.
   std::optional<GroupState> replaced_;

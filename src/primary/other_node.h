@@ -9,6 +9,12 @@
 
 namespace godwit::primary {
 
+/// A point in time on the monotonic clock of one process. A reboot resets that clock.
+struct ClockReading {
+  std::uint64_t process = 0;  ///< random, chosen when the process opens the group
+  Duration time{};            ///< since the clock's zero point
+};
+
 /// The message that the nodes of a primary-replica group exchange several times per second.
 struct Heartbeat {
   std::string store;  ///< the store that the sender serves
@@ -20,6 +26,15 @@ struct Heartbeat {
   bool follows = false;
   bool finds_primary_dead = false;  ///< the primary refuses connections and sends no heartbeats
   bool is_stopping = false;
+  bool is_reconfiguring = false;  ///< see PrimaryRole::is_reconfiguring
+  ClockReading clock = {};        ///< the sender's time
+};
+
+/// The result of one attempt at a write.
+struct WriteAttempt {
+  Result<Receipt> result;
+  /// The write failed, but may be repeated safely and can succeed at the next attempt.
+  bool should_retry = false;
 };
 
 /// The primary's versions of a key, which a target must have in order to serve a read. Absent while
@@ -43,10 +58,13 @@ class OtherNode {
   [[nodiscard]] virtual bool refuses_connections() const = 0;
 
   // Client calls, forwarded to the primary that `state` names. The receiver first adopts `state` if
-  // newer than its own, so a call is forwarded again only to a newer primary and cannot loop.
+  // newer than its own, so a read is forwarded again only to a newer primary and cannot loop.
 
-  [[nodiscard]] virtual Task<Receipt> write(const Context& context, const GroupState& state,
-                                            const group::ClientWrite& write) = 0;
+  /// Calls PrimaryReplica::write_forwarded, and updates `write.replaced`. Fails only if no response
+  /// arrives: the write's own error is part of the response.
+  [[nodiscard]] virtual Task<WriteAttempt> write(const Context& context, const GroupState& state,
+                                                 ClockReading deadline,
+                                                 group::ClientWrite& write) = 0;
   [[nodiscard]] virtual Task<group::ReadResult> get(const Context& context, const GroupState& state,
                                                     const std::string& key,
                                                     const ReadOptions& options) = 0;

@@ -18,6 +18,9 @@ using group::Member;
 using group::ReplicaSet;
 using StoreNames = std::set<std::string>;
 
+/// Shortens `period` by 10%, the largest assumed difference between the rates of two clocks.
+[[nodiscard]] constexpr Duration less_drift(Duration period) { return period * 9 / 10; }
+
 /// Where the primary is served. Exactly one field is set.
 struct PrimaryLocation {
   Member* local = nullptr;
@@ -29,6 +32,17 @@ struct PrimaryLocation {
   }
 };
 
+/// The monotonic clock of another node, as of its last response to a heartbeat.
+struct RemoteClock {
+  ClockReading reading = {};
+  MonoTime arrival{};  ///< when the reading arrived, on this node's clock
+
+  /// Returns a time that the other clock will have reached when this node's clock shows `local`.
+  [[nodiscard]] ClockReading no_later_than(MonoTime local) const {
+    return {.process = reading.process, .time = reading.time + less_drift(local - arrival)};
+  }
+};
+
 /// This node's view of the node that serves a store. The defaults describe this node itself.
 struct NodeView {
   OtherNode* remote = nullptr;
@@ -36,6 +50,8 @@ struct NodeView {
   bool knows_epoch = true;   ///< reported the current epoch in response to the last heartbeat
   bool can_use_coordinator = true;
   bool is_stopping = false;
+  bool is_reconfiguring = false;  ///< another node reports a switchover or failover in progress
+  RemoteClock clock = {};
 };
 
 /// Decides which node may serve the primary, when the primary is lost, and when it may be replaced.
@@ -59,6 +75,14 @@ class PrimaryLease {
   [[nodiscard]] virtual Heartbeat receive(const Heartbeat& heartbeat) = 0;
   /// Checks that the primary's node accepts calls, as far as this node knows. Errors: unavailable.
   [[nodiscard]] virtual Result<void> check_serving() const = 0;
+  /// Returns true if no other node can have replaced the local primary before `time`. The lease
+  /// alone does not prove that, because it may have been revoked. REQUIRES: `check_serving`.
+  [[nodiscard]] virtual bool is_confirmed(MonoTime time) const = 0;
+  /// Makes `is_confirmed` true by asking the coordinator, if the lease still exists. Concurrent
+  /// calls share requests. Errors: unavailable, cancelled, timed_out.
+  [[nodiscard]] virtual Task<void> confirm(const Context& context, MonoTime time) = 0;
+  /// Returns true if `reading` was taken from the clock of this process.
+  [[nodiscard]] virtual bool is_own(const ClockReading& reading) const = 0;
   /// Returns true if the primary is local and may be read without waiting for a role change.
   [[nodiscard]] virtual bool may_read_primary() const = 0;
   /// Returns the error of the last etcd operation, or nullopt if it succeeded or there is no etcd.
@@ -137,9 +161,8 @@ struct Cluster {
 ///   t=3.1  The new primary notifies the other nodes, acquires a lease, and serves.
 ///
 /// The nodes do not wait for the lease if the primary is evidently dead: it sends no heartbeats and
-/// refuses connections from a majority of the other nodes. If that evidence is wrong, there are two
-/// primaries until the old one contacts the coordinator. This can cause conflicts, but loses no
-/// write.
+/// refuses connections from a majority of the other nodes. A firewall can fake that evidence, so a
+/// primary whose heartbeats go unacknowledged checks its lease before each call (decision 0032).
 ///
 /// Without etcd, each node has a local coordinator that always grants the lease. A primary that was
 /// stopped or frozen still contacts the other nodes before it serves again.

@@ -6,14 +6,17 @@ namespace godwit::primary {
 
 Task<PrimaryLocation> PrimaryLocator::until_serving(const Context& context) {
   constexpr Duration kMaxFailoverTime = std::chrono::seconds(8);
-  const MonoTime limit =
-      node_.world.mono_now() + node_.failover.detection_window + kMaxFailoverTime;
+  const MonoTime begun = node_.world.mono_now();
+  const MonoTime limit = begun + node_.failover.detection_window + kMaxFailoverTime;
   while (true) {
     GODWIT_CO_CHECK(node_.group.replicas().check_membership());
     Result<void> serving;
     if (!role_.blocks_writes()) {
       serving = lease_.check_serving();
-      if (serving) co_return lease_.locate_primary();
+      const PrimaryLocation primary = lease_.locate_primary();
+      if (serving && (primary.local == nullptr || lease_.is_confirmed(begun))) co_return primary;
+      if (serving) serving = co_await lease_.confirm(context, begun);
+      if (serving) continue;  // the role may have changed during the confirmation
       const bool gives_up = monitor_.is_failover_held() || node_.world.mono_now() >= limit;
       if (gives_up) co_return std::unexpected(serving.error());
     }

@@ -29,6 +29,7 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
     : options_(std::move(options)),
       group_(std::move(stores)),
       role_(world, coordinator, role_options(options_, group_->replicas())),
+      saved_epoch_(world, role_, group_->options().group),
       detector_(world, options_.failover, role_.availability()),
       node_{world, *group_, role_, detector_, options_.failover},
       lease_(options_.nodes.empty()
@@ -39,7 +40,7 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
       mover_(group_->replicas(), role_, *lease_,
              [this](const MoveReport& move) { monitor_.record_move(move); }),
       locator_(node_, *lease_, monitor_),
-      writes_(node_, locator_, takeover_, monitor_),
+      writes_(node_, *lease_, locator_, takeover_, monitor_),
       reads_(node_, *lease_, locator_, takeover_, options_.read_preference),
       tasks_(world.executor()) {}
 
@@ -51,7 +52,12 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
   auto opened = std::unique_ptr<PrimaryReplica>(
       new PrimaryReplica(world, coordinator, std::move(options), std::move(stores)));
   Result<void> synced;
-  if (!opened->options_.has_etcd) synced = co_await opened->role_.sync(context);
+  if (opened->options_.has_etcd) {
+    const std::string directory = opened->group_->options().data_dir + "/coordinator";
+    synced = co_await opened->saved_epoch_.open(context, directory);
+  } else {
+    synced = co_await opened->role_.sync(context);
+  }
   if (!synced) {
     std::ignore = co_await opened->close();  // the first error is the one to report
     co_return std::unexpected(std::move(synced).error());
@@ -67,7 +73,9 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
 Task<void> PrimaryReplica::close() {
   stopped_.cancel();
   co_await tasks_.join();
-  co_return co_await group_->close();
+  Result<void> closed = co_await group_->close();
+  Result<void> released = co_await saved_epoch_.close();
+  co_return closed ? released : closed;
 }
 
 Task<Receipt> PrimaryReplica::put(const Context& context, const std::string& key,
@@ -83,9 +91,11 @@ Task<Receipt> PrimaryReplica::remove(const Context& context, const std::string& 
   co_return co_await writes_.write(context, removal);
 }
 
-Result<void> PrimaryReplica::check_writer(const std::string& store) const {
-  if (!role_.state().fenced.contains(store)) return {};
-  return fail(Code::unavailable, fmt::format("{} has taken over from {}", role_.primary(), store));
+Result<void> PrimaryReplica::check_writer(std::uint32_t epoch) const {
+  if (epoch >= role_.epoch()) return {};
+  return fail(Code::unavailable,
+              fmt::format("the write is from epoch {}, but {} is the primary of epoch {}", epoch,
+                          role_.primary(), role_.epoch()));
 }
 
 // Status and metrics.

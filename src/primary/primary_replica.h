@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "primary/read_router.h"
+#include "primary/saved_epoch.h"
 #include "primary/write_router.h"
 
 namespace godwit::primary {
@@ -86,18 +87,26 @@ class PrimaryReplica final : public group::GroupInterface {
   // Calls from other nodes (other_node.h).
 
   [[nodiscard]] Heartbeat receive(const Heartbeat& heartbeat) { return lease_->receive(heartbeat); }
+  /// Makes this node's epoch durable. Call before responding to a heartbeat. Errors: disk errors.
+  [[nodiscard]] Task<void> save_epoch(const Context& context) { return saved_epoch_.save(context); }
   /// Adopts the sending node's view of the primary and epoch, if newer, before a forwarded call.
   [[nodiscard]] Result<void> learn(const GroupState& state) { return role_.learn(state); }
-  /// Executes a write that another node has forwarded. No local client uses this call.
-  [[nodiscard]] Task<Receipt> write_forwarded(const Context& context, group::ClientWrite& write) {
-    return writes_.write(context, write);
+  /// Tries once to execute a write that another node has forwarded, and never forwards the write.
+  /// Rejects the write as not applied unless this process is the primary of `epoch` and locks the
+  /// key before `deadline`.
+  [[nodiscard]] asio::awaitable<WriteAttempt> write_forwarded(const Context& context,
+                                                              group::ClientWrite& write,
+                                                              std::uint32_t epoch,
+                                                              ClockReading deadline) {
+    return writes_.write_forwarded(context, write, epoch, deadline);
   }
   /// Returns the primary's versions of `key` from its catalog, without contacting a store.
   [[nodiscard]] Task<NewestRecord> newest(const Context& context, const std::string& key) {
     return reads_.newest(context, key);
   }
-  /// Checks that a write from `store` may be acked. Errors: unavailable for a deposed primary.
-  [[nodiscard]] Result<void> check_writer(const std::string& store) const;
+  /// Checks that a write that was pushed in `epoch` may be acknowledged.
+  /// Errors: unavailable if this node knows a later epoch, whichever store is its primary.
+  [[nodiscard]] Result<void> check_writer(std::uint32_t epoch) const;
 
  private:
   PrimaryReplica(World& world, Coordinator& coordinator, PrimaryReplicaOptions options,
@@ -108,6 +117,7 @@ class PrimaryReplica final : public group::GroupInterface {
   const PrimaryReplicaOptions options_;
   const std::unique_ptr<group::Group> group_;
   PrimaryRole role_;
+  SavedEpoch saved_epoch_;
   group::FailureDetector detector_;
   const LocalNode node_;
   const std::unique_ptr<PrimaryLease> lease_;

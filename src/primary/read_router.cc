@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <type_traits>
 #include <utility>
 
 namespace godwit::primary {
@@ -24,6 +25,21 @@ Duration hedge_delay(ReadPreference preference, const std::vector<Member*>& orde
     if (average > Duration::zero()) fastest = std::min(fastest, average);
   }
   return std::clamp(3 * fastest, kMinDelay, kMaxDelay);
+}
+
+/// Makes `body` own the source of the token that it was opened with, so that the caller can still
+/// cancel the download.
+void keep_cancellable(std::unique_ptr<Body>& body, CancelSource cancel) {
+  struct Owner final : Body {
+    Owner(std::unique_ptr<Body> body, CancelSource source)
+        : cancel(std::move(source)), inner(std::move(body)) {}
+    Task<std::size_t> read(MutableByteSpan into) override { return inner->read(into); }
+    Result<void> rewind() override { return inner->rewind(); }
+
+    CancelSource cancel;
+    std::unique_ptr<Body> inner;
+  };
+  if (body) body = std::make_unique<Owner>(std::move(body), std::move(cancel));
 }
 
 /// Returns the primary's versions of `key`, or nullopt if its catalog may not match its store.
@@ -55,16 +71,24 @@ Task<T> after_fetch(const Context& context, Takeover& takeover, Member& primary,
 
 }  // namespace
 
-/// Calls `local` with a local primary, or `remote` with its node, retrying after a failover.
+/// Calls `local` with a local primary, or `remote` with its node. If the primary fails, waits for
+/// it to recover or be replaced, and calls again.
 template <class T, class Local, class Remote>
 Task<T> ReadRouter::at_primary(const Context& context, const Local& local, const Remote& remote) {
-  if (lease_.may_read_primary()) co_return co_await local(context, *lease_.locate_primary().local);
-  while (true) {
-    GODWIT_CO_TRY(const PrimaryLocation primary, co_await locator_.until_serving(context));
-    if (primary.local != nullptr) co_return co_await local(context, *primary.local);
+  for (bool is_ready = lease_.may_read_primary();; is_ready = false) {
+    if (!is_ready) GODWIT_CO_CHECK(co_await locator_.until_serving(context));
+    const PrimaryLocation primary = lease_.locate_primary();
     const std::uint32_t epoch = node_.role.epoch();
-    const CancelScope until_abandoned(context, node_.role.abandoned());
-    Result<T> result = co_await remote(until_abandoned.context(), *primary.remote);
+    CancelSource cancel(context.cancel());
+    const CancelRegistration on_failover =
+        node_.role.abandoned().on_cancel([&] { cancel.cancel(); });
+    const Context call = context.with_cancel(cancel.token());
+    auto reading =
+        primary.local != nullptr ? local(call, *primary.local) : remote(call, *primary.remote);
+    Result<T> result = co_await std::move(reading);
+    if constexpr (std::is_same_v<T, group::ReadResult>) {
+      if (result) keep_cancellable(result->object.body, std::move(cancel));
+    }
     if (is_final(result)) co_return result;
     if (!co_await locator_.should_retry(context, result.error(), epoch)) {
       co_return fail(std::move(result).error().with(Outcome::not_applied));
@@ -201,8 +225,7 @@ class ReadRouter::RoutedListing final : public Listing {
       : router_(router), range_(std::move(range)), options_(std::move(options)) {}
 
   Task<Entries> next(const Context& context) override {
-    if (local_) co_return co_await local_->next(context);
-    const auto local = [&](const Context& call, Member& primary) { return start(call, primary); };
+    const auto local = [&](const Context& call, Member& primary) { return resume(call, primary); };
     const auto remote = [&](const Context& call, OtherNode& node) {
       return node.list(call, router_.node_.role.state(), range_);
     };
@@ -212,6 +235,16 @@ class ReadRouter::RoutedListing final : public Listing {
   }
 
  private:
+  /// Returns the next page. Chooses the stores again after an error or a change of the primary.
+  Task<Entries> resume(const Context& context, Member& primary) {
+    const std::uint32_t epoch = router_.node_.role.epoch();
+    if (std::exchange(epoch_, epoch) != epoch) local_.reset();
+    auto listing = local_ ? local_->next(context) : start(context, primary);
+    Result<Entries> page = co_await std::move(listing);
+    if (!page) local_.reset();
+    co_return page;
+  }
+
   /// Chooses the local stores that serve the rest of the listing, and returns the next page.
   Task<Entries> start(const Context& context, Member& primary) {
     GODWIT_CO_CHECK(co_await router_.takeover_.prepare_listing(context, primary));
@@ -238,6 +271,7 @@ class ReadRouter::RoutedListing final : public Listing {
   ListOptions range_;  ///< the part that remains to be listed
   ReadOptions options_;
   std::unique_ptr<Listing> local_;  ///< set once a store of this node serves the listing
+  std::uint32_t epoch_ = 0;         ///< the epoch in which `local_` was chosen
 };
 
 std::unique_ptr<Listing> ReadRouter::list(const ListOptions& range, const ReadOptions& options) {

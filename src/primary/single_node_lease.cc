@@ -25,6 +25,11 @@ class SingleNodeLease final : public PrimaryLease {
   }
   Heartbeat receive(const Heartbeat& /*heartbeat*/) override { return {}; }
   Result<void> check_serving() const override { return {}; }
+  bool is_confirmed(MonoTime /*time*/) const override { return true; }
+  Task<void> confirm(const Context& /*context*/, MonoTime /*time*/) override {
+    co_return Result<void>();
+  }
+  bool is_own(const ClockReading& /*reading*/) const override { return false; }
   bool may_read_primary() const override { return true; }
   std::optional<Error> etcd_error() const override { return std::nullopt; }
 

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "primary/write_fence.h"
+
 namespace godwit::primary {
 namespace {
 
@@ -25,43 +27,76 @@ Result<void> check_options(const WriteOptions& options) {
 }  // namespace
 
 Task<Receipt> WriteRouter::write(const Context& context, group::ClientWrite& write) {
+  constexpr int kMaxRetries = 16;
   GODWIT_CO_CHECK(check_options(write.options));
   Outcome outcome = Outcome::not_applied;  // of all attempts so far
-  while (true) {
-    // A switchover waits for large uploads to finish, so do not start new ones during it.
-    while (role_.is_reconfiguring() && write.is_large()) {
-      GODWIT_CO_CHECK(co_await role_.availability().wait(context));
-    }
-    auto primary = co_await locator_.until_serving(context);
+  for (int retries = 0;; ++retries) {
+    auto primary = co_await until_writable(context, write);
     if (!primary) co_return fail(std::move(primary).error().with(outcome));
-    const std::uint32_t epoch = role_.epoch();
-    auto written = co_await attempt(context, *primary, write);
-    if (written || written.error().outcome() == Outcome::applied) co_return written;
-    bool retries = !write.is_large();
-    if (written.error().outcome() == Outcome::unknown) {
-      outcome = Outcome::unknown;
-      // The write may have been applied. A retry must supersede it, so needs the primary's catalog.
-      retries = retries && primary->local != nullptr && !write.options.expected;
+    auto attempting = primary->local != nullptr
+                          ? attempt(context, *primary->local, write, kNoDeadline)
+                          : forwarder_.forward(context, *primary->remote, write, retries);
+    WriteAttempt last = co_await std::move(attempting);
+    if (last.result || last.result.error().outcome() == Outcome::applied) {
+      co_return std::move(last.result);
     }
-    if (retries) retries = co_await locator_.should_retry(context, written.error(), epoch);
-    if (!retries) co_return fail(std::move(written).error().with(outcome));
+    Error error = std::move(last.result).error();
+    if (error.outcome() == Outcome::unknown) outcome = Outcome::unknown;
+    if (!last.should_retry || retries == kMaxRetries || !context.check()) {
+      const bool is_abandoned = error.code() == Code::cancelled && context.check();
+      if (is_abandoned) error = Error(Code::unavailable, "the primary was lost during the write");
+      co_return fail(std::move(error).with(outcome));
+    }
     node_.world.mark("a write is made at the next primary");
   }
 }
 
-/// Commits or forwards the write once. A failover cancels the attempt.
-Task<Receipt> WriteRouter::attempt(const Context& context, PrimaryLocation primary,
-                                   group::ClientWrite& write) {
-  const CancelScope until_abandoned(context, role_.abandoned());
-  Result<Receipt> written;
-  if (primary.local != nullptr) {
-    written = co_await commit(until_abandoned.context(), *primary.local, write);
-  } else {
-    written = co_await primary.remote->write(until_abandoned.context(), role_.state(), write);
+asio::awaitable<WriteAttempt> WriteRouter::write_forwarded(const Context& context,
+                                                           group::ClientWrite& write,
+                                                           std::uint32_t epoch,
+                                                           ClockReading deadline) {
+  const auto is_stale = [&] { return epoch != role_.epoch() || !lease_.is_own(deadline); };
+  Result<PrimaryLocation> primary;
+  if (!is_stale()) primary = co_await until_writable(context, write);
+  WriteAttempt rejected{.result = fail(primary_changed()), .should_retry = true};
+  if (is_stale() || (primary && primary->local == nullptr)) co_return rejected;
+  if (!primary) co_return WriteAttempt{.result = std::unexpected(primary.error())};
+  co_return co_await attempt(context, *primary->local, write, MonoTime(deadline.time));
+}
+
+/// Waits for a serving primary. A large write also waits for the end of a switchover, which would
+/// otherwise have to wait for the write.
+Task<PrimaryLocation> WriteRouter::until_writable(const Context& context,
+                                                  const group::ClientWrite& write) {
+  while (write.is_large() &&
+         (role_.is_reconfiguring() || lease_.node_of(role_.primary()).is_reconfiguring)) {
+    GODWIT_CO_CHECK(co_await role_.availability().wait(context));
   }
-  if (written || written.error().code() != Code::cancelled || !context.check()) co_return written;
-  co_return fail(Error(Code::unavailable, "the primary was lost during the write")
-                     .with(written.error().outcome()));
+  co_return co_await locator_.until_serving(context);
+}
+
+/// Tries the write once at the local primary. A failover cancels the attempt.
+asio::awaitable<WriteAttempt> WriteRouter::attempt(const Context& context, Member& primary,
+                                                   group::ClientWrite& write, MonoTime deadline) {
+  const std::uint32_t epoch = role_.epoch();
+  const WriteFence fence(node_, lease_, write, deadline);
+  const CancelScope until_abandoned(context, role_.abandoned());
+  WriteAttempt attempt;
+  attempt.result = co_await commit(until_abandoned.context(), primary, write);
+  if (attempt.result) co_return attempt;
+  if (!fence.has_started()) {
+    attempt.result = fail(Error(attempt.result.error()).with(Outcome::not_applied));
+  }
+  const Error& error = attempt.result.error();
+  // A retry supersedes a write of unknown outcome, but would evaluate a condition a second time.
+  const bool is_harmless = error.outcome() == Outcome::not_applied ||
+                           (error.outcome() == Outcome::unknown && !write.options.expected);
+  const bool has_body = !write.is_large() || !fence.has_started();
+  attempt.should_retry = fence.has_rejected();
+  if (!attempt.should_retry && is_harmless && has_body) {
+    attempt.should_retry = co_await locator_.should_retry(context, error, epoch);
+  }
+  co_return attempt;
 }
 
 /// Writes to the local primary, and waits for the acknowledgements that the mode requires.

@@ -78,8 +78,9 @@ class RemoteReplica : public Peer {
   /// Returns the last report received. `last_error` indicates whether the node is still reachable.
   [[nodiscard]] virtual const SelfReport& report() const = 0;
   /// Pushes `entry`, a change at the local replica `from`, for the remote replica to apply now.
+  /// `epoch` is the sender's epoch. A node that knows a later epoch does not acknowledge.
   [[nodiscard]] virtual Task<void> take(const Context& context, const std::string& from,
-                                        const catalog::FeedEntry& entry) = 0;
+                                        const catalog::FeedEntry& entry, std::uint32_t epoch) = 0;
   /// Returns the highest write counter of `replica` that the remote replica knows, or 0.
   [[nodiscard]] virtual Task<std::uint64_t> last_of(const Context& context,
                                                     catalog::ReplicaId replica) = 0;

@@ -50,8 +50,9 @@ class Replica final : public Peer {
   }
   [[nodiscard]] Task<Written> remove(const Context& context, const std::string& key,
                                      const std::optional<Expected>& expected,
-                                     const catalog::VersionVector& replaced = {}) {
-    return writer_.remove(context, key, expected, replaced);
+                                     const catalog::VersionVector& replaced = {},
+                                     const WriteGuard& guard = {}) {
+    return writer_.remove(context, key, expected, replaced, guard);
   }
   [[nodiscard]] Task<ReadResult> get(const Context& context, const std::string& key,
                                      const GetOptions& options) {

@@ -80,6 +80,14 @@ struct Applied {
 /// Receives the number of keys that a scan has processed. An error aborts the scan.
 using ScanWatch = std::function<Result<void>(std::uint64_t keys)>;
 
+/// The points at which a client's write consults its WriteGuard.
+enum class WriteStage : std::uint8_t {
+  locked,    ///< the key has just been locked
+  starting,  ///< the write is about to take its epoch and log its intent
+};
+/// Stops a write by returning an error, before the store is touched. May be null.
+using WriteGuard = std::function<Result<void>(WriteStage)>;
+
 /// The arguments of `Writer::put`.
 struct PutRequest {
   transfer::PrefetchedBody& body;
@@ -89,6 +97,7 @@ struct PutRequest {
   catalog::VersionVector replaced = {};  ///< also replace these versions, even if not seen here
   bool merges = false;                   ///< merge with the stored object; see WriteOptions::merge
   bool keeps_replaced = false;           ///< archive the stored object before replacing it
+  WriteGuard guard = {};
 };
 
 /// How far a replica has applied a peer's change feed.

@@ -30,7 +30,7 @@ StoredObject expected_object_of(const transfer::PrefetchedBody& body) {
 
 Task<Written> Writer::put(const Context& context, const std::string& key,
                           const PutRequest& request) {
-  GODWIT_CO_TRY(const Held held, co_await prepare(context, key, request.expected));
+  GODWIT_CO_TRY(const Held held, co_await prepare(context, key, request.expected, request.guard));
   if (request.keeps_replaced) GODWIT_CO_CHECK(co_await archive_current(context, held));
   transfer::PrefetchedBody& body = request.body;
   PutOptions options{.metadata = request.metadata};
@@ -47,6 +47,7 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
   }
   GODWIT_CO_CHECK(co_await version_keeper_.retain_current(context, held, *write.time));
   write.expected_object = expected_object_of(body);
+  if (request.guard) GODWIT_CO_CHECK(request.guard(WriteStage::starting));
   GODWIT_CO_TRY(const catalog::Intent intent, co_await intents_.begin_write(context, held, write));
   Written written{.stamp = intents_.stamp(intent)};
   put_stamp(options.metadata, core_.options.owner_of(key), written.stamp);
@@ -72,11 +73,12 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
 
 Task<Written> Writer::remove(const Context& context, const std::string& key,
                              const std::optional<Expected>& expected,
-                             const catalog::VersionVector& replaced) {
-  GODWIT_CO_TRY(const Held held, co_await prepare(context, key, expected));
+                             const catalog::VersionVector& replaced, WriteGuard guard) {
+  GODWIT_CO_TRY(const Held held, co_await prepare(context, key, expected, guard));
   const HybridTime time = core_.clock.tick(core_.world.wall_now());
   GODWIT_CO_CHECK(co_await version_keeper_.retain_current(context, held, time));
   const LocalWrite removal{.replaced = replaced};
+  if (guard) GODWIT_CO_CHECK(guard(WriteStage::starting));
   GODWIT_CO_TRY(const catalog::Intent intent, co_await intents_.remove(context, held, removal));
   co_return Written{.stamp = intents_.stamp(intent, time), .etag = {}};
 }
@@ -84,10 +86,11 @@ Task<Written> Writer::remove(const Context& context, const std::string& key,
 /// Locks the key and checks the precondition `expected`. If the write depends on the current
 /// version, first makes the catalog agree with the store.
 Task<Held> Writer::prepare(const Context& context, const std::string& key,
-                           const std::optional<Expected>& expected) {
+                           const std::optional<Expected>& expected, const WriteGuard& guard) {
   GODWIT_CO_CHECK(check_user_key(key));
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
   GODWIT_CO_TRY(Held held, co_await core_.locks.acquire(context, key));
+  if (guard) GODWIT_CO_CHECK(guard(WriteStage::locked));
   if (!expected && !core_.keeps_versions_of(key) && trust_.is_known()) co_return held;
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
   auto reconciled = co_await reconciler_.reconcile(context, held);

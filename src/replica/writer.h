@@ -28,11 +28,12 @@ class Writer {
   /// versions and the versions that `replaced` covers. Errors: also precondition_failed.
   [[nodiscard]] Task<Written> remove(const Context& context, const std::string& key,
                                      const std::optional<Expected>& expected,
-                                     const catalog::VersionVector& replaced);
+                                     const catalog::VersionVector& replaced, WriteGuard guard);
 
  private:
   [[nodiscard]] Task<Held> prepare(const Context& context, const std::string& key,
-                                   const std::optional<Expected>& expected);
+                                   const std::optional<Expected>& expected,
+                                   const WriteGuard& guard);
   [[nodiscard]] Task<void> archive_current(const Context& context, const Held& held);
   [[nodiscard]] Task<catalog::VersionVector> merge_stored(const Context& context, const Held& held,
                                                           transfer::PrefetchedBody& body,

@@ -28,6 +28,8 @@ VERSIONS = "src/replica/version_keeper.cc"
 QUORUM, VERIFIER = "src/group/quorum.cc", "src/replica/store_trust.cc"
 LEASE, TAKEOVER, ROLE, LOCATOR, WRITE_ROUTER, READS, MOVES = OF_PRIMARY = [f"src/primary/{name}.cc" for name in (
     "multi_node_lease", "takeover", "primary_role", "primary_locator", "write_router", "read_router", "primary_mover")]
+FENCE, FORWARDER, FACADE = [f"src/primary/{name}.cc" for name in ("write_fence", "write_forwarder", "primary_replica")]
+OF_PRIMARY += [FENCE, FORWARDER, FACADE]
 TREE, UPLOADS, LISTING, RECORDS, UNFLUSHED, FILES = [f"src/store/file/file_{name}.cc" for name in (
     "tree", "uploads", "listing", "records", "unflushed", "store")]
 EXTRAS, GC, PARTS, VERIFY = [f"src/transfer/{name}.cc" for name in ("extras", "gc", "parts_copy", "verify")]
@@ -122,6 +124,13 @@ MUTANTS = [
      "(BUG ? state == state_ : rank_of(state) <= rank_of(state_))"),
     ("unknown_called_refused", WRITE_ROUTER, "outcome = Outcome::unknown;",
      "if (!BUG) outcome = Outcome::unknown;"),
+    ("forwarded_write_unfenced", WRITE_ROUTER, "return epoch != role_.epoch() || !lease_.is_own(deadline);",
+     "return !BUG && (epoch != role_.epoch() || !lease_.is_own(deadline));"),
+    ("forwarded_write_unfenced", FENCE, "if (stage == replica::WriteStage::locked &&",
+     "if (!BUG && stage == replica::WriteStage::locked &&"),
+    ("lost_forward_fails_early", FORWARDER, "return role_.epoch() != epoch;", "return BUG || role_.epoch() != epoch;"),
+    ("earlier_epoch_acknowledged", FACADE, "if (epoch >= role_.epoch())", "if (BUG || epoch >= role_.epoch())"),
+    ("revoked_lease_trusted", LEASE, "return time <= confirmed_ ||", "return BUG || time <= confirmed_ ||"),
     ("writes_pass_the_gate", LOCATOR, "if (!role_.blocks_writes()) {",
      "if (BUG || !role_.blocks_writes()) {"),
     ("new_primary_replaces_too_little", WRITE_ROUTER, "write.replaced.join(versions);",
