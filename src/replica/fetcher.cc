@@ -28,6 +28,11 @@ Error unreachable_error(const Peer& peer, const Error& error) {
                                               peer.name(), error.message()));
 }
 
+/// Returns true if a copy may have failed because its source was replaced or deleted.
+bool may_be_source_change(const Error& error) {
+  return error.code() == Code::precondition_failed || error.code() == Code::not_found;
+}
+
 /// Checks a precondition with a HEAD, for stores without conditional writes.
 Task<void> check_replaced(const Context& context, Store& store, const std::string& key,
                           const transfer::Precondition& replaced) {
@@ -186,11 +191,15 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   auto copier = copies_.between(stores, &annotate);
   const bool is_small = row.size <= std::min(kMaxStreamedSize, core_.options.part_size);
   const bool is_local_retention = is_retained_version && source.replica == &self_;
-  const bool is_in_service = (!is_small || is_local_retention) && transfer::same_service(stores);
+  const bool is_rewritten =
+      source.replica != &self_ && rewritten_.contains(row.key, core_.world.mono_now());
+  const bool is_in_service =
+      (!is_small || is_local_retention) && !is_rewritten && transfer::same_service(stores);
   // Without a source ETag to preserve, the copier uses parts, so a failure loses only one part.
   if (row.size > core_.options.part_size && !is_in_service && source.part_sizes.empty())
     row.etag.clear();
   copier.keep_etag(source.part_sizes);
+  if (is_rewritten) copier.use_single_get();
   const transfer::CopyGuard guard{.target = request.replaced, .fits = fits};
   Result<catalog::StoredObject> copied;
   if (is_in_service) {
@@ -199,6 +208,8 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
     copied = co_await copy_streamed(context, copier, row, request.target_key, guard);
   }
   if (copied && copied->etag == source.row.etag) copied->part_sizes = source.part_sizes;
+  if (!copied && !is_other && !is_small && may_be_source_change(copied.error()))
+    rewritten_.add(row.key, core_.world.mono_now());
   if (!is_other) co_return copied;
   // The source held the wrong version, which is now in this store unless the copy had no effect.
   const bool is_harmless = !copied && copied.error().outcome() == Outcome::not_applied;

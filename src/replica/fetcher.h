@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "replica/rewritten_keys.h"
 #include "replica/store_trust.h"
 #include "store/objects.h"
 #include "transfer/copies.h"
@@ -11,6 +12,11 @@
 namespace godwit::replica {
 
 /// Copies versions from the group's other stores into a replica's store.
+///
+/// A large object is copied in ranges, which is parallel and resumable, but fails if the source is
+/// replaced meanwhile. After such a failure, the key is copied from a single GET, which keeps
+/// returning the version that it opened. A key that is rewritten faster than it can be copied
+/// therefore still arrives.
 /// Thread safety: engine executor only; calls may run concurrently.
 class Fetcher {
  public:
@@ -95,6 +101,7 @@ class Fetcher {
   Peer& self_;
   const StoreTrust& trust_;
   transfer::Copies copies_;
+  RewrittenKeys rewritten_;
   std::uint64_t archived_ = 0;
 };
 

@@ -110,12 +110,18 @@ struct Copier::Impl {
     co_return entry.size;
   }
 
+  /// Opens the source's current version, if `guard.fits` accepts that version.
+  Task<GetResult> open(const Context& context, const std::string& key, const CopyGuard& guard) {
+    const GetOptions whole;
+    GODWIT_CO_TRY(GetResult got, co_await stores.source.get(context, key, whole));
+    if (guard.fits && !guard.fits(got.info)) co_return fail(unexpected_version(stores.source, key));
+    co_return got;
+  }
+
+  /// Copies an object with one GET and one PUT.
   Task<Copied> stream(const Context& context, const ListEntry& entry, const std::string& target_key,
                       const CopyGuard& guard) {
-    const GetOptions get;
-    GODWIT_CO_TRY(GetResult got, co_await stores.source.get(context, entry.key, get));
-    if (guard.fits && !guard.fits(got.info))
-      co_return fail(unexpected_version(stores.source, entry.key));
+    GODWIT_CO_TRY(GetResult got, co_await open(context, entry.key, guard));
     if (got.info.etag == entry.etag && part_sizes.size() == 1)
       got.info.part_size = part_sizes.front();
     const SourceCheck check = source_check_for(stores, got.info);
@@ -130,6 +136,25 @@ struct Copier::Impl {
     const Upload upload{hashing ? static_cast<Body*>(&*hashing) : &metered, got.info.size};
     GODWIT_CO_TRY(PutResult stored, co_await stores.target.put(context, target_key, upload, put));
     co_return Copied{.source = std::move(got.info), .etag = std::move(stored.etag)};
+  }
+
+  /// Copies an object with one GET and a multipart upload. Returns the copied version.
+  Task<ObjectInfo> parts_from_stream(const Context& context, const std::string& key,
+                                     const std::string& target_key, const CopyGuard& guard) {
+    GODWIT_CO_TRY(GetResult got, co_await open(context, key, guard));
+    const PartsCopyParams params = parts_params(guard.target, got.info.etag);
+    GODWIT_CO_CHECK(co_await stream_in_parts(context, params, got, target_key));
+    co_return std::move(got.info);
+  }
+
+  /// Copies an object with one ranged GET per part. Returns the copied version.
+  Task<ObjectInfo> parts_from_ranges(const Context& context, const std::string& key,
+                                     const std::string& target_key, const CopyGuard& guard) {
+    GODWIT_CO_TRY(ObjectInfo info, co_await stores.source.head(context, key));
+    if (guard.fits && !guard.fits(info)) co_return fail(unexpected_version(stores.source, key));
+    const PartsCopyParams params = parts_params(guard.target, info.etag);
+    GODWIT_CO_CHECK(co_await copy_in_parts(context, params, key, target_key));
+    co_return info;
   }
 
   /// Returns the parameters for a multipart copy of the source version with the ETag `version`.
@@ -156,6 +181,7 @@ struct Copier::Impl {
   CopyResources resources;
   BandwidthLimiter bandwidth;
   bool keeps_etag = false;
+  bool uses_single_get = false;
   std::vector<Bytes> part_sizes;
 };
 
@@ -168,6 +194,8 @@ void Copier::keep_etag(std::vector<Bytes> part_sizes) {
   impl_->keeps_etag = true;
   impl_->part_sizes = std::move(part_sizes);
 }
+
+void Copier::use_single_get() { impl_->uses_single_get = true; }
 
 Task<Bytes> Copier::copy(const Context& context, const ListEntry& entry,
                          const std::string& target_key, const Precondition& replaced) {
@@ -207,11 +235,10 @@ Task<Copied> Copier::copy_if(const Context& context, const ListEntry& entry,
   if ((!is_large && !impl_->keeps_etag) || !impl_->wants_parts(entry)) {
     co_return co_await impl_->stream(context, entry, target_key, guard);
   }
-  Store& source = impl_->stores.source;
-  GODWIT_CO_TRY(ObjectInfo info, co_await source.head(context, entry.key));
-  if (guard.fits && !guard.fits(info)) co_return fail(unexpected_version(source, entry.key));
-  const PartsCopyParams params = impl_->parts_params(guard.target, info.etag);
-  GODWIT_CO_CHECK(co_await copy_in_parts(context, params, entry.key, target_key));
+  auto parts = impl_->uses_single_get
+                   ? impl_->parts_from_stream(context, entry.key, target_key, guard)
+                   : impl_->parts_from_ranges(context, entry.key, target_key, guard);
+  GODWIT_CO_TRY(ObjectInfo info, co_await std::move(parts));
   auto stored = co_await impl_->stores.target.head(context, target_key);
   if (!stored) co_return fail(std::move(stored).error().with(Outcome::applied));
   co_return Copied{.source = std::move(info), .etag = std::move(stored->etag)};

@@ -74,6 +74,9 @@ class Copier {
   /// Makes later copies of multipart objects use multipart uploads regardless of size, to preserve
   /// the ETag. `part_sizes` is the source's layout (see `part_sizes_of`), or empty to guess it.
   void keep_etag(std::vector<Bytes> part_sizes);
+  /// Makes later calls of `copy_if` read the source with one GET, so that a copy completes even if
+  /// the source is replaced meanwhile. Such a copy is neither parallel nor resumable.
+  void use_single_get();
   /// Copies the listed source object `entry` to `target_key` and returns the bytes transferred,
   /// which are also added to `progress.bytes`. Afterwards the target holds either its previous
   /// version or a version that the source had during the call. A single-request server-side copy
@@ -91,7 +94,8 @@ class Copier {
                                             const SourcePredicate& fits);
   /// Copies an object if `guard` allows. A small object takes one GET and one PUT; a multipart copy
   /// adds a HEAD of each side. Errors: as for `copy`; precondition_failed from the source if
-  /// `guard.fits` rejects the version, or from the target if `guard.target` is not met.
+  /// `guard.fits` rejects the version or the source changes between two parts, or from the target
+  /// if `guard.target` is not met.
   [[nodiscard]] Task<Copied> copy_if(const Context& context, const ListEntry& entry,
                                      const std::string& target_key, const CopyGuard& guard);
 

@@ -31,14 +31,35 @@ struct Plan {
   bool must_match_source = false;
 };
 
+/// The next `size` bytes of another body.
+class PartOfBody final : public Body {
+ public:
+  PartOfBody(Body& whole, Bytes size) : whole_(whole), left_(size) {}
+
+  Task<std::size_t> read(MutableByteSpan into) override {
+    if (left_ == 0) co_return std::size_t{0};
+    const auto wanted = static_cast<std::size_t>(std::min<Bytes>(into.size(), left_));
+    GODWIT_CO_TRY(const std::size_t count, co_await whole_.read(into.first(wanted)));
+    if (count == 0) co_return fail(Code::corrupted, "the source ended before its declared size");
+    left_ -= count;
+    co_return count;
+  }
+
+ private:
+  Body& whole_;
+  Bytes left_;
+};
+
 /// One attempt to copy an object in parts, with the part sizes given by a `Plan`.
 class PartsCopy {
  public:
+  /// `whole` is the open body of `source`, or null to read each part with a request of its own.
   PartsCopy(const Context& context, const PartsCopyParams& params, const ObjectInfo& source,
-            const std::string& target_key, Plan plan)
+            Body* whole, const std::string& target_key, Plan plan)
       : context_(context),
         params_(params),
         source_(source),
+        whole_(whole),
         target_key_(target_key),
         plan_(std::move(plan)),
         multipart_(*params.stores.target.multipart()),
@@ -60,7 +81,7 @@ class PartsCopy {
     if (!done && !completes_) done = fail(std::move(done).error().with(Outcome::not_applied));
     const bool keep =
         !done && (done.error().retry() == Retry::later || done.error().code() == Code::cancelled);
-    const bool resumable = !params_.options.state_directory.empty();
+    const bool resumable = whole_ == nullptr && !params_.options.state_directory.empty();
     if ((!done && (!keep || !resumable)) || (done && !*done)) co_await abort_upload();
     co_return done;
   }
@@ -73,7 +94,8 @@ class PartsCopy {
       GODWIT_CO_TRY(beginning_, co_await read_beginning(source_.etag));
     }
     GODWIT_CO_CHECK(co_await open());
-    GODWIT_CO_CHECK(co_await send_missing());
+    auto sending = whole_ != nullptr ? send_whole() : send_missing();
+    GODWIT_CO_CHECK(co_await std::move(sending));
     std::vector<PartInfo> parts;
     std::vector<std::string> md5s;
     for (auto& [number, part] : parts_) {
@@ -130,6 +152,8 @@ class PartsCopy {
   }
 
   [[nodiscard]] bool may_be_appended_to() const {
+    // A longer file may also be another version that merely starts with the same bytes.
+    if (!params_.version.empty()) return false;
     return params_.stores.source.capabilities().keeps_modified && !in_service_ && source_.size > 0;
   }
 
@@ -140,7 +164,7 @@ class PartsCopy {
   /// Resumes the upload of an earlier run, or creates a new upload.
   Task<void> open() {
     const std::optional<UploadState> saved = co_await checkpoint_.load();
-    if (saved && is_of_source(*saved)) {
+    if (saved && whole_ == nullptr && is_of_source(*saved)) {
       GODWIT_CO_TRY(const bool resumed, co_await resume(*saved));
       if (resumed) co_return co_await checkpoint_.begin(state_);
     } else if (saved) {
@@ -189,6 +213,20 @@ class PartsCopy {
     const auto md5 = state_.part_md5s.find(part.number);
     if (md5 == state_.part_md5s.end()) return false;
     return !target_returns_md5() || md5->second == part.etag;
+  }
+
+  /// Uploads all parts from the open body.
+  Task<void> send_whole() {
+    for (std::uint32_t number = 1; number <= plan_.layout.count(); ++number) {
+      PartOfBody body(*whole_, plan_.layout.part(number));
+      GODWIT_CO_TRY(PartInfo part, co_await upload_part(number, body));
+      parts_[number] = std::move(part);
+    }
+    // A body reports a bad checksum, or a file that was edited in place, only at its end.
+    Bytes excess = 0;
+    GODWIT_CO_CHECK(co_await read_through(*whole_, excess));
+    if (excess > 0) co_return replaced();
+    co_return Result<void>();
   }
 
   Task<void> send_missing() {
@@ -274,8 +312,13 @@ class PartsCopy {
     const bool appended = may_be_appended_to() && got.info.size > source_.size;
     if (got.info.etag != source_.etag && !appended) co_return replaced();
     add_streams(params_.resources.world.mono_now() - requested_at);
+    co_return co_await upload_part(number, *got.body);
+  }
+
+  Task<PartInfo> upload_part(std::uint32_t number, Body& body) {
+    const Bytes size = plan_.layout.part(number);
     Bytes sent = 0;
-    MeteredBody metered(*got.body, context_, params_.bandwidth, sent);
+    MeteredBody metered(body, context_, params_.bandwidth, sent);
     HashingBody hashing(metered, std::nullopt, {});
     const Upload part{plan_.hash_parts ? static_cast<Body*>(&hashing) : &metered, size};
     const PartPosition position{number, plan_.layout.offset(number)};
@@ -325,6 +368,7 @@ class PartsCopy {
   const Context& context_;
   const PartsCopyParams& params_;
   const ObjectInfo& source_;
+  Body* whole_;
   const std::string& target_key_;
   Plan plan_;
   Multipart& multipart_;
@@ -375,6 +419,11 @@ Result<std::vector<Plan>> plans_for(const PartsCopyParams& params, const ObjectI
   return plans;
 }
 
+Error parts_mismatch(const ObjectInfo& source) {
+  return Error(Code::corrupted, "the uploaded parts do not match the source's ETag " + source.etag)
+      .with(Retry::later);
+}
+
 }  // namespace
 
 Task<Bytes> copy_in_parts(const Context& context, const PartsCopyParams& params,
@@ -387,15 +436,25 @@ Task<Bytes> copy_in_parts(const Context& context, const PartsCopyParams& params,
   GODWIT_CO_TRY(const std::vector<Plan> plans, plans_for(params, info));
   Bytes moved = 0;
   for (const Plan& plan : plans) {
-    PartsCopy copy(context, params, info, target_key, plan);
+    PartsCopy copy(context, params, info, nullptr, target_key, plan);
     const Result<bool> done = co_await copy.run();
     moved += copy.moved();
     if (!done) co_return fail(Error(done.error()));
     if (*done) co_return moved;
   }
-  co_return fail(
-      Error(Code::corrupted, "the uploaded parts do not match the source's ETag " + info.etag)
-          .with(Retry::later));
+  co_return fail(parts_mismatch(info));
+}
+
+Task<void> stream_in_parts(const Context& context, const PartsCopyParams& params, GetResult& source,
+                           const std::string& target_key) {
+  GODWIT_CO_TRY(const std::vector<Plan> plans, plans_for(params, source.info));
+  Plan plan = plans.front();
+  // The body can be read only once, so a wrongly guessed layout must not fail the copy.
+  if (plans.size() > 1) plan = {plan.layout, params.stores.target.capabilities().put_returns_md5};
+  PartsCopy copy(context, params, source.info, source.body.get(), target_key, std::move(plan));
+  GODWIT_CO_TRY(const bool matches, co_await copy.run());
+  if (!matches) co_return fail(parts_mismatch(source.info));
+  co_return Result<void>();
 }
 
 }  // namespace godwit::transfer

@@ -17,7 +17,8 @@ struct PartsCopyParams {
   CopyResources resources;
   BandwidthLimiter& bandwidth;
   const Precondition& replaced;
-  /// The required source ETag. Empty accepts the version current at the start of the copy.
+  /// The required source ETag. Empty accepts the version current at the start of the copy, and
+  /// lets a source file grow during the copy.
   std::string version = {};
   std::vector<Bytes> part_sizes = {};  ///< see Copier::keep_etag
 };
@@ -37,5 +38,11 @@ struct PartsCopyParams {
 [[nodiscard]] Task<Bytes> copy_in_parts(const Context& context, const PartsCopyParams& params,
                                         const std::string& source_key,
                                         const std::string& target_key);
+
+/// Like `copy_in_parts`, but cuts the parts from `source`, the response to a GET of the whole
+/// object, so the source may be replaced meanwhile. Uploads the parts in order and once each, and
+/// aborts the upload after any failure.
+[[nodiscard]] Task<void> stream_in_parts(const Context& context, const PartsCopyParams& params,
+                                         GetResult& source, const std::string& target_key);
 
 }  // namespace godwit::transfer
