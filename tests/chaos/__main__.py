@@ -1,4 +1,4 @@
-"""Entry point of `python3 tests/chaos`. The command is implemented in runner.py."""
+"""Entry point of `python3 tests/chaos`. See runner.py and guarantees_runner.py."""
 import pathlib
 import signal
 import sys
@@ -8,12 +8,14 @@ sys.dont_write_bytecode = True
 # Makes the packages `chaos` and `support` importable.
 sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])
 
-from chaos.runner import main  # noqa: E402
+from chaos import guarantees_runner, runner  # noqa: E402
 
 # Turn SIGTERM into SystemExit, so that the cleanup code stops the daemons.
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))
 try:
-    sys.exit(main(sys.argv[1:]))
+    if sys.argv[1:2] == ["guarantees"]:
+        sys.exit(guarantees_runner.main(sys.argv[2:]))
+    sys.exit(runner.main(sys.argv[1:]))
 except Exception:
     traceback.print_exc()
     sys.exit(2)

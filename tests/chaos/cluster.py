@@ -35,13 +35,15 @@ listen = "127.0.0.1:{port}"
 {stores}
 [groups.g]
 {members}
-late_write_window = "{window}s"
-call_timeout = "20s"
-health_check_interval_seconds = 1
-health_check_timeout = "2s"
+{timeouts}
 failover_cooldown = "1s"
 failover_most_per_day = 100000
 {group}
+"""
+SHORT_TIMEOUTS = """late_write_window = "{window}s"
+call_timeout = "20s"
+health_check_interval_seconds = 1
+health_check_timeout = "2s"
 """
 PRIMARY = """primary = "{primary}"
 targets = [{targets}]"""
@@ -133,9 +135,9 @@ class Cluster:
     def url(self, daemon, other=None):
         """Returns the URL at which `daemon` reaches `other`, or etcd if `other` is None."""
         port = other.peer_port if other else self.etcd.port
-        if self.may_inject("cut_off"):
+        if self.may_inject("cut_off") or self.options.round_trip:
             if (daemon, other) not in self.relays:
-                self.relays[daemon, other] = Relay(port)
+                self.relays[daemon, other] = Relay(port, round_trip=self.options.round_trip / 1000)
             port = self.relays[daemon, other].port
         return f"http://127.0.0.1:{port}"
 
@@ -168,7 +170,11 @@ class Cluster:
 
     def make_store(self, name, kind):
         if kind == "s3":
-            return BucketStore(name, f"{self.options.seed} {name}", self.options.window / 2)
+            # A single daemon runs in the first store's region.
+            is_remote = not self.options.nodes and name != NAMES[0]
+            round_trip = self.options.round_trip / 1000 if is_remote else 0
+            return BucketStore(name, f"{self.options.seed} {name}", self.options.window / 2,
+                               round_trip if round_trip or self.options.guarantees else None)
         return DirectoryStore(kind, name, self.volumes[name])
 
     def make_daemon(self, stores):
@@ -253,6 +259,7 @@ class Daemon:
         self.peer_port, self.s3_port = reserve_port(), reserve_port()
         self.mode = tomllib.loads(cluster.options.group).get("mode", gateway_mode(cluster.options))
         self.clock = Clock(self.home) if cluster.may_inject("clock") else None
+        self.environment = self.clock and self.clock.environment
         self.lock = threading.Lock()
         self.stop_times = []  # When the test stopped the process.
         self.cut_from = set()  # See Cluster.disconnect.
@@ -266,7 +273,8 @@ class Daemon:
         options = self.cluster.options
         primary = NAMES[0] if options.nodes else self.cluster.primary
         if options.topology == "primary_replica":
-            targets = ", ".join(f"{{ {self.replica(name)}, sync_timeout_seconds = 5 }}"
+            timeout = "" if options.guarantees else ", sync_timeout_seconds = 5"
+            targets = ", ".join(f"{{ {self.replica(name)}{timeout} }}"
                                 for name in NAMES if name != primary)
             members = PRIMARY.format(primary=primary, targets=targets)
             if primary not in self.names:
@@ -288,9 +296,10 @@ class Daemon:
             region = f'region = "{self.names[-1]}"'
         stores = "".join(STORE.format(name=store.name, url=store.url)
                          + (KEYS if store.kind == "s3" else "") for store in self.stores)
+        timeouts = "" if options.guarantees else SHORT_TIMEOUTS.format(window=options.window)
         self.node.write_config(CONFIG.format(
             data=self.data_dir, port=self.node.port, stores=stores, members=members,
-            window=options.window, group=group, region=region))
+            timeouts=timeouts, group=group, region=region))
 
     def replica(self, name):
         if name in self.names:
@@ -359,7 +368,7 @@ class Daemon:
     def launch(self):
         for relay in self.cluster.relays_to(self):
             relay.listen()
-        self.node.launch(env=self.clock and self.clock.environment)
+        self.node.launch(env=self.environment)
 
     def kill(self):
         self.stop_times.append(self.cluster.now())
@@ -387,9 +396,17 @@ class Clock:
     def __init__(self, home):
         self.path = os.path.join(home, "clock")
         self.step(0)
-        self.environment = {
-            "LD_PRELOAD": glob.glob(self.LIBRARY)[0], "FAKETIME_TIMESTAMP_FILE": self.path,
-            "FAKETIME_NO_CACHE": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "NO_FAKE_STAT": "1"}
+        self.environment = self.preload(FAKETIME_TIMESTAMP_FILE=self.path, FAKETIME_NO_CACHE="1")
+
+    @classmethod
+    def skewed(cls, seconds):
+        """Returns the environment of a process whose wall clock is constantly `seconds` ahead."""
+        return cls.preload(FAKETIME=f"{seconds:+d}")
+
+    @classmethod
+    def preload(cls, **settings):
+        return {"LD_PRELOAD": glob.glob(cls.LIBRARY)[0], "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+                "NO_FAKE_STAT": "1", **settings}
 
     @classmethod
     def is_installed(cls):

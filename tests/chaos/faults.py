@@ -165,6 +165,17 @@ def kill(round_, seconds, rng):
         restart(daemon)
 
 
+@fault(lambda options: options.guarantees)
+def down(round_, seconds, rng):
+    """Like `kill`, but keeps the daemon down for the whole time, long enough for a failover."""
+    daemon = choose_daemon(round_, rng)
+    with daemon.lock:
+        daemon.kill()
+        round_.cluster.log(f"{daemon} was killed, and is down for {seconds:.1f} s")
+        time.sleep(seconds)
+        restart(daemon)
+
+
 @fault()
 def kill_at_start(round_, _seconds, rng):
     """Kills the daemon, and kills it again three times during startup."""
@@ -493,6 +504,15 @@ def emptied(store):
     yield
 
 
+@store_fault(("file",), sides=("primary",), applies=lambda options: options.guarantees,
+             replaces=True)
+@contextlib.contextmanager
+def wiped(store):
+    """Like `emptied`, but while writes are in flight."""
+    store.wipe()
+    yield
+
+
 @store_fault(("file",), sides=("target",), replaces=True, also=("s3",))
 @contextlib.contextmanager
 def set_back(store):
@@ -539,6 +559,15 @@ def service_fault(name):
 
 for each in BucketStore.FAULTS:
     service_fault(each)
+
+
+@store_fault(("s3",), applies=lambda options: options.guarantees)
+@contextlib.contextmanager
+def s3_down(store):
+    """Closes the connections to the bucket, and refuses new connections."""
+    store.relay.cut()
+    yield
+    store.relay.heal()
 
 
 @fault(lambda options: "s3" in KINDS[options.stores])

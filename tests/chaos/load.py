@@ -12,7 +12,6 @@ from chaos.checker import TARGETS, Operation
 from chaos.cluster import NAMES
 from support.daemon import GROUP
 
-CLIENTS = 6
 # HOT keys are written often. COLD keys are written about once, so no later write hides a loss.
 HOT = [f"hot/{number:02}" for number in range(50)]
 COLD = [f"cold/{number:03}" for number in range(200)]
@@ -49,10 +48,10 @@ class Load:
         self.counts = collections.Counter()
         self.changed, self.client = threading.Condition(), client
         self.active, self.held, self.ending = 0, 0, False
-        self.names = [f"{seed}-{number}" for number in range(CLIENTS)]
+        self.names = [f"{seed}-{number}" for number in range(client.count)]
 
     def __enter__(self):
-        self.pool = ThreadPoolExecutor(CLIENTS)
+        self.pool = ThreadPoolExecutor(len(self.names))
         self.clients = [self.pool.submit(self.run, name) for name in self.names]
 
     def __exit__(self, *_):
@@ -95,11 +94,14 @@ class Load:
                 with self.changed:
                     self.active -= 1
                     self.changed.notify_all()
-            time.sleep(client.rng.uniform(0, 0.02))
+            time.sleep(client.rng.uniform(0, client.max_pause))
 
 
 class Client:
     """Sends one request at a time, and keeps one connection to each daemon."""
+
+    count = 6  # Number of concurrent clients.
+    max_pause = 0.02  # Seconds between two requests of a client.
 
     def __init__(self, load, name):
         self.load, self.cluster, self.name = load, load.cluster, name

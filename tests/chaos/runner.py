@@ -22,6 +22,7 @@ examples:
   python3 tests/chaos GODWIT --plan 3:kill:1,5:target_gone:4
                                                        kill -9 at 3 s; lose a target at 5 s for 4 s
   python3 tests/chaos GODWIT --suite                   the regression plans
+  python3 tests/chaos guarantees GODWIT                linearizability; has its own --help
 
 exit codes: 0 passed, 1 found a violation, 2 the test itself failed
 """
@@ -123,7 +124,7 @@ def run_cluster(options, seeds):
 
 def report(round_, seconds):
     options, events, violations = round_.options, round_.cluster.events, round_.cluster.violations
-    plan = ",".join(f"{start:g}:{name}:{length:g}" for start, name, length in round_.plan)
+    plan = format_plan(round_.plan)
     counts = ", ".join(f"{count} {name}" for name, count in sorted(round_.load.counts.items()))
     verdict = "FAILED" if violations else "passed"
     print(f"{verdict}  {options.stores} {plan}  in {seconds:.0f} s; {counts}", flush=True)
@@ -137,6 +138,7 @@ def report(round_, seconds):
                "--stores", options.stores, "--reads", round_.reads, "--load", options.load,
                "--window", options.window, "--keep-versions", options.keep_versions]
     command += ["--group", options.group] if options.group else []
+    command += ["--round-trip", options.round_trip] if options.round_trip else []
     command += ["--small-disks"] if options.small_disks else []
     command += ["--nodes"] if options.nodes else []
     command += ["--gateway"] if options.gateway else []
@@ -151,6 +153,10 @@ def random_plan(options, rng):
         seconds = rng.choice([0.3, 1.5, 4, 6, 9]) * rng.uniform(0.5, 1.5)
         plan.append((round(start, 1), rng.choice(options.faults), round(seconds, 1)))
     return plan
+
+
+def format_plan(plan):
+    return ",".join(f"{start:g}:{name}:{seconds:g}" for start, name, seconds in plan)
 
 
 def parse_plan(text):
@@ -190,12 +196,15 @@ def parse_options(arguments):
         help="time limit for catching up after the last fault")
     add("--group", default="", metavar="LINES",
         help="additional settings for [groups.g], such as 'mode = \"sync\"'")
+    add("--round-trip", type=int, default=0, metavar="MS",
+        help="latency between the daemons, or between a single daemon and the buckets b and c")
     add("--small-disks", action="store_true",
         help="put the stores on small tmpfs mounts that can fill up; needs root")
     add("--dir", metavar="DIR", help="parent of the temporary directory")
     add("--port", type=int, help="API port of the first daemon (default: a free port)")
     add("--keep", action="store_true", help="keep the temporary directory even after success")
     add("-v", "--verbose", action="store_true", help="print events as they occur")
+    parser.set_defaults(guarantees=False)  # True in the rounds of guarantees.py.
     options = parser.parse_args(arguments)
     options.stores = options.stores or ("file" if options.topology == "primary_replica" else "each")
     return options

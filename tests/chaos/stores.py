@@ -1,4 +1,5 @@
 """Direct access to the stores of a group, bypassing the daemon, to inject faults and check data."""
+import contextlib
 import ctypes
 import os
 import random
@@ -9,6 +10,7 @@ import time
 
 from support import fake_s3
 from support.memory_s3 import Object
+from support.relay import Relay
 
 MARKER = ".godwit/group"
 SLOW_BYTES_PER_SECOND = 1_000_000
@@ -30,6 +32,13 @@ class DirectoryStore:
 
     def read(self, key):
         return read_file(os.path.join(self.data, key))
+
+    def write(self, key, body):
+        """Replaces a top-level file atomically, as rsync does."""
+        incoming = os.path.join(self.volume, "incoming")
+        with open(incoming, "wb") as file:
+            file.write(body)
+        os.rename(incoming, os.path.join(self.data, key))
 
     def read_prefix(self, prefix):
         return read_tree(os.path.join(self.data, prefix))
@@ -53,6 +62,14 @@ class DirectoryStore:
         except FileNotFoundError:
             os.rename(self.aside, self.path)
         self.data = self.path
+
+    def wipe(self):
+        """Empties the directory almost instantly, starting with the marker."""
+        lost = os.path.join(self.volume, f"wiped.{time.monotonic_ns()}")
+        os.mkdir(lost)
+        for name in sorted(os.listdir(self.path), key=lambda name: name != ".godwit"):
+            with contextlib.suppress(FileNotFoundError):  # The daemon has just deleted the file.
+                os.rename(os.path.join(self.path, name), os.path.join(lost, name))
 
     def empty(self):
         for entry in os.scandir(self.path):
@@ -99,17 +116,22 @@ class BucketStore:
 
     FAULTS = ("hang", "lost", "late", "error", "slow")
 
-    def __init__(self, name, seed, max_delay):
+    def __init__(self, name, seed, max_delay, round_trip=None):
+        """With a `round_trip`, in seconds, the daemon reaches the bucket through `relay`."""
         self.kind, self.name, self.max_delay = "s3", name, max_delay
         self.rng = random.Random(seed)
         self.fault, self.not_hanging = None, threading.Event()
         self.s3 = fake_s3.FakeS3()
         self.s3.rules.append(self.choose_fault)
         self.bucket, self.backup = self.s3.memory.buckets["bucket"], {}
-        self.url = f"s3://bucket?endpoint={self.s3.endpoint}&region=x&addressing=path"
+        self.relay = None if round_trip is None else Relay(self.s3.port, round_trip=round_trip)
+        endpoint = (self.relay or self.s3).endpoint
+        self.url = f"s3://bucket?endpoint={endpoint}&region=x&addressing=path"
 
     def close(self):
         self.set_fault(None)
+        if self.relay:
+            self.relay.close()
         self.s3.close()
 
     def set_fault(self, name):
@@ -141,6 +163,10 @@ class BucketStore:
     def read(self, key):
         found = self.bucket.objects.get(key)
         return found and found.body
+
+    def write(self, key, body):
+        with self.s3.memory.lock:
+            self.bucket.objects[key] = Object(body)
 
     def read_prefix(self, prefix):
         with self.s3.memory.lock:

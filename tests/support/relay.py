@@ -1,7 +1,8 @@
 """A TCP relay on loopback that simulates network faults for the Python tests.
 
-C++ tests and benchmarks use relay.h, which also models latency and TCP windows.
+C++ tests and benchmarks use relay.h, which also models TCP windows.
 """
+import collections
 import contextlib
 import math
 import select
@@ -14,6 +15,7 @@ import urllib.parse
 from support.ports import reserve_port
 
 CHUNK_SIZE = 1 << 16
+MAX_CHUNKS_IN_FLIGHT = 64  # Per connection and direction, on a link with latency.
 
 
 class Relay:
@@ -27,10 +29,11 @@ class Relay:
 
     `target` is a loopback port or a URL. `bytes_per_second` limits all connections and both
     directions together. `tls` is a server-side ssl.SSLContext with which the relay terminates TLS.
+    `round_trip` is the latency in seconds, half of which applies to each direction.
     `delivered_bytes` counts the bytes forwarded in both directions.
     """
 
-    def __init__(self, target, *, bytes_per_second=None, tls=None):
+    def __init__(self, target, *, bytes_per_second=None, tls=None, round_trip=0):
         if isinstance(target, int):
             self._target = ("127.0.0.1", target)
         else:
@@ -40,7 +43,7 @@ class Relay:
         self.delivered_bytes = 0
         self.port = reserve_port()
         self.endpoint = f"{'https' if tls else 'http'}://127.0.0.1:{self.port}"
-        self._tls = tls
+        self._tls, self._round_trip = tls, round_trip
         self._changed = threading.Condition()
         self._byte_limit = math.inf  # Forwarding stops when delivered_bytes reaches this value.
         self._busy_until = 0
@@ -134,29 +137,31 @@ class Relay:
     def _forward(self, client, server):
         """Copies data in both directions until either end closes its connection."""
         peers = {client: server, server: client}
-        pending = {client: b"", server: b""}  # Data to send, by destination.
+        links = {end: _Link(self._round_trip / 2) for end in peers}  # By destination.
         for end in peers:
             end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             end.setblocking(False)
         while client in self._sockets:
             # Sends never block, so that a full buffer in one direction does not stall the other.
-            poll = select.poll()
+            poll, timeouts = select.poll(), []
             for end, peer in peers.items():
-                events = (0 if pending[peer] else select.POLLIN) | (
-                    select.POLLOUT if pending[end] else 0)
+                wait = links[end].time_to_arrival()
+                events = (select.POLLIN if links[peer].has_room() else 0) | (
+                    select.POLLOUT if wait == 0 else 0)
                 if events:
                     poll.register(end, events)
-            poll.poll()
+                if wait:
+                    timeouts.append(wait * 1000)
+            poll.poll(min(timeouts, default=None))
             for source, sink in peers.items():
-                if not pending[sink]:
+                if links[sink].has_room():
                     with _if_ready():
                         data = source.recv(CHUNK_SIZE)
-                        if not self._admit(source, len(data)) or not data:
+                        if not self._admit(source, len(data)):
                             return
-                        pending[sink] = data
-                if pending[sink]:
-                    with _if_ready():
-                        pending[sink] = pending[sink][sink.send(pending[sink]):]
+                        links[sink].add(data)
+                if not links[sink].deliver(sink):
+                    return
 
     def _admit(self, source, size):
         """Waits until `size` bytes may pass. Returns False if the connection was dropped."""
@@ -171,6 +176,40 @@ class Relay:
             self._busy_until = max(self._busy_until, now) + size / self.bytes_per_second
             transmission_time = self._busy_until - now
         time.sleep(transmission_time)
+        return True
+
+
+class _Link:
+    """The data in flight in one direction of a connection. An empty chunk marks the end."""
+
+    def __init__(self, delay):
+        self._delay, self._chunks = delay, collections.deque()  # Of (arrival time, data).
+
+    def has_room(self):
+        if not self._chunks:
+            return True
+        has_ended = not self._chunks[-1][1]
+        return self._delay > 0 and not has_ended and len(self._chunks) < MAX_CHUNKS_IN_FLIGHT
+
+    def add(self, data):
+        self._chunks.append((time.monotonic() + self._delay, data))
+
+    def time_to_arrival(self):
+        """Returns the seconds until the next chunk arrives, or None if no chunk is in flight."""
+        return max(0, self._chunks[0][0] - time.monotonic()) if self._chunks else None
+
+    def deliver(self, sink):
+        """Sends the next chunk if it has arrived. Returns False at the end of the data."""
+        if self.time_to_arrival() != 0:
+            return True
+        arrival, data = self._chunks[0]
+        if not data:
+            return False
+        with _if_ready():
+            if rest := data[sink.send(data):]:
+                self._chunks[0] = arrival, rest
+            else:
+                self._chunks.popleft()
         return True
 
 

@@ -1,6 +1,7 @@
 """Tests of the relay and the fake S3, on which other tests rely to inject faults."""
 import concurrent.futures
 import os
+import time
 import urllib.request
 
 import pytest
@@ -42,6 +43,13 @@ def test_hanging_relay_delivers_everything_after_healing(s3):
         assert relay.delivered_bytes < len(BODY)
         relay.heal()
         assert response.result() == BODY
+
+
+def test_relay_with_latency_delays_but_loses_nothing(s3):
+    with Relay(s3.port, round_trip=0.1) as relay:
+        begin = time.monotonic()
+        assert call(relay, "GET") == BODY
+        assert time.monotonic() - begin >= 0.1
 
 
 @pytest.mark.parametrize("fault, stored", [(drop_request, BODY), (drop_response, b"new")],
