@@ -1,10 +1,10 @@
 find_package(tomlplusplus REQUIRED)
 add_library(godwit_simulation STATIC
-  audit.cc cluster.cc failover_run.cc history.cc mover_run.cc network.cc older_versions.cc others.cc
-  primaries_run.cc primaries_scenario.cc region.cc s3_workload.cc scenario.cc source_writer.cc takers.cc
-  witness.cc)
-set_source_files_properties(cluster.cc failover_run.cc mover_run.cc primaries_run.cc
-                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  audit.cc cluster.cc existing_data.cc failover_run.cc history.cc linearizability.cc mover_run.cc
+  network.cc older_versions.cc others.cc primaries_run.cc primaries_scenario.cc region.cc
+  s3_workload.cc scenario.cc source_writer.cc takers.cc witness.cc)
+set_source_files_properties(cluster.cc failover_run.cc linearizability.cc mover_run.cc
+                            primaries_run.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_link_libraries(godwit_simulation PUBLIC
   godwit_transfer godwit_repair godwit_peers godwit_store_layers godwit_store_memory
   godwit_store_file godwit_store_coding godwit_gateway_client tomlplusplus::tomlplusplus)
@@ -14,15 +14,16 @@ target_precompile_headers(godwit_simulation REUSE_FROM godwit_base)
 godwit_add_program(godwit_sim SOURCES main.cc DEPS simulation allocator)
 target_compile_definitions(godwit_sim
                            PRIVATE GODWIT_SCENARIOS="${CMAKE_CURRENT_SOURCE_DIR}/scenarios")
-godwit_add_test(simulation_test SOURCES sim_test.cc DEPS simulation)
+godwit_add_test(simulation_test SOURCES linearizability_test.cc sim_test.cc DEPS simulation)
 
 # Each kind of scenario has two tests. The short test runs every scenario once. The long test needs
 # an optimised build, and runs enough seeds to reach every path listed in coverage_marks_KIND.txt.
 file(GLOB mover_scenarios CONFIGURE_DEPENDS scenarios/*.toml)
 file(GLOB primaries_scenarios CONFIGURE_DEPENDS scenarios/primaries_*.toml)
 file(GLOB failover_scenarios CONFIGURE_DEPENDS scenarios/failover_*.toml)
-list(REMOVE_ITEM mover_scenarios ${primaries_scenarios} ${failover_scenarios})
-foreach(kind mover primaries failover)
+file(GLOB safety_scenarios CONFIGURE_DEPENDS scenarios/safety_*.toml)
+list(REMOVE_ITEM mover_scenarios ${primaries_scenarios} ${failover_scenarios} ${safety_scenarios})
+foreach(kind mover primaries failover safety)
   list(TRANSFORM ${kind}_scenarios PREPEND "--scenario;")
   add_test(NAME simulation_${kind} COMMAND godwit_sim --seed 1 ${${kind}_scenarios})
   add_test(NAME simulation_${kind}_long

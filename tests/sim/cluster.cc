@@ -18,23 +18,23 @@ class Cluster::WayToEtcd final : public Coordinator {
   WayToEtcd(Cluster& cluster, const Node& node) : cluster_(cluster), node_(node) {}
 
   Task<GroupSnapshot> read(const Context& context, const std::string& group) override {
-    return ask(context, etcd().read(context, group));
+    return ask(context, etcd().read(cluster_.context_, group));
   }
   Task<std::uint64_t> compare_and_swap(const Context& context, const std::string& group,
                                        const GroupSnapshot& next) override {
-    return ask(context, etcd().compare_and_swap(context, group, next));
+    return ask(context, etcd().compare_and_swap(cluster_.context_, group, next));
   }
   Task<LeaseId> grant_lease(const Context& context, std::chrono::seconds ttl) override {
-    return ask(context, etcd().grant_lease(context, ttl));
+    return ask(context, etcd().grant_lease(cluster_.context_, ttl));
   }
   Task<void> renew_lease(const Context& context, LeaseId lease) override {
-    return ask(context, etcd().renew_lease(context, lease));
+    return ask(context, etcd().renew_lease(cluster_.context_, lease));
   }
   Task<void> check_lease(const Context& context, LeaseId lease) override {
-    return ask(context, etcd().check_lease(context, lease));
+    return ask(context, etcd().check_lease(cluster_.context_, lease));
   }
   Task<void> revoke_lease(const Context& context, LeaseId lease) override {
-    return ask(context, etcd().revoke_lease(context, lease));
+    return ask(context, etcd().revoke_lease(cluster_.context_, lease));
   }
   Task<void> close() override { co_return Result<void>(); }
 
@@ -42,7 +42,8 @@ class Cluster::WayToEtcd final : public Coordinator {
   Coordinator& etcd() { return *cluster_.etcd_.back(); }
 
   Task<void> travel(const Context& context) {
-    GODWIT_CO_CHECK(co_await context.sleep(up_to(cluster_.world_, 20ms)));
+    const Duration one_way = cluster_.options_.round_trip / 2 + up_to(cluster_.world_, 20ms);
+    GODWIT_CO_CHECK(co_await context.sleep(one_way));
     if (node_.reaches_etcd && !happens(cluster_.world_, cluster_.lost_)) co_return Result<void>();
     (void)co_await context.sleep(up_to(cluster_.world_, 1s));
     co_return fail(Code::unavailable, "no answer");
@@ -61,6 +62,17 @@ class Cluster::WayToEtcd final : public Coordinator {
   const Node& node_;
 };
 
+Cluster::Timeouts Cluster::default_timeouts() {
+  const group::GroupOptions defaults;
+  return {.call = 60s,  // api.request_timeout
+          .late_write_window = defaults.late_write_window,
+          .health_check_interval = defaults.health_check_interval};
+}
+
+Cluster::Timeouts Cluster::short_timeouts() {
+  return {.call = 8s, .late_write_window = 10s, .health_check_interval = 2s};
+}
+
 Cluster::Cluster(SimWorld& world, Options options)
     : world_(world),
       context_(world),
@@ -68,10 +80,14 @@ Cluster::Cluster(SimWorld& world, Options options)
       network_(world),
       landings_(world.executor()) {
   registry_.add(memory_scheme());
+  network_.set_round_trip(options.round_trip);
   for (const std::string& name : kStores) {
     stores_[name] = registry_.open(world, {.scheme = "memory", .name = name}).value();
     if (!options.nodes && !nodes_.empty()) continue;
-    nodes_.push_back({.name = name, .engine = kv::SimEngine([&world] { return world.random(); })});
+    nodes_.push_back({.name = name,
+                      .engine = kv::SimEngine([&world] { return world.random(); }),
+                      .world = std::make_unique<NodeWorld>(world)});
+    if (options.clock_skew > 0s) nodes_.back().world->reboot();
   }
 }
 
@@ -124,17 +140,24 @@ asio::awaitable<void> Cluster::close() {
 std::unique_ptr<Store> Cluster::reach(const std::string& store) {
   const auto lateness = [this]() -> std::optional<Duration> {
     if (!happens(world_, options_.late)) return std::nullopt;
-    return up_to(world_, kLateWrites / 2);
+    return up_to(world_, options_.timeouts.late_write_window / 2);
   };
   Border border{.away = &away_[store],
                 .lateness = lateness,
                 .land = [this](asio::awaitable<void> late) { landings_.spawn(std::move(late)); },
                 .region = stores_.at(store).get()};
-  return with_border(registry_.open(world_, {.scheme = "memory", .name = store}).value(),
-                     std::move(border));
+  auto reached = with_border(registry_.open(world_, {.scheme = "memory", .name = store}).value(),
+                             std::move(border));
+  if (options_.round_trip == 0s) return reached;
+  const bool is_local = node_of(store).name == store;
+  return with_latency(std::move(reached), is_local ? 0s : options_.round_trip);
 }
 
 asio::awaitable<void> Cluster::start(Node& node) {
+  NodeWorld& world = *node.world;
+  const Context context(world);
+  const Duration skew = options_.clock_skew;
+  if (skew > 0s) world.set_clock_error(up_to(world_, skew) - skew / 2);
   node.engine.restart();
   node.reaches_etcd = true;
   node.ended = CancelSource();
@@ -153,7 +176,7 @@ asio::awaitable<void> Cluster::start(Node& node) {
   const bool has_etcd = options_.nodes && options_.etcd;
   node.coordinator = std::make_unique<WayToEtcd>(*this, node);
   if (!has_etcd) {
-    auto local = co_await LocalCoordinator::open(context_, directory);
+    auto local = co_await LocalCoordinator::open(context, directory);
     node.coordinator = std::move(local).value();
   }
   const auto answer = [&node](http::Exchange& exchange) {
@@ -162,7 +185,7 @@ asio::awaitable<void> Cluster::start(Node& node) {
   network_.connect(node.name, answer);
   network_.refuse(node.name, false);
   const peers::Transports ways{network_.of(node.name), network_.of(node.name)};
-  node.links = std::make_unique<peers::Links>(world_, ways, peers::NodeInfo{.store = node.name},
+  node.links = std::make_unique<peers::Links>(world, ways, peers::NodeInfo{.store = node.name},
                                               std::move(remote));
   group::GroupOptions all{.group = "g",
                           .region = node.name,
@@ -170,24 +193,23 @@ asio::awaitable<void> Cluster::start(Node& node) {
                           .topology = Topology::primary_replica,
                           .primary = kStores.front(),
                           .mode = options_.mode,
-                          .late_write_window = kLateWrites,
-                          .health_check_interval = 2s,
+                          .late_write_window = options_.timeouts.late_write_window,
+                          .health_check_interval = options_.timeouts.health_check_interval,
                           .remote = node.links->peers()};
   all.keep_versions = options_.keep_versions;
   all.detection = options_.detection;
-  auto stores = co_await group::Group::open(context_, node.engine, std::move(all), std::move(own));
-  primary::PrimaryReplicaOptions roles{
-      .first = kStores.front(),
-      .failover = {.detection_window = 1500ms, .cooldown = 0s, .most_per_day = 1000},
-      .nodes = node.links->nodes(),
-      .has_etcd = has_etcd};
+  auto stores = co_await group::Group::open(context, node.engine, std::move(all), std::move(own));
+  primary::PrimaryReplicaOptions roles{.first = kStores.front(),
+                                       .failover = {.cooldown = 0s, .most_per_day = 1000},
+                                       .nodes = node.links->nodes(),
+                                       .has_etcd = has_etcd};
   if (options_.gateway) {
     // S3 requests cannot carry a read preference, so vary the node's default preference at random.
     constexpr std::array kPreferences{ReadPreference::primary, ReadPreference::secondary,
                                       ReadPreference::nearest};
     roles.read_preference = kPreferences[world_.random() % kPreferences.size()];
   }
-  auto group = co_await primary::PrimaryReplica::open(context_, *node.coordinator, std::move(roles),
+  auto group = co_await primary::PrimaryReplica::open(context, *node.coordinator, std::move(roles),
                                                       std::move(stores).value());
   node.group = std::move(group).value();
   node.group->events().subscribe([this](const Event& event) {
@@ -195,7 +217,7 @@ asio::awaitable<void> Cluster::start(Node& node) {
   });
   const peers::PeerServerOptions serving{.known = node.links->known_nodes()};
   const peers::Served served{node.group->stores(), node.group.get()};
-  node.server = std::make_unique<peers::PeerServer>(world_, serving, served);
+  node.server = std::make_unique<peers::PeerServer>(world, serving, served);
   if (options_.gateway) start_gateway(node);
   node.is_up = true;
 }
@@ -205,16 +227,18 @@ void Cluster::start_gateway(Node& node) {
   const gateway::Config config{
       .keys = {{credentials.access_key, credentials.secret_key, {"*"}, {"*"}, {"*"}, {"*"}}},
       .buckets = {{S3Workload::kBucket, {.group = "g"}}}};
-  const gateway::Groups groups{{"g", {node.group.get(), context_, node.name, kCallTimeout}}};
-  node.gateway = std::make_unique<gateway::Gateway>(world_, config, groups, null_log());
+  const gateway::Groups groups{
+      {"g", {node.group.get(), Context(*node.world), node.name, options_.timeouts.call}}};
+  node.gateway = std::make_unique<gateway::Gateway>(*node.world, config, groups, null_log());
   node.s3 = std::make_unique<test::GatewayClient>(*node.gateway, credentials);
 }
 
 asio::awaitable<void> Cluster::stop(Node& node) {
-  co_await node.group->hand_over(context_);
-  co_await node.server->drain(context_);
+  const Context context(*node.world);
+  co_await node.group->hand_over(context);
+  co_await node.server->drain(context);
   // Let responses in flight arrive, as a real socket would after the close.
-  (void)co_await context_.sleep(50ms);
+  (void)co_await context_.sleep(50ms + options_.round_trip);
   network_.refuse(node.name, true);
   co_await end(node);
 }
@@ -229,6 +253,12 @@ asio::awaitable<void> Cluster::kill(Node& node, Crash how) {
   const auto markers = read_file(world_.disk(), path, kMiB);
   co_await end(node);
   if (markers) (void)replace_file(world_.disk(), path, as_bytes(*markers));
+  if (how == Crash::power && options_.clock_skew > 0s) node.world->reboot();
+}
+
+void Cluster::freeze(Node& node, Duration duration) {
+  node.world->freeze_for(duration);
+  network_.stall(node.name, duration);
 }
 
 asio::awaitable<void> Cluster::end(Node& node) {

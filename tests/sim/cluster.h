@@ -11,6 +11,7 @@
 #include "kv/sim_engine.h"
 #include "peers/links.h"
 #include "sim/network.h"
+#include "sim/node_world.h"
 #include "store/registry.h"
 #include "support/gateway_client.h"
 #include "world/sim/sim_world.h"
@@ -22,8 +23,16 @@ namespace godwit::sim {
 class Cluster {
  public:
   static inline const std::vector<std::string> kStores = {"a", "b", "c"};
-  static constexpr Duration kLateWrites = std::chrono::seconds(10);
-  static constexpr Duration kCallTimeout = std::chrono::seconds(8);
+  struct Timeouts {
+    Duration call;  ///< for each client request
+    Duration late_write_window;
+    Duration health_check_interval;
+  };
+
+  /// Returns the timeouts of a daemon without any such setting.
+  [[nodiscard]] static Timeouts default_timeouts();
+  /// Returns timeouts that expire within a fault, so that a short run reaches the code after them.
+  [[nodiscard]] static Timeouts short_timeouts();
 
   struct Options {
     bool nodes = true;
@@ -33,13 +42,18 @@ class Cluster {
     Duration keep_versions{};
     Detection detection = {};
     bool gateway = false;  ///< each node serves the group as the S3 bucket S3Workload::kBucket
+    /// Between two nodes, and from a node to etcd. A single node is this far from "b" and "c".
+    Duration round_trip{};
+    Duration clock_skew{};  ///< maximum difference between two wall clocks; drawn at each start
+    Timeouts timeouts = short_timeouts();
   };
 
   /// A machine and its godwit process.
   struct Node {
     std::string name;
     kv::SimEngine engine;
-    bool is_up = false;  ///< the node serves clients
+    std::unique_ptr<NodeWorld> world;  ///< use this world for the context of every call to the node
+    bool is_up = false;                ///< the node serves clients
     bool reaches_etcd = true;
     std::size_t calls = 0;    ///< client calls in flight, awaited before the process ends
     CancelSource ended = {};  ///< cancels those calls
@@ -61,6 +75,8 @@ class Cluster {
   [[nodiscard]] asio::awaitable<void> stop(Node& node);
   /// Crashes a node. After a power loss the machine is silent; otherwise it refuses connections.
   [[nodiscard]] asio::awaitable<void> kill(Node& node, Crash how);
+  /// Freezes the process of a node for `duration`. Requests to the node wait in its sockets.
+  void freeze(Node& node, Duration duration);
   /// Restarts etcd with no data.
   [[nodiscard]] asio::awaitable<void> empty_etcd();
   void set_away(const std::string& store, bool is_away) { away_[store] = is_away; }
@@ -100,14 +116,5 @@ class Cluster {
   std::vector<Node> nodes_;
   std::multimap<MonoTime, std::string> moves_;
 };
-
-/// Returns true with probability `share`.
-[[nodiscard]] inline bool happens(World& world, double share) {
-  return static_cast<double>(world.random() >> 11U) * 0x1p-53 < share;
-}
-/// Returns a random duration shorter than `longest`.
-[[nodiscard]] inline Duration up_to(World& world, Duration longest) {
-  return Duration(world.random() % static_cast<std::uint64_t>(longest.count()));
-}
 
 }  // namespace godwit::sim

@@ -1,13 +1,17 @@
 #include "sim/failover_run.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
-#include <set>
+#include <map>
 #include <sstream>
 #include <utility>
 
 #include "base/duration.h"
 #include "sim/cluster.h"
+#include "sim/existing_data.h"
+#include "sim/linearizability.h"
 #include "sim/older_versions.h"
 #include "sim/register.h"
 #include "sim/s3_workload.h"
@@ -18,21 +22,41 @@ namespace {
 
 using namespace std::chrono_literals;
 using Node = Cluster::Node;
+using Status = Operation::Status;
 
-/// A read or write as observed by its client.
-struct Call {
-  std::string body;  ///< "" for a delete or a missing object
-  MonoTime begun{};
-  MonoTime ended{};
-  godwit::Outcome outcome = godwit::Outcome::unknown;
-  bool has_copy = false;      ///< a target acknowledged the write
-  std::string expected = {};  ///< the body that a conditional write expects; "" if unconditional
-};
+Cluster::Options cluster_options(const FailoverScenario& scenario) {
+  return {.nodes = scenario.nodes,
+          .etcd = scenario.etcd,
+          .mode = scenario.mode,
+          .keep_versions = scenario.keep_versions,
+          .detection = {.others_write = scenario.direct_writer,
+                        .propagate_removals = scenario.direct_deletes > 0},
+          .gateway = scenario.gateway,
+          .round_trip = scenario.round_trip,
+          .clock_skew = scenario.clock_skew,
+          .timeouts =
+              scenario.default_timeouts ? Cluster::default_timeouts() : Cluster::short_timeouts()};
+}
 
-struct KeyHistory {
-  std::vector<Call> writes;
-  std::vector<Call> reads;
-};
+/// Classifies the response to `write`. A write that was applied but not committed can still be
+/// lost, so its outcome is unknown.
+Status status_of(const Operation& write, const Result<void>& response) {
+  if (response) return Status::ok;
+  if (response.error().outcome() != godwit::Outcome::not_applied) return Status::unknown;
+  const bool is_mismatch = write.expected && response.error().code() == Code::precondition_failed;
+  return is_mismatch ? Status::condition_failed : Status::not_applied;
+}
+
+/// Returns the part of a history that G2 covers without G1: the writes and the final read.
+KeyHistory writes_and_final_read(const KeyHistory& history) {
+  KeyHistory part;
+  for (const Operation& operation : history) {
+    if (!operation.is_write() && &operation != &history.back()) continue;
+    part.push_back(operation);
+    part.back().expected.reset();
+  }
+  return part;
+}
 
 class FailoverRun {
  public:
@@ -40,16 +64,11 @@ class FailoverRun {
       : scenario_(scenario),
         world_(seed),
         context_(world_),
-        cluster_(world_, {.nodes = scenario.nodes,
-                          .etcd = scenario.etcd,
-                          .mode = scenario.mode,
-                          .keep_versions = scenario.keep_versions,
-                          .detection = {.others_write = scenario.others,
-                                        .propagate_removals = scenario.others},
-                          .gateway = scenario.gateway}),
+        cluster_(world_, cluster_options(scenario)),
         versions_(world_, scenario.keep_versions),
-        s3_(world_, scenario.multipart,
-            [this](const std::string& what) { violate(what + at(world_.mono_now())); }) {}
+        s3_(world_, scenario.multipart, reporter()),
+        prefilled_(scenario.prefilled, reporter()),
+        direct_writer_(world_, first_store(), reporter()) {}
 
   Outcome run() {
     if (!world_.run(play())) violate("the run never ends");
@@ -60,43 +79,70 @@ class FailoverRun {
 
  private:
   void violate(const std::string& what) { outcome_.violations.push_back(what); }
-  [[nodiscard]] std::string at(MonoTime time) const {
-    return " at " + std::to_string((time - begun_) / 1ms) + " ms";
+  ReportViolation reporter() {
+    return [this](const std::string& what) { violate(what + at(now())); };
   }
+  /// Returns the true time since the start of the run.
+  Duration now() { return world_.mono_now().time_since_epoch(); }
+  static std::string at(Duration time) {
+    return fmt::format(" at {:.3f} s", std::chrono::duration<double>(time).count());
+  }
+  Store& first_store() { return cluster_.store(Cluster::kStores.front()); }
   template <class R>
   auto& any_of(R& all) {
     return all[world_.random() % all.size()];
   }
 
   asio::awaitable<void> play() {
-    begun_ = world_.mono_now();
+    if (scenario_.prefilled > 0) co_await prefill();
     co_await cluster_.open();
-    co_await settle();
+    if (scenario_.prefilled == 0) co_await settle();
     cluster_.lose(scenario_.lost);
     cluster_.options().late = scenario_.late;
-    last_write_ = world_.mono_now();
+    last_write_ = now();
     TaskGroup clients(world_.executor());
     for (Node& node : cluster_.nodes()) {
       for (int i = 0; i < (scenario_.nodes ? 2 : 4); ++i) clients.spawn(client(node));
     }
     clients.spawn(count_primaries());
-    if (scenario_.others) clients.spawn(others());
+    if (scenario_.direct_writer) clients.spawn(write_directly_and_scan());
     for (std::uint64_t i = 0; i < scenario_.faults; ++i) {
-      (void)co_await context_.sleep(4s + up_to(world_, 3s));
+      (void)co_await context_.sleep(scenario_.calm + up_to(world_, scenario_.calm * 3 / 4));
       co_await inflict(any_of(scenario_.kinds));
     }
+    (void)co_await context_.sleep(scenario_.calm);
     is_over_ = true;
     co_await clients.join();
     cluster_.lose(0);
     cluster_.options().late = 0;
-    if (scenario_.others) co_await check_others();
     co_await settle();
+    if (scenario_.direct_writer) {
+      co_await scan();
+      co_await settle();
+      co_await direct_writer_.check_copies(cluster_.stores());
+    }
+    co_await prefilled_.check_copies(context_, cluster_.stores());
     for (auto& [key, history] : history_) co_await check(key, history);
     co_await check_older_versions();
     outcome_.moves = cluster_.nodes().front().group->status().epoch - 1;
-    outcome_.simulated = world_.mono_now() - begun_;
+    outcome_.simulated = now();
     if (!outcome_.violations.empty()) violate("the faults:" + story_);
     co_await cluster_.close();
+  }
+
+  asio::awaitable<void> prefill() {
+    co_await prefilled_.fill(context_, first_store());
+    for (std::uint64_t i = 0; i < scenario_.keys; ++i) {
+      const std::string key = fmt::format("k{}", i);
+      co_await write_directly(context_, first_store(), key, key + "-0");
+      history_[key].push_back({.kind = Operation::Kind::write,
+                               .value = key + "-0",
+                               .end = now(),
+                               .status = Status::ok,
+                               .details = "existing data"});
+    }
+    // Keep the first requests from being concurrent with these writes.
+    (void)co_await context_.sleep(1s);
   }
 
   // Faults.
@@ -105,11 +151,12 @@ class FailoverRun {
   asio::awaitable<void> inflict(std::string kind) {
     const std::string store = happens(world_, 0.75) ? cluster_.primary() : any_of(Cluster::kStores);
     Node& node = cluster_.node_of(store);
-    story_ += " " + kind + " of " + store + at(world_.mono_now());
+    story_ += " " + kind + " of " + store + at(now());
+    const Duration duration = up_to(world_, 10s);
     const bool is_cut_off = kind == "cut_off" || kind == "forced_failover";
     if (kind == "switchover") {
       const MoveOptions to_any{.to = any_of(Cluster::kStores), .patience = 2s};
-      (void)co_await any_of(cluster_.nodes()).group->move_primary(context_, to_any);
+      co_await move_primary(to_any);
     } else if (kind == "stop") {
       co_await cluster_.stop(node);
     } else if (kind == "kill" || kind == "power_loss") {
@@ -123,6 +170,8 @@ class FailoverRun {
       for (Node& each : cluster_.nodes()) each.reaches_etcd = false;
     } else if (kind == "etcd_emptied") {
       co_await cluster_.empty_etcd();
+    } else if (kind == "freeze") {
+      cluster_.freeze(node, duration);
     } else if (kind == "store_away") {
       cluster_.set_away(store, true);
     } else {
@@ -130,49 +179,76 @@ class FailoverRun {
     }
     if (kind == "forced_failover") {
       const MoveOptions forced{.kind = MoveKind::failover};
-      (void)co_await any_of(cluster_.nodes()).group->move_primary(context_, forced);
+      co_await move_primary(forced);
     }
-    (void)co_await context_.sleep(up_to(world_, 10s));
-    story_ += ", over" + at(world_.mono_now()) + " with the primary " + cluster_.primary() + ";";
+    (void)co_await context_.sleep(duration);
+    story_ += ", over" + at(now()) + " with the primary " + cluster_.primary() + ";";
     if (!node.is_up) co_await cluster_.start(node);
     cluster_.network().cut(node.name, false);
     cluster_.set_away(store, false);
     for (Node& each : cluster_.nodes()) each.reaches_etcd = true;
   }
 
+  /// Sends an operator's command to a random node. The command may fail.
+  asio::awaitable<void> move_primary(const MoveOptions& options) {
+    Node& node = any_of(cluster_.nodes());
+    const auto moved = co_await node.group->move_primary(Context(*node.world), options);
+    story_ += fmt::format(" ({} at node {})", moved ? "done" : "refused", node.name);
+  }
+
   // Clients.
 
   asio::awaitable<void> client(Node& node) {
     while (!is_over_) {
-      (void)co_await context_.sleep(up_to(world_, 400ms));
+      (void)co_await context_.sleep(up_to(world_, scenario_.think_time));
+      co_await node.world->until_running();
       if (!node.is_up) continue;
-      const std::string key = "k" + std::to_string(world_.random() % scenario_.keys);
-      const Context patient =
-          context_.with_timeout(Cluster::kCallTimeout).with_cancel(node.ended.token());
       ++node.calls;
-      std::optional<Object> seen;
-      const bool is_read = happens(world_, 0.5);
-      if (is_read) seen = co_await read(patient, node, key);
-      if (!is_read || (seen && happens(world_, 0.3))) co_await write(patient, node, key, seen);
+      co_await send_requests(node);
       --node.calls;
     }
   }
 
-  /// Reads an object by calling the node's group directly, with a random read preference.
-  Task<Object> get_from_group(const Context& context, Node& node, const std::string& key) {
+  /// Sends a read, a write, or a read and then a write that is conditional on the read's result.
+  asio::awaitable<void> send_requests(Node& node) {
+    if (scenario_.prefilled > 0 && happens(world_, 0.4)) {
+      co_return co_await prefilled_.check_read(call_context(node), *node.group, read_options(node));
+    }
+    const std::string key = fmt::format("k{}", world_.random() % scenario_.keys);
+    if (happens(world_, 0.5)) co_return co_await write(node, key, std::nullopt);
+    const std::optional<Object> seen = co_await read(node, key);
+    const bool can_be_expected = seen && !(scenario_.gateway && seen->body.empty());
+    if (can_be_expected && happens(world_, 0.3)) co_await write(node, key, seen);
+  }
+
+  Context call_context(Node& node) {
+    const bool is_impatient = scenario_.impatient > 0 && happens(world_, scenario_.impatient);
+    const Duration timeout =
+        is_impatient ? 500ms + up_to(world_, 3500ms) : cluster_.options().timeouts.call;
+    return Context(*node.world).with_timeout(timeout).with_cancel(node.ended.token());
+  }
+
+  ReadOptions read_options(const Node& node) {
     constexpr std::array kPreferences{ReadPreference::primary, ReadPreference::secondary,
                                       ReadPreference::nearest};
-    const ReadOptions options{.preference = any_of(kPreferences), .region = node.name};
+    return {.preference = any_of(kPreferences), .region = node.name};
+  }
+
+  /// Reads an object by calling the node's group directly, with a random read preference.
+  Task<Object> get_from_group(Node& node, const std::string& key) {
+    const Context context = call_context(node);
+    const ReadOptions options = read_options(node);
     GODWIT_CO_TRY(const group::ReadResult got, co_await node.group->get(context, key, options));
     const auto body = co_await read_all(*got.object.body, kMiB);
-    co_return Object{.body = body.value(), .head = {.version = got.version}};
+    co_return Object{.body = body.value(), .head = {.version = got.version, .from = got.from}};
   }
 
   /// Writes `body` by calling the node's group directly. An empty body deletes the key.
-  static Task<void> write_to_group(const Context& context, Node& node, const std::string& key,
-                                   const std::string& body, const std::optional<Object>& seen) {
+  Task<void> write_to_group(Node& node, const std::string& key, const std::string& body,
+                            const std::optional<Object>& seen) {
+    const Context context = call_context(node);
     WriteOptions options;
-    if (seen) options.expected = Expected{seen->head.version};
+    if (seen) options.expected = seen->body.empty() ? Expected{} : Expected{seen->head.version};
     ViewBody bytes(as_bytes(body));
     const transfer::Incoming incoming{.body = &bytes, .size = body.size()};
     auto writing = body.empty() ? node.group->remove(context, key, options)
@@ -181,92 +257,103 @@ class FailoverRun {
     co_return Result<void>();
   }
 
-  /// Reads a key and records the result. Returns nothing if the key is absent or the read fails.
-  asio::awaitable<std::optional<Object>> read(const Context& context, Node& node,
-                                              const std::string& key) {
-    const MonoTime begun = world_.mono_now();
-    auto reading = scenario_.gateway ? s3_.get(*node.s3, key) : get_from_group(context, node, key);
-    const Result<Object> got = co_await std::move(reading);
-    if (!node.is_up || (!got && got.error().code() != Code::not_found)) co_return std::nullopt;
-    history_[key].reads.push_back({.body = got ? got->body : "", .begun = begun});
-    if (!got) co_return std::nullopt;
-    co_return *got;
+  /// Describes where a request ran: the node, and the epochs that the node knew before and after.
+  static std::string describe_node(const Node& node, std::uint32_t epoch_at_start) {
+    const std::uint32_t epoch = node.group->status().epoch;
+    const std::string text = fmt::format("node {}, epoch {}", node.name, epoch_at_start);
+    return epoch == epoch_at_start ? text : fmt::format("{} to {}", text, epoch);
   }
 
-  /// Puts or deletes a key and records the result. With `seen`, the write is conditional on that
-  /// object still being current.
-  asio::awaitable<void> write(const Context& context, Node& node, const std::string& key,
-                              const std::optional<Object>& seen) {
-    Call call{.begun = world_.mono_now(), .expected = seen ? seen->body : ""};
-    if (!happens(world_, 0.15)) call.body = key + "-" + std::to_string(++last_);
+  /// Reads a key and records the result. Returns an empty body if the key is absent, and nothing if
+  /// the read fails.
+  asio::awaitable<std::optional<Object>> read(Node& node, const std::string& key) {
+    const Duration start = now();
+    const std::uint32_t epoch = node.group->status().epoch;
+    auto reading = scenario_.gateway ? s3_.get(*node.s3, key) : get_from_group(node, key);
+    const Result<Object> got = co_await std::move(reading);
+    if (!node.is_up || (!got && got.error().code() != Code::not_found)) co_return std::nullopt;
+    const Object object = got.value_or(Object());
+    std::string details = describe_node(node, epoch);
+    if (!object.head.from.empty()) {
+      details += fmt::format("; store {} has a version of epoch {}", object.head.from,
+                             object.head.version.epoch);
+    }
+    history_[key].push_back({.value = object.body,
+                             .start = start,
+                             .end = now(),
+                             .status = Status::ok,
+                             .details = std::move(details)});
+    co_return object;
+  }
+
+  /// Puts or deletes a key and records the result. With `seen`, the write is conditional on the key
+  /// still being in that state.
+  asio::awaitable<void> write(Node& node, const std::string& key, std::optional<Object> seen) {
+    const MonoTime begun = world_.mono_now();
+    const std::uint32_t epoch = node.group->status().epoch;
+    Operation call{.kind = Operation::Kind::write, .start = now()};
+    if (seen) call.expected = seen->body;
+    if (call.expected == "" || !happens(world_, 0.15)) call.value = next_body(key);
     auto writing = scenario_.gateway
-                       ? s3_.write(*node.s3, key, call.body, seen ? seen->head.info.etag : "")
-                       : write_to_group(context, node, key, call.body, seen);
+                       ? s3_.write(*node.s3, key, call.value, seen ? seen->head.info.etag : "")
+                       : write_to_group(node, key, call.value, seen);
     const Result<void> written = co_await std::move(writing);
-    call.ended = world_.mono_now();
-    if (node.is_up) call.outcome = written ? godwit::Outcome::applied : written.error().outcome();
-    call.has_copy = written && scenario_.mode != Mode::async;
-    history_[key].writes.push_back(call);
-    const bool is_put = call.outcome == godwit::Outcome::applied && !call.body.empty();
-    if (is_put) versions_.note(key, call.body, call.begun);
+    call.details = describe_node(node, epoch);
+    if (node.is_up) {
+      call.end = now();
+      call.status = status_of(call, written);
+      if (!written) call.details += "; " + written.error().message();
+    }
+    history_[key].push_back(call);
+    if (call.status == Status::ok && !call.value.empty()) versions_.note(key, call.value, begun);
     ++(written ? outcome_.copies : outcome_.failures);
     const bool has_failed = !written && written.error().code() != Code::precondition_failed;
     if (has_failed && node.is_up && scenario_.nothing_fails) {
-      violate("a write has failed" + at(call.ended) + ": " + written.error().to_string());
+      violate("a write has failed" + at(now()) + ": " + written.error().to_string());
     }
     if (!written) co_return;
-    const Duration pause = call.ended - std::exchange(last_write_, call.ended);
+    const Duration pause = now() - std::exchange(last_write_, now());
     if (scenario_.longest_pause > 0s && pause > scenario_.longest_pause) {
-      violate("no write for " + format_duration(pause) + at(call.ended));
+      violate("no write for " + format_duration(pause) + at(now()));
     }
   }
 
-  /// Writes directly to the primary store, bypassing godwit, and sometimes has the store scanned.
-  asio::awaitable<void> others() {
-    Store& store = cluster_.store(cluster_.primary());
-    Node& node = cluster_.node_of(cluster_.primary());
+  std::string next_body(const std::string& key) { return fmt::format("{}-{}", key, ++last_); }
+
+  /// Runs the direct writer, and sometimes has its store scanned.
+  asio::awaitable<void> write_directly_and_scan() {
     while (!is_over_) {
       (void)co_await context_.sleep(up_to(world_, 1s));
-      const bool is_own = happens(world_, 0.7);
-      const std::string key = (is_own ? "o" : "k") + std::to_string(world_.random() % 4);
-      const std::string text = happens(world_, 0.3) ? "" : key + "-" + std::to_string(++last_);
-      // This write takes effect whenever godwit detects it, so record no end time in the history.
-      if (!is_own) history_[key].writes.push_back({.body = text, .begun = world_.mono_now()});
-      if (is_own) of_others_[key] = text;
-      MemoryBody body(text);
-      const Upload upload{.body = &body, .size = text.size()};
-      const PutOptions options;
-      if (text.empty()) (void)co_await remove_one(context_, store, key);
-      if (!text.empty()) (void)co_await store.put(context_, key, upload, options);
-      if (happens(world_, 0.3) && node.is_up) co_await scan(node);
+      if (scenario_.shared_keys && happens(world_, 0.3)) {
+        const std::string key = fmt::format("k{}", world_.random() % 4);
+        const std::string body = happens(world_, scenario_.direct_deletes) ? "" : next_body(key);
+        // This write takes effect whenever godwit detects it, so record no end time in the history.
+        history_[key].push_back(
+            {.kind = Operation::Kind::write, .value = body, .start = now(), .details = "direct"});
+        co_await write_directly(context_, first_store(), key, body);
+      } else {
+        co_await direct_writer_.change_a_key(scenario_.direct_deletes);
+      }
+      if (happens(world_, scenario_.direct_wipes)) co_await direct_writer_.delete_godwit_folder();
+      if (happens(world_, 0.3)) co_await scan();
     }
   }
 
-  asio::awaitable<void> scan(Node& node) {
-    const Context patient = context_.with_cancel(node.ended.token());
+  /// Asks the node of the direct writer's store for a scan, unless that node is down or frozen.
+  asio::awaitable<void> scan() {
+    Node& node = cluster_.node_of(Cluster::kStores.front());
+    if (!node.is_up || node.world->is_frozen()) co_return;
+    const Context context = Context(*node.world).with_cancel(node.ended.token());
     ++node.calls;
-    (void)co_await node.group->stores().scan(patient);
+    (void)co_await node.group->stores().scan(context);
     --node.calls;
   }
 
   // Checks of the guarantees.
 
-  asio::awaitable<void> check_others() {
-    co_await settle();
-    co_await scan(cluster_.node_of(cluster_.primary()));
-    co_await settle();
-    for (const auto& [key, last] : of_others_) {
-      for (const std::string& store : Cluster::kStores) {
-        const std::string there = co_await body_at(store, key);
-        if (there != last)
-          violate(store + " holds '" + there + "' instead of '" + last + "' under " + key);
-      }
-    }
-  }
-
   asio::awaitable<void> count_primaries() {
     while (!is_over_ && scenario_.nodes && !scenario_.two_primaries) {
-      if (cluster_.serving() > 1) co_return violate("two primaries" + at(world_.mono_now()));
+      if (cluster_.serving() > 1) co_return violate("two primaries" + at(now()));
       (void)co_await context_.sleep(20ms);
     }
   }
@@ -285,12 +372,8 @@ class FailoverRun {
     violate("the nodes never agree");
   }
 
-  asio::awaitable<std::string> body_at(std::string store, std::string key) {
-    const GetOptions whole;
-    auto got = co_await cluster_.store(store).get(context_, key, whole);
-    if (!got) co_return "";
-    const auto body = co_await read_all(*got->body, kMiB);
-    co_return body.value();
+  asio::awaitable<std::string> body_at(const std::string& store, const std::string& key) {
+    return read_directly(context_, cluster_.store(store), key);
   }
 
   asio::awaitable<bool> is_archived(const std::string& body) {
@@ -311,23 +394,38 @@ class FailoverRun {
       const std::string there = co_await body_at(store, key);
       if (there != last) violate(key + ": the stores hold different objects");
     }
-    history.reads.push_back({.body = last, .begun = world_.mono_now()});
-    std::erase_if(history.writes,
-                  [](const Call& each) { return each.outcome == godwit::Outcome::not_applied; });
-    for (const Call& put : history.writes) {
-      const auto may_replace = [&put](const Call& other) {
-        // A write with an unknown outcome may land late, so it may replace a put that began later.
-        const bool is_in_doubt = other.outcome == godwit::Outcome::unknown &&
-                                 other.begun + Cluster::kCallTimeout >= put.begun;
-        return &other != &put && (is_in_doubt || other.ended >= put.begun);
-      };
-      const bool is_last = std::ranges::none_of(history.writes, may_replace);
-      if (put.outcome != godwit::Outcome::applied || !is_last || put.body.empty() ||
-          put.body == last)
-        continue;
-      if (!co_await is_archived(put.body)) violate(put.body + ": an acknowledged write is lost");
+    history.push_back({.value = last,
+                       .start = now(),
+                       .end = now(),
+                       .status = Status::ok,
+                       .details = "the primary's store at the end"});
+    const auto report = [&](const std::optional<Violation>& violation) {
+      if (violation) violate(key + ": " + violation->to_string());
+    };
+    if (scenario_.mode != Mode::async && !scenario_.shared_keys && !scenario_.two_primaries) {
+      report(check_linearizable(history));
+      report(check_failed_writes(history));
+      co_return;
     }
-    check_reads(key, history);
+    if (!scenario_.two_primaries) report(check_failed_writes(writes_and_final_read(history)));
+    report(find_stale_read(key, history));
+    co_await check_last_puts(history);
+  }
+
+  /// Checks that each acknowledged put that nothing may have replaced is current or archived.
+  asio::awaitable<void> check_last_puts(const KeyHistory& history) {
+    for (const Operation& put : history) {
+      if (!put.is_acknowledged_write() || put.value.empty()) continue;
+      const auto may_replace = [&](const Operation& other) {
+        if (&other == &put || !other.is_write()) return false;
+        if (other.status == Status::ok) return other.end >= put.start;
+        // A write with an unknown outcome may land late, so it may replace a put that began later.
+        return other.status == Status::unknown &&
+               other.start + cluster_.options().timeouts.call >= put.start;
+      };
+      if (put.value == history.back().value || std::ranges::any_of(history, may_replace)) continue;
+      if (!co_await is_archived(put.value)) violate(put.value + ": an acknowledged write is lost");
+    }
   }
 
   asio::awaitable<void> check_older_versions() {
@@ -338,42 +436,46 @@ class FailoverRun {
   }
 
   /// Returns true if a failover shortly after the write reported that the write may have been lost.
-  [[nodiscard]] bool is_named(const std::string& key, const Call& write) const {
+  [[nodiscard]] bool is_named(const std::string& key, const Operation& write) const {
+    constexpr Duration kMaxFailoverDelay = 30s;
     const auto names = [&key](const auto& move) {
       return move.second.contains("'" + key + "'") ||
              move.second.contains("writes that no target acknowledged");
     };
     const auto& moves = cluster_.moves();
-    return std::any_of(moves.lower_bound(write.begun),
-                       moves.upper_bound(write.ended + 3 * Cluster::kLateWrites), names);
+    return std::any_of(moves.lower_bound(MonoTime(write.start)),
+                       moves.upper_bound(MonoTime(write.end + kMaxFailoverDelay)), names);
   }
 
-  void check_reads(const std::string& key, const KeyHistory& history) {
+  /// Checks the weaker form of oracle 5.
+  std::optional<Violation> find_stale_read(const std::string& key,
+                                           const KeyHistory& history) const {
     Register all;
-    std::set<std::string> replaced;
-    for (const Call& write : history.writes) {
-      const std::size_t name = all.begin(write.body, write.begun);
-      const bool is_safe =
-          write.outcome == godwit::Outcome::applied && (write.has_copy || !is_named(key, write));
-      if (!is_safe || scenario_.two_primaries) continue;
-      all.end(name, write.ended);
-      if (!write.expected.empty() && !replaced.insert(write.expected).second) {
-        violate(key + ": two conditional writes both replaced " + write.expected);
-      }
+    std::map<std::string, Operation> replacements;  // by expected value
+    for (const Operation& write : history) {
+      const bool may_apply = write.status == Status::ok || write.status == Status::unknown;
+      if (!write.is_write() || !may_apply) continue;
+      const std::size_t id = all.begin(write.value, MonoTime(write.start));
+      const bool is_at_risk = write.status != Status::ok || scenario_.two_primaries ||
+                              (scenario_.mode == Mode::async && is_named(key, write));
+      if (is_at_risk) continue;
+      all.end(id, MonoTime(write.end));
+      if (write.expected.value_or("").empty()) continue;
+      const auto [first, is_first] = replacements.emplace(*write.expected, write);
+      if (!is_first) return Violation{"two writes replaced one version", {first->second, write}};
     }
-    for (const Call& read : history.reads) {
-      if (all.may_show(read.body, read.begun)) continue;
-      violate(key + ": a read" + at(read.begun) + " returned '" + read.body +
-              "', which was replaced or refused");
-      for (const Call& write : history.writes) {
-        if (write.body != read.body && (write.begun > read.begun || write.ended + 8s < read.begun))
-          continue;
-        violate("  '" + write.body + "' began" + at(write.begun) + ", " +
-                std::string(to_string(write.outcome)) + at(write.ended) +
-                (write.has_copy ? ", with a copy" : ""));
+    for (const Operation& read : history) {
+      if (read.is_write() || all.may_show(read.value, MonoTime(read.start))) continue;
+      Violation violation{"a read returned a value that was replaced or refused", {}};
+      for (const Operation& write : history) {
+        const bool is_recent = write.start <= read.start && write.end >= read.start - 8s;
+        const bool is_source = write.value == read.value && !read.value.empty();
+        if (write.is_write() && (is_recent || is_source)) violation.evidence.push_back(write);
       }
-      return;
+      violation.evidence.push_back(read);
+      return violation;
     }
+    return std::nullopt;
   }
 
   const FailoverScenario& scenario_;
@@ -382,12 +484,12 @@ class FailoverRun {
   Cluster cluster_;
   OlderVersions versions_;
   S3Workload s3_;
+  PrefilledObjects prefilled_;
+  DirectWriter direct_writer_;
   std::map<std::string, KeyHistory> history_;
-  std::map<std::string, std::string> of_others_;  ///< last external body by key; "" if deleted
-  std::string story_;                             ///< log of the injected faults
+  std::string story_;  ///< log of the injected faults
   std::uint64_t last_ = 0;
-  MonoTime begun_{};
-  MonoTime last_write_{};
+  Duration last_write_{};
   bool is_over_ = false;
   Outcome outcome_;
 };
@@ -404,16 +506,27 @@ Result<FailoverScenario> parse_failover_scenario(const std::string& toml, const 
   const Takers run = {{"nodes", yes_or_no(scenario.nodes)},
                       {"etcd", yes_or_no(scenario.etcd)},
                       {"mode", choice<Mode>(scenario.mode, {{"async", Mode::async},
-                                                            {"semi_sync", Mode::semi_sync}})},
+                                                            {"semi_sync", Mode::semi_sync},
+                                                            {"sync", Mode::sync}})},
                       {"keys", count(scenario.keys)},
                       {"faults", count(scenario.faults)},
                       {"kinds", text(kinds)},
+                      {"calm", duration(scenario.calm)},
+                      {"think_time", duration(scenario.think_time)},
+                      {"default_timeouts", yes_or_no(scenario.default_timeouts)},
+                      {"impatient", share(scenario.impatient)},
+                      {"round_trip", duration(scenario.round_trip)},
+                      {"clock_skew", duration(scenario.clock_skew)},
+                      {"prefilled", count(scenario.prefilled)},
                       {"late", share(scenario.late)},
                       {"lost", share(scenario.lost)},
                       {"two_primaries", yes_or_no(scenario.two_primaries)},
                       {"longest_pause", duration(scenario.longest_pause)},
                       {"keep_versions", duration(scenario.keep_versions)},
-                      {"others", yes_or_no(scenario.others)},
+                      {"direct_writer", yes_or_no(scenario.direct_writer)},
+                      {"direct_deletes", share(scenario.direct_deletes)},
+                      {"direct_wipes", share(scenario.direct_wipes)},
+                      {"shared_keys", yes_or_no(scenario.shared_keys)},
                       {"gateway", yes_or_no(scenario.gateway)},
                       {"multipart", share(scenario.multipart)},
                       {"nothing_fails", yes_or_no(scenario.nothing_fails)}};

@@ -272,7 +272,7 @@ def build():
 
 
 def kind_of(scenario):
-    kind = scenario.partition("_")[0]
+    kind = scenario.partition("_")[0].replace("safety", "failover")
     return kind if kind in ("failover", "primaries") else "mover"
 
 

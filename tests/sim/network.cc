@@ -4,12 +4,14 @@
 #include <utility>
 #include <vector>
 
+#include "sim/node_world.h"
+
 namespace godwit::sim {
 namespace {
 
-/// Timeout of a request to a partitioned node.
+/// Timeout of a request to a partitioned or frozen node.
 constexpr Duration kSilence = std::chrono::seconds(5);
-constexpr std::uint64_t kLongestWay = 40'000'000;  ///< maximum one-way latency, in nanoseconds
+constexpr Duration kMaxLanLatency = std::chrono::milliseconds(40);  ///< one way
 
 std::unexpected<Error> broken() {
   return fail(Error(Code::unavailable, "the connection broke").with(Retry::later));
@@ -59,7 +61,7 @@ class AskedExchange final : public http::Exchange {
   }
   [[nodiscard]] bool has_responded() const override { return is_answered_; }
   [[nodiscard]] const CancelToken& stopping() const override { return call_.stopping; }
-  // A simulated client always waits for the whole response.
+  // The worst case: the server never learns that the client has closed the connection.
   [[nodiscard]] const CancelToken& abandoned() const override { return unwanted_; }
   void set_response_deadline(MonoTime /*deadline*/) override {}
   void abort_body() override {}
@@ -73,17 +75,37 @@ class AskedExchange final : public http::Exchange {
 }  // namespace
 
 struct Network::Host {
-  Host(World& world, http::Handler how) : handler(std::move(how)), answers(world.executor()) {}
+  Host(World& world, http::Handler how)
+      : handler(std::move(how)), answers(world.executor()), context(world) {}
 
   http::Handler handler;
   TaskGroup answers;
+  Context context;
   CancelSource stopping = {};
   bool is_cut = false;
+  MonoTime stalled_until{};
 
-  asio::awaitable<void> answer(std::shared_ptr<Asked> call) const {
-    AskedExchange exchange(*call);
-    co_await handler(exchange);
+  /// Waits for the request to arrive, serves the request, and waits for the response to arrive.
+  asio::awaitable<void> answer(std::shared_ptr<Asked> call, Duration one_way) const {
+    if (co_await delay(one_way) && co_await delay(remaining_stall())) {
+      AskedExchange exchange(*call);
+      co_await handler(exchange);
+      call->is_whole = co_await delay(one_way) && call->is_whole;
+    }
     call->over.cancel();
+  }
+
+  [[nodiscard]] Duration remaining_stall() const {
+    const Duration remaining = stalled_until - context.world().mono_now();
+    if (remaining <= Duration::zero()) return Duration::zero();
+    return remaining + up_to(context.world(), std::chrono::milliseconds(1));
+  }
+
+  /// Returns false if the host is disconnected during the delay.
+  asio::awaitable<bool> delay(Duration duration) const {
+    if (duration == Duration::zero()) co_return true;
+    const Context until_stopped = context.with_cancel(stopping.token());
+    co_return (co_await until_stopped.sleep(duration)).has_value();
   }
 };
 
@@ -108,12 +130,14 @@ class Network::Way final : public http::Transport {
                                std::shared_ptr<Asked> call) {
     Host& host = *network_.hosts_.at(to);
     call->stopping = host.stopping.token();
-    host.answers.spawn(host.answer(call));
+    host.answers.spawn(host.answer(call, network_.round_trip_ / 2));
     const CancelScope until(context, call->over.token());
     while (!call->over.token().cancelled()) {
       co_await network_.wait(until.context());
       GODWIT_CO_CHECK(context.check());
       if (network_.is_cut(from_) || network_.is_cut(to)) co_return broken();
+      const bool is_stalled = network_.hosts_.at(to)->remaining_stall() > Duration::zero();
+      if (is_stalled && !call->over.token().cancelled()) co_return broken();
     }
     GODWIT_CO_CHECK(co_await network_.travel(context, to, from_));
     if (!call->is_whole) co_return broken();
@@ -139,6 +163,10 @@ void Network::cut(const std::string& host, bool is_cut) {
   if (found != hosts_.end()) found->second->is_cut = is_cut;
 }
 
+void Network::stall(const std::string& host, Duration duration) {
+  hosts_.at(host)->stalled_until = world_.mono_now() + duration;
+}
+
 bool Network::is_cut(const std::string& host) const {
   const auto found = hosts_.find(host);
   return found == hosts_.end() || found->second->is_cut;
@@ -159,16 +187,18 @@ http::Transport& Network::of(const std::string& host) {
 
 /// Waits for a peer that stays silent, until the timeout or the deadline.
 asio::awaitable<void> Network::wait(const Context& context) {
-  const MonoTime until = std::min(context.deadline(), world_.mono_now() + kSilence);
-  (void)co_await world_.sleep_until(until, context.cancel());
+  const MonoTime until = std::min(context.deadline(), context.world().mono_now() + kSilence);
+  (void)co_await context.world().sleep_until(until, context.cancel());
 }
 
+/// Waits for the random part of a message's latency, and decides whether the message is lost.
 Task<void> Network::travel(const Context& context, const std::string& from, const std::string& to) {
-  GODWIT_CO_CHECK(co_await context.sleep(Duration(world_.random() % kLongestWay)));
+  const Duration jitter = round_trip_ == Duration::zero() ? kMaxLanLatency : round_trip_ / 10;
+  GODWIT_CO_CHECK(co_await context.sleep(up_to(world_, jitter)));
   if (refusing_[to] && !is_cut(from)) {
     co_return fail(Error(Code::unavailable, "refused").with_hint(http::kConnectionRefused));
   }
-  const bool is_lost = static_cast<double>(world_.random() >> 11U) * 0x1p-53 < lost_;
+  const bool is_lost = happens(world_, lost_);
   if (!is_lost && !is_cut(from) && !is_cut(to)) co_return Result<void>();
   // The connection either fails immediately or times out.
   if (refusing_[from] || world_.random() % 2 == 0) co_return broken();

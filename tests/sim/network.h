@@ -29,6 +29,12 @@ class Network {
   [[nodiscard]] http::Transport& of(const std::string& host);
   /// Sets the fraction of requests, and of responses, that are lost.
   void lose(double share) { lost_ = share; }
+  /// Sets the round-trip time between any two hosts. Without this call, each message takes a random
+  /// time of up to 40 ms.
+  void set_round_trip(Duration round_trip) { round_trip_ = round_trip; }
+  /// Keeps the requests to `host` in its sockets for `duration`, as a frozen process does. The host
+  /// then serves the requests in random order, even if their senders have stopped waiting.
+  void stall(const std::string& host, Duration duration);
 
  private:
   struct Host;
@@ -40,6 +46,7 @@ class Network {
 
   World& world_;
   double lost_ = 0;
+  Duration round_trip_{};
   std::map<std::string, std::unique_ptr<Host>> hosts_;
   std::map<std::string, bool> refusing_;
   std::map<std::string, std::unique_ptr<Way>> ways_;

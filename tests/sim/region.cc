@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/checksum.h"
+#include "sim/node_world.h"
 #include "store/layers/forwarding.h"
 
 namespace godwit::sim {
@@ -151,10 +152,55 @@ class Guarded final : public ForwardingStore {
   Border border_;
 };
 
+class DistantStore final : public ForwardingStore {
+ public:
+  DistantStore(std::unique_ptr<Store> inner, Duration round_trip)
+      : ForwardingStore(std::move(inner)), round_trip_(round_trip) {}
+
+  Task<ObjectInfo> head(const Context& context, const std::string& key) override {
+    return delayed(context, inner().head(context, key));
+  }
+  Task<GetResult> get(const Context& context, const std::string& key,
+                      const GetOptions& options) override {
+    return delayed(context, inner().get(context, key, options));
+  }
+  Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
+                      const PutOptions& options) override {
+    return delayed(context, inner().put(context, key, upload, options));
+  }
+  Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
+                       const PutOptions& options) override {
+    return delayed(context, inner().copy(context, key, source, options));
+  }
+  Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
+                                         const RemoveOptions& options) override {
+    return delayed(context, inner().remove(context, keys, options));
+  }
+
+ private:
+  template <class T>
+  Task<T> delayed(const Context& context, Task<T> call) const {
+    GODWIT_CO_CHECK(co_await context.sleep(one_way(context.world())));
+    Result<T> response = co_await std::move(call);
+    auto arrived = co_await context.sleep(one_way(context.world()));
+    if (!arrived) co_return fail(std::move(arrived).error().with(godwit::Outcome::unknown));
+    co_return response;
+  }
+  [[nodiscard]] Duration one_way(World& world) const {
+    return round_trip_ / 2 + up_to(world, std::chrono::milliseconds(10));
+  }
+
+  const Duration round_trip_;
+};
+
 }  // namespace
 
 std::unique_ptr<Store> with_border(std::unique_ptr<Store> inner, Border border) {
   return std::make_unique<Guarded>(std::move(inner), std::move(border));
+}
+
+std::unique_ptr<Store> with_latency(std::unique_ptr<Store> inner, Duration round_trip) {
+  return std::make_unique<DistantStore>(std::move(inner), round_trip);
 }
 
 asio::awaitable<void> remove_all(Context context, Store& region) {

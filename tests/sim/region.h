@@ -28,6 +28,10 @@ struct Border {
 
 /// Wraps a store to simulate outages and late writes, and to observe requests.
 [[nodiscard]] std::unique_ptr<Store> with_border(std::unique_ptr<Store> inner, Border border);
+/// Wraps a store so that each head, get, put, copy and delete takes `round_trip`, plus a random
+/// time of up to 20 ms. A call that is interrupted on its way back has an unknown outcome.
+[[nodiscard]] std::unique_ptr<Store> with_latency(std::unique_ptr<Store> inner,
+                                                  Duration round_trip);
 
 // Direct store access that bypasses the simulated processes.
 

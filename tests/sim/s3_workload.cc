@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "sim/cluster.h"
+#include "sim/node_world.h"
 
 namespace godwit::sim {
 namespace {

@@ -1,0 +1,67 @@
+#pragma once
+
+#include <utility>
+
+#include "world/world.h"
+
+namespace godwit::sim {
+
+/// Returns true with probability `share`.
+[[nodiscard]] inline bool happens(World& world, double share) {
+  return static_cast<double>(world.random() >> 11U) * 0x1p-53 < share;
+}
+/// Returns a random duration shorter than `longest`.
+[[nodiscard]] inline Duration up_to(World& world, Duration longest) {
+  return Duration(world.random() % static_cast<std::uint64_t>(longest.count()));
+}
+
+/// The simulated world as one machine sees it. The machine has its own clocks, and its process can
+/// be frozen, as by SIGSTOP or a paused virtual machine. A MonoTime or a Context of this world has
+/// no meaning in another world.
+class NodeWorld final : public World {
+ public:
+  explicit NodeWorld(World& shared) : shared_(shared) {}
+
+  /// Sets the error of the wall clock, which may be negative.
+  void set_clock_error(Duration error) { clock_error_ = error; }
+  /// Gives the monotonic clock a new, random origin. REQUIRES: no process runs on the machine.
+  void reboot() { uptime_offset_ = up_to(shared_, std::chrono::hours(1)); }
+
+  /// Suspends every task of the process at its current sleep. The clocks keep running.
+  void freeze_for(Duration duration) { frozen_until_ = shared_.mono_now() + duration; }
+  [[nodiscard]] bool is_frozen() const { return shared_.mono_now() < frozen_until_; }
+  /// Waits until the process runs. The tasks of a frozen process resume in random order.
+  [[nodiscard]] asio::awaitable<void> until_running() {
+    if (!is_frozen()) co_return;
+    const MonoTime resumed = frozen_until_ + up_to(shared_, std::chrono::milliseconds(1));
+    (co_await shared_.sleep_until(resumed, CancelToken())).value();
+  }
+
+  WallTime wall_now() override { return shared_.wall_now() + clock_error_; }
+  MonoTime mono_now() override { return shared_.mono_now() + uptime_offset_; }
+  Task<void> sleep_until(MonoTime deadline, CancelToken cancel) override {
+    Result<void> slept = co_await shared_.sleep_until(deadline - uptime_offset_, std::move(cancel));
+    if (is_frozen()) co_await until_running();
+    co_return slept;
+  }
+
+  std::uint64_t random() override { return shared_.random(); }
+  void fill_secure_random(std::span<std::byte> into) override { shared_.fill_secure_random(into); }
+  asio::any_io_executor executor() override { return shared_.executor(); }
+  void post_blocking(std::move_only_function<void()> work) override {
+    shared_.post_blocking(std::move(work));
+  }
+  Disk& disk() override { return shared_.disk(); }
+  std::optional<std::string> environment(const std::string& name) override {
+    return shared_.environment(name);
+  }
+  void mark(std::string_view path) override { shared_.mark(path); }
+
+ private:
+  World& shared_;
+  Duration clock_error_{};
+  Duration uptime_offset_{};
+  MonoTime frozen_until_{};  ///< on the shared clock
+};
+
+}  // namespace godwit::sim
