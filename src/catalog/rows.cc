@@ -56,6 +56,16 @@ void read_epochs(Unpacker& row, std::vector<Version>& versions) {
   for (Version& version : versions) version.epoch = static_cast<std::uint32_t>(row.number());
 }
 
+void add_hidden(Packer& packer, const Record& record) {
+  if (record.hidden.empty()) return;
+  add_versions(packer, record.hidden);
+  add_epochs(packer, record.hidden);
+}
+
+void read_hidden(Unpacker& row, Record& record) {
+  if (has_more(row) && read_versions(row, record.hidden)) read_epochs(row, record.hidden);
+}
+
 template <class T>
 Result<T> if_valid(bool is_valid, T value) {
   if (is_valid) return value;
@@ -79,13 +89,15 @@ std::string encode(const Entry& entry) {
   Packer packer;
   add_versions(packer, record.versions);
   pack_into(packer, beyond, entry.position, entry.stored.size, entry.stored.etag);
-  const bool is_plain = entry.stored.gap == Gap::none && entry.stored.part_sizes.empty();
+  const bool has_tail = !entry.stored.part_sizes.empty() || !record.hidden.empty();
+  const bool is_plain = entry.stored.gap == Gap::none && !has_tail;
   const bool is_new = entry.exists_since == entry.position;
   if (is_plain && !has_epochs(record.versions) && is_new) return packer.take();
   pack_into(packer, entry.stored.refusal, entry.stored.gap);
   add_epochs(packer, record.versions);
   pack_into(packer, entry.exists_since);
-  if (!entry.stored.part_sizes.empty()) pack_into(packer, entry.stored.part_sizes);
+  if (has_tail) pack_into(packer, entry.stored.part_sizes);
+  add_hidden(packer, record);
   return packer.take();
 }
 
@@ -95,10 +107,10 @@ std::string encode(const Intent& intent) {
   add_versions(packer, intent.change.versions);
   pack_into(packer, intent.change.context, intent.stored_dot);
   const StoredObject& expected_object = intent.expected_object;
-  const bool has_expected_object = expected_object != StoredObject();
-  if (has_expected_object || has_epochs(intent.change.versions))
-    add_epochs(packer, intent.change.versions);
-  if (has_expected_object) pack_into(packer, expected_object.etag, expected_object.part_sizes);
+  const bool has_tail = expected_object != StoredObject() || !intent.change.hidden.empty();
+  if (has_tail || has_epochs(intent.change.versions)) add_epochs(packer, intent.change.versions);
+  if (has_tail) pack_into(packer, expected_object.etag, expected_object.part_sizes);
+  add_hidden(packer, intent.change);
   return packer.take();
 }
 
@@ -134,6 +146,8 @@ Result<Entry> decode_entry(std::string_view text) {
   read_epochs(row, record.versions);
   entry.exists_since = has_more(row) ? row.number() : entry.position;
   const bool has_rest = !has_more(row) || unpack_from(row, entry.stored.part_sizes);
+  read_hidden(row, record);
+  hide_earlier_epochs(record);  // earlier releases kept the versions of all epochs in one list
   return if_valid(is_read && has_rest && row.is_complete(), std::move(entry));
 }
 
@@ -148,6 +162,7 @@ Result<Intent> decode_intent(std::string_view text) {
   read_epochs(row, intent.change.versions);
   const bool has_rest = !has_more(row) || unpack_from(row, intent.expected_object.etag,
                                                       intent.expected_object.part_sizes);
+  read_hidden(row, intent.change);
   return if_valid(is_read && has_rest && row.is_complete(), std::move(intent));
 }
 

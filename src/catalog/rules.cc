@@ -1,9 +1,19 @@
 #include "catalog/rules.h"
 
 #include <algorithm>
+#include <iterator>
 #include <tuple>
+#include <utility>
 
 namespace godwit::catalog {
+namespace {
+
+/// Returns true if the write `dot` is in `record`, as a version or as a hidden write.
+bool lists(const Record& record, const Dot& dot) {
+  return holds(record.versions, dot) || holds(record.hidden, dot);
+}
+
+}  // namespace
 
 std::uint64_t VersionVector::of(ReplicaId replica) const {
   const auto found = std::ranges::find(dots_, replica, &Dot::replica);
@@ -44,40 +54,78 @@ VersionVector seen(const Record& record, const VersionVector& clock) {
   return all;
 }
 
+std::uint32_t epoch_of(const Record& record) {
+  std::uint32_t epoch = 0;
+  for (const Version& version : record.versions) epoch = std::max(epoch, version.epoch);
+  for (const Version& write : record.hidden) epoch = std::max(epoch, write.epoch);
+  return epoch;
+}
+
+bool predates(const Record& record, std::uint32_t epoch) {
+  return std::max(epoch_of(record), kFirstEpoch) < epoch;
+}
+
+void hide_earlier_epochs(Record& record) {
+  const std::uint32_t latest = epoch_of(record);
+  const auto is_earlier = [latest](const Version& version) { return version.epoch < latest; };
+  std::ranges::copy_if(record.versions, std::back_inserter(record.hidden), is_earlier);
+  std::erase_if(record.versions, is_earlier);
+  std::ranges::sort(record.hidden);
+}
+
 Record after_write(const Record& old, const Dot& dot, std::optional<HybridTime> time,
                    const VersionVector& context, std::uint32_t epoch) {
   Record next = old;
-  std::erase_if(next.versions, [&](const Version& version) { return context.covers(version.dot); });
+  const auto is_replaced = [&](const Version& version) { return context.covers(version.dot); };
+  std::erase_if(next.versions, is_replaced);
+  std::erase_if(next.hidden, is_replaced);
+  const Version written{.dot = dot, .time = time.value_or(HybridTime()), .epoch = epoch};
   if (time) {
-    const Version written{.dot = dot, .time = *time, .epoch = epoch};
     next.versions.insert(std::ranges::upper_bound(next.versions, written), written);
+  } else if (epoch > kFirstEpoch) {
+    // No version vector can cover a write that only a former primary has seen, so keep the epoch.
+    next.hidden.push_back(written);
   }
+  hide_earlier_epochs(next);
   next.context.join(context);
   next.context.raise(dot);
   return next;
 }
 
 Merged merge(const Record& old, const VersionVector& known, const Record& offer) {
-  Merged merged;
-  for (const Version& version : old.versions) {
-    const bool is_replaced =
-        !holds(offer.versions, version.dot) && offer.context.covers(version.dot);
-    if (!is_replaced) merged.versions.push_back(version);
+  Record next;
+  const auto keep = [&](const Version& write) {
+    const bool is_hidden = holds(old.hidden, write.dot) || holds(offer.hidden, write.dot);
+    (is_hidden ? next.hidden : next.versions).push_back(write);
+  };
+  for (const auto* const writes : {&old.versions, &old.hidden}) {
+    for (const Version& write : *writes) {
+      const bool is_replaced = !lists(offer, write.dot) && offer.context.covers(write.dot);
+      if (!is_replaced) keep(write);
+    }
   }
+  Merged merged;
   for (const Version& version : offer.versions) {
-    if (holds(old.versions, version.dot)) continue;
+    if (lists(old, version.dot)) continue;
     if (known.covers(version.dot)) {
       merged.is_stale = true;  // the peer's version was already replaced here
     } else {
-      merged.versions.push_back(version);
+      keep(version);
     }
   }
-  std::ranges::sort(merged.versions);
+  for (const Version& write : offer.hidden) {
+    if (!lists(old, write.dot) && !known.covers(write.dot)) keep(write);
+  }
+  std::ranges::sort(next.versions);
+  hide_earlier_epochs(next);
+  merged.versions = std::move(next.versions);
+  merged.hidden = std::move(next.hidden);
   return merged;
 }
 
 Record join(const Record& ours, const Record& theirs) {
-  Record both{.versions = merge(ours, ours.context, theirs).versions, .context = ours.context};
+  Merged merged = merge(ours, ours.context, theirs);
+  Record both{std::move(merged.versions), ours.context, std::move(merged.hidden)};
   both.context.join(theirs.context);
   return both;
 }
@@ -88,12 +136,12 @@ bool is_news(const Record& offer, const Record& known) {
 
 const Version* chosen(ConflictPolicy policy, std::span<const Version> versions) {
   if (versions.empty()) return nullptr;
-  const auto order = [policy](const Version& version) {
-    const std::uint32_t epoch = policy == ConflictPolicy::primary_wins ? version.epoch : 0;
-    return std::tuple(epoch, version.time, version.dot);
+  const auto loses_to = [policy](const Version& one, const Version& other) {
+    if (one.epoch != other.epoch) return one.epoch < other.epoch;
+    const auto order = std::tie(one.time, one.dot) <=> std::tie(other.time, other.dot);
+    return policy == ConflictPolicy::first_write_wins ? std::is_gt(order) : std::is_lt(order);
   };
-  const auto [first, last] = std::ranges::minmax_element(versions, {}, order);
-  return &*(policy == ConflictPolicy::first_write_wins ? first : last);
+  return &*std::ranges::max_element(versions, loses_to);
 }
 
 }  // namespace godwit::catalog

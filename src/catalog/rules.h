@@ -16,6 +16,10 @@
 /// Each write has a unique ID, its Dot. A replica's catalog durably stores one Record per key and
 /// one VersionVector, its clock. The invariant: if the clock covers a dot, the replica holds that
 /// write or a write that replaced it.
+///
+/// In a group with a primary, epoch orders before time: a put or delete hides every concurrent
+/// write of an earlier epoch on its key.
+///
 /// Source: Goncalves, Almeida, Baquero, Fonte: "DottedDB: Anti-Entropy without Merkle Trees,
 /// Deletes without Tombstones", SRDS 2017.
 namespace godwit::catalog {
@@ -50,24 +54,38 @@ class VersionVector {
   std::vector<Dot> dots_;
 };
 
-/// A version of a key, created by one put.
+/// The epoch of a group's first primary, and of every write in a group without a primary.
+inline constexpr std::uint32_t kFirstEpoch = 1;
+
+/// A version of a key, created by one put. In Record::hidden, also a delete, whose time is 0.
 struct Version {
   Dot dot;
   HybridTime time;
-  std::uint32_t epoch = 1;  ///< higher wins under primary_wins; always 1 under other policies
+  std::uint32_t epoch = kFirstEpoch;  ///< the epoch in which the write was accepted
   auto operator<=>(const Version&) const = default;
 };
 
 /// A replica's causal state for one key.
 struct Record {
-  std::vector<Version> versions;  ///< concurrent versions that no write has replaced, sorted by dot
+  /// The concurrent versions that no write has replaced, sorted by dot. All have the same epoch.
+  std::vector<Version> versions;
   /// The IDs of this key's current and replaced writes, beyond the replica-wide version vector.
   VersionVector context;
+  /// Writes that no write has replaced but that readers never get, sorted by dot: deletes made
+  /// after the first epoch, and puts that lost to a concurrent write of a later epoch.
+  std::vector<Version> hidden = {};
   bool operator==(const Record&) const = default;
 };
 
 /// Returns true if one of `versions` has the ID `dot`.
 [[nodiscard]] bool holds(std::span<const Version> versions, const Dot& dot);
+
+/// Returns the highest epoch of the writes in `record`, including hidden ones, or 0 if it has none.
+[[nodiscard]] std::uint32_t epoch_of(const Record& record);
+/// Returns true if `epoch` follows a change of primary, and `record` has only earlier writes.
+[[nodiscard]] bool predates(const Record& record, std::uint32_t epoch);
+/// Moves the versions whose epoch is lower than `epoch_of(record)` to `record.hidden`.
+void hide_earlier_epochs(Record& record);
 
 /// Returns the write IDs that a replica has seen for a key: `record.context` joined with `clock`.
 [[nodiscard]] VersionVector seen(const Record& record, const VersionVector& clock);
@@ -75,10 +93,11 @@ struct Record {
 /// Returns a key's state after the write `dot`, which replaces all versions covered by `context`.
 /// `time` is absent for a delete.
 [[nodiscard]] Record after_write(const Record& old, const Dot& dot, std::optional<HybridTime> time,
-                                 const VersionVector& context, std::uint32_t epoch = 1);
+                                 const VersionVector& context, std::uint32_t epoch = kFirstEpoch);
 
 struct Merged {
   std::vector<Version> versions;
+  std::vector<Version> hidden;
   /// True if the peer sent a version that was already replaced here. The peer must be notified.
   bool is_stale = false;
 };
@@ -92,9 +111,8 @@ struct Merged {
 [[nodiscard]] bool is_news(const Record& offer, const Record& known);
 
 /// Returns the version that readers get, which is the same at every replica, or null if `versions`
-/// is empty. last_write_wins, merge and manual pick the latest time, with the greater dot breaking
-/// ties. first_write_wins picks the opposite end of that order. primary_wins picks the latest
-/// version of the highest epoch.
+/// is empty. Within the highest epoch, first_write_wins picks the earliest time, with the smaller
+/// dot breaking ties. The other policies pick the opposite end of that order.
 /// The choice affects only reads, and the losers stay in the record. If a write that saw only the
 /// winner replaces it, a loser can become the key's only version.
 [[nodiscard]] const Version* chosen(ConflictPolicy policy, std::span<const Version> versions);

@@ -16,11 +16,12 @@ using testing::IsEmpty;
 struct Region {
   ReplicaId id = 0;
   Record record = {};
+  std::uint32_t epoch = kFirstEpoch;
 
   void put(std::uint64_t time) { write(HybridTime{time}); }
   void remove() { write(std::nullopt); }
   void write(std::optional<HybridTime> time) {
-    record = after_write(record, {id, record.context.of(id) + 1}, time, record.context);
+    record = after_write(record, {id, record.context.of(id) + 1}, time, record.context, epoch);
   }
   void hear(const Region& other) { record = join(record, other.record); }
 
@@ -95,6 +96,44 @@ TEST_F(Rules, a_replica_lags_until_it_has_the_last_write_or_delete) {
   EXPECT_FALSE(is_news(nyc.record, sgp.record));
   EXPECT_EQ(nyc.record.context.lacks_of(sgp.record.context), 2U);
   EXPECT_EQ(sgp.record.context.lacks_of(nyc.record.context), 0U);
+}
+
+TEST_F(Rules, a_later_epoch_hides_concurrent_writes_regardless_of_time) {
+  sgp.put(20);
+  nyc.epoch = 2;
+  nyc.put(10);
+  EXPECT_EQ(join(sgp.record, nyc.record), join(nyc.record, sgp.record));
+  sgp.hear(nyc);
+  EXPECT_THAT(sgp.versions(), ElementsAre(10));
+  nyc.remove();
+  sgp.hear(nyc);
+  EXPECT_THAT(sgp.versions(), IsEmpty()) << "the loser does not return";
+}
+
+TEST_F(Rules, a_delete_of_an_absent_key_hides_writes_of_earlier_epochs_only) {
+  sgp.put(20);
+  nyc.epoch = 2;
+  nyc.remove();
+  nyc.hear(sgp);
+  EXPECT_THAT(nyc.versions(), IsEmpty());
+  sgp.epoch = 2;
+  sgp.put(30);
+  nyc.hear(sgp);
+  EXPECT_THAT(nyc.versions(), ElementsAre(30));
+}
+
+TEST_F(Rules, a_write_replaces_the_versions_it_observed_even_if_the_epoch_was_reset) {
+  sgp.epoch = 5;
+  sgp.put(10);
+  nyc.record = after_write({}, {nyc.id, 1}, HybridTime{20}, sgp.record.context, kFirstEpoch);
+  sgp.hear(nyc);
+  EXPECT_THAT(sgp.versions(), ElementsAre(20));
+}
+
+TEST(Rows, preserve_hidden_writes) {
+  const Record removal = after_write({}, {1, 2}, std::nullopt, {}, 3);
+  EXPECT_EQ(decode_entry(encode(Entry{.record = removal, .position = 5}))->record, removal);
+  EXPECT_EQ(decode_intent(encode(Intent{.key = "k", .change = removal}))->change, removal);
 }
 
 TEST(Rows, preserve_gaps_and_epochs_and_detect_corruption) {

@@ -72,17 +72,16 @@ Result<Intent> CatalogTables::begin(RowBatch& changes, const std::string& key,
                                     std::optional<VersionVector> context, std::uint32_t epoch,
                                     StoredObject expected_object) {
   GODWIT_TRY(Entry old, find(changes, key));
-  for (const Version& version : old.record.versions) epoch = std::max(epoch, version.epoch);
+  epoch = std::max(epoch, epoch_of(old.record));
   if (!context) context = seen(old.record, self_.clock);
   const Dot dot{.replica = self_.id, .counter = ++self_.counter};
+  Record change = after_write({}, dot, time, {}, epoch);
+  change.context = *std::move(context);
   Intent intent{.own = dot,
-                .change = {.context = *std::move(context)},
+                .change = std::move(change),
+                .stored_dot = time ? dot : Dot(),
                 .expected_object = std::move(expected_object),
                 .entry = std::move(old)};
-  if (time) {
-    intent.change.versions.push_back({.dot = dot, .time = *time, .epoch = epoch});
-    intent.stored_dot = dot;
-  }
   in_flight_.insert(dot.counter);
   return open(changes, key, std::move(intent));
 }
@@ -130,7 +129,7 @@ Result<void> CatalogTables::finish_applied(RowBatch& changes, const Intent& inte
   }
   const auto& versions = intent.change.versions;
   const auto time = versions.empty() ? std::nullopt : std::optional(versions.front().time);
-  const std::uint32_t epoch = versions.empty() ? 1 : versions.front().epoch;
+  const std::uint32_t epoch = epoch_of(intent.change);
   Record next = after_write(old.record, *intent.own, time, intent.change.context, epoch);
   replace(changes, intent.key, old, std::move(next), stored);
   return {};
@@ -150,10 +149,11 @@ Result<void> CatalogTables::take(RowBatch& changes, const std::string& key, cons
   GODWIT_TRY(const Entry old, find(changes, key));
   Merged merged = merge(old.record, seen(old.record, self_.clock), offer);
   for (const Version& version : offer.versions) cover(version.dot);
-  const bool is_news = merged.versions != old.record.versions || merged.is_stale ||
+  const bool is_news = merged.versions != old.record.versions ||
+                       merged.hidden != old.record.hidden || merged.is_stale ||
                        !seen(old.record, self_.clock).covers(offer.context);
   if (!is_news) return {};
-  Record next{.versions = std::move(merged.versions), .context = old.record.context};
+  Record next{std::move(merged.versions), old.record.context, std::move(merged.hidden)};
   next.context.join(offer.context);
   replace(changes, key, old, std::move(next), old.stored);
   return {};
@@ -194,23 +194,31 @@ void CatalogTables::forget(ReplicaId peer) {
   self_.missing.erase(peer);
 }
 
-Result<void> CatalogTables::collect(RowBatch& changes, const std::vector<ReplicaId>& peers) {
+Result<FeedPosition> CatalogTables::collect(RowBatch& changes, const std::vector<ReplicaId>& peers,
+                                            FeedPosition settled) {
   FeedPosition read_by_all = self_.last;
   for (const ReplicaId peer : peers)
     read_by_all = std::min(read_by_all, position_of(self_.read_by, peer));
   const kv::Range range{.first = removed_key(0), .end = removed_key(read_by_all + 1)};
-  return for_each_row(*database_, range, [&](const kv::Row& row) -> Result<void> {
+  FeedPosition waiting = 0;
+  const auto collect_row = [&](const kv::Row& row) -> Result<void> {
     const std::string& key = row.value;
     GODWIT_TRY(const Entry entry, find(changes, key));
     const bool is_current = entry.position == number_of(row.key) && entry.record.versions.empty();
     const bool is_idle = !intents_.contains(key);
     if (!is_current || !is_idle || !self_.clock.covers(entry.record.context)) return {};
+    if (!entry.record.hidden.empty() && entry.position > settled) {
+      waiting = entry.position;
+      return {};
+    }
     update_gap(changes, key, entry.stored, {});
     changes.erase(record_key(key));
     changes.single_delete(feed_key(entry.position));
     changes.single_delete(row.key);
     return {};
-  });
+  };
+  GODWIT_CHECK(for_each_row(*database_, range, collect_row));
+  return waiting;
 }
 
 Result<FeedPage> CatalogTables::page(FeedPosition after, std::size_t limit) const {
@@ -289,11 +297,11 @@ void CatalogTables::replace(RowBatch& changes, const std::string& key, const Ent
   if (record.versions.empty()) changes.put(removed_key(self_.last), key);
   changes.put(feed_key(self_.last), key);
   const bool still_exists = !old.record.versions.empty() && !record.versions.empty();
-  const Entry entry{
-      .record = {.versions = std::move(record.versions), .context = std::move(beyond)},
-      .position = self_.last,
-      .stored = stored,
-      .exists_since = still_exists ? old.exists_since : self_.last};
+  record.context = std::move(beyond);
+  const Entry entry{.record = std::move(record),
+                    .position = self_.last,
+                    .stored = stored,
+                    .exists_since = still_exists ? old.exists_since : self_.last};
   changes.put(record_key(key), encode(entry));
 }
 

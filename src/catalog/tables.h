@@ -48,10 +48,11 @@ class CatalogTables {
   /// Logs a local write as pending (an intent). Commit the intent before writing to the store.
   /// `time` is absent for a delete. `context` is what the writer has read, and defaults to
   /// everything that this replica has seen. `epoch` is raised to the highest epoch of the key's
-  /// versions. REQUIRES: the key has no intent.
+  /// writes. REQUIRES: the key has no intent.
   [[nodiscard]] Result<Intent> begin(RowBatch& changes, const std::string& key,
                                      std::optional<HybridTime> time,
-                                     std::optional<VersionVector> context, std::uint32_t epoch = 1,
+                                     std::optional<VersionVector> context,
+                                     std::uint32_t epoch = kFirstEpoch,
                                      StoredObject expected_object = {});
   /// Logs the intent to copy version `stored_dot` of a peer's change `offer` to the store.
   void begin_copy(RowBatch& changes, const std::string& key, Record offer, const Dot& stored_dot);
@@ -77,8 +78,11 @@ class CatalogTables {
   void set(Flag flag, bool value) { self_.*flag = value; }
   /// Forgets a peer that left the group. If the peer returns, its feed is read from the start.
   void forget(ReplicaId peer);
-  /// Garbage-collects the tombstones that all `peers` have read.
-  [[nodiscard]] Result<void> collect(RowBatch& changes, const std::vector<ReplicaId>& peers);
+  /// Garbage-collects the tombstones that all `peers` have read. A tombstone with hidden writes
+  /// also needs a position up to `settled`, after which no write of an earlier epoch can arrive.
+  /// Returns the last position of a tombstone that waits for `settled`, or 0 if there is none.
+  [[nodiscard]] Result<FeedPosition> collect(RowBatch& changes, const std::vector<ReplicaId>& peers,
+                                             FeedPosition settled);
 
   /// Returns up to `limit` change feed rows after position `after`. Sees only committed rows.
   [[nodiscard]] Result<FeedPage> page(FeedPosition after, std::size_t limit) const;

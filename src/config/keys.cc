@@ -205,7 +205,8 @@ Keys<GroupDraft> make_write_keys() {
 Keys<GroupDraft> make_conflict_keys() {
   using T = GroupDraft;
   return {key("conflict_resolution", GODWIT_FIELD(config.conflict_resolution),
-              "how concurrent writes to the same key are resolved"),
+              "how concurrent writes to the same key are resolved; across a failover, the new "
+              "primary's write always wins"),
           key("merger", GODWIT_FIELD(config.merger),
               "function that combines conflicting versions if `conflict_resolution` is `merge`: "
               "`json`, `join`, `counter`, `set`, `max` or `min`"),

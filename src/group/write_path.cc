@@ -180,7 +180,8 @@ Task<catalog::VersionVector> WritePath::versions_to_replace(const Context& conte
     if (!member->replica->self().may_vote) others.push_back(member->replica.get());
     GODWIT_CO_TRY(const auto record,
                   co_await member->replica->record_of(key, replica::Pending::left_out));
-    versions.join(record.context);
+    // The write's epoch hides the versions of earlier epochs, which are then archived.
+    if (!predates(record, replicas_.roles().epoch)) versions.join(record.context);
   }
   if (options_.topology == Topology::primary_replica) co_return versions;
   const std::size_t votes = replicas_.members().size() - others.size();

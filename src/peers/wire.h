@@ -182,7 +182,7 @@ BOOST_DESCRIBE_STRUCT(WriteResult, (), (error, receipt, should_retry, replaced))
 
 namespace godwit::catalog {
 BOOST_DESCRIBE_STRUCT(Version, (), (dot, time, epoch))
-BOOST_DESCRIBE_STRUCT(Record, (), (versions, context))
+BOOST_DESCRIBE_STRUCT(Record, (), (versions, context, hidden))
 BOOST_DESCRIBE_STRUCT(StoredObject, (), (size, etag, part_sizes))
 BOOST_DESCRIBE_STRUCT(FeedEntry, (), (key, record, position, stored))
 BOOST_DESCRIBE_STRUCT(FeedPage, (), (offers, end, is_last, clock))

@@ -352,11 +352,11 @@ TEST_F(Targets, a_store_of_another_group_is_not_added) {
   EXPECT_EQ(group_->status().targets.size(), 2U);
 }
 
-TEST_F(Targets, the_first_write_wins_where_the_policy_says_so_and_the_later_is_kept) {
+TEST_F(Targets, the_later_epoch_wins_even_under_first_write_wins_and_the_loser_is_kept) {
   policy_ = ConflictPolicy::first_write_wins;
   write_at_two_primaries();
-  EXPECT_EQ(held("k"), "of sgp1|of sgp1|of sgp1");
-  EXPECT_EQ(review().at(0).region, "fra1");
+  EXPECT_EQ(held("k"), "of fra1|of fra1|of fra1");
+  EXPECT_EQ(review().at(0).region, "sgp1");
   EXPECT_EQ(group_->metrics().conflicts_resolved, 1U);
 }
 

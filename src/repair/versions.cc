@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "base/duration.h"
@@ -323,7 +324,11 @@ Task<std::vector<ObjectVersion>> versions_of(const Context& context, const Group
     std::erase_if(all, [&id](const ObjectVersion& version) { return version.id == id; });
     all.push_back({key, id, now.stored.size, current->time.wall(), std::nullopt});
   }
+  // Sort by when each version was current. A write's own time can mislead after a failover.
   std::ranges::reverse(all);
+  std::ranges::stable_sort(all, std::ranges::greater(), [](const ObjectVersion& version) {
+    return version.replaced.value_or(WallTime::max());
+  });
   co_return all;
 }
 

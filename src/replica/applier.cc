@@ -19,6 +19,7 @@ struct Applier::Effect {
   std::optional<catalog::Version> loser;
   StoredObject stored;         ///< size and ETag of the object that the store holds now
   bool is_peer_loser = false;  ///< a peer wrote `loser`, so that peer reports the conflict
+  bool hides_before = false;   ///< `before` loses to a concurrent write of a later epoch
 };
 
 Applier::Effect Applier::effect_of(const Record& offer, const catalog::Entry& old,
@@ -26,13 +27,17 @@ Applier::Effect Applier::effect_of(const Record& offer, const catalog::Entry& ol
   const auto contains = [](const std::vector<catalog::Version>& versions, const auto& version) {
     return version && std::ranges::find(versions, *version) != versions.end();
   };
-  const auto merged = merge(old.record, seen(old.record, clock), offer).versions;
-  Effect effect{core_.winner(old.record.versions), core_.winner(merged), std::nullopt, old.stored};
-  if (effect.before != effect.after && contains(merged, effect.before)) {
-    effect.loser = effect.before;
-  }
+  const catalog::Merged merged = merge(old.record, seen(old.record, clock), offer);
+  const auto is_concurrent = [&](const std::optional<catalog::Version>& version) {
+    return contains(merged.versions, version) || contains(merged.hidden, version);
+  };
+  Effect effect{core_.winner(old.record.versions), core_.winner(merged.versions), std::nullopt,
+                old.stored};
+  effect.hides_before = contains(merged.hidden, effect.before);
+  if (effect.before != effect.after && is_concurrent(effect.before)) effect.loser = effect.before;
   const auto offered = core_.winner(offer.versions);
-  const bool is_new = contains(merged, offered) && !contains(old.record.versions, offered);
+  const bool is_new = is_concurrent(offered) && !contains(old.record.versions, offered) &&
+                      !contains(old.record.hidden, offered);
   if (is_new && offered != effect.after) effect.loser = offered;
   return effect;
 }
@@ -125,6 +130,8 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const Record& offer
   auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<Effect> {
     GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
     Effect effect = effect_of(offer, old, tables.self().clock);
+    // A retained version that loses to a delete has expired, so it needs no archive entry.
+    if (is_version_key(key) && !effect.after) effect.loser.reset();
     if (effect.loser && effect.loser != archived) {
       effect.is_peer_loser = std::ranges::count(peers, effect.loser->dot.replica) > 0;
     } else if (effect.before == effect.after) {
@@ -141,7 +148,7 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const Record& offer
 /// peer's change without a copy and returns true.
 Task<bool> Applier::adopt_if_equal(const Context& context, const Effect& effect, Peer& peer,
                                    const FeedEntry& offer) {
-  if (!effect.before) co_return false;
+  if (!effect.before || !effect.after) co_return false;
   // A saved copy of an old version needs no comparison: its key contains the version's unique ID.
   if (!is_version_key(offer.key)) {
     if (offer.stored.etag.empty() || offer.stored.size != effect.stored.size) co_return false;
@@ -163,9 +170,10 @@ Task<bool> Applier::adopt_if_equal(const Context& context, const Effect& effect,
 Task<StoredObject> Applier::update_store(const Context& context, const Held& held,
                                          const Effect& effect, Peer& peer, const FeedEntry& offer) {
   const bool has_object = effect.before && !effect.stored.is_removed();
-  if (has_object && core_.keeps_versions_of(offer.key)) {
-    const HybridTime replaced{offer.position};
-    auto kept = co_await retain_replaced(context, held, effect, peer, replaced);
+  // A hidden version was never current at the primary that replaced it. It goes to the conflict
+  // archive, and not into the key's history.
+  if (has_object && core_.keeps_versions_of(offer.key) && !effect.hides_before) {
+    auto kept = co_await retain_replaced(context, held, effect, peer, offer);
     if (!kept) {
       const Result<StoredObject> unsent = fail(std::move(kept).error().with(Outcome::not_applied));
       intents_.end(held, unsent);
@@ -178,19 +186,28 @@ Task<StoredObject> Applier::update_store(const Context& context, const Held& hel
   co_return co_await installer_.install(context, held, effect.after, replaced, source);
 }
 
-/// Keeps a copy of the current version, which a peer's write replaced at the time `replaced`.
+/// Keeps a copy of the current version, which the peer's change `offer` replaces.
 /// Usually the peer has made that copy already, except after an overwrite by another program.
 Task<void> Applier::retain_replaced(const Context& context, const Held& held, const Effect& effect,
-                                    Peer& peer, HybridTime replaced) {
+                                    Peer& peer, const FeedEntry& offer) {
   const catalog::Version& version = *effect.before;
   const std::string copy_key = version_key(held.key(), version_id(version));
   if (copy_key.size() > kLongestKey) co_return Result<void>();
-  GODWIT_CO_TRY(const catalog::Entry own_copy, co_await core_.catalog.find_latest(copy_key));
-  if (!own_copy.record.versions.empty()) co_return Result<void>();
-  GODWIT_CO_TRY(const FeedEntry peer_copy, co_await peer.read_key(context, copy_key));
-  if (!peer_copy.record.versions.empty()) {
-    GODWIT_CO_CHECK(co_await apply(context, peer, peer_copy));
-    co_return Result<void>();
+  HybridTime replaced{offer.position};
+  if (!core_.is_target() && predates(offer.record, core_.roles.epoch)) {
+    // A former primary's write becomes current only when it reaches another store, so the former
+    // primary's copy is dated too early. The copy made below has a later epoch, and hides that
+    // copy.
+    const bool is_from_writer = !effect.after || effect.after->dot.replica == peer.self().id;
+    if (is_from_writer) replaced = core_.clock.tick(core_.world.wall_now());
+  } else {
+    GODWIT_CO_TRY(const catalog::Entry own_copy, co_await core_.catalog.find_latest(copy_key));
+    if (!own_copy.record.versions.empty()) co_return Result<void>();
+    GODWIT_CO_TRY(const FeedEntry peer_copy, co_await peer.read_key(context, copy_key));
+    if (!peer_copy.record.versions.empty()) {
+      GODWIT_CO_CHECK(co_await apply(context, peer, peer_copy));
+      co_return Result<void>();
+    }
   }
   // Do not retain an object that another program put in a target; the conflict archive has it.
   const bool is_unmanaged = version.time == kUnmanagedObjectTime;

@@ -49,7 +49,8 @@ class Applier {
                                                          const Effect& effect, Peer& peer,
                                                          const catalog::FeedEntry& offer);
   [[nodiscard]] Task<void> retain_replaced(const Context& context, const Held& held,
-                                           const Effect& effect, Peer& peer, HybridTime replaced);
+                                           const Effect& effect, Peer& peer,
+                                           const catalog::FeedEntry& offer);
 
   ReplicaCore& core_;
   StoreTrust& trust_;

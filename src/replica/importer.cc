@@ -8,10 +8,17 @@ using catalog::CatalogTables;
 using catalog::RowBatch;
 using catalog::StoredObject;
 
+/// A target that accepts external writes competes with the primary's writes by time, in the current
+/// epoch, unless the policy is primary_wins.
+std::uint32_t Importer::epoch() const {
+  const bool competes = accepts_writes() && core_.options.policy != ConflictPolicy::primary_wins;
+  return competes ? core_.roles.epoch : core_.write_epoch();
+}
+
 Task<void> Importer::import_write(const Held& held, const ObjectInfo& object, HybridTime time) {
   core_.world.mark("what others have written is taken in");
   const StoredObject stored{object.size, object.etag};
-  GODWIT_CO_CHECK(co_await intents_.record_applied(held, time, stored));
+  GODWIT_CO_CHECK(co_await intents_.record_applied(held, time, epoch(), stored));
   throttle_.forget(held.key());
   co_return Result<void>();
 }
@@ -35,7 +42,7 @@ Task<void> Importer::import_object(const Held& held, const ObjectInfo& object, F
 Task<void> Importer::import_removal(const Held& held) {
   core_.world.mark("what others have removed is removed everywhere");
   const StoredObject no_object;
-  GODWIT_CO_CHECK(co_await intents_.record_applied(held, std::nullopt, no_object));
+  GODWIT_CO_CHECK(co_await intents_.record_applied(held, std::nullopt, epoch(), no_object));
   throttle_.forget(held.key());
   co_return Result<void>();
 }

@@ -61,6 +61,9 @@ class Importer {
   [[nodiscard]] const ExternalChanges& throttle() const { return throttle_; }
 
  private:
+  /// Returns the epoch for another program's write or delete.
+  [[nodiscard]] std::uint32_t epoch() const;
+
   ReplicaCore& core_;
   IntentLog& intents_;
   Fetcher& fetcher_;

@@ -40,17 +40,10 @@ IntentLog::IntentLog(ReplicaCore& core, Reconcile reconcile)
   }
 }
 
-/// Returns the epoch for a local write. Under primary_wins, external writes at a target get epoch
-/// 0, so that they lose against every primary's writes.
-std::uint32_t IntentLog::epoch() const {
-  if (core_.options.policy != ConflictPolicy::primary_wins) return 1;
-  return core_.is_target() ? 0 : core_.roles.epoch;
-}
-
 Task<Intent> IntentLog::begin_write(const Context& context, const Held& held,
                                     const LocalWrite& write) {
   const std::string& key = held.key();
-  const std::uint32_t epoch = this->epoch();
+  const std::uint32_t epoch = core_.write_epoch();
   auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<std::optional<Intent>> {
     if (tables.intents().contains(key)) return std::nullopt;
     std::optional<HybridTime> time = write.time;
@@ -70,9 +63,18 @@ Task<Intent> IntentLog::begin_write(const Context& context, const Held& held,
     auto begun = co_await core_.catalog.write(step, kv::Durability::now);
     // Report not_applied, because nothing has been sent to the store yet.
     if (!begun) co_return fail(std::move(begun).error().with(Outcome::not_applied));
-    if (*begun) co_return **std::move(begun);
-    // The key's previous write is still logged as pending, because committing its result failed.
-    mark_in_doubt(key, core_.options.late_write_window);
+    if (!*begun) {
+      // The key's previous write is still logged as pending, because committing its result failed.
+      mark_in_doubt(key, core_.options.late_write_window);
+      continue;
+    }
+    // Check only now that the write's epoch and the versions that it replaces are fixed. If the
+    // admitting epoch still lasts, those versions cannot include a write of the next primary.
+    Result<void> admitted = write.guard ? write.guard(WriteStage::starting) : Result<void>();
+    if (admitted) co_return **std::move(begun);
+    const auto unsent = fail(std::move(admitted).error().with(Outcome::not_applied));
+    end(held, unsent);
+    co_return unsent;
   }
 }
 
@@ -123,9 +125,8 @@ Task<Intent> IntentLog::remove(const Context& context, const Held& held, const L
 }
 
 Task<void> IntentLog::record_applied(const Held& held, std::optional<HybridTime> time,
-                                     StoredObject stored) {
+                                     std::uint32_t epoch, StoredObject stored) {
   const std::string& key = held.key();
-  const std::uint32_t epoch = this->epoch();
   auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<bool> {
     if (tables.intents().contains(key)) return false;
     if (time) {
@@ -142,7 +143,8 @@ Task<void> IntentLog::record_applied(const Held& held, std::optional<HybridTime>
 
 Stamp IntentLog::stamp(const Intent& intent, HybridTime removal_time) const {
   const auto& put = intent.change.versions;
-  const catalog::Version removal{.dot = *intent.own, .time = removal_time, .epoch = epoch()};
+  const std::uint32_t epoch = std::max(epoch_of(intent.change), catalog::kFirstEpoch);
+  const catalog::Version removal{.dot = *intent.own, .time = removal_time, .epoch = epoch};
   return {.dot = *intent.own,
           .version = public_version(put.empty() ? removal : put.front(), core_.options.region),
           .context = intent.change.context};

@@ -15,6 +15,7 @@ struct LocalWrite {
   /// If set, replace exactly these versions instead of all known versions.
   std::optional<catalog::VersionVector> merged = {};
   catalog::StoredObject expected_object = {};  ///< predicted ETag and part sizes
+  WriteGuard guard = {};  ///< consulted at WriteStage::starting
 };
 
 /// A write-ahead log for store writes. A `begin_` function logs an intent in the catalog before the
@@ -26,6 +27,7 @@ class IntentLog {
   IntentLog(ReplicaCore& core, Reconcile reconcile);
 
   /// Durably logs a write before it is sent. First waits for the outcome of the key's last write.
+  /// Errors: also those of `write.guard`, with the outcome not_applied.
   [[nodiscard]] Task<catalog::Intent> begin_write(const Context& context, const Held& held,
                                                   const LocalWrite& write);
   /// Durably logs that `version` of the peer's change `offer` is about to be copied, or that the
@@ -41,10 +43,10 @@ class IntentLog {
   /// Logs a local delete, sends it, and records the response. For `write`, see `begin_write`.
   [[nodiscard]] Task<catalog::Intent> remove(const Context& context, const Held& held,
                                              const LocalWrite& write);
-  /// Logs a change already present in the store as a write of this replica. `time` is absent for
-  /// a delete.
+  /// Logs a change already present in the store as a write of this replica in `epoch`. `time` is
+  /// absent for a delete.
   [[nodiscard]] Task<void> record_applied(const Held& held, std::optional<HybridTime> time,
-                                          catalog::StoredObject stored);
+                                          std::uint32_t epoch, catalog::StoredObject stored);
   /// Returns the write ID and version to put in object metadata. A delete is dated `removal_time`.
   [[nodiscard]] Stamp stamp(const catalog::Intent& intent, HybridTime removal_time = {}) const;
 
@@ -71,7 +73,6 @@ class IntentLog {
   [[nodiscard]] std::size_t uncommitted() const { return committing_ + uncommitted_.size(); }
 
  private:
-  [[nodiscard]] std::uint32_t epoch() const;
   /// Marks the key's write as in doubt. The store may still apply the write during `window`.
   void mark_in_doubt(const std::string& key, Duration window);
   /// Checks the store for the outcome of the key's unconfirmed write. Returns true once known.

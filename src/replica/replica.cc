@@ -1,6 +1,5 @@
 #include "replica/replica.h"
 
-#include <algorithm>
 #include <utility>
 
 namespace godwit::replica {
@@ -50,14 +49,10 @@ Task<catalog::FeedEntry> Replica::read_resolved_key(const Context& context,
 }
 
 Task<void> Replica::run_maintenance(const Context& context) {
-  const std::vector<catalog::ReplicaId> peers = core_.peer_ids();
-  auto collect = [&peers](catalog::CatalogTables& tables, catalog::RowBatch& changes) {
-    return tables.collect(changes, peers);
-  };
-  const bool have_all_reported = std::ranges::count(peers, 0U) == 0;
-  if (have_all_reported) GODWIT_CO_CHECK(co_await catalog_->write(collect, kv::Durability::later));
+  const Result<void> collected = co_await tombstones_.collect(context);
   (void)co_await trust_.begin_to_vote();  // join quorums if caught up; else `status` says why not
-  co_return co_await intents_.resolve_all(context);
+  GODWIT_CO_CHECK(co_await intents_.resolve_all(context));
+  co_return collected;
 }
 
 ReplicaStatus Replica::status() const {

@@ -7,6 +7,7 @@
 
 #include "replica/reader.h"
 #include "replica/scanner.h"
+#include "replica/tombstone_collector.h"
 #include "replica/writer.h"
 #include "transfer/staged_uploads.h"
 
@@ -85,7 +86,7 @@ class Replica final : public Peer {
   [[nodiscard]] Task<void> set_paused(bool is_paused) {
     return catalog_->set(&catalog::ReplicaState::is_paused, is_paused, kv::Durability::now);
   }
-  /// Collects the tombstones that all peers have read, and resolves in-doubt writes where possible.
+  /// Collects the tombstones that no replica needs, and resolves in-doubt writes where possible.
   /// Call every few seconds.
   [[nodiscard]] Task<void> run_maintenance(const Context& context);
   [[nodiscard]] bool is_target() const { return core_.is_target(); }
@@ -140,6 +141,7 @@ class Replica final : public Peer {
   Reader reader_{core_, trust_, merger_, reconciler_, applier_};
   Writer writer_{core_, trust_, intents_, fetcher_, merger_, reconciler_, version_keeper_};
   Scanner scanner_{core_, trust_, merger_, importer_, installer_, reconciler_, reader_};
+  TombstoneCollector tombstones_{core_};
 };
 
 }  // namespace godwit::replica

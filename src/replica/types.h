@@ -41,7 +41,7 @@ struct ReplicaOptions {
 struct Roles {
   bool has_primary = false;  ///< false: all stores accept writes
   std::string primary = {};  ///< empty if not known yet
-  std::uint32_t epoch = 1;
+  std::uint32_t epoch = catalog::kFirstEpoch;
 };
 
 /// State shared by the replicas of one node. All referents outlive the replicas.
@@ -83,7 +83,7 @@ using ScanWatch = std::function<Result<void>(std::uint64_t keys)>;
 /// The points at which a client's write consults its WriteGuard.
 enum class WriteStage : std::uint8_t {
   locked,    ///< the key has just been locked
-  starting,  ///< the write is about to take its epoch and log its intent
+  starting,  ///< the write has logged its intent, with its epoch, and is about to be sent
 };
 /// Stops a write by returning an error, before the store is touched. May be null.
 using WriteGuard = std::function<Result<void>(WriteStage)>;

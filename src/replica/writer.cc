@@ -34,7 +34,7 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
   if (request.keeps_replaced) GODWIT_CO_CHECK(co_await archive_current(context, held));
   transfer::PrefetchedBody& body = request.body;
   PutOptions options{.metadata = request.metadata};
-  LocalWrite write{.replaced = request.replaced};
+  LocalWrite write{.replaced = request.replaced, .guard = request.guard};
   if (request.merges) {
     GODWIT_CO_TRY(write.merged, co_await merge_stored(context, held, body, options.metadata));
   }
@@ -47,7 +47,6 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
   }
   GODWIT_CO_CHECK(co_await version_keeper_.retain_current(context, held, *write.time));
   write.expected_object = expected_object_of(body);
-  if (request.guard) GODWIT_CO_CHECK(request.guard(WriteStage::starting));
   GODWIT_CO_TRY(const catalog::Intent intent, co_await intents_.begin_write(context, held, write));
   Written written{.stamp = intents_.stamp(intent)};
   put_stamp(options.metadata, core_.options.owner_of(key), written.stamp);
@@ -77,8 +76,7 @@ Task<Written> Writer::remove(const Context& context, const std::string& key,
   GODWIT_CO_TRY(const Held held, co_await prepare(context, key, expected, guard));
   const HybridTime time = core_.clock.tick(core_.world.wall_now());
   GODWIT_CO_CHECK(co_await version_keeper_.retain_current(context, held, time));
-  const LocalWrite removal{.replaced = replaced};
-  if (guard) GODWIT_CO_CHECK(guard(WriteStage::starting));
+  const LocalWrite removal{.replaced = replaced, .guard = std::move(guard)};
   GODWIT_CO_TRY(const catalog::Intent intent, co_await intents_.remove(context, held, removal));
   co_return Written{.stamp = intents_.stamp(intent, time), .etag = {}};
 }

@@ -165,7 +165,7 @@ def test_without_etcd_a_manual_failover_keeps_the_writes_of_both_primaries(regio
         regions.launch(region)
     regions.wait_healthy()
     assert regions.status("sgp1")["primary"] == "fra1"
-    assert regions.get("nyc3", "k") == b"written at sgp1"
+    assert regions.get("nyc3", "k") == b"written at fra1", "the later epoch wins"
     assert re.search(r"conflict/\S+/k ", regions.cli("fra1", "review"))
     eventually(lambda: any("conflict_detected" in regions[region].log() for region in REGIONS))
 

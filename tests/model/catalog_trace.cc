@@ -37,15 +37,22 @@ VersionVector clock_of(const Json& numbers) {
   return clock;
 }
 
-/// Returns the time of a model value, which is [time, body].
+/// Returns the time of a model value, which is [time, body, epoch].
 HybridTime time_of(const Json& value) { return {value.at(0).get<std::uint64_t>()}; }
 
-Record record_of(const Json& versions, const Json& context) {
-  Record record{.context = clock_of(context)};
-  for (const auto& [dot, value] : versions.items()) {
-    record.versions.push_back({.dot = dot_of(dot), .time = time_of(value)});
+std::vector<Version> versions_of(const Json& values) {
+  std::vector<Version> versions;
+  for (const auto& [dot, value] : values.items()) {
+    versions.push_back({dot_of(dot), time_of(value), value.at(2).get<std::uint32_t>()});
   }
-  std::ranges::sort(record.versions);
+  std::ranges::sort(versions);
+  return versions;
+}
+
+/// Returns the record in a call's arguments: key, versions, context and optionally hidden writes.
+Record record_of(const Json& arguments) {
+  Record record{.versions = versions_of(arguments[1]), .context = clock_of(arguments[2])};
+  if (arguments.size() > 3) record.hidden = versions_of(arguments[3]);
   return record;
 }
 
@@ -64,7 +71,8 @@ class Node {
     } else if (what == "collect") {
       std::vector<ReplicaId> peers;
       for (const std::string name : arguments[0]) peers.push_back(id_of(name));
-      must(tables_->collect(changes, peers));
+      // The model has no delayed messages, so every tombstone that the peers have read is settled.
+      (void)must(tables_->collect(changes, peers, kEndOfFeed));
     } else {
       change(changes, what, arguments);
     }
@@ -81,7 +89,7 @@ class Node {
       for (const Version& each : entry.record.versions) {
         const std::string dot =
             "n" + std::to_string(each.dot.replica - 1) + ":" + std::to_string(each.dot.counter);
-        all[row.key.substr(1)][dot] = Json::array({each.time.value, "body"});
+        all[row.key.substr(1)][dot] = Json::array({each.time.value, "body", each.epoch});
       }
     }
     return all;
@@ -110,15 +118,15 @@ class Node {
       const bool has_context = arguments.size() > 2 && !arguments[2].is_null();
       const auto time = value.is_null() ? std::nullopt : std::optional(time_of(value));
       const auto context = has_context ? std::optional(clock_of(arguments[2])) : std::nullopt;
-      (void)must(tables_->begin(changes, key, time, context));
+      (void)must(tables_->begin(changes, key, time, context, arguments[3].get<std::uint32_t>()));
     } else if (what == "finish") {
       const bool is_applied = arguments.size() < 2 || arguments[1].get<bool>();
       must(tables_->finish(
           changes, key, is_applied ? std::optional<StoredObject>(StoredObject()) : std::nullopt));
     } else if (what == "take") {
-      must(tables_->take(changes, key, record_of(arguments[1], arguments[2])));
+      must(tables_->take(changes, key, record_of(arguments)));
     } else if (what == "keep") {
-      must(tables_->keep(changes, key, record_of(arguments[1], arguments[2])));
+      must(tables_->keep(changes, key, record_of(arguments)));
     } else {
       throw std::runtime_error("an unknown call: " + what);
     }
@@ -135,8 +143,8 @@ class Node {
     for (const FeedEntry& offer : page.offers) {
       is_whole = !tables_->intents().contains(offer.key);
       if (!is_whole) break;
-      const Record pending{.versions = offer.record.versions,
-                           .context = seen(offer.record, page.clock)};
+      Record pending = offer.record;
+      pending.context = seen(offer.record, page.clock);
       must(tables_->take(changes, offer.key, pending));
       at = offer.position;
     }

@@ -40,8 +40,9 @@ EXTRAS, GC, PARTS, VERIFY = [f"src/transfer/{name}.cc" for name in ("extras", "g
 MUTANTS = [
     ("write_replaces_all", RULES, "return context.covers(version.dot);", "return BUG || context.covers(version.dot);"),
     ("stale_offer_unheard", RULES, "merged.is_stale = true;", "merged.is_stale = !BUG;"),
-    ("held_by_both_is_replaced", RULES, "!holds(offer.versions, version.dot) &&",
-     "(BUG || !holds(offer.versions, version.dot)) &&"),
+    ("held_by_both_is_replaced", RULES, "!lists(offer, write.dot) &&", "(BUG || !lists(offer, write.dot)) &&"),
+    ("time_before_epoch", RULES, "return version.epoch < latest;", "return !BUG && version.epoch < latest;"),
+    ("delete_without_epoch", RULES, "if (epoch > kFirstEpoch) {", "if (!BUG && epoch > kFirstEpoch) {"),
     ("removed_comes_back", RULES, "if (known.covers(version.dot)) {", "if (!BUG && known.covers(version.dot)) {"),
     ("clock_ahead_of_flight", STATE, "in_flight_.empty() ?", "BUG || in_flight_.empty() ?"),
     ("failed_write_counts", STATE, "  cover(*intent.own);\n  if (!stored) return {};",

@@ -1,0 +1,27 @@
+"""A delete at a new primary hides a write that only the former primary has seen."""
+import json
+
+from support.regions import REGIONS, Regions
+from support.wait import eventually
+
+TARGETS = REGIONS[1:]
+
+
+def test_a_deleted_key_stays_deleted_when_the_former_primary_returns(make_daemon):
+    regions = Regions(make_daemon).start()
+    for region in TARGETS:
+        regions[region].kill()
+    for key in ("deleted", "untouched"):
+        assert regions.put("sgp1", f"{key}?mode=async", b"stranded") == 200
+    regions["sgp1"].kill()
+    for region in TARGETS:
+        regions.launch(region)
+    eventually(lambda: "sgp1 -> fra1 done" in regions.cli("nyc3", "failover", "fra1", "--yes"))
+    eventually(lambda: regions.request("nyc3", "DELETE", "/objects/deleted")[0] == 200)
+
+    regions.launch("sgp1")
+    eventually(lambda: regions.get("fra1", "untouched") == b"stranded")
+    regions.wait_healthy()
+    assert [regions.get(region, "deleted") for region in REGIONS] == [404] * 3
+    review = json.loads(regions.request("sgp1", "GET", "/review")[1])
+    assert [item["key"] for item in review["items"]] == ["deleted"]
