@@ -347,8 +347,9 @@ def test_on_insufficient_acks_decides_whether_a_save_fails(open_store, choice):
             store.save({"id": "y"})
     else:
         store.save({"id": "y"})
-    assert store.exists("y")
+        assert store.exists("y")
     store.remove_target("lost")
+    assert store.exists("y")
     store.save({"id": "z"})
 
 

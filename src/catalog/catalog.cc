@@ -133,6 +133,7 @@ Task<KeyState> Catalog::find(const std::string& key) const {
   GODWIT_CO_CHECK(entry);
   state.record = std::move(entry->record);
   state.stored = std::move(entry->stored);
+  state.position = entry->position;
   co_return state;
 }
 

@@ -196,9 +196,10 @@ Keys<GroupDraft> make_write_keys() {
       key("min_sync_replicas", GODWIT_FIELD(config.min_sync_replicas),
           "number of targets that a `semi_sync` write waits for"),
       key("on_insufficient_acks", GODWIT_FIELD(config.on_insufficient_acks),
-          "whether a write that too few targets acknowledge in time returns an error (`fail`) or "
-          "success (`degrade`); the write is kept either way, and `degrade` does not wait for "
-          "unreachable targets"),
+          "what a write does without enough targets: `fail` returns an error, and refuses the "
+          "write "
+          "if the targets are known to be down; `degrade` succeeds, but a failover can lose the "
+          "write"),
       key("read_preference", GODWIT_FIELD(config.read_preference), "which stores serve reads")};
 }
 

@@ -85,13 +85,13 @@ TEST_F(ServiceTest, a_target_that_cannot_be_reached_at_the_start_is_no_failure) 
     return json["targets"][0]["health"] != "healthy" && json["targets"][0]["tasks"] == 1;
   }));
   // Retry, because on a busy machine even the healthy primary can miss the short timeout.
-  Response short_of;
+  Response refused;
   EXPECT_TRUE(test::eventually(world_, [&] {
-    short_of = ask("PUT", kGroup + "/objects/k2?mode=sync&timeout=300ms", "1");
-    return short_of.json()["error"]["outcome"] == "applied";
-  })) << short_of.body;
-  EXPECT_EQ(short_of.status / 100, 5U) << short_of.body;
-  EXPECT_EQ(short_of.json()["receipt"]["targets"][0]["ack"], "pending") << short_of.body;
+    refused = ask("PUT", kGroup + "/objects/k2?mode=sync&timeout=300ms", "1");
+    return refused.body.contains("write refused");
+  })) << refused.body;
+  EXPECT_EQ(refused.status, 503U) << refused.body;
+  EXPECT_EQ(refused.json()["error"]["outcome"], "not_applied") << refused.body;
   close();
   EXPECT_EQ(log_.str().find("HIDDEN"), std::string::npos);
   EXPECT_NE(log_.str().find("undelivered writes remain"), std::string::npos) << log_.str();

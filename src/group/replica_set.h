@@ -1,6 +1,7 @@
 #pragma once
 
 #include <deque>
+#include <set>
 
 #include "group/follower.h"
 #include "group/group_options.h"
@@ -53,6 +54,9 @@ class ReplicaSet {
 
   [[nodiscard]] const GroupOptions& options() const { return options_; }
   [[nodiscard]] const replica::Roles& roles() const { return roles_; }
+  /// Sets the former primaries that have not rejoined. `sync` writes do not wait for these stores.
+  void set_fenced(std::set<std::string> stores) { fenced_ = std::move(stores); }
+  [[nodiscard]] bool is_fenced(const std::string& store) const { return fenced_.contains(store); }
   [[nodiscard]] TargetRole role_of(const std::string& store) const;
   /// Returns the clock that timestamps this node's writes.
   [[nodiscard]] HybridClock& clock() { return clock_; }
@@ -103,6 +107,7 @@ class ReplicaSet {
   HybridClock clock_;
   std::unique_ptr<LastMarkers> markers_;
   replica::Roles roles_;
+  std::set<std::string> fenced_;
   std::deque<Member> all_members_;  ///< includes removed members
   std::vector<Member*> members_;
   std::deque<Follower> all_followers_;  ///< includes retired followers

@@ -117,7 +117,8 @@ Task<Receipt> WritePath::write_to(const Context& context, const std::vector<Memb
     auto written = co_await attempt(bounded, *order[i], write);
     if (written) {
       lock.release();
-      auto receipt = co_await await_acks(context, *order[i], key, *std::move(written), options);
+      auto acks = await_acks(context, *order[i], key, *std::move(written), options);
+      auto receipt = co_await commits_.track(*order[i], key, std::move(acks));
       if (is_put) counts_.write_time.add(world_.mono_now() - begun);
       co_return receipt;
     }
@@ -154,8 +155,29 @@ Task<void> WritePath::restore_archived(const Context& context, Member& keeper,
                                                                  name, replaced));
   lock.release();
   const WriteOptions defaults;
-  GODWIT_CO_CHECK(co_await await_acks(context, *writer, key, std::move(written), defaults));
+  auto acks = await_acks(context, *writer, key, std::move(written), defaults);
+  GODWIT_CO_CHECK(co_await commits_.track(*writer, key, std::move(acks)));
   co_return Result<void>();
+}
+
+Task<void> WritePath::commit_key(const Context& context, const Member& primary,
+                                 const std::string& key) {
+  GODWIT_CO_CHECK(co_await commits_.track(primary, key, resend(context, primary, key)));
+  co_return Result<void>();
+}
+
+/// Implements `commit_key`. Returns an empty receipt.
+Task<Receipt> WritePath::resend(const Context& context, const Member& primary,
+                                const std::string& key) {
+  GODWIT_CO_TRY(auto requests, co_await ack_requests(context, primary, key, options_.mode));
+  const std::size_t needed =
+      options_.mode == Mode::sync ? requests.size() : options_.min_sync_replicas;
+  const auto acks = std::make_shared<AckCollector>(needed, std::move(requests));
+  AckCollector::start(acks, tasks_, context.with_cancel(background_.cancel()));
+  GODWIT_CO_CHECK(co_await acks->wait(context));
+  if (acks->has_quorum()) co_return Receipt();
+  const std::string& cause = acks->last_error();
+  co_return fail(Code::unavailable, cause.empty() ? "too many targets are paused" : cause);
 }
 
 Task<KeyRwLocks::Held> WritePath::lock_key(const Context& context, const ClientWrite& write) {
@@ -204,7 +226,10 @@ Task<catalog::VersionVector> WritePath::versions_to_replace(const Context& conte
 Task<replica::Written> WritePath::attempt(const Context& context, const Member& to,
                                           const ClientWrite& write) {
   const WriteOptions& options = write.options;
-  if (options.expected) GODWIT_CO_CHECK(co_await catch_up(context, to, write.key));
+  // A primary has every committed write (primary/takeover.h), and must not need its predecessor.
+  if (options.expected && !replicas_.roles().has_primary) {
+    GODWIT_CO_CHECK(co_await catch_up(context, to, write.key));
+  }
   if (write.body == nullptr) {
     co_return co_await to.replica->remove(context, write.key, options.expected, write.replaced,
                                           write.guard);
@@ -308,6 +333,7 @@ Task<std::vector<AckCollector::Request>> WritePath::ack_requests(const Context& 
   const auto add = [&](const std::string& store, bool seems_unreachable, auto send) {
     const TargetRole role = replicas_.role_of(store);
     if (mode == Mode::semi_sync && role.is_read_replica) return;
+    if (mode == Mode::sync && replicas_.is_fenced(store)) return;
     requests.push_back({store, seems_unreachable, std::move(send), role.sync_timeout});
   };
   for (Follower* const follower : replicas_.followers()) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "group/commit_tracker.h"
 #include "group/group_interface.h"
 #include "group/key_rw_locks.h"
 #include "group/quorum.h"
@@ -41,8 +42,15 @@ class WritePath {
   /// Errors: as for `put`; not_found; unsupported if another node serves the primary.
   [[nodiscard]] Task<void> restore_archived(const Context& context, Member& keeper,
                                             const std::string& name);
+  /// Sends the current state of `key` from `primary` to the targets, and waits for as many
+  /// acknowledgements as the group's mode requires. Errors: unavailable, timed_out, cancelled.
+  [[nodiscard]] Task<void> commit_key(const Context& context, const Member& primary,
+                                      const std::string& key);
+  [[nodiscard]] CommitTracker& commits() { return commits_; }
 
  private:
+  [[nodiscard]] Task<Receipt> resend(const Context& context, const Member& primary,
+                                     const std::string& key);
   [[nodiscard]] Result<std::vector<Member*>> candidates(const WriteOptions& options) const;
   [[nodiscard]] Task<KeyRwLocks::Held> lock_key(const Context& context, const ClientWrite& write);
   [[nodiscard]] Task<catalog::VersionVector> versions_to_replace(const Context& context,
@@ -67,6 +75,7 @@ class WritePath {
   const Context& background_;
   World& world_ = background_.world();
   const GroupOptions& options_ = replicas_.options();
+  CommitTracker commits_{world_, replicas_};
   KeyRwLocks locks_{world_};  ///< exclusive for a conditional write, shared for other writes
 };
 

@@ -324,7 +324,7 @@ TEST_F(BadTarget, a_hung_target_does_not_block_other_targets) {
       "s3://bucket?endpoint=http://127.0.0.1:" + std::to_string(silent.port()) + "&region=x";
   for (ReplicaTarget& target : config_.targets) target.sync_timeout = 500ms;
   config_.health_check_timeout = 200ms;
-  config_.call_timeout = test::kNever;  // only sync_timeout can end the synchronous write
+  config_.call_timeout = test::kNever;  // the synchronous write must not wait for its timeout
   auto opened = ReplicatedStore::open(config_);
   ASSERT_TRUE(opened) << opened.error().to_string();
   store_ = *std::move(opened);
@@ -333,10 +333,10 @@ TEST_F(BadTarget, a_hung_target_does_not_block_other_targets) {
   ASSERT_TRUE(eventually([&] { return status("b").health == Health::unhealthy; })) << diagnostics();
   EXPECT_FALSE(status("b").caught_up);
   EXPECT_GT(status("b").lag, 0s);
-  Receipt receipt;
-  const auto failed = store_->put("k", "1", {.mode = Mode::sync, .receipt = &receipt});
-  ASSERT_FALSE(failed);
-  EXPECT_EQ(failed.error().outcome(), Outcome::applied);
+  const auto refused = store_->put("k", "0", {.mode = Mode::sync});
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().outcome(), Outcome::not_applied);
+  ASSERT_TRUE(store_->put("k", "1", {.mode = Mode::semi_sync}));
   EXPECT_EQ(get("k", {.preference = ReadPreference::any}), "1");
   ASSERT_TRUE(eventually([&] { return get("k", {.from = "a"}) == "1" && status("a").caught_up; }));
   const auto left = store_->close(100ms);

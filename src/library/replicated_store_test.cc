@@ -3,6 +3,7 @@
 #include <future>
 #include <latch>
 
+#include "support/http_peer.h"
 #include "support/random_bytes.h"
 #include "support/store_fixture.h"
 
@@ -613,7 +614,10 @@ TEST_F(StoreTest, status_and_metrics_serialize_to_json) {
 
 TEST_F(StoreTest, closing_cancels_calls_in_flight) {
   config_.mode = Mode::sync;
-  config_.targets[1].url = "s3://bucket?endpoint=http://127.0.0.1:9&region=x";
+  // The target's first health check hangs, so the write starts before the target is unhealthy.
+  test::PeerServer silent([](test::Peer& peer, int) { peer.wait_for_close(); });
+  config_.targets[1].url =
+      "s3://bucket?endpoint=http://127.0.0.1:" + std::to_string(silent.port()) + "&region=x";
   auto opened = ReplicatedStore::open(config_);
   ASSERT_TRUE(opened) << opened.error().to_string();
   store_ = *std::move(opened);

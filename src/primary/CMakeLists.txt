@@ -1,7 +1,8 @@
 godwit_add_library(primary
-  SOURCES multi_node_lease.cc primary_lease.cc primary_locator.cc primary_monitor.cc
+  SOURCES commit_gate.cc
+          multi_node_lease.cc primary_lease.cc primary_locator.cc primary_monitor.cc
           primary_mover.cc primary_replica.cc primary_role.cc read_router.cc saved_epoch.cc
           single_node_lease.cc takeover.cc write_fence.cc write_forwarder.cc write_router.cc
   DEPS coordination group
-  TESTS primary_replica_test.cc
+  TESTS commit_gate_test.cc primary_replica_test.cc
   TEST_DEPS repair store_file store_memory store_layers)

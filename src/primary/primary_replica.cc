@@ -13,6 +13,7 @@ PrimaryRole::Options role_options(const PrimaryReplicaOptions& options, ReplicaS
   PrimaryRole::Options role{.group = replicas.options().group, .initial_primary = options.first};
   role.on_change = [&replicas](const GroupState& state) {
     replicas.set_primary(state.primary, state.epoch);
+    replicas.set_fenced(state.fenced);
     for (const std::string& former : state.fenced) {
       if (const auto member = replicas.find(former))
         (*member)->replica->importer().record_demotion();
@@ -36,12 +37,13 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
                  ? make_single_node_lease(node_)
                  : make_multi_node_lease(node_, {options_.nodes, coordinator, options_.has_etcd})),
       takeover_(world, group_->replicas(), role_, *lease_),
+      gate_(node_, *lease_),
       monitor_(node_, *lease_),
       mover_(group_->replicas(), role_, *lease_,
              [this](const MoveReport& move) { monitor_.record_move(move); }),
       locator_(node_, *lease_, monitor_),
-      writes_(node_, *lease_, locator_, takeover_, monitor_),
-      reads_(node_, *lease_, locator_, takeover_, options_.read_preference),
+      writes_(node_, *lease_, locator_, takeover_, gate_, monitor_),
+      reads_(node_, *lease_, locator_, takeover_, gate_, options_.read_preference),
       tasks_(world.executor()) {}
 
 Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& context,

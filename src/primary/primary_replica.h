@@ -122,6 +122,7 @@ class PrimaryReplica final : public group::GroupInterface {
   const LocalNode node_;
   const std::unique_ptr<PrimaryLease> lease_;
   Takeover takeover_;
+  CommitGate gate_;
   PrimaryMonitor monitor_;
   PrimaryMover mover_;
   PrimaryLocator locator_;

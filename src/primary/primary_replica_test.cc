@@ -311,6 +311,8 @@ TEST_F(PrimaryReplicaTest, synchronous_writes_wait_for_their_targets) {
   const auto late = put("k", "2");
   ASSERT_FALSE(late);
   EXPECT_EQ(late.error().outcome(), Outcome::applied);
+  EXPECT_EQ(get("k"), "unavailable") << "the write is not committed";
+  only_fails("");
   EXPECT_EQ(get("k"), "2");
 }
 

@@ -62,11 +62,21 @@ Task<std::vector<Member*>> fresh_stores(const std::vector<Member*>& stores, cons
   co_return fresh;
 }
 
-template <class T, class Local>
-Task<T> after_fetch(const Context& context, Takeover& takeover, Member& primary,
-                    const std::string& key, const Local& local) {
-  GODWIT_CO_CHECK(co_await takeover.fetch(context, primary, key));
-  co_return co_await local(context, primary);
+/// Returns the time of the version that a get or a head returned, if any.
+template <class T>
+std::optional<HybridTime> version_time(const Result<T>& result) {
+  if constexpr (requires { result->version; }) {
+    if (result) return result->version.time;
+  }
+  return std::nullopt;
+}
+
+/// Returns true if `result` is the state `wanted`, rather than a later write.
+template <class T>
+bool is_wanted(const Result<T>& result, const catalog::Record& wanted) {
+  const std::optional<HybridTime> time = version_time(result);
+  if (time) return std::ranges::count(wanted.versions, *time, &catalog::Version::time) > 0;
+  return !replica::is_not_found(result) || wanted.versions.empty();
 }
 
 }  // namespace
@@ -96,15 +106,29 @@ Task<T> ReadRouter::at_primary(const Context& context, const Local& local, const
   }
 }
 
-/// Reads `key` at the primary, once the primary has every version that other stores acknowledged.
+/// Reads `key` at the local primary, once the primary has every version that other stores
+/// acknowledged, and returns the result once it is committed.
+template <class T, class Local>
+Task<T> ReadRouter::read_committed(const Context& context, Member& primary, const std::string& key,
+                                   const Local& local) {
+  const std::uint32_t epoch = node_.role.epoch();
+  if (!takeover_.is_done()) GODWIT_CO_CHECK(co_await takeover_.fetch(context, primary, key));
+  Result<T> result = co_await local(context, primary);
+  if (!gate_.is_enabled() || !is_final(result)) co_return result;
+  const CommitGate::Observation observed{
+      .epoch = epoch, .time = version_time(result), .is_absent = replica::is_not_found(result)};
+  GODWIT_CO_CHECK(co_await gate_.confirm_read(context, primary, key, observed));
+  co_return result;
+}
+
+/// Reads `key` at the primary, on this node or another.
 template <class T, class Local, class Remote>
 Task<T> ReadRouter::read_primary(const Context& context, const std::string& key, const Local& local,
                                  const Remote& remote) {
-  const auto when_fresh = [&](const Context& call, Member& primary) {
-    if (!takeover_.is_done()) return after_fetch<T>(call, takeover_, primary, key, local);
-    return local(call, primary);
+  const auto committed = [&](const Context& call, Member& primary) {
+    return read_committed<T>(call, primary, key, local);
   };
-  co_return co_await at_primary<T>(context, when_fresh, remote);
+  co_return co_await at_primary<T>(context, committed, remote);
 }
 
 /// Routes a get or a head by ReadOptions::from and the read preference.
@@ -136,7 +160,9 @@ Task<T> ReadRouter::read(const Context& context, const std::string& key, const R
     Result<T> result = co_await hedged.run(hedge_delay(preference, order), hedges_);
     // If the primary has no such key, an object at a target is a deleted version. Discard it.
     const bool is_removed = result && wanted->versions.empty();
-    if (!is_removed && (is_final(result) || avoids_primary)) co_return result;
+    // A write that arrived after `newest` may not be committed.
+    const bool is_unconfirmed = gate_.is_enabled() && !is_wanted(result, *wanted);
+    if (!is_removed && !is_unconfirmed && (is_final(result) || avoids_primary)) co_return result;
   }
   if (avoids_primary) co_return no_target();
   co_return co_await read_primary<T>(context, key, local, remote);

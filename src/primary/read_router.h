@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "primary/commit_gate.h"
 #include "primary/hedged_read.h"
 #include "primary/primary_locator.h"
 #include "primary/takeover.h"
@@ -17,11 +18,12 @@ class ReadRouter {
  public:
   /// `preference` applies to reads that specify none. All references must outlive this object.
   ReadRouter(const LocalNode& node, const PrimaryLease& lease, PrimaryLocator& locator,
-             Takeover& takeover, ReadPreference preference)
+             Takeover& takeover, CommitGate& gate, ReadPreference preference)
       : node_(node),
         lease_(lease),
         locator_(locator),
         takeover_(takeover),
+        gate_(gate),
         default_preference_(preference) {}
 
   [[nodiscard]] Task<group::ReadResult> get(const Context& context, const std::string& key,
@@ -45,6 +47,9 @@ class ReadRouter {
   template <class T, class Local, class Remote>
   [[nodiscard]] Task<T> at_primary(const Context& context, const Local& local,
                                    const Remote& remote);
+  template <class T, class Local>
+  [[nodiscard]] Task<T> read_committed(const Context& context, Member& primary,
+                                       const std::string& key, const Local& local);
   [[nodiscard]] Result<std::vector<Member*>> named_store(const std::string& store) const;
   [[nodiscard]] std::vector<Member*> preferred_stores(const ReadOptions& options);
   [[nodiscard]] bool is_readable(const Member& target, const replica::Peer& primary) const;
@@ -53,6 +58,7 @@ class ReadRouter {
   const PrimaryLease& lease_;
   PrimaryLocator& locator_;
   Takeover& takeover_;
+  CommitGate& gate_;
   const ReadPreference default_preference_;
   HedgeCounts hedges_;
   std::size_t round_robin_ = 0;

@@ -169,10 +169,20 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
     return {};
   };
   if (role_.state().fenced.contains(peer.name())) {
+    // `sync` writes wait for a store that has rejoined, and its catalog can outlive the store.
+    if (!co_await is_working(limited, peer)) co_return Result<void>();
     GODWIT_CO_CHECK(co_await role_.change(limited, rejoin));
   }
   if (epoch == role_.epoch()) source.is_caught_up = true;
   co_return Result<void>();
+}
+
+/// Returns true if the store `peer` passed its last health check, and also responds now.
+asio::awaitable<bool> Takeover::is_working(const Context& context, const replica::Peer& peer) {
+  if (replicas_.is_unavailable(peer)) co_return false;
+  const MoveOptions only_peer{.to = peer.name()};
+  const StoreNames unreachable = co_await lease_.unreachable_targets(context, only_peer);
+  co_return !unreachable.contains(peer.name());
 }
 
 }  // namespace godwit::primary

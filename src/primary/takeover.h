@@ -23,7 +23,7 @@ namespace godwit::primary {
 class Takeover {
  public:
   /// All arguments must outlive this object.
-  Takeover(World& world, ReplicaSet& replicas, PrimaryRole& role, const PrimaryLease& lease)
+  Takeover(World& world, ReplicaSet& replicas, PrimaryRole& role, PrimaryLease& lease)
       : world_(world), replicas_(replicas), role_(role), lease_(lease) {}
 
   /// Tracks which stores the primary has caught up with, until `context` ends.
@@ -61,11 +61,12 @@ class Takeover {
                                                               const Source& source,
                                                               const std::string& key) const;
   [[nodiscard]] Task<void> advance(const Context& context, Source& source);
+  [[nodiscard]] asio::awaitable<bool> is_working(const Context& context, const replica::Peer& peer);
 
   World& world_;
   ReplicaSet& replicas_;
   PrimaryRole& role_;
-  const PrimaryLease& lease_;
+  PrimaryLease& lease_;
   std::optional<std::uint32_t> epoch_;  ///< the epoch that `sources_` describes
   std::deque<Source> sources_;          ///< one per store ever seen; addresses are stable
   ConditionVariable advanced_;          ///< notified after each step of `run`

@@ -104,6 +104,9 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
                                   group::ClientWrite& write) {
   const PrimaryRole::WriteInFlight in_flight(role_, write);
   node_.detector.record_use();
+  const CommitGate::Observation observed{.epoch = role_.epoch()};
+  const Mode mode = write.options.mode.value_or(node_.group.options().mode);
+  GODWIT_CO_CHECK(co_await gate_.admit_write(context, primary, mode));
   if (!takeover_.is_done() && write.options.expected) {
     GODWIT_CO_CHECK(co_await takeover_.fetch(context, primary, write.key));
   } else if (!takeover_.is_done()) {
@@ -113,6 +116,10 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
   const std::vector<Member*> order{&primary};
   auto written = co_await node_.group.writes().write_to(context, order, write);
   if (write.body != nullptr) monitor_.record_put(primary, written);
+  // A failed condition reveals the key's state, like a read.
+  if (!written && write.options.expected && written.error().code() == Code::precondition_failed) {
+    GODWIT_CO_CHECK(co_await gate_.confirm_read(context, primary, write.key, observed));
+  }
   co_return written;
 }
 

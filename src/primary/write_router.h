@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "primary/commit_gate.h"
 #include "primary/takeover.h"
 #include "primary/write_forwarder.h"
 
@@ -13,12 +14,13 @@ class WriteRouter {
  public:
   /// All arguments must outlive this object.
   WriteRouter(const LocalNode& node, PrimaryLease& lease, PrimaryLocator& locator,
-              Takeover& takeover, PrimaryMonitor& monitor)
+              Takeover& takeover, CommitGate& gate, PrimaryMonitor& monitor)
       : node_(node),
         role_(node.role),
         lease_(lease),
         locator_(locator),
         takeover_(takeover),
+        gate_(gate),
         monitor_(monitor) {}
 
   /// Writes to the primary. If the primary fails during the call, retries at the next primary.
@@ -45,6 +47,7 @@ class WriteRouter {
   PrimaryLocator& locator_;
   WriteForwarder forwarder_{node_, lease_, locator_};
   Takeover& takeover_;
+  CommitGate& gate_;
   PrimaryMonitor& monitor_;
 };
 

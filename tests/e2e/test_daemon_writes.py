@@ -105,4 +105,6 @@ def test_a_stop_does_not_wait_for_a_write_to_a_hung_store(daemon, tmp_path):
         assert not write.done()
         assert daemon.stop() == 0
     assert "undelivered writes remain" in daemon.log()
-    assert json.loads(write.result()[1])["error"]["outcome"] == "applied"
+    response = json.loads(write.result()[1])
+    assert response["error"]["outcome"] == "applied"
+    assert response["receipt"]["targets"][0]["ack"] == "pending"

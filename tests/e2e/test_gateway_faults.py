@@ -116,6 +116,8 @@ def test_without_enough_stores_writes_get_retry_after_and_reads_succeed(gateway,
         connection.request("PUT", "/bucket/new", b"1", gateway.sign("PUT", "/bucket/new"))
         response = connection.getresponse()
         assert (response.status, response.getheader("Retry-After")) == (503, "1")
-        assert b"1 of 2 stores have the write" in response.read()
+        # The write is refused if a health check has already found the failure.
+        message = response.read()
+        assert b"1 of 2 stores have the write" in message or b"write refused" in message
     assert gateway.get("k") == b"old"
     eventually(lambda: response.getheader("x-amz-request-id") in gateway.daemon.log())

@@ -30,6 +30,8 @@ LEASE, TAKEOVER, ROLE, LOCATOR, WRITE_ROUTER, READS, MOVES = OF_PRIMARY = [f"src
     "multi_node_lease", "takeover", "primary_role", "primary_locator", "write_router", "read_router", "primary_mover")]
 FENCE, FORWARDER, FACADE = [f"src/primary/{name}.cc" for name in ("write_fence", "write_forwarder", "primary_replica")]
 OF_PRIMARY += [FENCE, FORWARDER, FACADE]
+GATE = "src/primary/commit_gate.cc"
+OF_PRIMARY.append(GATE)
 TREE, UPLOADS, LISTING, RECORDS, UNFLUSHED, FILES = [f"src/store/file/file_{name}.cc" for name in (
     "tree", "uploads", "listing", "records", "unflushed", "store")]
 EXTRAS, GC, PARTS, VERIFY = [f"src/transfer/{name}.cc" for name in ("extras", "gc", "parts_copy", "verify")]
@@ -88,8 +90,8 @@ MUTANTS = [
     ("last_report_lost", FOLLOWER, "|| reader != acknowledged_position_", "|| (!BUG && reader != acknowledged_position_)"),
     ("restored_machine_unnoticed", STARTUP, "|| was_restored.value_or(false))",
      "|| (!BUG && was_restored.value_or(false)))"),
-    ("condition_of_one_store", WRITES, "if (options.expected) GODWIT_CO_CHECK(",
-     "if (!BUG && options.expected) GODWIT_CO_CHECK("),
+    ("condition_of_one_store", WRITES, "if (options.expected && !replicas_",
+     "if (!BUG && options.expected && !replicas_"),
     ("conditions_side_by_side", WRITES, "if (!write.options.expected) co_return co_await locks_",
      "if (BUG || !write.options.expected) co_return co_await locks_"),
     ("empty_node_votes", VERIFIER, "if (core_.catalog.self().may_vote) co_return Result<void>();",
@@ -117,6 +119,10 @@ MUTANTS = [
      "duplicate.\n    if (!BUG) co_await exchange_all(context);"),
     ("new_primary_reads_alone", READS, "if (!takeover_.is_done())",
      "if (!BUG && !takeover_.is_done())"),
+    ("reads_return_uncommitted", GATE, "while (!commits_.is_committed(",
+     "while (!BUG && !commits_.is_committed("),
+    ("condition_fails_on_uncommitted", WRITE_ROUTER, "if (!written && write.options.expected &&",
+     "if (!BUG && !written && write.options.expected &&"),
     ("feeds_taken_for_read", TAKEOVER, ".end = end.end",
      ".end = BUG ? 0 : end.end"),
     ("any_target_is_fresh", READS, "if (!is_news(*wanted, own))",

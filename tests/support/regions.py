@@ -50,6 +50,8 @@ class Regions:
         text = re.sub("/srv/|/var/lib/", f"{daemon.home}/{region}-", text)
         text = re.sub("nodes_token_file.*", 'nodes_token = "secret"', text)
         text = re.sub("etcd = .*", f'etcd = ["{self._etcd.url}"]' if self._etcd else "", text)
+        if re.search("^mode =", self._group, re.MULTILINE):
+            text = re.sub("^mode =.*", "", text, flags=re.MULTILINE)
         text += f'{self._group}failover_cooldown = "0s"\n'
         text += f'[api]\nlisten = "127.0.0.1:{daemon.port}"\n'
         daemon.write_config(edit(text + self.extra[region])).launch()

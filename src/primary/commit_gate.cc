@@ -1,0 +1,126 @@
+#include "primary/commit_gate.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+namespace godwit::primary {
+namespace {
+
+/// How long a call waits for failing targets. A store that has recovered is marked healthy after
+/// two health checks, which takes up to four seconds.
+constexpr Duration kTargetRecoveryTime = std::chrono::seconds(5);
+/// Maximum interval between checks of the targets' health and feed positions, which send no signal.
+constexpr Duration kTargetCheckInterval = std::chrono::milliseconds(100);
+/// Delay before a read tries again to commit a key.
+constexpr Duration kCommitRetryDelay = std::chrono::milliseconds(500);
+
+/// Returns true if the read saw a write that the store has applied but the catalog has not
+/// recorded.
+bool saw_pending_write(const catalog::KeyState& state, const CommitGate::Observation& observed) {
+  if (!state.pending) return false;
+  if (observed.is_absent) return *state.pending == replica::kNoObject;
+  const auto has_version = [&observed](const catalog::Record& record) {
+    return observed.time &&
+           std::ranges::count(record.versions, *observed.time, &catalog::Version::time) > 0;
+  };
+  return has_version(state.change) && !has_version(state.record);
+}
+
+/// Returns a position in the primary's change feed that includes the `observed` state of `key`.
+Task<catalog::FeedPosition> observed_position(const Context& context, replica::Replica& primary,
+                                              const std::string& key,
+                                              CommitGate::Observation observed) {
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await primary.catalog().find(key));
+  // Do not wait for other pending writes: a large upload leaves the old version readable.
+  if (!saw_pending_write(state, observed)) co_return state.position;
+  GODWIT_CO_TRY(const catalog::FeedEntry entry, co_await primary.read_resolved_key(context, key));
+  co_return entry.position;
+}
+
+}  // namespace
+
+Task<void> CommitGate::admit_write(const Context& context, const Member& primary, Mode mode) const {
+  const bool may_degrade =
+      node_.group.options().on_insufficient_acks == OnInsufficientAcks::degrade;
+  if (mode == Mode::async || may_degrade) co_return Result<void>();
+  const Context limited = context.with_timeout(kTargetRecoveryTime);
+  while (true) {
+    Result<void> reachable = check_reachable(primary, mode);
+    if (reachable) co_return reachable;
+    const MonoTime next_check = node_.world.mono_now() + kTargetCheckInterval;
+    Result<void> waited = co_await node_.role.availability().wait(limited, next_check);
+    if (waited) continue;
+    Error error = waited.error().code() == Code::cancelled ? waited.error() : reachable.error();
+    co_return fail(std::move(error).with(Outcome::not_applied));
+  }
+}
+
+/// Checks that enough targets appear to work. A store that has not been checked yet counts.
+Result<void> CommitGate::check_reachable(const Member& primary, Mode mode) const {
+  const ReplicaSet& replicas = node_.group.replicas();
+  const group::Voters voters = group::voters_of(replicas, primary, mode);
+  std::vector<std::string> unreachable;
+  for (const replica::Peer* const target : voters.targets) {
+    if (replicas.is_unavailable(*target) || !lease_.node_of(target->name()).is_reachable) {
+      unreachable.push_back(target->name());
+    }
+  }
+  const std::size_t reachable = voters.targets.size() - unreachable.size();
+  if (reachable >= voters.needed) return {};
+  std::string message = fmt::format("write refused: {} of {} required targets are available",
+                                    reachable, voters.needed);
+  if (!unreachable.empty()) message += fmt::format(" (not {})", fmt::join(unreachable, ", "));
+  return fail(Error(Code::unavailable, std::move(message))
+                  .with(Retry::later)
+                  .with_hint("restore the targets, or set on_insufficient_acks = \"degrade\""));
+}
+
+Task<void> CommitGate::confirm_read(const Context& context, const Member& primary,
+                                    const std::string& key, Observation observed) const {
+  if (!is_enabled()) co_return Result<void>();
+  const auto position = co_await observed_position(context, *primary.replica, key, observed);
+  Result<void> committed;
+  if (!position) committed = std::unexpected(position.error());
+  if (position) committed = co_await until_committed(context, primary, key, *position);
+  // Targets keep following a deposed primary's feed, so their progress counts only while it serves.
+  if (node_.role.epoch() != observed.epoch || !lease_.check_serving()) {
+    committed = fail(Code::unavailable, "the primary was replaced during the read");
+  }
+  if (committed) co_return committed;
+  co_return fail(std::move(committed).error().with(Outcome::not_applied));
+}
+
+Task<void> CommitGate::until_committed(const Context& context, const Member& primary,
+                                       const std::string& key,
+                                       catalog::FeedPosition position) const {
+  World& world = node_.world;
+  const MonoTime last_attempt = world.mono_now() + kTargetRecoveryTime;
+  MonoTime next_attempt = world.mono_now();
+  std::string cause = "the targets have not acknowledged it in time";
+  while (!commits_.is_committed(primary, key, position)) {
+    const MonoTime now = world.mono_now();
+    if (context.cancel().cancelled()) co_return context.check();
+    const bool is_committing = commits_.is_committing(primary, key);
+    if (!context.check() || (!is_committing && next_attempt > last_attempt)) {
+      co_return fail(Error(Code::unavailable,
+                           fmt::format("the latest write of '{}' is not committed: {}", key, cause))
+                         .with(Retry::later)
+                         .with_hint("restore the targets, or pause them"));
+    }
+    if (is_committing || now < next_attempt) {
+      // The next iteration reports the end of `context`.
+      std::ignore = co_await commits_.finished().wait(context, now + kTargetCheckInterval);
+      continue;
+    }
+    world.mark("a read commits the write that it saw");
+    const auto committed = co_await node_.group.writes().commit_key(context, primary, key);
+    if (!committed) cause = committed.error().message();
+    next_attempt = world.mono_now() + kCommitRetryDelay;
+  }
+  co_return Result<void>();
+}
+
+}  // namespace godwit::primary

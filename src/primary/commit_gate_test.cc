@@ -1,0 +1,167 @@
+// Tests that clients see only committed writes, and that a new primary does not need the old one.
+#include "support/primary_fixture.h"
+
+namespace godwit::primary {
+namespace {
+
+using namespace group;  // the fixture
+
+class CommittedReads : public PrimaryReplicaTest {
+ protected:
+  void open_in(Mode mode) {
+    mode_ = mode;
+    options_.failover.automatic = false;
+    settling_ = 10s;  // until the initial sync has ended
+    open();
+  }
+  /// Makes `targets` reject keys that start with "bad". Their health checks still pass.
+  void reject_copies(const std::vector<std::string>& targets) {
+    for (const std::string& target : targets) outages_[target] = Outage::fails_bad;
+  }
+  /// Writes "1" to the key "bad", and then "2", which `targets` do not receive.
+  Version write_uncommitted(const std::vector<std::string>& targets) {
+    const Version first = put("bad", "1").value().version;
+    wait(1s);
+    reject_copies(targets);
+    EXPECT_EQ(put("bad", "2").error().outcome(), Outcome::applied);
+    return first;
+  }
+  void fail_over_to(const std::string& store) {
+    only_fails(group_->primary());
+    ASSERT_TRUE(move({.kind = MoveKind::failover, .to = store}));
+  }
+  static WriteOptions expecting(std::optional<Version> version) {
+    return {.expected = Expected{.version = std::move(version)}};
+  }
+};
+
+TEST_F(CommittedReads, a_write_is_unreadable_until_it_commits_even_after_the_writer_gave_up) {
+  open_in(Mode::semi_sync);
+  ASSERT_TRUE(put("other", "1"));
+  write_uncommitted({"nyc3", "fra1"});
+  EXPECT_EQ(get("bad"), "unavailable");
+  EXPECT_FALSE(run(group_->head(context_, "bad", {})));
+  EXPECT_EQ(get("other"), "1");
+  EXPECT_EQ(get("bad", {.from = "sgp1"}), "2") << "a read that names a store does not wait";
+  outages_["fra1"] = Outage::none;
+  EXPECT_EQ(get("bad"), "2");
+}
+
+TEST_F(CommittedReads, a_target_does_not_serve_a_write_that_another_target_lacks) {
+  open_in(Mode::sync);
+  write_uncommitted({"fra1"});
+  ASSERT_EQ(held("bad"), "2|2|1");
+  EXPECT_EQ(get("bad", {.preference = ReadPreference::nearest, .region = "nyc3"}), "unavailable");
+}
+
+TEST_F(CommittedReads, an_uncommitted_delete_is_not_reported_as_absent) {
+  open_in(Mode::sync);
+  ASSERT_TRUE(put("k", "1"));
+  only_fails("fra1");
+  EXPECT_EQ(remove("k").error().outcome(), Outcome::applied);
+  EXPECT_EQ(get("k"), "unavailable");
+  only_fails("");
+  EXPECT_EQ(get("k"), "not_found");
+}
+
+TEST_F(CommittedReads, a_write_stays_uncommitted_across_a_restart) {
+  open_in(Mode::semi_sync);
+  ASSERT_TRUE(put("other", "1"));
+  write_uncommitted({"nyc3", "fra1"});
+  reopen();
+  EXPECT_EQ(get("bad"), "unavailable");
+  EXPECT_EQ(get("other"), "1");
+}
+
+TEST_F(CommittedReads, a_condition_does_not_fail_because_of_an_uncommitted_write) {
+  open_in(Mode::semi_sync);
+  const Version first = write_uncommitted({"nyc3", "fra1"});
+  const Error error = put("bad", "3", expecting(first)).error();
+  EXPECT_EQ(error.code(), Code::unavailable);
+  EXPECT_EQ(error.outcome(), Outcome::not_applied);
+  only_fails("");
+  EXPECT_EQ(put("bad", "3", expecting(first)).error().code(), Code::precondition_failed);
+}
+
+TEST_F(CommittedReads, a_committed_key_is_readable_without_the_targets) {
+  open_in(Mode::sync);
+  ASSERT_TRUE(put("k", "1"));
+  ASSERT_TRUE(remove("gone"));
+  outages_["nyc3"] = outages_["fra1"] = Outage::hangs;
+  EXPECT_EQ(get("k"), "1");
+  EXPECT_EQ(get("gone"), "not_found");
+}
+
+TEST_F(CommittedReads, existing_objects_are_readable_during_the_initial_sync) {
+  scribble("sgp1", "bad", "old");
+  reject_copies({"nyc3", "fra1"});
+  open_in(Mode::sync);
+  EXPECT_EQ(get("bad"), "old");
+  EXPECT_FALSE(put("bad", "new"));
+  EXPECT_EQ(get("bad"), "unavailable");
+}
+
+TEST_F(CommittedReads, a_key_that_is_written_constantly_stays_readable) {
+  open_in(Mode::sync);
+  ASSERT_TRUE(put("k", "0"));
+  outages_["fra1"] = Outage::is_slow;
+  bool is_writing = true;
+  const auto write_constantly = [&]() -> asio::awaitable<void> {
+    const WriteOptions defaults;
+    while (is_writing) EXPECT_TRUE(co_await write("k", "hot", defaults));
+  };
+  TaskGroup writers(world_.executor());
+  for (int i = 0; i < 3; ++i) writers.spawn(write_constantly());
+  wait(1s);
+  for (int i = 0; i < 5; ++i) EXPECT_EQ(get("k"), "hot");
+  is_writing = false;
+  wait(1min);
+}
+
+TEST_F(CommittedReads, a_write_is_refused_before_the_store_is_touched_if_targets_are_down) {
+  open_in(Mode::semi_sync);
+  ASSERT_TRUE(put("k", "1"));
+  outages_["nyc3"] = outages_["fra1"] = Outage::refuses;
+  wait(10s);
+  const Error error = put("k", "2").error();
+  EXPECT_EQ(error.code(), Code::unavailable);
+  EXPECT_EQ(error.outcome(), Outcome::not_applied);
+  EXPECT_EQ(remove("k").error().outcome(), Outcome::not_applied);
+  EXPECT_EQ(get("k"), "1");
+  EXPECT_TRUE(put("k", "3", {.mode = Mode::async}));
+  EXPECT_EQ(get("k"), "3") << "an async write is committed at the primary alone";
+  outages_["fra1"] = Outage::none;
+  EXPECT_TRUE(put("k", "4")) << "the write waits until the target is marked healthy";
+}
+
+TEST_F(CommittedReads, sync_waits_for_a_former_primary_only_after_it_has_rejoined) {
+  open_in(Mode::sync);
+  ASSERT_TRUE(put("k", "1"));
+  wait(1s);
+  fail_over_to("nyc3");
+  for (const Duration pause : {0s, 30s}) {
+    wait(pause);
+    EXPECT_TRUE(put("k", "2"));
+    EXPECT_EQ(get("k"), "2");
+  }
+  only_fails("");
+  wait(15s);
+  ASSERT_TRUE(put("k", "3"));
+  EXPECT_EQ(held("k"), "3|3|3");
+  only_fails("sgp1");
+  EXPECT_FALSE(put("k", "4"));
+}
+
+TEST_F(CommittedReads, a_conditional_write_does_not_need_the_lost_primary) {
+  open_in(Mode::semi_sync);
+  const Version first = write_uncommitted({"nyc3", "fra1"});
+  fail_over_to("nyc3");
+  EXPECT_EQ(get("bad"), "1");
+  EXPECT_TRUE(put("bad", "3", expecting(first)));
+  only_fails("");
+  wait(1min);
+  EXPECT_EQ(held("bad"), "3|3|3");
+}
+
+}  // namespace
+}  // namespace godwit::primary
