@@ -74,7 +74,6 @@ def check(history, lost=()):
     `lost` names the data that faults have made unavailable (see docs/known-limits.md):
       "primary"  Writes that no target had are missing until the old primary returns.
       "catalog"  The data_dir was lost. A removal that some target had not received may be undone.
-      "node"     The primary's node failed. A put that no target had may survive a later removal.
     """
     return _Checker(history, lost).run()
 
@@ -173,8 +172,7 @@ class _Checker:
             end = removal.end if removal.outcome == "done" else math.inf
             is_last = (returned.begin < end and removal.begin < read.end
                        and not self.newer(read, returned, end, kind="put"))
-            was_not_replicated = ("catalog" in self.lost and removal.copies < TARGETS
-                           or "node" in self.lost and returned.copies == 0)
+            was_not_replicated = "catalog" in self.lost and removal.copies < TARGETS
             if is_last and was_not_replicated:
                 return True
         return False

@@ -320,7 +320,7 @@ class PrimaryRound(Round):
         status = self.cluster.status()
         self.load.counts["moves"] = status["epoch"] - self.epoch if status else 0
         if self.options.nodes and self.load.counts["moves"]:
-            self.lost |= {"primary", "node"}
+            self.lost.add("primary")
         super().check_history()
 
     def may_have_conflicts(self):

@@ -100,11 +100,10 @@ def test_lost_primary_excuses_only_unreplicated_writes_until_it_returns():
     expect([put("x", 0, 1), alone, read(None, 4, 5)], "lost", lost={"primary"})
 
 
-def test_put_on_a_lost_node_may_survive_a_removal_but_not_a_put():
+def test_put_on_a_lost_primary_survives_neither_a_later_removal_nor_a_later_put():
     alone, back = put("x", 0, 1, copies=0), read("x", 8, 9, final=True)
-    expect([alone, put("y", 2, 3), remove(4, 5), back], lost={"node"}, excused=1)
-    expect([alone, remove(2, 3), put("y", 4, 5), back], "stale", lost={"node"})
-    expect([put("x", 0, 1, copies=1), remove(2, 3), back], "stale", lost={"node"})
+    expect([alone, put("y", 2, 3), remove(4, 5), back], "stale", lost={"primary"})
+    expect([alone, remove(2, 3), put("y", 4, 5), back], "stale", lost={"primary"})
 
 
 def test_lost_catalog_may_undo_an_unreplicated_removal():
