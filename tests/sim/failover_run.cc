@@ -153,6 +153,7 @@ class FailoverRun {
     Node& node = cluster_.node_of(store);
     story_ += " " + kind + " of " + store + at(now());
     const Duration duration = up_to(world_, 10s);
+    is_lease_revoked_ = kind == "forced_failover";
     const bool is_cut_off = kind == "cut_off" || kind == "forced_failover";
     if (kind == "switchover") {
       const MoveOptions to_any{.to = any_of(Cluster::kStores), .patience = 2s};
@@ -353,7 +354,8 @@ class FailoverRun {
 
   asio::awaitable<void> count_primaries() {
     while (!is_over_ && scenario_.nodes && !scenario_.two_primaries) {
-      if (cluster_.serving() > 1) co_return violate("two primaries" + at(now()));
+      const bool has_two = !is_lease_revoked_ && cluster_.serving() > 1;
+      if (has_two) co_return violate("two primaries" + at(now()));
       (void)co_await context_.sleep(20ms);
     }
   }
@@ -491,6 +493,7 @@ class FailoverRun {
   std::uint64_t last_ = 0;
   Duration last_write_{};
   bool is_over_ = false;
+  bool is_lease_revoked_ = false;  ///< the latest fault is a forced failover: see oracle 4
   Outcome outcome_;
 };
 

@@ -51,7 +51,8 @@ struct FailoverScenario {
 /// 1. At the end, the group accepts writes and all stores hold the same objects.
 /// 2. The last acknowledged put of each key is current or in the conflict archive.
 /// 3. A rejected write has no effect.
-/// 4. No two nodes serve as primary at the same time.
+/// 4. No two nodes serve as primary at the same time. After a forced failover, the deposed primary
+///    still claims the role until it checks its lease (decision 0032), so only oracle 5 applies.
 /// 5. G1: each key is linearizable, with any read preference: see linearizability.h. Where G1 does
 ///    not apply (`async`, `shared_keys`), oracles 2 and 3 and a weaker rule take its place: no read
 ///    returns a replaced value, and no two conditional writes replace the same version. That rule
