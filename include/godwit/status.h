@@ -125,7 +125,7 @@ struct GroupStatus {
   /// Writes whose response was lost and whose outcome is not yet known.
   std::uint64_t in_doubt = 0;
   // Counts of items that await an operator's review. Dead letters are counted per target.
-  std::uint64_t conflicts = 0;  ///< ConflictPolicy::manual only; counts up to 1000 per store
+  std::uint64_t conflicts = 0;  ///< archived losers of conflicts; counts up to 1000 per store
   std::uint64_t removals_held = 0;
   /// Objects that another program is still writing to the primary. They are imported when they stop
   /// changing, or after `Detection::longest_settle`.

@@ -158,19 +158,37 @@ std::vector<Attention> group_problems(const GroupStatus& status,
   return problems;
 }
 
+/// Reports a primary other than the configured one. Failback is never automatic.
+std::optional<Attention> moved_primary(const GroupStatus& status, const ReplicationConfig& config) {
+  const std::string& configured = config.primary.name;
+  const bool is_known = !status.primary.empty() && !configured.empty();
+  if (!is_known || status.primary == configured) return std::nullopt;
+  return Attention{.kind = "primary_moved",
+                   .message = fmt::format("the primary is {}, but the configured primary is {}",
+                                          status.primary, configured),
+                   .todo = fmt::format("godwit failback --group {}, when {} has caught up; or set "
+                                       "primary = \"{}\" in the config",
+                                       config.name, configured, status.primary)};
+}
+
 /// Reports conflicts and withheld deletions that an operator must resolve, but not failed copies.
 std::vector<Attention> review_problems(const GroupStatus& status, const ReplicationConfig& config) {
   std::vector<Attention> problems;
   if (status.conflicts > 0) {
-    problems.push_back({.kind = "conflicts",
-                        .message = count_of(status.conflicts, "conflict needs", "conflicts need") +
-                                   " manual review; until then reads return the newer version",
-                        .todo = "godwit review --kind conflict --group " + config.name});
+    const char* const consequence =
+        config.conflict_resolution == ConflictPolicy::manual
+            ? " manual review; until then reads return the newer version"
+            : " review; the losing versions are archived";
+    problems.push_back(
+        {.kind = "conflicts",
+         .message = count_of(status.conflicts, "conflict needs", "conflicts need") + consequence,
+         .todo = "godwit review --kind conflict --group " + config.name});
   }
   if (status.removals_held > 0) {
     problems.push_back(
         {.kind = "removals_held",
-         .message = fmt::format("{} on hold: external clients removed more than {} in an hour",
+         .message = fmt::format("{} on hold: external clients removed more than {} in an hour, "
+                                "or a store may have been emptied or restored",
                                 count_of(status.removals_held, "removal is", "removals are"),
                                 count_of(config.detection.most_removals, "object", "objects")),
          .todo = fmt::format("godwit review --kind removal --group {}; then `review drop` if the "
@@ -273,6 +291,7 @@ std::vector<Attention> attention_of(const GroupStatus& status, const Replication
     if (target.is_remote) found->todo = remote_target_remedy(*found);
     problems.push_back(*std::move(found));
   }
+  if (auto problem = moved_primary(status, config)) problems.push_back(*std::move(problem));
   return problems;
 }
 

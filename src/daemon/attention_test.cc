@@ -231,10 +231,9 @@ TEST(Attention, names_the_review_command_for_each_kind_of_item) {
   status.targets[0].dead_letters = 3;
   EXPECT_EQ(lines_of(status),
             (std::vector<std::string>{
-                "conflicts||1 conflict needs manual review; "
-                "until then reads return the newer version",
+                "conflicts||1 conflict needs review; the losing versions are archived",
                 "removals_held||2000 removals are on hold: external clients removed more than "
-                "1000 objects in an hour",
+                "1000 objects in an hour, or a store may have been emptied or restored",
                 "dead_letters|b|has 3 dead letters"}));
   const auto all = attention_of(status, {.name = "g"});
   EXPECT_EQ(all[0].todo, "godwit review --kind conflict --group g");
@@ -242,11 +241,14 @@ TEST(Attention, names_the_review_command_for_each_kind_of_item) {
   EXPECT_EQ(all[2].todo, "godwit review --kind dead_letter --store b --group g");
 }
 
-TEST(Attention, ignores_a_completed_failover) {
+TEST(Attention, reports_a_primary_other_than_the_configured_one) {
   GroupStatus status{
       .primary = "b", .primary_health = Health::healthy, .last_failover = WallTime()};
   status.targets = {target("a")};
-  EXPECT_TRUE(lines_of(status).empty());
+  EXPECT_EQ(
+      lines_of(status, {.primary = {.name = "a"}}),
+      std::vector<std::string>{"primary_moved||the primary is b, but the configured primary is a"});
+  EXPECT_TRUE(lines_of(status, {.primary = {.name = "b"}}).empty());
 }
 
 TEST(Attention, reports_exceeded_alert_limits) {

@@ -211,7 +211,9 @@ const char* why_it_matters(const std::string& kind) {
 
 /// Reports the same problems as `godwit status`.
 void check_attention(const GroupFacts& group, CheckList& checks) {
-  const auto problems = attention_of(group.status, group.config, group.last_scan_error);
+  auto problems = attention_of(group.status, group.config, group.last_scan_error);
+  // `check_configured_primary` reports this problem, as advice.
+  std::erase_if(problems, [](const Attention& problem) { return problem.kind == "primary_moved"; });
   if (problems.empty()) checks.pass("attention", "nothing in the group needs attention");
   for (const Attention& problem : problems) {
     checks.flag({.id = problem.kind,

@@ -149,7 +149,7 @@ const std::vector<GroupMetric>& group_metrics() {
       {"godwit_moving_seconds_total", Kind::counter,
        "Time during which at least one transfer to a target was in flight.",
        [](G g) { return seconds(g.metrics.moving_time); }},
-      {"godwit_conflicts", Kind::gauge, "Conflicts awaiting review under the manual policy.",
+      {"godwit_conflicts", Kind::gauge, "Archived versions that lost a conflict and await review.",
        [](G g) { return double(g.status.conflicts); }},
       {"godwit_removals_held", Kind::gauge,
        "External removals above most_removals that await review.",

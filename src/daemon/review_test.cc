@@ -29,7 +29,8 @@ TEST_F(ReviewTest, restoring_a_conflict_loser_archives_the_replaced_version) {
   EXPECT_EQ(theirs["kind"], "conflict");
   EXPECT_EQ(theirs["key"], "k");
   EXPECT_EQ(theirs["size"], 6);
-  EXPECT_EQ(attention(), Json::array()) << "the policy has decided";
+  ASSERT_TRUE(eventually_responds(kGroup, [](const Json& json) { return json["conflicts"] == 1; }));
+  EXPECT_EQ(attention().at(0)["kind"], "conflicts");
   EXPECT_EQ(resolve(theirs, "retry"), 400U);
   EXPECT_EQ(resolve(theirs, "restore"), 204U);
   EXPECT_EQ(ask("GET", kGroup + "/objects/k").body, "theirs");

@@ -34,7 +34,8 @@ void Maintenance::start(StartupCheck& startup) {
   tasks_.spawn(verify_then_maintain(startup));
   tasks_.spawn(watch_status());
   if (options_.archive_retention != Duration::zero()) tasks_.spawn(expire_conflicts());
-  if (options_.policy == ConflictPolicy::manual) tasks_.spawn(count_conflicts());
+  // With a merger, the archive holds the inputs of merged values, which need no review.
+  if (!options_.merger) tasks_.spawn(count_conflicts());
   if (options_.keep_versions != Duration::zero()) tasks_.spawn(expire_versions());
 }
 
@@ -84,6 +85,8 @@ asio::awaitable<void> Maintenance::check_health(Member& member) {
   const Result<void> verified = co_await trust.verify(context_);
   const Health before = member.health.health();
   member.health.record(verified);
+  // Archived versions also expire, and a mirror tool may delete them, so count them again.
+  if (!member.conflicts.empty()) member.conflicts_as_of.reset();
   if (member.health.health() != before) reporter_.emit_changes();
   if (was_ours && trust.refusal()) {
     events_.emit({.type = EventType::taken_over,
@@ -121,13 +124,14 @@ asio::awaitable<void> Maintenance::expire_conflicts() {
 }
 
 asio::awaitable<void> Maintenance::count_conflicts() {
+  const bool is_manual = options_.policy == ConflictPolicy::manual;
   do {
     const std::vector<Member*> members = replicas_.members();
     for (Member* const member : members) {
       if (member->health.health() != Health::healthy) continue;
       co_await refresh_conflicts(context_, *member, options_.health_check_timeout);
     }
-  } while (co_await context_.sleep(kConflictCountInterval));
+  } while (co_await context_.sleep(is_manual ? kConflictCountInterval : kStatusInterval));
 }
 
 asio::awaitable<void> Maintenance::expire_versions() {

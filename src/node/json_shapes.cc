@@ -89,7 +89,7 @@ Shape shape_of(const GroupStatus& status) {
        {"read_quorum", status.read_quorum,
         "stores that must respond to a read; 0: the group has a primary"},
        {"in_doubt", status.in_doubt, "writes whose outcome is not yet known"},
-       {"conflicts", status.conflicts, "conflicts awaiting review under the policy `manual`"},
+       {"conflicts", status.conflicts, "archived losers of conflicts that await review"},
        {"removals_held", status.removals_held,
         "external deletes beyond `most_removals`, awaiting review"},
        {"being_written", status.being_written,

@@ -152,7 +152,7 @@ def test_switchover_and_failover_print_a_plan_and_need_yes(daemon):
     daemon.wait_settled()
     assert re.search(
         r"\n  last failover: 20\S+Z; `godwit failback --group g` moves the primary back to a\n",
-        cli("status").stdout)
+        cli("status", expect=1).stdout)
 
 
 def test_a_target_is_added_verified_and_repaired(daemon, tmp_path):

@@ -87,7 +87,9 @@ class Regions:
         def is_healthy():
             statuses = [self.status(region) for region in REGIONS]
             for status in statuses:
-                assert status.get("primary_health") == "healthy" and not status["attention"], status
+                assert status.get("primary_health") == "healthy", status
+                # A failover leaves these reports behind until an operator acts.
+                assert {each["kind"] for each in status["attention"]} <= {"primary_moved", "conflicts"}, status
                 assert all(target["caught_up"] for target in status["targets"]), status
             return len({status["primary"] for status in statuses}) == 1
 
