@@ -371,7 +371,7 @@ Result<void> Reader::read_detection(const toml::table& table, GroupDraft& draft)
   DetectConfig& detect = draft.detect;
   ReplicationConfig& group = draft.config;
   group.detection.others_write = detect.any();
-  detect.has_primary = group.topology == Topology::primary_replica;
+  if (group.topology == Topology::primary_replica) detect.primary = group.primary.name;
   const auto add_store = [&detect](const auto& store) -> Result<void> {
     if (store.url.empty()) return {};
     GODWIT_TRY(detect.places[store.name], parse_store_url(store.url, "/"));

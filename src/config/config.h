@@ -66,7 +66,7 @@ struct DetectConfig {
   bool webhook = false;
   bool scan = false;
   bool inotify = false;
-  bool has_primary = true;
+  std::string primary;                      ///< the configured primary; empty if there is none
   Duration scan_interval{};                 ///< 0: the default interval
   Duration settle{};                        ///< how long a file must be unchanged before import
   std::string hook_secret;                  ///< never printed

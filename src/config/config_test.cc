@@ -342,7 +342,7 @@ TEST(ServiceConfig, changes_are_detected_at_each_store_of_this_node_that_may_tak
       "f");
   ASSERT_TRUE(several) << several.error().to_string();
   EXPECT_EQ(several->detect.at("g").places.size(), 2U);
-  EXPECT_FALSE(several->detect.at("g").has_primary);
+  EXPECT_EQ(several->detect.at("g").primary, "");
   EXPECT_TRUE(several->groups[0].detection.others_write);
   EXPECT_EQ(several->groups[0].detection.settle, 1s);
   const std::string target = "targets = [{ store = \"nyc3\" }]\n";

@@ -73,7 +73,7 @@ Result<void> classify(const config::DetectConfig& detect, const std::string& pri
   for (const Holder& holder : holders) {
     if (holder.key.starts_with(".godwit/")) {
       why = "the object is internal to godwit";
-    } else if (!primary.empty() && holder.name != primary) {
+    } else if (!primary.empty() && holder.name != primary && holder.name != detect.primary) {
       why = fmt::format("'{}' is a target: external changes to targets are ignored", holder.name);
     } else {
       classified.changes.push_back(change_of(event, holder.key));

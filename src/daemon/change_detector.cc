@@ -55,7 +55,8 @@ ChangeDetector::ChangeDetector(World& world, node::Host& host, config::DetectCon
   tasks_.spawn(check_loop());
   tasks_.spawn(scan_loop());
   if (!config_.inotify) return;
-  if (config_.has_primary) {
+  if (!config_.primary.empty()) {
+    tasks_.spawn(watch_loop({.store = config_.primary}));
     tasks_.spawn(watch_loop({}));
     return;
   }
@@ -203,6 +204,8 @@ asio::awaitable<void> ChangeDetector::watch_loop(Watch watch) {
 asio::awaitable<std::unique_ptr<DirectoryWatch>> ChangeDetector::open_watch(Watch& watch) {
   const Result<GroupStatus> status = co_await host_.status();
   if (!status) co_return nullptr;
+  // The configured primary always has a watch of its own.
+  if (watch.store.empty() && status->primary == config_.primary) co_return nullptr;
   const auto store = config_.places.find(watch.store.empty() ? status->primary : watch.store);
   // Only local directories can be watched. Another node watches its own stores.
   if (store == config_.places.end() || store->second.scheme != "file") co_return nullptr;

@@ -18,9 +18,10 @@ using CheckDelays = std::array<Duration, 3>;
 inline constexpr CheckDelays kCheckDelays{Duration::zero(), std::chrono::seconds(1),
                                           std::chrono::seconds(10)};
 
-/// Detects and imports external changes on a group's primary, or on all local stores if the group
-/// has no primary. Uses webhooks, inotify (for directories) and scans. A scan at startup finds the
-/// changes made while the daemon was down. Use only on the main event loop.
+/// Detects and imports external changes on a group's current and configured primary, or on all
+/// local stores if the group has no primary. Uses webhooks, inotify (for directories) and scans. A
+/// scan at startup finds the changes made while the daemon was down. Use only on the main event
+/// loop.
 class ChangeDetector {
  public:
   /// Starts detecting. `host` must be open and must outlive this object.
@@ -44,7 +45,7 @@ class ChangeDetector {
  private:
   /// The state of the inotify watch on one directory store.
   struct Watch {
-    std::string store;         ///< name of the watched store; empty: the current primary
+    std::string store;         ///< name of the watched store; empty: the primary after a failover
     bool needs_scans = false;  ///< inotify does not cover the whole tree
   };
 

@@ -22,9 +22,15 @@ asio::awaitable<void> scan_store(const Context& context, Member& member, ScanRep
     report.failed += scanned->failed;
   } else {
     report.skipped.push_back(member.name());
-    // A target (non-primary store) imports no external changes, so omit its errors from the report.
-    if (!report.error && !member.replica->is_target()) report.error = scanned.error();
+    // Report only the errors of stores whose external changes are imported.
+    if (!report.error && member.replica->is_source()) report.error = scanned.error();
   }
+}
+
+/// Returns true for a paused or unreachable target. A later scan finds its external changes.
+bool is_offline_target(const Member& member) {
+  const bool is_offline = member.is_paused() || member.health.health() == Health::unhealthy;
+  return is_offline && member.replica->is_target();
 }
 
 }  // namespace
@@ -109,7 +115,7 @@ Task<ExternalChange> Group::import_change(const Context& context, const std::str
   Result<ExternalChange> result = ExternalChange::none;
   const std::vector<Member*> members = replicas_.members();
   for (Member* const member : members) {
-    if (member->replica->is_target()) continue;
+    if (!member->replica->is_source() || is_offline_target(*member)) continue;
     // A failing store does not stop the import at the other stores. The first error is returned.
     auto change = co_await member->replica->reconciler().import_change(context, key, store_hint);
     if (result && (!change || *change != ExternalChange::none)) result = std::move(change);
@@ -122,8 +128,7 @@ asio::awaitable<ScanReport> Group::scan(const Context& context) {
   const MonoTime begun = context.world().mono_now();
   TaskGroup scans(context.world().executor());
   for (Member* const member : replicas_.members()) {
-    const bool is_offline = member->is_paused() || member->health.health() == Health::unhealthy;
-    if (is_offline && member->replica->is_target()) {
+    if (is_offline_target(*member)) {
       report.skipped.push_back(member->name());
     } else {
       scans.spawn(scan_store(context, *member, report));

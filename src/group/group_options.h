@@ -32,7 +32,9 @@ struct GroupOptions {
   std::string data_dir;  ///< the directory of the catalogs
   Topology topology = Topology::multi_primary;
   std::string primary = {};  ///< primary_replica: the initial primary; empty if unknown
-  Mode mode = Mode::async;   ///< default for writes that specify no mode
+  /// primary_replica: the primary that the configuration names, to which other programs may write.
+  std::string configured_primary = {};
+  Mode mode = Mode::async;  ///< default for writes that specify no mode
   OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
   std::size_t min_sync_replicas = 1;  ///< acks that a semi_sync write needs from other stores
   std::size_t read_quorum = 1;        ///< stores that must respond to a read

@@ -27,8 +27,8 @@ struct Member {
   std::set<std::string> dead_letters = {};
   MovingAverage round_trip = {};
   MovingAverage read_time = {};
-  /// The first names of archived versions that await an operator's
-  /// decision, and how many versions were archived when the names were listed (absent: never).
+  /// The first names of archived versions that await an operator's decision, and how many versions
+  /// were archived when the names were listed (absent: never).
   std::vector<std::string> conflicts = {};
   std::optional<std::uint64_t> conflicts_as_of = {};
 

@@ -77,7 +77,8 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
       .late_write_window = options_.late_write_window,
       .probe_timeout = options_.health_check_timeout,
       .detection = options_.detection,
-      .keep_versions = options_.keep_versions};
+      .keep_versions = options_.keep_versions,
+      .is_configured_primary = store.name == options_.configured_primary};
   const replica::NodeResources shared{engine_, *markers_, clock_, roles_};
   auto replica =
       co_await replica::Replica::open(world_, shared, std::move(store.store), std::move(options));

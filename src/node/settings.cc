@@ -84,6 +84,7 @@ Result<group::GroupOptions> group_options_of(const ReplicationConfig& config, co
                               .remote = std::move(remote)};
   for (const ReplicaTarget& target : config.targets) options.roles[target.name] = role_of(target);
   if (config.topology == Topology::primary_replica) {
+    options.configured_primary = config.primary.name;
     options.roles[config.primary.name] = role_of(ReplicaTarget());
   }
   if (config.topology == Topology::primary_replica && options.remote.empty()) {

@@ -207,7 +207,7 @@ TEST_F(ExternalChanges, an_emptied_primary_removes_nothing) {
   open();
   fill(2);
   for (const char* key : {".godwit/group", "k0", "k1"}) erase("sgp1", key);
-  EXPECT_EQ(import("k0"), "none");
+  EXPECT_EQ(import("k0"), "unavailable") << "a mirror tool may have deleted the marker";
   wait(10s);
   EXPECT_EQ(held("k0"), "1|1|1");
   EXPECT_EQ(held("k1"), "1|1|1");
@@ -219,10 +219,14 @@ TEST_F(ExternalChanges, undetected_external_writes_are_imported_after_the_primar
   ASSERT_TRUE(move({.to = "nyc3"}));
   wait(5s);
   EXPECT_EQ(held("k"), "theirs|theirs|theirs");
-  scribble("sgp1", "later", "stray");
+  scribble("nyc3", "k", "again");
+  ASSERT_TRUE(move({.to = "fra1"}));
+  wait(10s);
+  EXPECT_EQ(held("k"), "again|again|again");
+  scribble("nyc3", "later", "stray");
   scan();
   wait(1s);
-  EXPECT_EQ(held("later"), "stray|-|-");
+  EXPECT_EQ(held("later"), "-|stray|-") << "only the configured primary remains a source";
 }
 
 TEST_F(ExternalChanges, an_unmanaged_object_replicates_only_once_its_store_is_primary) {

@@ -51,7 +51,7 @@ Task<void> add_gaps(const Member& member, ReviewKind kind, const ReviewQuery& qu
   for (const catalog::CatalogRow& row : rows) {
     const catalog::Entry& entry = row.entry;
     ReviewItem item = item_of(kind, member, {row.key, entry.record, entry.position, entry.stored});
-    item.reason = is_removal ? "deleted externally from this store after most_removals was reached"
+    item.reason = is_removal ? "deleted externally, beyond most_removals or in a possible restore"
                              : "the store cannot hold the object: " + entry.stored.refusal;
     item.since = std::max(row.gap_since, HybridTime{entry.position}).wall();
     item.tries = is_removal ? 0 : 1;
@@ -175,8 +175,7 @@ Task<void> resolve_conflict(const Context& context, Group& stores, const std::st
   const group::GroupOptions& options = stores.options();
   for (Member* const member : members) {
     member->conflicts_as_of.reset();
-    if (options.policy != ConflictPolicy::manual || member->health.health() == Health::unhealthy)
-      continue;
+    if (options.merger || member->health.health() == Health::unhealthy) continue;
     co_await refresh_conflicts(context, *member, options.health_check_timeout);
   }
   if (!is_resolved) co_return not_listed(id_of(ReviewKind::conflict, name));

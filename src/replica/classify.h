@@ -16,6 +16,8 @@ enum class Finding : std::uint8_t {
   unknown_write,      ///< a write of the group that the catalog does not know yet
   replaced_write,     ///< a write of the group that has since been overwritten or deleted
   reused_stamp,       ///< has the ID of a replaced write, but appears to be an external write
+  backdated,          ///< an external write that is not newer than the expected version
+  possibly_external,  ///< an external write or a restored backup; both versions must be kept
   recorded,           ///< the expected version, with a different ETag
   possibly_recorded,  ///< the expected version or an older one; the content must be compared
   removed             ///< an old copy of an object that has since been deleted
@@ -44,6 +46,12 @@ struct RestoredStore {
   /// Objects modified up to this time (by the store's clock) came from the backup. 1970: none did.
   WallTime made{};
 };
+
+/// Returns true if `object` is older than the expected version, or has the same time and size, as a
+/// file restored from a backup does.
+[[nodiscard]] bool is_backdated(const FoundObject& object, const KeyRecord& record);
+/// Returns true if `object`, which has an outdated write ID, appears to be a file edited in place.
+[[nodiscard]] bool is_edited(const FoundObject& object, const KeyRecord& record);
 
 /// Classifies an object that differs from the catalog. `copy` is set if the store was restored.
 [[nodiscard]] Finding classify(const FoundObject& object, const KeyRecord& record,

@@ -36,7 +36,7 @@ TEST(Classify, classifies_each_kind_of_unexpected_object) {
       {"a write of a removed key", kReplaced, 3, kBefore, false, replaced_write, replaced_write},
       {"a later write", kUnknown, 3, kBefore, true, unknown_write, unknown_write},
       {"no stamp", {}, 3, kBefore, true, external, possibly_recorded},
-      {"no stamp, after the copy", {}, 3, kAfter, true, external, possibly_recorded},
+      {"no stamp, after the copy", {}, 3, kAfter, true, external, possibly_external},
       {"an unknown key, no stamp", {}, 3, kBefore, false, external, removed},
       {"an unknown key, no stamp, after the copy", {}, 3, kAfter, false, external, external},
   };

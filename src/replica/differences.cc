@@ -35,8 +35,8 @@ Task<void> Differences::fill(const Context& context) {
   co_return Result<void>();
 }
 
-Task<std::vector<std::string>> Differences::next(const Context& context) {
-  std::vector<std::string> keys;
+Task<std::vector<Mismatch>> Differences::next(const Context& context) {
+  std::vector<Mismatch> mismatches;
   for (std::size_t i = 0; i < kBatchSize; ++i) {
     GODWIT_CO_CHECK(co_await fill(context));
     has_ended_ = listed_.empty() && rows_.empty();
@@ -49,12 +49,14 @@ Task<std::vector<std::string>> Differences::next(const Context& context) {
     const bool matches =
         is_listed ? has_row && is_same(listed_.front(), rows_.front()) : !is_expected;
     last_key_ = is_listed ? listed_.front().key : rows_.front().key;
-    if (!matches) keys.push_back(last_key_);
+    const catalog::FeedPosition position = has_row ? rows_.front().entry.position : 0;
+    const bool is_recent = is_listed && position > options_.changed_after;
+    if (!matches || is_recent) mismatches.push_back({last_key_, is_listed, position});
     if (is_listed || is_expected) ++total_;
     if (is_listed) listed_.pop_front();
     if (has_row) rows_.pop_front();
   }
-  co_return keys;
+  co_return mismatches;
 }
 
 }  // namespace godwit::replica

@@ -11,6 +11,13 @@
 
 namespace godwit::replica {
 
+/// A key on which a store's listing and its catalog differ.
+struct Mismatch {
+  std::string key;
+  bool is_listed = false;              ///< the store has an object under the key
+  catalog::FeedPosition position = 0;  ///< the key's last change; 0 if the catalog has no row
+};
+
 /// Merges a store's listing with its catalog to find the keys on which they differ.
 /// Cost: one LIST per page, and no other requests if the listing includes ETags.
 /// Thread safety: engine executor only, one call at a time.
@@ -21,6 +28,8 @@ class Differences {
     std::string start_after = {};
     /// Also report external deletes that the catalog has recorded (StoredObject::is_removed).
     bool wants_removed = false;
+    /// Also report matching objects whose key changed after this change feed position.
+    catalog::FeedPosition changed_after = catalog::kEndOfFeed;
   };
   /// `store` and `catalog` must outlive this object.
   Differences(Store& store, catalog::Catalog& catalog, Options options)
@@ -30,7 +39,7 @@ class Differences {
         last_row_key_(options_.start_after) {}
 
   /// Compares about 1000 more keys and returns any mismatches. Errors: listing and catalog errors.
-  [[nodiscard]] Task<std::vector<std::string>> next(const Context& context);
+  [[nodiscard]] Task<std::vector<Mismatch>> next(const Context& context);
   [[nodiscard]] bool has_ended() const { return has_ended_; }
   [[nodiscard]] const std::string& last_key() const { return last_key_; }
   /// Returns the number of objects seen so far in the store or the catalog.

@@ -67,16 +67,22 @@ Task<Continuity> Identity::check(const Context& context) {
           .with_hint("stop one of the two processes and restart the other"));
 }
 
-Task<bool> Identity::is_intact(const Context& context) const {
+bool Identity::was_ever_marked() const {
+  const auto latest = markers_.of(name_);
+  return latest && latest->confirmed > 0;
+}
+
+Task<MarkerState> Identity::marker_state(const Context& context) const {
   const auto latest = markers_.of(name_);
   const GetOptions options;
   auto got = co_await store_.get(context, kMarkerKey, options);
-  if (!got && got.error().code() == Code::not_found) co_return false;
+  if (!got && got.error().code() == Code::not_found) co_return MarkerState::missing;
   if (!got) co_return std::unexpected(std::move(got).error());
   GODWIT_CO_TRY(const std::string text, co_await read_all(*got->body, kMaxMarkerSize));
   const Json json = Json::parse(text, nullptr, false);
-  if (!latest || !json.is_object() || json.contains("copy")) co_return false;
-  co_return json.value("number", std::uint64_t{1}) >= latest->confirmed;
+  if (!latest || !json.is_object() || json.contains("copy")) co_return MarkerState::outdated;
+  const bool is_latest = json.value("number", std::uint64_t{1}) >= latest->confirmed;
+  co_return is_latest ? MarkerState::current : MarkerState::outdated;
 }
 
 /// Returns true if the store's path now leads to a different directory with this store's marker

@@ -10,6 +10,12 @@
 
 namespace godwit::replica {
 
+enum class MarkerState : std::uint8_t {
+  current,  ///< the store holds the latest marker object
+  missing,  ///< the store has no marker object
+  outdated  ///< the marker object is old, or flags the store as emptied or restored
+};
+
 /// Detects a store that was emptied, restored or swapped. godwit writes a numbered marker object to
 /// each store and trusts the store only while it holds the latest marker (see LastMarkers). A
 /// directory that is unmounted or resolves to a different directory counts as unreachable.
@@ -28,11 +34,13 @@ class Identity {
   /// group, or was marked by another process after this process; unavailable if the path leads to a
   /// different directory; store errors.
   [[nodiscard]] Task<Continuity> check(const Context& context);
-  /// Returns true if the store's marker object is up to date and not flagged as a restored copy.
-  /// Changes no state, so it may run concurrently with the other calls. Errors: store errors.
-  [[nodiscard]] Task<bool> is_intact(const Context& context) const;
+  /// Reads the store's marker object. Changes no state, so it may run concurrently with the other
+  /// calls. Errors: store errors.
+  [[nodiscard]] Task<MarkerState> marker_state(const Context& context) const;
   /// Returns true if the store had a marker object at the last `check` or `mark`.
   [[nodiscard]] bool has_marker() const { return number_ > 0; }
+  /// Returns true if `data_dir` records that a marker object was written to the store.
+  [[nodiscard]] bool was_ever_marked() const;
   /// Returns the details of an emptied or restored store, or nullopt once the store is intact.
   [[nodiscard]] const std::optional<RestoredStore>& copy() const { return copy_; }
   /// Writes the next marker object. Pass `copy` for a restored store, and nullopt once the catalog

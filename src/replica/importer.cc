@@ -39,6 +39,22 @@ Task<void> Importer::import_object(const Held& held, const ObjectInfo& object, F
   co_return Result<void>();
 }
 
+Task<void> Importer::import_as_conflict(const Context& context, const Held& held,
+                                        const ObjectInfo& object,
+                                        const catalog::Version& previous) {
+  const HybridTime time = HybridTime::at(object.modified);
+  if (core_.options.policy == ConflictPolicy::first_write_wins) {
+    // The object would lose the conflict, so archive the previous version here and replace it.
+    GODWIT_CO_CHECK(co_await fetcher_.archive_version(context, held.key(), previous));
+    co_return co_await import_write(held, object, time);
+  }
+  const StoredObject stored{object.size, object.etag};
+  const catalog::VersionVector replaces_nothing;
+  GODWIT_CO_CHECK(co_await intents_.record_applied(held, time, epoch(), stored, replaces_nothing));
+  throttle_.forget(held.key());
+  co_return Result<void>();
+}
+
 Task<void> Importer::import_removal(const Held& held) {
   core_.world.mark("what others have removed is removed everywhere");
   const StoredObject no_object;

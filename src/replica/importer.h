@@ -22,6 +22,11 @@ class Importer {
   /// Like `import_write`, but chooses the timestamp for another program's `object`.
   [[nodiscard]] Task<void> import_object(const Held& held, const ObjectInfo& object,
                                          Finding finding);
+  /// Records `object` as the current version without discarding `previous`, because the object may
+  /// come from a backup. The two versions conflict, so the other stores archive `previous`.
+  [[nodiscard]] Task<void> import_as_conflict(const Context& context, const Held& held,
+                                              const ObjectInfo& object,
+                                              const catalog::Version& previous);
   /// Records another program's delete in the catalog, as a delete by this replica.
   [[nodiscard]] Task<void> import_removal(const Held& held);
   /// Records a group write that the catalog lacks, using the write ID in the object's metadata.
@@ -56,7 +61,7 @@ class Importer {
   }
   [[nodiscard]] bool has_unmanaged() const { return has_unmanaged_; }
   /// Returns true if other programs' writes to this store are replicated, rather than ignored.
-  [[nodiscard]] bool accepts_writes() const { return !core_.is_target() || is_former_primary_; }
+  [[nodiscard]] bool accepts_writes() const { return core_.is_source() || is_former_primary_; }
   [[nodiscard]] ExternalChanges& throttle() { return throttle_; }
   [[nodiscard]] const ExternalChanges& throttle() const { return throttle_; }
 

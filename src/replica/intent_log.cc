@@ -125,14 +125,15 @@ Task<Intent> IntentLog::remove(const Context& context, const Held& held, const L
 }
 
 Task<void> IntentLog::record_applied(const Held& held, std::optional<HybridTime> time,
-                                     std::uint32_t epoch, StoredObject stored) {
+                                     std::uint32_t epoch, StoredObject stored,
+                                     std::optional<catalog::VersionVector> replaced) {
   const std::string& key = held.key();
   auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<bool> {
     if (tables.intents().contains(key)) return false;
     if (time) {
       GODWIT_TRY(time, after_known_versions(changes, key, *time));
     }
-    GODWIT_CHECK(tables.begin(changes, key, time, std::nullopt, epoch));
+    GODWIT_CHECK(tables.begin(changes, key, time, replaced, epoch));
     GODWIT_CHECK(tables.finish(changes, key, stored));
     return true;
   };

@@ -15,7 +15,7 @@ struct LocalWrite {
   /// If set, replace exactly these versions instead of all known versions.
   std::optional<catalog::VersionVector> merged = {};
   catalog::StoredObject expected_object = {};  ///< predicted ETag and part sizes
-  WriteGuard guard = {};  ///< consulted at WriteStage::starting
+  WriteGuard guard = {};                       ///< consulted at WriteStage::starting
 };
 
 /// A write-ahead log for store writes. A `begin_` function logs an intent in the catalog before the
@@ -44,9 +44,10 @@ class IntentLog {
   [[nodiscard]] Task<catalog::Intent> remove(const Context& context, const Held& held,
                                              const LocalWrite& write);
   /// Logs a change already present in the store as a write of this replica in `epoch`. `time` is
-  /// absent for a delete.
+  /// absent for a delete. The write replaces the versions in `replaced`; by default, all versions.
   [[nodiscard]] Task<void> record_applied(const Held& held, std::optional<HybridTime> time,
-                                          std::uint32_t epoch, catalog::StoredObject stored);
+                                          std::uint32_t epoch, catalog::StoredObject stored,
+                                          std::optional<catalog::VersionVector> replaced = {});
   /// Returns the write ID and version to put in object metadata. A delete is dated `removal_time`.
   [[nodiscard]] Stamp stamp(const catalog::Intent& intent, HybridTime removal_time = {}) const;
 

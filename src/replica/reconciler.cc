@@ -20,13 +20,20 @@ Dot dot_of_external(const catalog::Catalog& catalog, const ObjectInfo& object) {
   return {.replica = catalog.self().id, .counter = HybridTime::at(object.modified).value};
 }
 
+/// Returns the error for a key that cannot be reconciled until its store has been surveyed.
+std::unexpected<Error> awaits_survey(const Store& store, const std::string& key) {
+  return fail(Error(Code::unavailable, "the store has lost its marker and is being compared")
+                  .with_hint("retry in a few seconds")
+                  .at(location_of(store, "head", key)));
+}
+
 }  // namespace
 
 Task<std::optional<Version>> Reconciler::match(const std::string& key, const ObjectInfo* object) {
   GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   const auto expected = core_.winner(state.record.versions);
   if (object == nullptr) {
-    const bool stays_removed = state.stored.is_removed() && !core_.is_target() && !trust_.copy();
+    const bool stays_removed = state.stored.is_removed() && core_.is_source() && !trust_.copy();
     const bool is_refused = state.stored.gap == catalog::Gap::refused;
     const bool matches = state.pending == kNoObject || stays_removed || is_refused || !expected;
     co_return matches ? std::optional(Version()) : std::nullopt;
@@ -90,10 +97,14 @@ Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const
   const bool is_user_key = !is_version_key(held.key());
   if (options.absence == Absence::ignore && is_user_key) co_return ExternalChange::kept;
   bool is_removal =
-      !core_.is_target() && is_user_key &&
+      core_.is_source() && is_user_key &&
       (detection.propagate_removals || (detection.others_write && core_.roles.has_primary));
-  if (is_removal) {
-    GODWIT_CO_TRY(is_removal, co_await trust_.is_intact(context));
+  if (is_removal && options.absence != Absence::review) {
+    GODWIT_CO_TRY(const MarkerState marker, co_await trust_.marker_state(context));
+    if (marker == MarkerState::missing && trust_.surveys_on_marker_loss()) {
+      co_return awaits_survey(core_.store, held.key());
+    }
+    is_removal = marker == MarkerState::current;
   }
   if (!is_removal) {
     GODWIT_CO_CHECK(
@@ -105,25 +116,40 @@ Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const
     GODWIT_CO_CHECK(co_await importer_.import_removal(held));
     co_return ExternalChange::removed;
   }
-  const bool is_held = detection.propagate_removals;
+  const bool is_held = detection.propagate_removals || options.absence == Absence::review;
   const StoredObject gap{.size = record.stored.size,
                          .gap = is_held ? catalog::Gap::held : catalog::Gap::kept};
   GODWIT_CO_CHECK(co_await importer_.record_stored(held, gap));
   co_return is_held ? ExternalChange::held : ExternalChange::kept;
 }
 
-/// Handles an unexpected object according to the result of `classify`.
+/// Classifies an unexpected object. If the object may be either an external write or part of an
+/// undetected restore, the store's marker object decides. Never returns reused_stamp or backdated.
+Task<Finding> Reconciler::classify_object(const Context& context, const ObjectInfo& info,
+                                          const KeyRecord& record, ReconcileOptions options) {
+  const FoundObject object{core_.stamp(info, info.key), info.size, info.modified};
+  const Finding finding = classify(object, record, trust_.copy());
+  if (finding != Finding::reused_stamp && finding != Finding::backdated) co_return finding;
+  GODWIT_CO_TRY(const MarkerState marker, co_await trust_.marker_state(context));
+  if (marker == MarkerState::current) co_return Finding::external;
+  const bool may_be_mirrored = marker == MarkerState::missing && record.others_write &&
+                               (finding == Finding::backdated || is_edited(object, record));
+  if (!may_be_mirrored) {
+    co_return finding == Finding::backdated ? Finding::possibly_recorded : Finding::replaced_write;
+  }
+  if (trust_.surveys_on_marker_loss() && options.absence != Absence::review) {
+    co_return awaits_survey(core_.store, info.key);
+  }
+  co_return Finding::possibly_external;
+}
+
+/// Handles an unexpected object according to the result of `classify_object`.
 Task<ExternalChange> Reconciler::reconcile_object(const Context& context, const Held& held,
                                                   const ObjectInfo& object, const KeyRecord& record,
                                                   ReconcileOptions options) {
   const std::string& key = held.key();
   const std::optional<Stamp> stamp = core_.stamp(object, key);
-  Finding finding = classify({stamp, object.size, object.modified}, record, trust_.copy());
-  if (finding == Finding::reused_stamp) {
-    // The object looks like another program's write, but may come from an undetected restore.
-    GODWIT_CO_TRY(const bool is_intact, co_await trust_.is_intact(context));
-    finding = is_intact ? Finding::external : Finding::replaced_write;
-  }
+  GODWIT_CO_TRY(const Finding finding, co_await classify_object(context, object, record, options));
   if (finding == Finding::unmanaged && !options.imports_unmanaged) {
     importer_.skip_unmanaged();
     co_return ExternalChange::none;
@@ -143,13 +169,17 @@ Task<ExternalChange> Reconciler::reconcile_object(const Context& context, const 
     co_return ExternalChange::none;
   }
   bool matches = finding == Finding::recorded;
-  if (finding == Finding::possibly_recorded) {
+  if (finding == Finding::possibly_recorded || finding == Finding::possibly_external) {
     GODWIT_CO_TRY(matches, co_await fetcher_.is_held_by_peer(context, object, *record.expected));
   }
   if (matches) {
     const StoredObject stored{object.size, object.etag};
     GODWIT_CO_CHECK(co_await importer_.record_stored(held, stored));
     co_return ExternalChange::none;
+  }
+  if (finding == Finding::possibly_external) {
+    GODWIT_CO_CHECK(co_await importer_.import_as_conflict(context, held, object, *record.expected));
+    co_return ExternalChange::written;
   }
   // The object appears to be an overwritten version, so replace it. If in doubt, archive the object
   // first, because someone may have written the old content deliberately.

@@ -10,8 +10,9 @@ struct ReconcileOptions {
   bool wait_until_stable = false;  ///< postpone importing an object that may still be changing
   bool imports_unmanaged = false;  ///< record even a target's external object, before a write
   /// How to treat a missing object: as a delete (`import`), by reporting ExternalChange::kept and
-  /// changing nothing (`ignore`), or by holding the delete for review (`hold`).
-  enum class Absence : std::uint8_t { import, ignore, hold } absence = Absence::import;
+  /// changing nothing (`ignore`), or by holding the delete for review instead of propagating it
+  /// (`hold`). `review` always holds the delete, and is for Remedy::hold_removals.
+  enum class Absence : std::uint8_t { import, ignore, hold, review } absence = Absence::import;
 };
 
 /// Makes the store and the catalog agree on one key. They can differ after an external change, a
@@ -77,6 +78,8 @@ class Reconciler {
                                                       const ObjectInfo& object,
                                                       const KeyRecord& record,
                                                       ReconcileOptions options);
+  [[nodiscard]] Task<Finding> classify_object(const Context& context, const ObjectInfo& info,
+                                              const KeyRecord& record, ReconcileOptions options);
   [[nodiscard]] asio::awaitable<void> run_recheck(std::string key);
   [[nodiscard]] Task<void> remove_if_unreplicated(const Context& context, const std::string& key);
 

@@ -10,7 +10,9 @@ Replica::Replica(World& world, const NodeResources& shared, std::unique_ptr<Stor
       catalog_(std::move(catalog)),
       core_{world, *store_, *catalog_, shared.roles, shared.clock, std::move(options)},
       trust_(core_, shared.markers,
-             [this](const Context& context) { return scanner_.compare(context); }),
+             [this](const Context& context, Remedy remedy) {
+               return scanner_.compare(context, remedy);
+             }),
       intents_(core_, [this](const Context& context, const Held& held) {
         return reconciler_.reconcile(context, held);
       }) {

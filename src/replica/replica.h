@@ -90,6 +90,7 @@ class Replica final : public Peer {
   /// Call every few seconds.
   [[nodiscard]] Task<void> run_maintenance(const Context& context);
   [[nodiscard]] bool is_target() const { return core_.is_target(); }
+  [[nodiscard]] bool is_source() const { return core_.is_source(); }
   [[nodiscard]] ReplicaStatus status() const;
 
   // The Peer interface.

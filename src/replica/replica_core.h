@@ -42,6 +42,11 @@ struct ReplicaCore {
     if (!is_target()) return roles.epoch;
     return options.policy == ConflictPolicy::primary_wins ? 0 : catalog::kFirstEpoch;
   }
+  /// Returns true if other programs' changes to this store are replicated. Such programs do not
+  /// follow a failover, so the configured primary remains a source even while it is a target.
+  [[nodiscard]] bool is_source() const {
+    return !is_target() || (options.is_configured_primary && options.detection.others_write);
+  }
   /// Returns true if versions of `key` are retained when they are replaced.
   [[nodiscard]] bool keeps_versions_of(const std::string& key) const {
     return options.keep_versions > Duration::zero() && !is_version_key(key);
@@ -67,6 +72,12 @@ struct ReplicaCore {
                     .at(location_of(store, "put", key)));
   }
 };
+
+/// Returns true if an error with `code` says nothing about the store's other keys.
+[[nodiscard]] inline bool affects_only_one_key(Code code) {
+  return code == Code::permission_denied || code == Code::corrupted ||
+         code == Code::invalid_argument || code == Code::unsupported;
+}
 
 template <class T>
 [[nodiscard]] bool is_not_found(const Result<T>& result) {

@@ -10,11 +10,6 @@ using Absence = ReconcileOptions::Absence;
 /// Number of keys that are reconciled concurrently.
 constexpr std::size_t kScanWorkers = 16;
 
-bool affects_only_one_key(Code code) {
-  return code == Code::permission_denied || code == Code::corrupted ||
-         code == Code::invalid_argument || code == Code::unsupported;
-}
-
 }  // namespace
 
 /// The state of one running scan.
@@ -30,13 +25,16 @@ struct Scanner::Scan {
 
 Task<ScanReport> Scanner::scan(const Context& context, ComparedBy by, const ScanWatch* watch) {
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
+  GODWIT_CO_CHECK(co_await trust_.until_surveyed(context));
   Scan scan{.by = by, .watch = watch, .options = {.wait_until_stable = by == ComparedBy::scan}};
   GODWIT_CO_CHECK(co_await scan_store(context, scan));
   co_return std::move(scan.result.report);
 }
 
-Task<Comparison> Scanner::compare(const Context& context) {
+Task<Comparison> Scanner::compare(const Context& context, Remedy remedy) {
   Scan scan;
+  scan.options.wait_until_stable = remedy != Remedy::refill;
+  if (remedy == Remedy::hold_removals) scan.options.absence = Absence::review;
   GODWIT_CO_CHECK(co_await scan_store(context, scan));
   co_return std::move(scan.result);
 }
@@ -53,9 +51,9 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
   core_.world.mark("a store is compared with its catalog");
   const Importer::ScanStart start = importer_.begin_scan();
   const std::uint64_t restored = installer_.restored();
-  if (core_.options.detection.propagate_removals && !core_.is_target() && !trust_.copy()) {
-    scan.options.absence = Absence::ignore;
-  }
+  const bool imports_removals = core_.options.detection.propagate_removals && core_.is_source() &&
+                                !trust_.copy() && scan.options.absence == Absence::import;
+  if (imports_removals) scan.options.absence = Absence::ignore;
   const std::string user_keys;
   GODWIT_CO_CHECK(co_await scan_prefix(context, user_keys, scan));
   if (scan.options.absence == Absence::ignore) scan.options.absence = Absence::import;
@@ -76,7 +74,7 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
 
 Task<void> Scanner::scan_prefix(const Context& context, const std::string& prefix, Scan& scan) {
   ScanReport& report = scan.result.report;
-  const bool wants_removed = core_.is_target() || trust_.copy().has_value();
+  const bool wants_removed = !core_.is_source() || trust_.copy().has_value();
   Differences differences(core_.store, core_.catalog,
                           {.prefix = prefix, .wants_removed = wants_removed});
   while (!differences.has_ended()) {
@@ -89,7 +87,9 @@ Task<void> Scanner::scan_prefix(const Context& context, const std::string& prefi
 
 Task<void> Scanner::scan_batch(const Context& context, Differences& differences, Scan& scan) {
   GODWIT_CO_CHECK(context.check());
-  GODWIT_CO_TRY(std::vector<std::string> keys, co_await differences.next(context));
+  GODWIT_CO_TRY(std::vector<Mismatch> mismatches, co_await differences.next(context));
+  std::vector<std::string> keys;
+  for (Mismatch& mismatch : mismatches) keys.push_back(std::move(mismatch.key));
   TaskGroup workers(core_.world.executor());
   for (std::size_t i = 0; i < kScanWorkers; ++i) workers.spawn(scan_keys(context, keys, scan));
   co_await workers.join();

@@ -23,7 +23,7 @@ class Scanner {
   [[nodiscard]] Task<ScanReport> scan(const Context& context, ComparedBy by = ComparedBy::scan,
                                       const ScanWatch* watch = nullptr);
   /// Like `scan`, but also runs on a store that may have been emptied or restored from a backup.
-  [[nodiscard]] Task<Comparison> compare(const Context& context);
+  [[nodiscard]] Task<Comparison> compare(const Context& context, Remedy remedy);
   /// Makes store and catalog agree on about 1000 keys that start with `prefix` and follow `after`.
   /// Returns the last key examined, or an empty string at the end.
   [[nodiscard]] Task<std::string> reconcile_some(const Context& context, const std::string& prefix,

@@ -14,13 +14,16 @@ using catalog::RowBatch;
 
 /// How long a quorum read waits for a new replica to catch up, so that its response counts.
 constexpr Duration kVoteTimeout = std::chrono::milliseconds(200);
+/// How long a scan waits for the survey of a store that has lost its marker object.
+constexpr Duration kSurveyTimeout = std::chrono::seconds(30);
 
 }  // namespace
 
 StoreTrust::StoreTrust(const ReplicaCore& core, LastMarkers& markers, Compare compare)
     : core_(core),
       compare_(std::move(compare)),
-      identity_(core_.store, markers, core_.options.group, core_.options.name) {}
+      identity_(core_.store, markers, core_.options.group, core_.options.name),
+      marked_(core_.catalog.self().last) {}
 
 bool StoreTrust::is_outdated(Continuity continuity) const {
   // If `data_dir` has no record of the store's marker object, any sign of earlier use means the
@@ -61,6 +64,13 @@ Task<void> StoreTrust::verify(const Context& context) {
   if (refusal_) readiness_changed_.notify_all();
   if (!checked) co_return std::unexpected(checked.error());
   const Continuity continuity = *checked;
+  const bool has_lost_marker = continuity == Continuity::rolled_back && !identity_.has_marker();
+  if (has_lost_marker && surveys_on_marker_loss()) {
+    GODWIT_CO_TRY(const bool needs_refill, co_await handle_marker_loss(context));
+    ++surveys_;
+    readiness_changed_.notify_all();
+    if (!needs_refill) co_return Result<void>();
+  }
   // Write a new numbered marker object to the store whenever the catalog has changed. A catalog
   // restored from an old snapshot is then detected, because the store's marker is newer.
   const catalog::FeedPosition last = core_.catalog.self().last;
@@ -74,7 +84,7 @@ Task<void> StoreTrust::verify(const Context& context) {
     if (!renewed_) GODWIT_CO_CHECK(co_await renew(Outdated::yes));
   }
   const bool is_same = continuity == Continuity::same && core_.catalog.self().is_complete;
-  const bool is_unchanged = is_same && !copy_;
+  const bool is_unchanged = is_same && !copy_ && incomplete_.empty();
   if (is_unchanged && is_known_ && last == marked_) co_return Result<void>();
   // A restored store can serve requests, because each response is checked against the catalog.
   is_known_ = is_known_ || is_same || continuity == Continuity::rolled_back;
@@ -116,7 +126,7 @@ Task<bool> StoreTrust::compare_store(const Context& context, Continuity continui
     const std::optional<RestoredStore> copy = copy_;
     GODWIT_CO_CHECK(co_await identity_.mark(probe, copy));
   }
-  GODWIT_CO_TRY(Comparison compared, co_await compare_(context));
+  GODWIT_CO_TRY(Comparison compared, co_await compare_(context, Remedy::refill));
   set_known();
   if (copy_ && !renewed_ && (is_rolled_back || compared.restored > 0 || !repaired_)) {
     repaired_ = core_.world.mono_now();
@@ -132,6 +142,68 @@ Task<bool> StoreTrust::compare_store(const Context& context, Continuity continui
   GODWIT_CO_TRY(const Continuity now, co_await identity_.check(probe));
   const bool is_complete = now == Continuity::same && compared.restored == 0;
   co_return is_complete;
+}
+
+bool StoreTrust::surveys_on_marker_loss() const {
+  const bool is_trusted = identity_.was_ever_marked() && !copy_ && !renewed_;
+  return is_trusted && core_.options.detection.others_write && core_.is_source();
+}
+
+/// Surveys a store that has lost its marker object. Returns true if the store must be refilled.
+/// Otherwise imports the changes and writes a new marker, or leaves both to the next `verify`.
+Task<bool> StoreTrust::handle_marker_loss(const Context& context) {
+  set_known();
+  GODWIT_CO_TRY(const std::optional<Remedy> remedy, co_await choose_remedy(context));
+  if (!remedy || *remedy == Remedy::refill) co_return remedy.has_value();
+  if (*remedy == Remedy::hold_removals) {
+    // Record the deletes as held first: with a current marker, any scan or read would import them.
+    GODWIT_CO_TRY(const Comparison held, co_await compare_(context, Remedy::hold_removals));
+    if (!held.missing_reason.empty()) co_return false;
+  }
+  const catalog::FeedPosition last = core_.catalog.self().last;
+  const Context marking = context.with_timeout(core_.options.probe_timeout);
+  // A restore in progress may have brought an old marker back, which must not be overwritten.
+  GODWIT_CO_TRY(const MarkerState marker, co_await identity_.marker_state(marking));
+  if (marker != MarkerState::missing) co_return false;
+  GODWIT_CO_CHECK(co_await identity_.mark(marking, std::nullopt));
+  marked_ = last;
+  incomplete_.clear();
+  lacks_objects_ = false;
+  newcomer_.record_comparison(core_.catalog.self());
+  if (*remedy == Remedy::import_changes) {
+    GODWIT_CO_CHECK(co_await compare_(context, Remedy::import_changes));
+  }
+  co_return false;
+}
+
+/// Surveys the store until the number of missing objects stays the same for `probe_timeout`,
+/// because someone may still be emptying or restoring the store. Returns nullopt if the number
+/// keeps changing.
+Task<std::optional<Remedy>> StoreTrust::choose_remedy(const Context& context) {
+  const SurveyBounds bounds{.marked = marked_, .lost = core_.catalog.self().last};
+  std::optional<std::uint64_t> missing_before;
+  for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    GODWIT_CO_TRY(const Survey survey, co_await survey_store(context, core_, bounds));
+    const Remedy remedy = remedy_for(survey);
+    if (remedy == Remedy::refill || missing_before == survey.missing) co_return remedy;
+    missing_before = survey.missing;
+    incomplete_ = "the store has lost its marker, and is being compared with its catalog";
+    lacks_objects_ = survey.missing > 0;
+    GODWIT_CO_CHECK(co_await context.sleep(core_.options.probe_timeout));
+  }
+  co_return std::nullopt;
+}
+
+Task<void> StoreTrust::until_surveyed(const Context& context) {
+  if (!surveys_on_marker_loss()) co_return Result<void>();
+  const std::uint64_t before = surveys_;
+  GODWIT_CO_TRY(const MarkerState marker, co_await marker_state(context));
+  if (marker != MarkerState::missing) co_return Result<void>();
+  const Context bounded = context.with_timeout(kSurveyTimeout);
+  const auto is_surveyed = [this, before] { return surveys_ != before || copy_; };
+  if (co_await readiness_changed_.wait_until(bounded, is_surveyed)) co_return Result<void>();
+  co_return fail(Error(Code::unavailable, "the store has lost its marker and is being compared")
+                     .at(location_of(core_.store, "list", "")));
 }
 
 Task<void> StoreTrust::until_known(const Context& context) { return until(context, is_known_); }
@@ -161,10 +233,15 @@ void StoreTrust::set_known() {
 }
 
 Task<bool> StoreTrust::is_intact(const Context& context) {
-  if (copy_) co_return false;
-  GODWIT_CO_TRY(const bool has_marker, co_await identity_.is_intact(context));
-  if (!has_marker) report_failure();
-  co_return has_marker && !copy_;
+  GODWIT_CO_TRY(const MarkerState marker, co_await marker_state(context));
+  co_return marker == MarkerState::current;
+}
+
+Task<MarkerState> StoreTrust::marker_state(const Context& context) {
+  if (copy_) co_return MarkerState::outdated;
+  GODWIT_CO_TRY(const MarkerState marker, co_await identity_.marker_state(context));
+  if (marker != MarkerState::current) report_failure();
+  co_return copy_ ? MarkerState::outdated : marker;
 }
 
 // Functions that load, combine and save the results of store comparisons.

@@ -7,6 +7,7 @@
 #include "replica/identity.h"
 #include "replica/newcomer.h"
 #include "replica/replica_core.h"
+#include "replica/survey.h"
 #include "world/condition.h"
 
 namespace godwit::replica {
@@ -44,7 +45,7 @@ struct ComparisonCoverage {
 /// Thread safety: engine executor only; one `verify` at a time.
 class StoreTrust {
  public:
-  using Compare = std::function<Task<Comparison>(const Context&)>;
+  using Compare = std::function<Task<Comparison>(const Context&, Remedy)>;
   StoreTrust(const ReplicaCore& core, LastMarkers& markers, Compare compare);
 
   /// Returns true if the store's marker object is newer than the catalog. `data_dir` is then an old
@@ -71,6 +72,13 @@ class StoreTrust {
   [[nodiscard]] Task<void> until_open(const Context& context);
   /// Returns true if the store was not emptied or restored, so a missing object implies a delete.
   [[nodiscard]] Task<bool> is_intact(const Context& context);
+  /// Reads the store's marker object, and triggers an early `verify` unless it is current.
+  [[nodiscard]] Task<MarkerState> marker_state(const Context& context);
+  /// Returns true if a missing marker object starts a survey (survey.h), because a mirror tool may
+  /// have deleted the marker. No missing object may be restored before the survey ends.
+  [[nodiscard]] bool surveys_on_marker_loss() const;
+  /// Waits for the survey of a store that needs one. Errors: also unavailable after 30 seconds.
+  [[nodiscard]] Task<void> until_surveyed(const Context& context);
   /// Returns the error that forbids using the store, such as a takeover by another process, if any.
   [[nodiscard]] const std::optional<Error>& refusal() const { return refusal_; }
   /// Returns a value while an emptied, restored or moved store may not match the catalog.
@@ -103,6 +111,8 @@ class StoreTrust {
   [[nodiscard]] Task<void> until(const Context& context, const bool& is_ready);
   void set_known();
   [[nodiscard]] Task<bool> compare_store(const Context& context, Continuity continuity);
+  [[nodiscard]] Task<bool> handle_marker_loss(const Context& context);
+  [[nodiscard]] Task<std::optional<Remedy>> choose_remedy(const Context& context);
 
   const ReplicaCore& core_;
   Compare compare_;
@@ -111,7 +121,8 @@ class StoreTrust {
   bool is_known_ = false;  ///< the catalog knows what the store holds, or held before a restore
   bool is_open_ = false;   ///< requests may be served; see `until_open`
   std::optional<Error> refusal_;
-  ConditionVariable readiness_changed_;  ///< for `is_known_`, `is_open_` and `refusal_`
+  ConditionVariable readiness_changed_;  ///< for `is_known_`, `is_open_`, `refusal_`, `surveys_`
+  std::uint64_t surveys_ = 0;  ///< how often `verify` has dealt with a missing marker object
   std::optional<LastComparison> last_;
   catalog::FeedPosition marked_ = 0;  ///< change feed position at the last marker object write
   std::optional<MonoTime> renewed_;   ///< when the catalog got a new replica ID

@@ -32,7 +32,8 @@ struct ReplicaOptions {
   Duration late_write_window = std::chrono::minutes(1);
   Duration probe_timeout = std::chrono::seconds(5);  ///< timeout of a store health check
   Detection detection = {};
-  Duration keep_versions{};  ///< retention of replaced versions; 0: none are kept
+  Duration keep_versions{};            ///< retention of replaced versions; 0: none are kept
+  bool is_configured_primary = false;  ///< the configuration names this store as the primary
 
   [[nodiscard]] Owner owner_of(const std::string& key) const { return {group, key}; }
 };

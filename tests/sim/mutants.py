@@ -71,6 +71,8 @@ MUTANTS = [
     ("tokens_of_another_disk_trusted", VERIFIER, "copy_ = RestoredStore();", "if (!BUG) copy_ = RestoredStore();"),
     ("restored_without_stamps_is_new", CLASSIFY, "return object.modified <= copy->made ?",
      "return !BUG && object.modified <= copy->made ?"),
+    ("newer_external_write_reverted", CLASSIFY, "const bool is_external = is_newer &&",
+     "const bool is_external = !BUG && is_newer &&"),
     ("unseen_is_replaced", FETCHER, "if (!etag) return {", "if (BUG) return {}; if (!etag) return {"),
     ("any_version_copied", FETCHER, "is_other = !is_stamped(info)", "is_other = !BUG && !is_stamped(info)"),
     ("positions_over_failures", FOLLOWER, "return oldest ? *oldest - 1 : read_position_;",

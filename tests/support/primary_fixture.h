@@ -121,6 +121,7 @@ class PrimaryReplicaTest : public testing::Test {
                      .data_dir = data_dir,
                      .topology = Topology::primary_replica,
                      .primary = primary_at_start(),
+                     .configured_primary = options_.first,
                      .mode = mode_,
                      .on_insufficient_acks = on_insufficient_acks_,
                      .policy = policy_,
