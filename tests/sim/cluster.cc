@@ -192,6 +192,7 @@ asio::awaitable<void> Cluster::start(Node& node) {
                           .data_dir = directory,
                           .topology = Topology::primary_replica,
                           .primary = kStores.front(),
+                          .configured_primary = kStores.front(),
                           .mode = options_.mode,
                           .late_write_window = options_.timeouts.late_write_window,
                           .health_check_interval = options_.timeouts.health_check_interval,
