@@ -1,5 +1,5 @@
 godwit_add_library(primary
-  SOURCES commit_gate.cc
+  SOURCES commit_gate.cc inherited_versions.cc
           multi_node_lease.cc primary_lease.cc primary_locator.cc primary_monitor.cc
           primary_mover.cc primary_replica.cc primary_role.cc read_router.cc saved_epoch.cc
           single_node_lease.cc takeover.cc write_fence.cc write_forwarder.cc write_router.cc

@@ -30,6 +30,16 @@ class CommittedReads : public PrimaryReplicaTest {
     only_fails(group_->primary());
     ASSERT_TRUE(move({.kind = MoveKind::failover, .to = store}));
   }
+  /// Continues after an uncommitted write of "bad" at sgp1. In epoch 2, nyc3 writes "y" on the
+  /// condition `seen` and is lost before any copy. Then sgp1 returns, and `next` is promoted.
+  void lose_second_primary(std::optional<Version> seen, const std::string& next) {
+    fail_over_to("nyc3");
+    reject_copies({"fra1"});
+    ASSERT_EQ(put("bad", "y", expecting(std::move(seen))).error().outcome(), Outcome::applied);
+    only_fails("nyc3");
+    wait(15s);
+    fail_over_to(next);
+  }
   static WriteOptions expecting(std::optional<Version> version) {
     return {.expected = Expected{.version = std::move(version)}};
   }
@@ -150,6 +160,32 @@ TEST_F(CommittedReads, sync_waits_for_a_former_primary_only_after_it_has_rejoine
   EXPECT_EQ(held("k"), "3|3|3");
   only_fails("sgp1");
   EXPECT_FALSE(put("k", "4"));
+}
+
+TEST_F(CommittedReads, a_returning_primary_does_not_replace_a_version_that_was_read) {
+  open_in(Mode::semi_sync);
+  const Version other = put("other", "1").value().version;
+  reject_copies({"nyc3", "fra1"});
+  WriteOptions create = expecting(std::nullopt);
+  create.metadata.content_type = "text/x";
+  ASSERT_EQ(put("bad", "x", create).error().outcome(), Outcome::applied);
+  lose_second_primary(std::nullopt, "sgp1");
+  EXPECT_EQ(get("bad"), "x");
+  EXPECT_EQ(run(group_->head(context_, "other", {})).value().version, other) << "not rewritten";
+  only_fails("");
+  wait(1min);
+  EXPECT_EQ(held("bad"), "x|x|x");
+  EXPECT_EQ(metadata_at("fra1", "bad").content_type, "text/x");
+}
+
+TEST_F(CommittedReads, a_returning_primary_does_not_replace_a_version_that_failed_a_condition) {
+  open_in(Mode::semi_sync);
+  const Version first = write_uncommitted({"nyc3", "fra1"});
+  lose_second_primary(first, "fra1");
+  EXPECT_EQ(put("bad", "3", expecting(first)).error().code(), Code::precondition_failed);
+  only_fails("");
+  wait(1min);
+  EXPECT_EQ(held("bad"), "2|2|2");
 }
 
 TEST_F(CommittedReads, a_conditional_write_does_not_need_the_lost_primary) {

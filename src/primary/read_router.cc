@@ -113,8 +113,12 @@ Task<T> ReadRouter::read_committed(const Context& context, Member& primary, cons
                                    const Local& local) {
   const std::uint32_t epoch = node_.role.epoch();
   if (!takeover_.is_done()) GODWIT_CO_CHECK(co_await takeover_.fetch(context, primary, key));
+  if (!gate_.is_enabled()) co_return co_await local(context, primary);
+  GODWIT_CO_CHECK(co_await inherited_.secure(context, primary, key));
   Result<T> result = co_await local(context, primary);
-  if (!gate_.is_enabled() || !is_final(result)) co_return result;
+  if (!is_final(result)) co_return result;
+  // A returning store may have delivered the version during the read.
+  GODWIT_CO_CHECK(co_await inherited_.secure(context, primary, key));
   const CommitGate::Observation observed{
       .epoch = epoch, .time = version_time(result), .is_absent = replica::is_not_found(result)};
   GODWIT_CO_CHECK(co_await gate_.confirm_read(context, primary, key, observed));

@@ -6,6 +6,7 @@
 
 #include "primary/commit_gate.h"
 #include "primary/hedged_read.h"
+#include "primary/inherited_versions.h"
 #include "primary/primary_locator.h"
 #include "primary/takeover.h"
 
@@ -59,6 +60,7 @@ class ReadRouter {
   PrimaryLocator& locator_;
   Takeover& takeover_;
   CommitGate& gate_;
+  InheritedVersions inherited_{node_, lease_, takeover_, gate_};
   const ReadPreference default_preference_;
   HedgeCounts hedges_;
   std::size_t round_robin_ = 0;

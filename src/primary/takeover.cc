@@ -46,6 +46,15 @@ bool Takeover::is_done() {
   });
 }
 
+std::vector<const replica::Peer*> Takeover::unqueried() {
+  std::vector<const replica::Peer*> peers;
+  for (const Source& source : sources()) {
+    const bool is_removed = source.member != nullptr && source.member->is_removed;
+    if (!source.is_caught_up && !is_removed && !is_queried(source)) peers.push_back(source.peer);
+  }
+  return peers;
+}
+
 Task<void> Takeover::prepare_listing(const Context& context, const Member& primary) {
   constexpr Duration kMaxCatchUpTime = std::chrono::seconds(5);
   const Context limited = context.with_deadline(role_.since() + kMaxCatchUpTime);

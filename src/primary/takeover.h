@@ -3,6 +3,7 @@
 #include <deque>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "primary/primary_lease.h"
 
@@ -30,6 +31,8 @@ class Takeover {
   [[nodiscard]] asio::awaitable<void> run(Context context);
   /// Returns true if no other store can have a write that the primary lacks.
   [[nodiscard]] bool is_done();
+  /// Returns the stores that may hold writes that the primary lacks, but that `fetch` does not ask.
+  [[nodiscard]] std::vector<const replica::Peer*> unqueried();
   /// Before a listing, waits a few seconds for a new primary to copy its missing writes.
   /// Additional errors: unavailable if the primary has not caught up with a local store whose
   /// catalog was lost, and so may lack any number of objects.

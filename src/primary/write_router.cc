@@ -118,6 +118,7 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
   if (write.body != nullptr) monitor_.record_put(primary, written);
   // A failed condition reveals the key's state, like a read.
   if (!written && write.options.expected && written.error().code() == Code::precondition_failed) {
+    GODWIT_CO_CHECK(co_await inherited_.secure(context, primary, write.key));
     GODWIT_CO_CHECK(co_await gate_.confirm_read(context, primary, write.key, observed));
   }
   co_return written;

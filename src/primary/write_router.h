@@ -3,6 +3,7 @@
 #include <string>
 
 #include "primary/commit_gate.h"
+#include "primary/inherited_versions.h"
 #include "primary/takeover.h"
 #include "primary/write_forwarder.h"
 
@@ -48,6 +49,7 @@ class WriteRouter {
   WriteForwarder forwarder_{node_, lease_, locator_};
   Takeover& takeover_;
   CommitGate& gate_;
+  InheritedVersions inherited_{node_, lease_, takeover_, gate_};
   PrimaryMonitor& monitor_;
 };
 

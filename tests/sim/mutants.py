@@ -30,8 +30,8 @@ LEASE, TAKEOVER, ROLE, LOCATOR, WRITE_ROUTER, READS, MOVES = OF_PRIMARY = [f"src
     "multi_node_lease", "takeover", "primary_role", "primary_locator", "write_router", "read_router", "primary_mover")]
 FENCE, FORWARDER, FACADE = [f"src/primary/{name}.cc" for name in ("write_fence", "write_forwarder", "primary_replica")]
 OF_PRIMARY += [FENCE, FORWARDER, FACADE]
-GATE = "src/primary/commit_gate.cc"
-OF_PRIMARY.append(GATE)
+GATE, INHERITED = "src/primary/commit_gate.cc", "src/primary/inherited_versions.cc"
+OF_PRIMARY += [GATE, INHERITED]
 TREE, UPLOADS, LISTING, RECORDS, UNFLUSHED, FILES = [f"src/store/file/file_{name}.cc" for name in (
     "tree", "uploads", "listing", "records", "unflushed", "store")]
 EXTRAS, GC, PARTS, VERIFY = [f"src/transfer/{name}.cc" for name in ("extras", "gc", "parts_copy", "verify")]
@@ -125,6 +125,7 @@ MUTANTS = [
      "while (!BUG && !commits_.is_committed("),
     ("condition_fails_on_uncommitted", WRITE_ROUTER, "if (!written && write.options.expected &&",
      "if (!BUG && !written && write.options.expected &&"),
+    ("inherited_not_rewritten", INHERITED, "if (!needs_rewrite)", "if (BUG || !needs_rewrite)"),
     ("feeds_taken_for_read", TAKEOVER, ".end = end.end",
      ".end = BUG ? 0 : end.end"),
     ("any_target_is_fresh", READS, "if (!is_news(*wanted, own))",
