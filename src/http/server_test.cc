@@ -221,6 +221,33 @@ TEST_F(ServerTest, handler_is_notified_when_the_request_is_abandoned) {
   told.wait();
 }
 
+TEST_F(ServerTest, writes_whose_client_disconnected_during_a_stall_are_not_executed) {
+  std::latch stalled(1);
+  std::latch resumed(1);
+  std::promise<bool> has_body;
+  std::atomic<int> requests = 0;
+  const auto read_after_stall = [&](Exchange& exchange) -> asio::awaitable<void> {
+    if (exchange.head().method == "GET" || ++requests > 1) co_return;
+    stalled.count_down();
+    resumed.wait();  // blocks the event loop
+    const auto body = co_await exchange.read_body(kKiB);
+    has_body.set_value(body.has_value());
+  };
+  start({}, read_after_stall);
+  {
+    const RawClient uploads(port_);
+    uploads.send("PUT / HTTP/1.1\r\nContent-Length: 3\r\n\r\nold");
+    stalled.wait();
+    const RawClient deletes(port_);
+    deletes.send("DELETE / HTTP/1.1\r\n\r\n");
+  }
+  resumed.count_down();
+  EXPECT_FALSE(has_body.get_future().get());
+  EXPECT_FALSE(ask_for_head("GET / HTTP/1.1\r\n\r\n").empty());  // a barrier
+  stop();
+  EXPECT_EQ(requests, 1);
+}
+
 TEST_F(ServerTest, bad_requests_are_rejected_without_the_handler) {
   ServerOptions options{.max_head = 500, .head_timeout = 200ms, .idle_timeout = 200ms};
   options.refuse = [](unsigned status, const std::string& why) {

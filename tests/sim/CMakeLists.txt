@@ -11,6 +11,8 @@ target_link_libraries(godwit_simulation PUBLIC
 target_include_directories(godwit_simulation PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 target_precompile_headers(godwit_simulation REUSE_FROM godwit_base)
 
+godwit_add_test(fencing_test SOURCES fencing_test.cc DEPS simulation)
+
 godwit_add_program(godwit_sim SOURCES main.cc DEPS simulation allocator)
 target_compile_definitions(godwit_sim
                            PRIVATE GODWIT_SCENARIOS="${CMAKE_CURRENT_SOURCE_DIR}/scenarios")

@@ -1,0 +1,195 @@
+// Forwarded writes, epochs and leases in a group with one node per store. "a" is the first primary.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <tuple>
+
+#include "sim/cluster.h"
+#include "support/run_task.h"
+
+namespace godwit::sim {
+namespace {
+
+using namespace std::chrono_literals;
+using primary::ClockReading;
+using primary::WriteAttempt;
+
+/// A body of one byte, which arrives after a delay.
+class DelayedBody final : public Body {
+ public:
+  DelayedBody(const Context& context, Duration delay) : context_(context), delay_(delay) {}
+  Task<std::size_t> read(MutableByteSpan into) override {
+    GODWIT_CO_CHECK(co_await context_.sleep(std::exchange(delay_, {})));
+    co_return co_await bytes_.read(into);
+  }
+
+ private:
+  const Context& context_;
+  Duration delay_;
+  MemoryBody bytes_{"L"};
+};
+
+class FencingTest : public testing::Test {
+ protected:
+  FencingTest() {
+    run(cluster_.open());
+    wait(3s);
+  }
+  ~FencingTest() override { run(cluster_.close()); }
+
+  void run(asio::awaitable<void> work) { std::ignore = result_of(as_task(std::move(work))); }
+  template <class T>
+  Result<T> result_of(Task<T> task) {
+    return test::run_task(world_, std::move(task));
+  }
+  static Task<void> as_task(asio::awaitable<void> work) {
+    co_await std::move(work);
+    co_return Result<void>();
+  }
+  void wait(Duration duration) { ASSERT_TRUE(result_of(context_.sleep(duration))); }
+  primary::PrimaryReplica& node(const std::string& name) { return *cluster_.node_of(name).group; }
+  void restart(const std::string& name) {
+    run(cluster_.kill(cluster_.node_of(name), Crash::process));
+    run(cluster_.start(cluster_.node_of(name)));
+  }
+  void switch_over(const std::string& to) {
+    const MoveOptions options{.to = to};
+    ASSERT_TRUE(result_of(node(cluster_.primary()).move_primary(context_, options)));
+    wait(2s);
+  }
+
+  Task<Receipt> put(std::string at, std::string text) {
+    MemoryBody body(text);
+    const transfer::Incoming incoming{.body = &body, .size = text.size()};
+    const Context limited = context_.with_timeout(1min);
+    co_return co_await node(at).put(limited, key_, incoming, options_);
+  }
+  Task<std::string> read(std::string at) {
+    const ReadOptions options;
+    GODWIT_CO_TRY(const auto got, co_await node(at).get(context_, key_, options));
+    co_return co_await read_all(*got.object.body, kMiB);
+  }
+  std::string get(const std::string& at) { return result_of(read(at)).value_or("failed"); }
+
+  /// Returns the time on the clock of the node `name` after `delay`.
+  ClockReading clock_of(const std::string& name, Duration delay) {
+    ClockReading reading = node(name).receive({}).clock;
+    reading.time += delay;
+    return reading;
+  }
+  /// Delivers a write of epoch 1 to "a": a delete, or a put that streams its body for `upload`.
+  Task<WriteAttempt> deliver(ClockReading deadline, std::optional<Duration> upload = {}) {
+    DelayedBody bytes(context_, upload.value_or(0s));
+    transfer::PrefetchedBody body{.rest = {.body = &bytes, .size = 1, .s3_etag = true}};
+    group::ClientWrite write{.key = key_, .body = upload ? &body : nullptr, .options = options_};
+    co_return co_await node("a").write_forwarded(context_, write, 1, deadline);
+  }
+  static bool is_rejected(const Result<WriteAttempt>& attempt) {
+    return !attempt->result && attempt->result.error().outcome() == godwit::Outcome::not_applied &&
+           attempt->should_retry;
+  }
+
+  SimWorld world_{1};
+  Context context_{world_};
+  Cluster cluster_{world_, {}};
+  TaskGroup background_{world_.executor()};
+  const std::string key_ = "k";
+  const WriteOptions options_{};
+};
+
+TEST_F(FencingTest, a_write_that_arrives_after_its_deadline_is_rejected) {
+  const ClockReading deadline = clock_of("a", 3s);
+  wait(3s);
+  ASSERT_TRUE(result_of(put("b", "new")));
+  EXPECT_TRUE(is_rejected(result_of(deliver(deadline))));
+  EXPECT_EQ(get("b"), "new");
+}
+
+TEST_F(FencingTest, a_write_for_an_earlier_process_is_rejected) {
+  const ClockReading deadline = clock_of("a", 1h);
+  restart("a");
+  ASSERT_TRUE(result_of(put("b", "new")));
+  ASSERT_EQ(node("a").status().epoch, 1U);
+  EXPECT_TRUE(is_rejected(result_of(deliver(deadline))));
+  EXPECT_EQ(get("b"), "new");
+}
+
+TEST_F(FencingTest, a_write_of_an_earlier_epoch_is_neither_forwarded_again_nor_executed) {
+  for (const char* const primary : {"c", "a"}) {
+    switch_over(primary);
+    ASSERT_TRUE(result_of(put("b", "new")));
+    EXPECT_TRUE(is_rejected(result_of(deliver(clock_of("a", 1h)))));
+    EXPECT_EQ(get("b"), "new");
+  }
+}
+
+TEST_F(FencingTest, the_deadline_limits_the_wait_for_the_key_but_not_the_upload) {
+  Result<WriteAttempt> upload;
+  Result<WriteAttempt> removal;
+  Result<Receipt> resent;
+  background_.spawn(store_result(deliver(clock_of("a", 3s), 4s), upload));
+  wait(100ms);
+  background_.spawn(store_result(deliver(clock_of("a", 3s)), removal));
+  background_.spawn(store_result(put("b", "resent"), resent));
+  run(background_.join());
+  EXPECT_TRUE(upload->result);
+  EXPECT_TRUE(is_rejected(removal));
+  EXPECT_TRUE(resent) << "the sender repeats a rejected write";
+  EXPECT_EQ(get("c"), "resent");
+}
+
+TEST_F(FencingTest, a_write_without_a_response_fails_only_after_its_deadline) {
+  int unanswered = 0;
+  for (int round = 0; round < 40; ++round) {
+    Result<Receipt> written;
+    const MonoTime sent = world_.mono_now();
+    background_.spawn(store_result(put("b", std::to_string(round)), written));
+    wait(round * 5ms);
+    cluster_.network().lose(1);
+    wait(40ms);
+    cluster_.network().lose(0);
+    run(background_.join());
+    if (!written && written.error().outcome() == godwit::Outcome::unknown) {
+      ++unanswered;
+      EXPECT_GE(world_.mono_now() - sent, 3s) << "simulated time";
+    }
+    wait(2s);
+  }
+  EXPECT_GT(unanswered, 0);
+}
+
+TEST_F(FencingTest, a_target_acknowledges_no_earlier_epoch_even_after_a_restart_in_isolation) {
+  switch_over("c");
+  switch_over("a");
+  EXPECT_FALSE(node("b").check_writer(1)) << "\"a\" is the primary of epochs 1 and 3";
+  restart("b");
+  cluster_.node_of("b").reaches_etcd = false;
+  cluster_.network().cut("b", true);
+  EXPECT_FALSE(node("b").check_writer(2));
+  EXPECT_TRUE(node("b").check_writer(3));
+}
+
+TEST_F(FencingTest, a_primary_behind_a_rejecting_firewall_serves_no_stale_read) {
+  ASSERT_TRUE(result_of(put("b", "old")));
+  cluster_.network().cut("a", true);
+  cluster_.network().refuse("a", true);
+  cluster_.node_of("a").reaches_etcd = false;
+  wait(100ms);
+  ASSERT_TRUE(result_of(put("b", "new")));
+  ASSERT_TRUE(node("a").receive({}).is_serving) << "the failover does not wait for the lease";
+  EXPECT_EQ(get("a"), "failed");
+}
+
+TEST_F(FencingTest, a_primary_that_has_lost_both_targets_serves_while_etcd_confirms_its_lease) {
+  ASSERT_TRUE(result_of(put("a", "1")));
+  wait(1s);
+  for (const char* const target : {"b", "c"}) {
+    run(cluster_.kill(cluster_.node_of(target), Crash::process));
+  }
+  wait(5s);
+  EXPECT_EQ(get("a"), "1");
+}
+
+}  // namespace
+}  // namespace godwit::sim
