@@ -95,7 +95,13 @@ Task<std::optional<catalog::FeedEntry>> Takeover::query(const Context& context,
   while (is_queried(source)) {
     const MonoTime begun = world_.mono_now();
     const Context limited = context.with_timeout(kSourceTimeout);
-    auto entry = co_await source.peer->read_key(limited, key);
+    // A node that does not know this epoch could acknowledge another write after its response.
+    Result<catalog::FeedEntry> entry =
+        fail(Error(Code::unavailable, source.peer->name() + " has not learned of the new primary")
+                 .with(Retry::later));
+    if (lease_.node_of(source.peer->name()).knows_epoch) {
+      entry = co_await source.peer->read_key(limited, key);
+    }
     if (entry) co_return *std::move(entry);
     std::ignore = co_await world_.sleep_until(begun + kPollInterval, context.cancel());
     if (entry.error().retry() == Retry::later && context.check()) continue;
