@@ -98,6 +98,11 @@ function reportOf(report, differ) {
 
 /** Lists the keys that are or may be lost. */
 function riskSummary(report, missingPhrase, copiedPhrase, differ) {
+  if (report.sync) {
+    const unscanned = report.sync.total_known ? '' : ', and all that have not been scanned yet';
+    return h('p', {class: 'notice bad'}, `${report.to} is ${report.sync.text}. ` +
+      `It lacks ${plural(report.lacking, 'object', 'objects')}${unscanned}.`);
+  }
   const risk = report.at_risk;
   return [
     h('ul', null,

@@ -35,6 +35,7 @@ function primaryCard(group, metrics) {
              isConfiguredPrimary ? null : ` The configured primary is ${group.configured_primary}.`),
            pairs([
              ['Epoch', group.epoch],
+             group.primary_sync && ['Copied', syncText(group.primary_sync)],
              metrics && ['Writes accepted', count(metrics.writes_to_primary)],
              metrics && ['Bytes delivered', bytes(metrics.bytes_replicated)],
              metrics?.writes_replicated > 0 &&
@@ -51,6 +52,7 @@ function targetCard(group, target, canOperate) {
                 differenceChip(target.last_comparison)),
            h('p', null, sentence(target.note)),
            pairs([
+             target.sync && ['Copied', syncText(target.sync)],
              ['Lag', target.lag_ms === null ? 'unknown' : duration(target.lag_ms)],
              ['Queue', target.tasks === null ? 'unknown' : plural(target.tasks, 'write', 'writes')],
              target.workers > 0 && ['Workers', `${target.active} of ${target.workers} busy`],
@@ -82,6 +84,11 @@ function pauseButton(group, target) {
   return h('button', {
     type: 'button', 'data-action': word, 'data-group': group.name, 'data-target': target.name,
   }, `${word === 'pause' ? 'Pause' : 'Resume'} ${target.name}`);
+}
+
+/** Formats the share of objects that a syncing store holds. The daemon's note has the details. */
+function syncText(sync) {
+  return `${count(sync.objects)} of ${sync.total_known ? '' : 'at least '}${count(sync.total_objects)}`;
 }
 
 function sentence(text) {

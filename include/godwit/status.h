@@ -81,7 +81,9 @@ struct TargetStatus {
   /// Further writes of these keys wait until `ReplicationConfig::late_write_window` has passed.
   std::uint64_t in_doubt = 0;
   bool caught_up = false;  ///< durably holds every write made through godwit
-  /// Absent if the target was never compared.
+  /// Present until the target holds a complete copy, even while it is paused or unreachable.
+  std::optional<SyncProgress> sync;
+  /// Absent if the target was never compared, and while `sync` is present.
   std::optional<LastComparison> last_comparison;
   /// The age of the oldest acknowledged write, or detected external change at the primary, that has
   /// not reached the target. 0 if there is none.
@@ -136,6 +138,8 @@ struct GroupStatus {
   std::optional<WallTime> last_failover;      ///< absent if there was no failover
   bool failover_is_paused = false;            ///< an operator has disabled automatic failover
   std::string etcd_error;  ///< why this node cannot use etcd; empty if it can, or without etcd
+  /// Present while the primary itself lacks objects: it was promoted too early, or was emptied.
+  std::optional<SyncProgress> primary_sync;
   std::vector<TargetStatus> targets;
   std::uint64_t handler_errors = 0;  ///< exceptions thrown by callbacks and event handlers
   std::uint64_t events_dropped = 0;  ///< events dropped because handlers were too slow
@@ -143,6 +147,9 @@ struct GroupStatus {
   /// Returns the oldest `last_sync_time` of the targets, or nullopt if any target has none.
   [[nodiscard]] std::optional<WallTime> last_sync_time() const;
 };
+
+/// Formats the progress: "syncing: 120 of 4000 objects, 1.17 MiB of 39.1 MiB, ETA 2m 10s".
+[[nodiscard]] std::string to_string(const SyncProgress& progress);
 
 /// Serializes the status as a single-line JSON object, with durations in milliseconds.
 [[nodiscard]] std::string to_json(const GroupStatus& status);

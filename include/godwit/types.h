@@ -62,7 +62,7 @@ enum class Health : std::uint8_t {
 enum class State : std::uint8_t {
   active,   ///< receives all writes and may serve reads
   paused,   ///< paused by an operator: no writes or reads; missed writes are queued
-  syncing,  ///< new, emptied or restored from a backup; a full comparison is running
+  syncing,  ///< new, emptied or restored from a backup, and not yet a complete copy
   failed,   ///< belongs to another group or process and receives no writes; see `why_failed`
   removed   ///< no longer a target; never appears in a status
 };
@@ -125,6 +125,9 @@ struct FailoverConfig {
   // Rate limits for automatic failover. Manual failovers count toward them but are never blocked.
   Duration cooldown = std::chrono::minutes(5);  ///< minimum time between failovers
   std::uint32_t most_per_day = 5;               ///< maximum failovers per UTC day
+  /// A target is promoted automatically only if the oldest change that it lacks was made at most
+  /// this long before the primary's last change.
+  Duration max_lag = std::chrono::seconds(60);
 };
 
 /// How to treat external changes: writes and deletes that other programs make directly at a
@@ -221,6 +224,19 @@ struct WriteAtRisk {
   bool removal = false;
 };
 
+/// The progress of a store that does not hold a complete copy yet: a new store in its initial sync,
+/// or an emptied store that is being refilled. The counts include retained older versions.
+struct SyncProgress {
+  std::uint64_t objects = 0;  ///< objects that the store has received
+  std::uint64_t total_objects = 0;
+  Bytes bytes = 0;  ///< the size of `objects`; an estimate while a store is refilled
+  Bytes total_bytes = 0;
+  /// False while the source's existing objects are being scanned. The totals are then too low.
+  bool is_total_known = true;
+  std::optional<Duration> time_left = {};  ///< an estimate; absent: unknown
+  bool operator==(const SyncProgress&) const = default;
+};
+
 /// The result of a switchover or failover, or of a dry run.
 struct MoveReport {
   std::string from;
@@ -235,8 +251,11 @@ struct MoveReport {
   std::vector<WriteAtRisk> at_risk;
   /// False if `at_risk` is inaccurate: either there was no time to query the other targets, so the
   /// list may include writes that they hold, or the keys were lost with the primary's node, so the
-  /// list is empty.
+  /// list is empty. Also false if `to` is syncing.
   bool exact = true;
+  /// Present if `to` has no complete copy. `lacking` then counts its missing objects too, but
+  /// `at_risk` may omit them. They are unavailable until a store that holds them is reachable.
+  std::optional<SyncProgress> sync = {};
 };
 
 }  // namespace godwit

@@ -17,6 +17,8 @@ namespace {
 
 constexpr std::uint64_t kComplete = 1;
 constexpr std::uint64_t kNewcomer = 2;
+constexpr std::uint64_t kSynced = 4;
+constexpr std::uint64_t kSeed = 8;
 
 std::string numbered(char kind, std::uint64_t number) {
   std::string key(1, kind);
@@ -75,9 +77,10 @@ Result<T> if_valid(bool is_valid, T value) {
 }  // namespace
 
 std::string encode(const ReplicaState& self) {
-  const std::uint64_t flags = (self.is_complete ? kComplete : 0) | (self.may_vote ? 0 : kNewcomer);
+  const std::uint64_t flags = (self.is_complete ? kComplete : 0) | (self.may_vote ? 0 : kNewcomer) |
+                              (self.has_synced ? kSynced : 0) | (self.is_seed ? kSeed : 0);
   return pack(kFormat, self.id, self.counter, self.clock, self.seen_in_records, self.last,
-              self.read_from, self.read_by, self.is_paused, flags);
+              self.read_from, self.read_by, self.is_paused, flags, self.objects, self.bytes);
 }
 
 std::string encode(const Entry& entry) {
@@ -124,11 +127,17 @@ Result<ReplicaState> decode_self(std::string_view row) {
   }
   ReplicaState self;
   std::uint64_t flags = 0;
-  const bool is_valid = unpack(row, format, self.id, self.counter, self.clock, self.seen_in_records,
-                               self.last, self.read_from, self.read_by, self.is_paused, flags);
+  Unpacker fields(row);
+  const bool is_read =
+      unpack_from(fields, format, self.id, self.counter, self.clock, self.seen_in_records,
+                  self.last, self.read_from, self.read_by, self.is_paused, flags);
+  const bool is_old_row = !has_more(fields);  // written before initial sync was recorded
+  const bool has_rest = is_old_row || unpack_from(fields, self.objects, self.bytes);
   self.is_complete = (flags & kComplete) != 0;
   self.may_vote = (flags & kNewcomer) == 0;
-  return if_valid(is_valid, std::move(self));
+  self.has_synced = is_old_row ? self.may_vote : (flags & kSynced) != 0;
+  self.is_seed = (flags & kSeed) != 0;
+  return if_valid(is_read && has_rest && fields.is_complete(), std::move(self));
 }
 
 Result<Entry> decode_entry(std::string_view text) {

@@ -52,6 +52,10 @@ struct ReplicaState {
   bool is_complete = false;  ///< the store's pre-existing objects have all been recorded
   /// True once the replica counts toward quorums, having caught up. See replica/newcomer.h.
   bool may_vote = false;
+  bool has_synced = false;    ///< has held a complete copy once; see group/initial_sync.h
+  bool is_seed = false;       ///< the first primary of a new group, until `has_synced`
+  std::uint64_t objects = 0;  ///< keys that have a version
+  Bytes bytes = 0;            ///< total size of the objects, as far as their sizes are recorded
   /// For each lagging peer in `read_by`, the position of its oldest unread change. Not persisted.
   std::map<ReplicaId, FeedPosition> missing = {};
   std::uint64_t refused = 0;  ///< keys whose object the store rejected; not persisted

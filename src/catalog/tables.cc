@@ -32,6 +32,28 @@ Result<void> count_gaps(kv::Database& database, Gap gap, std::uint64_t& count) {
   });
 }
 
+/// Adds the object of `entry`, if any, to the totals in `self`.
+void add_to_totals(ReplicaState& self, const Entry& entry) {
+  if (entry.record.versions.empty()) return;
+  ++self.objects;
+  self.bytes += entry.stored.size;
+}
+
+void subtract_from_totals(ReplicaState& self, const Entry& entry) {
+  if (entry.record.versions.empty()) return;
+  --self.objects;
+  self.bytes -= entry.stored.size;
+}
+
+Result<void> count_objects(kv::Database& database, ReplicaState& self) {
+  const auto count = [&self](const kv::Row& row) -> Result<void> {
+    GODWIT_TRY(const Entry entry, decode_entry(row.value));
+    add_to_totals(self, entry);
+    return {};
+  };
+  return for_each_row(database, rows_below(record_key(""), ""), count);
+}
+
 PendingWrite pending_of(const Intent& intent) {
   PendingWrite pending{.key = intent.key,
                        .stored_dot = intent.stored_dot,
@@ -49,6 +71,8 @@ Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fres
   if (row) {
     GODWIT_TRY(self, decode_self(*row));
   }
+  // A catalog from an earlier release has no totals.
+  if (self.objects == 0 && self.last != 0) GODWIT_CHECK(count_objects(database, self));
   CatalogTables tables(database, std::move(self));
   const auto load_intent = [&tables](const kv::Row& intent_row) -> Result<void> {
     GODWIT_TRY(Intent intent, decode_intent(intent_row.value));
@@ -140,7 +164,9 @@ Result<void> CatalogTables::set_stored(RowBatch& changes, const std::string& key
   GODWIT_TRY(Entry entry, find(changes, key));
   if (entry.position == 0 || entry.stored == stored) return {};
   update_gap(changes, key, entry.stored, stored);
+  subtract_from_totals(self_, entry);
   entry.stored = stored;
+  add_to_totals(self_, entry);
   changes.put(record_key(key), encode(entry));
   return {};
 }
@@ -302,6 +328,8 @@ void CatalogTables::replace(RowBatch& changes, const std::string& key, const Ent
                     .position = self_.last,
                     .stored = stored,
                     .exists_since = still_exists ? old.exists_since : self_.last};
+  subtract_from_totals(self_, old);
+  add_to_totals(self_, entry);
   changes.put(record_key(key), encode(entry));
 }
 

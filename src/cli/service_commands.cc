@@ -249,7 +249,8 @@ void add_views(CLI::App& app, ChosenCommand& chosen) {
                                       "print the replication lag of each target", &run_lag);
   lag.add_option("GROUP", a->service.group, "group name (default: all groups)");
   lag.add_option("--max", a->max_lag,
-                 "exit with 1 if a lag is unknown or exceeds this duration, such as 5m");
+                 "exit with 1 if a target is syncing, or its lag is unknown or exceeds this "
+                 "duration, such as 5m");
   lag.footer("\nExamples:\n  godwit lag\n  godwit lag --max 5m backups || page-somebody");
 
   a = std::make_shared<ServiceArguments>();

@@ -52,6 +52,11 @@ std::string tasks_of(const ServiceJson& target) {
   return is_unknown(target, "tasks") ? "unknown" : count_text(target, "tasks");
 }
 
+/// Returns the progress of a target or a new primary that is syncing, and "" for any other.
+std::string sync_text_of(const ServiceJson& owner) {
+  return owner.contains("sync") ? text_of(owner["sync"], "text") : "";
+}
+
 /// Describes the last failover and how to fail back. Returns "" if there has been no failover.
 std::string failover_text(const ServiceJson& group) {
   const std::string when = text_of(group, "last_failover");
@@ -136,6 +141,17 @@ std::string missing_keys_text(const ServiceJson& report) {
                      dry ? "can be" : "were");
 }
 
+/// Describes what a failover to a store without a complete copy leaves unavailable.
+std::string incomplete_copy_text(const ServiceJson& report) {
+  const bool is_total_known = report["sync"].value("total_known", false);
+  return fmt::format(
+      "  INCOMPLETE: {} is {}.\n"
+      "  At risk: {}{}. Listings, and reads of these objects, fail until they can be copied\n"
+      "  from {} or another store.\n",
+      text_of(report, "to"), sync_text_of(report), counted(count_of(report, "lacking"), "object"),
+      is_total_known ? "" : ", and all that have not been scanned yet", text_of(report, "from"));
+}
+
 /// Counts the objects on target `name` that differed from the primary in the last full comparison.
 std::uint64_t differing_at(const ServiceJson& group, const std::string& name) {
   for (const ServiceJson& target : targets_of(group)) {
@@ -212,11 +228,11 @@ std::string colored(std::string_view status) {
 }
 
 std::string lag_view(const ServiceJson& groups) {
-  std::vector<std::vector<std::string>> rows = {{"GROUP", "TARGET", "LAG", "QUEUE"}};
+  std::vector<std::vector<std::string>> rows = {{"GROUP", "TARGET", "LAG", "QUEUE", ""}};
   for (const ServiceJson& group : groups) {
     for (const ServiceJson& target : targets_of(group)) {
-      rows.push_back(
-          {text_of(group, "name"), text_of(target, "name"), lag_of(target), tasks_of(target)});
+      rows.push_back({text_of(group, "name"), text_of(target, "name"), lag_of(target),
+                      tasks_of(target), sync_text_of(target)});
     }
   }
   return table(rows);
@@ -241,7 +257,7 @@ bool is_lag_within(const ServiceJson& groups, Duration limit) {
     if (!group.value("open", true)) return false;
     for (const ServiceJson& target : targets_of(group)) {
       const std::chrono::duration<double, std::milli> lag(number_of(target, "lag_ms"));
-      if (is_unknown(target, "lag_ms") || lag > limit) return false;
+      if (is_unknown(target, "lag_ms") || target.contains("sync") || lag > limit) return false;
     }
   }
   return true;
@@ -259,6 +275,11 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
         "  {} is reachable. A switchover loses nothing; a failover does not wait for writes in "
         "flight.\n",
         from);
+  }
+  if (failover && report.contains("sync")) return text + incomplete_copy_text(report);
+  if (report.contains("sync")) {
+    return text +
+           fmt::format("  {} is {}. The sync must finish first.\n", to, sync_text_of(report));
   }
   if (failover && !report.value("exact", true) && list_of(report, "at_risk").empty()) {
     return text +

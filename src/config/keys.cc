@@ -328,6 +328,9 @@ void add_failover_keys(Keys<GroupDraft>& keys) {
   keys.push_back(key("failover_most_per_day", GODWIT_FIELD(config.failover.most_per_day),
                      "maximum number of automatic failovers per UTC day"));
   keys.push_back(
+      key("max_failover_lag", GODWIT_FIELD(config.failover.max_lag),
+          "a target that lacks a longer period of changes is not promoted automatically"));
+  keys.push_back(
       {.info = {.name = kTargets,
                 .values = "array of tables",
                 .help = "the stores that receive all writes; see the target keys below"}});

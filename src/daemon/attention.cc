@@ -61,6 +61,15 @@ std::optional<Attention> target_problem(const TargetStatus& target) {
                     "has " + count_of(target.dead_letters, "dead letter", "dead letters"));
 }
 
+/// Reports a store that has no complete copy yet.
+std::optional<Attention> sync_problem(const TargetStatus& target) {
+  if (!target.sync) return std::nullopt;
+  std::string message = "is " + to_string(*target.sync);
+  if (!target.last_error.empty()) message += "; " + target.last_error;
+  return problem_at(target, "syncing", std::move(message),
+                    "wait for the copy to finish; until then this store cannot replace another");
+}
+
 /// Reports unrepaired differences from the last comparison.
 std::optional<Attention> comparison_problem(const TargetStatus& target, const GroupStatus& status) {
   if (!target.last_comparison || target.last_comparison->found_nothing()) return std::nullopt;
@@ -144,6 +153,10 @@ std::vector<Attention> group_problems(const GroupStatus& status,
     add("writes_refused", fmt::format("{} has refused writes for {}: {}", subject,
                                       time_between(refusal->since, status.at), refusal->why));
   }
+  if (status.primary_sync) {
+    add("syncing",
+        fmt::format("primary {} is {}", status.primary, to_string(*status.primary_sync)));
+  }
   if (status.failover_is_paused) {
     add("failover_paused", "failovers are paused: no store takes over if the primary is lost");
   }
@@ -217,6 +230,11 @@ std::string group_remedy(const std::string& kind, const GroupStatus& status,
     std::string failover = "godwit failover" + group;
     if (!config.failover.automatic) return failover;
     if (const auto& hold = status.failover_hold) {
+      if (std::ranges::all_of(status.targets,
+                              [](const auto& each) { return each.sync.has_value(); })) {
+        return fmt::format("{}; make {} reachable again, or see what a failover would lack: {}",
+                           describe_failover_hold(*hold, status.at), status.primary, failover);
+      }
       return fmt::format("{}; to fail over now: {} --yes", describe_failover_hold(*hold, status.at),
                          failover);
     }
@@ -228,6 +246,9 @@ std::string group_remedy(const std::string& kind, const GroupStatus& status,
         "free disk space or grant godwit write access; godwit drill {} tests the fix", config.name);
     if (status.refusal->store.empty()) return remedy;
     return remedy + "; until then another store can take the writes: godwit switchover" + group;
+  }
+  if (kind == "syncing") {
+    return "keep the other stores reachable until the copy finishes: they hold the missing objects";
   }
   if (kind == "failover_paused") return "godwit failover --resume" + group;
   if (kind == "etcd")
@@ -283,12 +304,13 @@ std::vector<Attention> attention_of(const GroupStatus& status, const Replication
   std::ranges::move(review_problems(status, config), std::back_inserter(problems));
   for (const TargetStatus& target : status.targets) {
     auto found = target_problem(target);
+    if (!found) found = sync_problem(target);
     if (!found) found = comparison_problem(target, status);
     if (!found) found = threshold_problem(target, config);
     if (!found) found = recent_error(target);
     if (!found) continue;
     if (found->todo.empty()) found->todo = target_remedy(*found, config.name);
-    if (target.is_remote) found->todo = remote_target_remedy(*found);
+    if (target.is_remote && found->kind != "syncing") found->todo = remote_target_remedy(*found);
     problems.push_back(*std::move(found));
   }
   if (auto problem = moved_primary(status, config)) problems.push_back(*std::move(problem));
@@ -316,6 +338,7 @@ std::string role_of(const GroupStatus& status, const std::string& store) {
 
 std::string summary_of(const TargetStatus& target, const GroupStatus& status) {
   if (const auto problem = target_problem(target)) return problem->message;
+  if (target.sync) return to_string(*target.sync);
   if (target.caught_up) {
     const std::string unreachable = unreachable_replicas(status);
     if (unreachable.empty()) return "has every write made through godwit";

@@ -84,6 +84,7 @@ std::vector<Schema> group_schemas() {
           derive(FailoverHold()),
           derive(Attention()),
           derive(LastComparison()),
+          derive(SyncProgress()),
           derive(TargetStatus(), GroupStatus()),
           {"History",
            {{"interval_ms", "integer"},

@@ -54,8 +54,10 @@ Task<void> Group::start(const Context& context, std::vector<ReplicaStore> stores
   GODWIT_CO_CHECK(co_await replicas_.open(std::move(stores)));
   GODWIT_CO_CHECK(co_await startup_.claim_stores(context));
   GODWIT_CO_CHECK(co_await replicas_.forget_former_peers());
+  GODWIT_CO_CHECK(co_await initial_sync_.update());
   replicas_.start_followers(tasks_, background_);
   maintenance_.start(startup_);
+  tasks_.spawn(initial_sync_.run(background_));
   co_return Result<void>();
 }
 
@@ -90,7 +92,7 @@ Task<void> Group::add_store(const Context& context, ReplicaStore store, TargetRo
   GODWIT_CO_TRY(Member* const member, co_await replicas_.add(context, std::move(store), role));
   replicas_.start_followers(tasks_, background_);
   maintenance_.add(*member);
-  co_return Result<void>();
+  co_return co_await initial_sync_.restart(*member);
 }
 
 Task<void> Group::set_paused(const std::string& store, bool is_paused) {

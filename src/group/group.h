@@ -1,5 +1,6 @@
 #pragma once
 
+#include "group/initial_sync.h"
 #include "group/maintenance.h"
 #include "group/read_path.h"
 #include "group/write_path.h"
@@ -102,6 +103,7 @@ class Group final : public GroupInterface {
   ReadPath reads_{replicas_, counts_};
   StatusReporter reporter_{background_.world(), replicas_, events_, counts_};
   StartupCheck startup_{replicas_};
+  InitialSync initial_sync_{background_.world(), replicas_};
   Maintenance maintenance_{replicas_, reporter_, events_, tasks_, background_};
 };
 

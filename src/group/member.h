@@ -20,6 +20,9 @@ struct Member {
   CopyLimits limits = {};
   bool is_stopping = false;  ///< no new copies to this replica may start
   bool is_removed = false;   ///< removed from the group; in-flight calls may still use it
+  /// True while a key that this replica lacks may exist elsewhere. Set by InitialSync.
+  bool lacks_keys = true;
+  SyncProgress sync_progress = {};  ///< read this through `sync_progress_of`
   HealthTracker health = {};
   TargetCounts counts = {};  ///< writes replicated to this replica
   WallTime counted_since{};

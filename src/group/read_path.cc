@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "group/initial_sync.h"
+
 namespace godwit::group {
 namespace {
 
@@ -20,11 +22,20 @@ std::vector<Member*> filter_members(std::vector<Member*> order,
 
 /// Reads the stores in `order` until one has the version `options.at_least` or a newer version.
 template <typename T, typename Read>
-Task<std::pair<T, const Member*>> read_first(const std::vector<Member*>& order,
-                                             const ReadOptions& options, const Read& read) {
+Task<std::pair<T, const Member*>> read_first(const Context& context, const ReplicaSet& replicas,
+                                             const std::vector<Member*>& order,
+                                             const std::string& key, const ReadOptions& options,
+                                             const Read& read) {
   Error error = Error(Code::unavailable, "no store has this version yet").with(Retry::later);
   for (Member* const member : order) {
+    // Test this first: the initial sync may copy the key and finish during the read.
+    const bool lacked_keys = member->lacks_keys;
     Result<T> got = co_await read(*member);
+    if (lacked_keys && replica::is_not_found(got)) {
+      const Result<void> fetched = co_await fetch_uncopied(context, replicas, *member, key);
+      if (fetched) got = co_await read(*member);
+      if (!fetched) got = std::unexpected(fetched.error());
+    }
     if (got && !(got->version < options.at_least.value_or(Version()))) {
       co_return std::pair<T, const Member*>(*std::move(got), member);
     }
@@ -41,12 +52,15 @@ Task<std::pair<T, const Member*>> read_first(const std::vector<Member*>& order,
 class FallbackListing final : public Listing {
  public:
   FallbackListing(Result<std::vector<Member*>> order, ListOptions range)
-      : order_(std::move(order)), range_(std::move(range)) {}
+      : order_(std::move(order)), range_(std::move(range)) {
+    const auto has_all_keys = [](const Member* member) { return !member->lacks_keys; };
+    if (order_) std::ranges::stable_partition(*order_, has_all_keys);
+  }
 
   Task<std::vector<ListEntry>> next(const Context& context) override {
     if (!order_) co_return std::unexpected(order_.error());
     while (true) {
-      auto page = co_await next_page(context, *(*order_)[current_]->replica);
+      auto page = co_await next_page(context, *(*order_)[current_]);
       if (!page) {
         listing_.reset();
         if (current_ + 1 == order_->size() || !may_succeed_elsewhere(page.error())) co_return page;
@@ -61,9 +75,11 @@ class FallbackListing final : public Listing {
   }
 
  private:
-  /// Fails while an emptied store is being refilled, because its listing would be incomplete.
-  Task<std::vector<ListEntry>> next_page(const Context& context, replica::Replica& replica) {
+  /// Fails while the store is being filled or refilled, because its listing would be incomplete.
+  Task<std::vector<ListEntry>> next_page(const Context& context, const Member& member) {
+    replica::Replica& replica = *member.replica;
     GODWIT_CO_CHECK(co_await replica.trust().until_open(context));
+    GODWIT_CO_CHECK(co_await until_listable(context, member));
     const std::string folder = range_.prefix.substr(0, range_.prefix.rfind('/') + 1);
     if (!can_hold(replica.store(), folder + "a")) co_return std::vector<ListEntry>();
     if (!listing_) listing_ = replica.store().list(range_);
@@ -151,7 +167,8 @@ Task<ReadResult> ReadPath::get_from(const Context& context, std::vector<Member*>
   const MonoTime begun = context.world().mono_now();
   const GetOptions get_options{.range = options.range, .if_match = {}};
   const auto read = [&](Member& from) { return from.replica->get(context, key, get_options); };
-  GODWIT_CO_TRY(auto got, co_await read_first<replica::ReadResult>(order, options, read));
+  GODWIT_CO_TRY(auto got, co_await read_first<replica::ReadResult>(context, replicas_, order, key,
+                                                                   options, read));
   counts_.read_time.add(context.world().mono_now() - begun);
   Metadata& metadata = got.first.object.info.metadata;
   metadata = replica::without_stamp(std::move(metadata));
@@ -168,7 +185,7 @@ Task<Head> ReadPath::head(const Context& context, const std::string& key,
 Task<Head> ReadPath::head_from(const Context& context, std::vector<Member*> order,
                                const std::string& key, const ReadOptions& options) {
   const auto read = [&](Member& from) { return from.replica->head(context, key); };
-  GODWIT_CO_TRY(auto got, co_await read_first<Head>(order, options, read));
+  GODWIT_CO_TRY(auto got, co_await read_first<Head>(context, replicas_, order, key, options, read));
   Metadata& metadata = got.first.info.metadata;
   metadata = replica::without_stamp(std::move(metadata));
   co_return std::move(got.first);

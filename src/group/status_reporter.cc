@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "group/initial_sync.h"
 #include "group/quorum.h"
 
 namespace godwit::group {
@@ -15,6 +16,15 @@ const std::string kNotVoting = "is in initial sync and does not vote yet";
 const std::string kDuplicate =
     " sees two processes with this name (a cloned machine?) and rejects one: stop the clone, or "
     "give it an empty data_dir, an empty store and a new name";
+
+/// Adds `progress` to the status of a store that has no complete copy.
+void add_sync_progress(const std::optional<SyncProgress>& progress, TargetStatus& status) {
+  if (!progress) return;
+  status.sync = progress;
+  status.caught_up = false;
+  status.last_comparison.reset();  // a scan of an incomplete store proves nothing
+  if (status.state == State::active) status.state = State::syncing;
+}
 
 }  // namespace
 
@@ -39,10 +49,10 @@ TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const
     status.last_comparison->extra = 0;
   }
   if (member.replica->is_target() && !member.is_paused()) {
-    if (!trust.incomplete().empty()) status.state = State::syncing;
     if (trust.refusal()) status.state = State::failed;
     if (trust.refusal()) status.why_failed = trust.refusal()->to_string();
   }
+  add_sync_progress(sync_progress_of(replicas_, *member.replica), status);
   // An unchecked store is not caught up: it may have been emptied while godwit was not running.
   if (status.health == Health::unknown) status.caught_up = false;
   status.counts.put_back = member.replica->status().put_back;
@@ -103,7 +113,9 @@ replica::SelfReport StatusReporter::report_of(const std::string& store) const {
           .in_doubt = status.in_doubt,
           .replicated = status.counts.replicated,
           .bytes = status.counts.bytes,
-          .counted_since = status.counted_since};
+          .counted_since = status.counted_since,
+          .is_scanned = is_scanned(replicas_, **found),
+          .sync = status.sync};
 }
 
 /// Returns the status of a remote replica, from its node's report and from how many local changes
@@ -124,6 +136,7 @@ TargetStatus StatusReporter::status_of(const replica::RemoteReplica& remote, Wal
                       .tasks = is_reachable ? report.tasks : 0,
                       .in_doubt = report.in_doubt,
                       .caught_up = is_known && report.caught_up};
+  add_sync_progress(report.sync, status);
   if (refusal) status.last_error = refusal->to_string();
   if (remote.has_duplicate()) status.last_error = "this node" + kDuplicate;
   if (is_known && quorums_overlap(replicas_) && !remote.self().may_vote) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/suggest.h"
+#include "group/initial_sync.h"
 #include "replica/archive.h"
 
 namespace godwit::group {
@@ -226,6 +227,11 @@ Task<catalog::VersionVector> WritePath::versions_to_replace(const Context& conte
 Task<replica::Written> WritePath::attempt(const Context& context, const Member& to,
                                           const ClientWrite& write) {
   const WriteOptions& options = write.options;
+  // A condition, or a delete at a primary, must not take an uncopied object for an absent one.
+  if (to.lacks_keys &&
+      (options.expected || (write.body == nullptr && replicas_.roles().has_primary))) {
+    GODWIT_CO_CHECK(co_await fetch_uncopied(context, replicas_, to, write.key));
+  }
   // A primary has every committed write (primary/takeover.h), and must not need its predecessor.
   if (options.expected && !replicas_.roles().has_primary) {
     GODWIT_CO_CHECK(co_await catch_up(context, to, write.key));

@@ -28,6 +28,18 @@ Shape shape_of(const LastComparison& comparison) {
            {"prefix", if_any(comparison.prefix), "only keys with this prefix were compared"}}};
 }
 
+Shape shape_of(const SyncProgress& progress) {
+  return {"SyncProgress",
+          {{"objects", progress.objects, "objects that the store has received"},
+           {"total_objects", progress.total_objects},
+           {"bytes", progress.bytes},
+           {"total_bytes", progress.total_bytes},
+           {"total_known", progress.is_total_known,
+            "false: the source is still being scanned, and the totals will grow"},
+           {"eta_ms", progress.time_left, "estimated time left; absent: unknown"},
+           {"text", to_string(progress), "the progress as text"}}};
+}
+
 Shape shape_of(const TargetStatus& target) {
   return {
       "Target",
@@ -37,6 +49,7 @@ Shape shape_of(const TargetStatus& target) {
        {"health", target.health},
        {"state", target.state},
        {"caught_up", target.caught_up, "the target holds every write made through godwit"},
+       {"sync", target.sync, "present until the target holds a complete copy"},
        {"in_doubt", target.in_doubt, "keys with an in-doubt write that the store may still apply"},
        {"lag_ms", or_null(only_if(target.is_known, target.lag)),
         "age of the oldest unreplicated write; null: unknown"},
@@ -82,6 +95,7 @@ Shape shape_of(const GroupStatus& status) {
        {"primary", status.primary, "the current primary; \"\": all `targets` accept writes"},
        {"primary_region", status.primary_region},
        {"primary_health", status.primary_health},
+       {"primary_sync", status.primary_sync, "present while the primary itself lacks objects"},
        {"at", status.at, "when the status was taken"},
        {"epoch", status.epoch, "incremented by each switchover or failover"},
        {"write_quorum", status.write_quorum,
@@ -346,6 +360,7 @@ Shape shape_of(const MoveReport& report, const MoveOptions& options) {
             "missing writes that the new primary copies from other stores"},
            {"at_risk", report.at_risk},
            {"exact", report.exact, "false: more writes may be at risk"},
+           {"sync", report.sync, "present if the new primary has no complete copy"},
            {"dry_run", options.dry_run}}};
 }
 

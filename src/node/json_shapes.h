@@ -9,6 +9,7 @@ namespace godwit {
 
 [[nodiscard]] Shape shape_of(const Event& event);
 [[nodiscard]] Shape shape_of(const LastComparison& comparison);
+[[nodiscard]] Shape shape_of(const SyncProgress& progress);
 [[nodiscard]] Shape shape_of(const TargetStatus& target);
 [[nodiscard]] Shape shape_of(const Refusal& refusal);
 [[nodiscard]] Shape shape_of(const FailoverHold& hold);

@@ -1,6 +1,10 @@
 // Values that the public report types derive from a group's status and metrics.
+#include <fmt/format.h>
+
 #include <algorithm>
 
+#include "base/bytes.h"
+#include "base/duration.h"
 #include "godwit/replication_manager.h"
 
 namespace godwit {
@@ -32,6 +36,14 @@ bool SyncAllReport::is_complete() const {
   return failed == 0 && std::ranges::none_of(targets, [](const TargetSync& target) {
            return target.error.has_value();
          });
+}
+
+std::string to_string(const SyncProgress& progress) {
+  const char* const bound = progress.is_total_known ? "" : "at least ";
+  return fmt::format("syncing: {} of {}{} objects, {} of {}{}, ETA {}", progress.objects, bound,
+                     progress.total_objects, format_bytes(progress.bytes), bound,
+                     format_bytes(progress.total_bytes),
+                     progress.time_left ? format_duration(*progress.time_left) : "unknown");
 }
 
 std::optional<WallTime> TargetStatus::last_sync_time() const {

@@ -117,6 +117,10 @@ void RemotePeer::record_report(ReplicaReport report) {
   self_.is_paused = report.is_paused;
   self_.is_complete = report.is_complete;
   self_.may_vote = report.may_vote;
+  self_.has_synced = report.has_synced;
+  self_.is_seed = report.is_seed;
+  self_.objects = report.objects;
+  self_.bytes = report.bytes;
   self_.clock = report.clock;
   last_report_ = std::move(report);
   changed_.notify_all();

@@ -86,6 +86,10 @@ struct ReplicaReport {
   bool is_paused = false;
   bool is_complete = false;
   bool may_vote = false;
+  bool has_synced = false;
+  bool is_seed = false;
+  std::uint64_t objects = 0;
+  Bytes bytes = 0;
   std::size_t uncommitted_writes = 0;
   catalog::VersionVector clock = {};
   NodeInfo node = {};
@@ -169,8 +173,8 @@ template <class T>
 
 BOOST_DESCRIBE_STRUCT(NodeInfo, (), (store, process, settings))
 BOOST_DESCRIBE_STRUCT(ReplicaReport, (),
-                      (protocol, id, last, is_paused, is_complete, may_vote, uncommitted_writes,
-                       clock, node, duplicates, report))
+                      (protocol, id, last, is_paused, is_complete, may_vote, has_synced, is_seed,
+                       objects, bytes, uncommitted_writes, clock, node, duplicates, report))
 BOOST_DESCRIBE_STRUCT(Forwarded, (),
                       (state, timeout, key, write, replaced, read, list, move, s3_etag, etag,
                        deadline))
@@ -192,7 +196,7 @@ namespace godwit::replica {
 BOOST_DESCRIBE_STRUCT(Vote, (), (record, missing))
 BOOST_DESCRIBE_STRUCT(SelfReport, (),
                       (health, last_error, caught_up, tasks, lacks_since, in_doubt, replicated,
-                       bytes, counted_since))
+                       bytes, counted_since, is_scanned, sync))
 }  // namespace godwit::replica
 
 namespace godwit::transfer {
@@ -233,7 +237,10 @@ BOOST_DESCRIBE_STRUCT(GroupState, (),
                       (epoch, primary, fenced, failovers, failover_is_paused, lease, changes))
 BOOST_DESCRIBE_STRUCT(MoveOptions, (), (kind, to, dry_run, patience))
 BOOST_DESCRIBE_STRUCT(WriteAtRisk, (), (key, version, removal))
-BOOST_DESCRIBE_STRUCT(MoveReport, (), (from, to, epoch, kind, lacking, backfilled, at_risk, exact))
+BOOST_DESCRIBE_STRUCT(SyncProgress, (),
+                      (objects, total_objects, bytes, total_bytes, is_total_known, time_left))
+BOOST_DESCRIBE_STRUCT(MoveReport, (),
+                      (from, to, epoch, kind, lacking, backfilled, at_risk, exact, sync))
 
 template <>
 struct Packed<std::optional<Error>> {

@@ -18,6 +18,10 @@ constexpr int kTicksPerInterval = 4;
 std::string describe_move(const MoveReport& move) {
   constexpr std::size_t kMaxNamedKeys = 20;
   const std::size_t count = move.at_risk.size();
+  if (move.sync) {
+    return fmt::format("from {}; {} is still syncing and lacks at least {} objects", move.from,
+                       move.to, move.lacking);
+  }
   if (count == 0 && move.exact) return "from " + move.from;
   if (count == 0) {
     return fmt::format(

@@ -7,11 +7,16 @@
 #include <tuple>
 #include <utility>
 
+#include "base/duration.h"
+#include "group/initial_sync.h"
+
 namespace godwit::primary {
 namespace {
 
 /// Maximum number of keys per page of the primary's change feed.
 constexpr std::size_t kFeedPageSize = 1000;
+/// A report does not list the keys at risk if the candidate's initial sync lacks more than this.
+constexpr std::uint64_t kMaxUncopiedToList = 1000;
 /// How long a failover waits for the cancelled writes to the old primary to end.
 constexpr Duration kAbandonTimeout = std::chrono::milliseconds(500);
 /// Polling interval while waiting for catalog commits. Some awaited events cause no commit: a write
@@ -24,14 +29,22 @@ Task<void> wait_for_progress(const Context& context, PrimaryLocation primary) {
   return primary.local->replica->catalog().wait_for_commit(context, kRecheckInterval);
 }
 
-/// Waits until `target` has applied everything that the primary has now.
+/// Waits until `target` has finished its initial sync and has everything that the primary has now.
 Task<void> until_caught_up(const Context& context, PrimaryLocation primary,
                            const replica::Peer& target) {
   replica::Peer& source = primary.peer();
   GODWIT_CO_TRY(const auto feed, co_await source.read_feed(context, catalog::kEndOfFeed, 1));
-  while (catalog::position_of(source.self().read_by, target.self().id) < feed.end) {
+  const auto is_complete = [&] { return target.self().has_synced || target.self().is_seed; };
+  while (!is_complete() ||
+         catalog::position_of(source.self().read_by, target.self().id) < feed.end) {
     const Result<void> waited = co_await wait_for_progress(context, primary);
     if (waited) continue;
+    if (!is_complete()) {
+      co_return fail(Error(waited.error().code(),
+                           fmt::format("'{}' has not caught up (initial sync): nothing was changed",
+                                       target.name()))
+                         .with_hint("`godwit status` shows the progress of the sync"));
+    }
     co_return fail(
         Error(waited.error().code(),
               fmt::format("'{}' has not caught up ({} writes): nothing was changed", target.name(),
@@ -117,7 +130,7 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
     }
     GODWIT_CO_CHECK(lease_.check_quorum(unreachable));
   }
-  GODWIT_CO_TRY(replica::Peer* const to, choose_candidate(options.to, unreachable));
+  GODWIT_CO_TRY(replica::Peer* const to, choose_candidate(options, unreachable));
   report.to = to->name();
   if (options.dry_run) {
     GODWIT_CO_CHECK(co_await find_at_risk(context, *to, unreachable, report));
@@ -137,14 +150,16 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
   co_return report;
 }
 
-/// Returns `wanted`, or if it is empty the most up-to-date eligible target. Priority breaks ties.
-Result<replica::Peer*> PrimaryMover::choose_candidate(const std::string& wanted,
+/// Returns `options.to`, or if that is empty the most complete and up-to-date eligible target.
+/// Priority breaks ties.
+Result<replica::Peer*> PrimaryMover::choose_candidate(const MoveOptions& options,
                                                       const StoreNames& unreachable) const {
+  const std::string& wanted = options.to;
   std::vector<replica::Peer*> stores = replicas_.peers();
   if (!wanted.empty()) {
     const auto found = std::ranges::find(stores, wanted, &replica::Peer::name);
     if (found == stores.end()) return std::unexpected(replicas_.find(wanted).error());
-    const std::string objection = objection_to(**found, unreachable);
+    const std::string objection = objection_to(**found, options, unreachable);
     if (objection.empty()) return *found;
     return fail(Error(Code::precondition_failed, fmt::format("'{}' {}", wanted, objection))
                     .with_hint("`godwit status` shows each store"));
@@ -152,13 +167,14 @@ Result<replica::Peer*> PrimaryMover::choose_candidate(const std::string& wanted,
   catalog::VersionVector all_writes;
   for (const replica::Peer* const store : stores) all_writes.join(store->self().clock);
   std::ranges::sort(stores, {}, [&](const replica::Peer* store) {
-    return std::tuple(store->self().clock.lacks_of(all_writes),
+    return std::tuple(group::sync_progress_of(replicas_, *store).has_value(),
+                      store->self().clock.lacks_of(all_writes),
                       replicas_.role_of(store->name()).priority, store->name());
   });
   std::vector<std::string> objections;
   for (replica::Peer* const store : stores) {
     if (store->name() == role_.primary()) continue;
-    const std::string objection = objection_to(*store, unreachable);
+    const std::string objection = objection_to(*store, options, unreachable);
     if (objection.empty()) return store;
     objections.push_back(fmt::format("{} {}", store->name(), objection));
   }
@@ -167,7 +183,7 @@ Result<replica::Peer*> PrimaryMover::choose_candidate(const std::string& wanted,
 }
 
 /// Returns why `target` cannot become the primary, or an empty string if it can.
-std::string PrimaryMover::objection_to(const replica::Peer& target,
+std::string PrimaryMover::objection_to(const replica::Peer& target, const MoveOptions& options,
                                        const StoreNames& unreachable) const {
   if (target.name() == role_.primary()) return "is the primary already";
   if (replicas_.role_of(target.name()).is_read_replica) return "is a read replica";
@@ -177,7 +193,30 @@ std::string PrimaryMover::objection_to(const replica::Peer& target,
   if (member && (*member)->health.health() == Health::unhealthy) return "is not healthy";
   const NodeView node = lease_.node_of(target.name());
   if (!node.can_use_coordinator) return "cannot use etcd";
-  return node.is_stopping ? "is stopping" : "";
+  if (node.is_stopping) return "is stopping";
+  if (!options.automatic) return "";
+  const bool is_complete = target.self().id != 0 && !group::sync_progress_of(replicas_, target);
+  if (!is_complete) return "is still syncing";
+  if (missing_span(target) <= max_lag_) return "";
+  return fmt::format("lacks more than {} of changes (max_failover_lag)", format_duration(max_lag_));
+}
+
+/// Returns the time from the oldest change that `target` lacks to the primary's last known change.
+/// Unlike the lag, this span does not grow while the primary is down.
+Duration PrimaryMover::missing_span(const replica::Peer& target) const {
+  const PrimaryLocation primary = lease_.locate_primary();
+  const catalog::ReplicaState& source = primary.peer().self();
+  if (target.self().clock.covers(source.clock)) return {};
+  const WallTime last = HybridTime{source.last}.wall();
+  if (const auto member = replicas_.find(target.name())) {
+    return replicas_.follower(**member, primary.peer()).lag(last);
+  }
+  // The primary's node knows what each target has yet to read. Other nodes use the target's report.
+  const catalog::FeedPosition unread = catalog::position_of(source.missing, target.self().id);
+  if (unread != 0) return last - HybridTime{unread}.wall();
+  OtherNode* const node = lease_.node_of(target.name()).remote;
+  const WallTime since = node == nullptr ? WallTime() : node->replica().report().lacks_since;
+  return since == WallTime() ? Duration() : last - since;
 }
 
 /// Blocks writes once `to` has nearly caught up, and returns when it has all writes.
@@ -207,9 +246,12 @@ Task<void> PrimaryMover::drain_to(const Context& context, const MoveOptions& opt
 Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
                                       const StoreNames& unreachable, MoveReport& report) const {
   const PrimaryLocation location = lease_.locate_primary();
-  if (location.remote != nullptr) {
-    // Only the failed node knows which keys `to` lacks, so estimate just their number.
-    report.lacking = to.self().clock.lacks_of(location.peer().self().clock);
+  report.sync = group::sync_progress_of(replicas_, to);
+  const std::uint64_t uncopied =
+      report.sync ? report.sync->total_objects - report.sync->objects : 0;
+  if (location.remote != nullptr || uncopied > kMaxUncopiedToList) {
+    // Only the failed node knows which keys `to` lacks, or they are too many, so just count them.
+    report.lacking = std::max(uncopied, to.self().clock.lacks_of(location.peer().self().clock));
     report.exact = false;
     co_return Result<void>();
   }
@@ -239,7 +281,8 @@ Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
                               .removal = last == nullptr});
   }
   report.backfilled = report.lacking - report.at_risk.size();
-  report.exact = report.at_risk.empty() || limited.check().has_value();
+  report.lacking = std::max(report.lacking, uncopied);
+  report.exact = !report.sync && (report.at_risk.empty() || limited.check().has_value());
   co_return Result<void>();
 }
 

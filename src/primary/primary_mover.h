@@ -13,9 +13,14 @@ class PrimaryMover {
  public:
   /// Runs after this node has promoted a store, before writes are unblocked.
   using OnMoved = std::function<void(const MoveReport&)>;
-  /// All references must outlive this object.
-  PrimaryMover(ReplicaSet& replicas, PrimaryRole& role, PrimaryLease& lease, OnMoved on_moved)
-      : replicas_(replicas), role_(role), lease_(lease), on_moved_(std::move(on_moved)) {}
+  /// `max_lag` is FailoverConfig::max_lag. All references must outlive this object.
+  PrimaryMover(ReplicaSet& replicas, PrimaryRole& role, PrimaryLease& lease, Duration max_lag,
+               OnMoved on_moved)
+      : replicas_(replicas),
+        role_(role),
+        lease_(lease),
+        max_lag_(max_lag),
+        on_moved_(std::move(on_moved)) {}
 
   /// Performs a switchover or failover. Forwards a manual request to a reachable remote primary.
   [[nodiscard]] Task<MoveReport> move(const Context& context, const MoveOptions& options);
@@ -23,10 +28,11 @@ class PrimaryMover {
  private:
   [[nodiscard]] Result<void> check_remote_primary() const;
   [[nodiscard]] Task<MoveReport> move_locally(const Context& context, const MoveOptions& options);
-  [[nodiscard]] Result<replica::Peer*> choose_candidate(const std::string& wanted,
+  [[nodiscard]] Result<replica::Peer*> choose_candidate(const MoveOptions& options,
                                                         const StoreNames& unreachable) const;
-  [[nodiscard]] std::string objection_to(const replica::Peer& target,
+  [[nodiscard]] std::string objection_to(const replica::Peer& target, const MoveOptions& options,
                                          const StoreNames& unreachable) const;
+  [[nodiscard]] Duration missing_span(const replica::Peer& target) const;
   [[nodiscard]] Task<void> drain_to(const Context& context, const MoveOptions& options,
                                     const replica::Peer& to);
   [[nodiscard]] Task<void> find_at_risk(const Context& context, replica::Peer& to,
@@ -35,6 +41,7 @@ class PrimaryMover {
   ReplicaSet& replicas_;
   PrimaryRole& role_;
   PrimaryLease& lease_;
+  const Duration max_lag_;
   OnMoved on_moved_;
 };
 

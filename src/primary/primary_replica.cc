@@ -39,7 +39,7 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
       takeover_(world, group_->replicas(), role_, *lease_),
       gate_(node_, *lease_),
       monitor_(node_, *lease_),
-      mover_(group_->replicas(), role_, *lease_,
+      mover_(group_->replicas(), role_, *lease_, options_.failover.max_lag,
              [this](const MoveReport& move) { monitor_.record_move(move); }),
       locator_(node_, *lease_, monitor_),
       writes_(node_, *lease_, locator_, takeover_, gate_, monitor_),
@@ -112,6 +112,7 @@ GroupStatus PrimaryReplica::status() const {
   monitor_.add_to(status);
   const auto primary = std::ranges::find(status.targets, status.primary, &TargetStatus::name);
   status.primary_region = primary->region;
+  status.primary_sync = primary->sync;
   status.targets.erase(primary);
   // Targets are not caught up while the primary lacks writes of a former primary, or while the
   // primary's contents are unknown because its store is unchecked or its node is unreachable.

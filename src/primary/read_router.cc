@@ -279,7 +279,8 @@ class ReadRouter::RoutedListing final : public Listing {
   Task<Entries> start(const Context& context, Member& primary) {
     GODWIT_CO_CHECK(co_await router_.takeover_.prepare_listing(context, primary));
     replica::Replica& source = *primary.replica;
-    if (!source.trust().incomplete().empty()) options_.preference = ReadPreference::secondary;
+    if (primary.lacks_keys || !source.trust().incomplete().empty())
+      options_.preference = ReadPreference::secondary;
     std::vector<Member*> order = router_.preferred_stores(options_);
     std::erase_if(order, [&](const Member* store) {
       if (store == &primary) return false;

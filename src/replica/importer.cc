@@ -9,8 +9,9 @@ using catalog::RowBatch;
 using catalog::StoredObject;
 
 /// A target that accepts external writes competes with the primary's writes by time, in the current
-/// epoch, unless the policy is primary_wins.
+/// epoch, unless the policy is primary_wins. A seed's existing objects predate every write.
 std::uint32_t Importer::epoch() const {
+  if (core_.is_seeding()) return core_.write_epoch();
   const bool competes = accepts_writes() && core_.options.policy != ConflictPolicy::primary_wins;
   return competes ? core_.roles.epoch : core_.write_epoch();
 }
@@ -113,7 +114,7 @@ std::uint64_t Importer::end_scan(const ScanStart& start, const ScanReport& repor
 }
 
 bool Importer::needs_scan() const {
-  if (!core_.is_target()) return has_unmanaged_;
+  if (!core_.is_target() || core_.is_seeding()) return has_unmanaged_;
   return is_former_primary_ || (has_unmanaged_ && is_count_stale_ && core_.catalog.self().may_vote);
 }
 

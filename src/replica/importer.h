@@ -61,7 +61,9 @@ class Importer {
   }
   [[nodiscard]] bool has_unmanaged() const { return has_unmanaged_; }
   /// Returns true if other programs' writes to this store are replicated, rather than ignored.
-  [[nodiscard]] bool accepts_writes() const { return core_.is_source() || is_former_primary_; }
+  [[nodiscard]] bool accepts_writes() const {
+    return core_.is_source() || is_former_primary_ || core_.is_seeding();
+  }
   [[nodiscard]] ExternalChanges& throttle() { return throttle_; }
   [[nodiscard]] const ExternalChanges& throttle() const { return throttle_; }
 

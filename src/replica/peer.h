@@ -26,6 +26,8 @@ struct SelfReport {
   std::uint64_t replicated = 0;
   Bytes bytes = 0;  ///< total size of the replicated writes
   WallTime counted_since{};
+  bool is_scanned = false;                ///< the change feed lists the store's existing objects
+  std::optional<SyncProgress> sync = {};  ///< see TargetStatus
   bool operator==(const SelfReport&) const = default;
 };
 

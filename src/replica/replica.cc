@@ -50,6 +50,15 @@ Task<catalog::FeedEntry> Replica::read_resolved_key(const Context& context,
   co_return co_await catalog_->read_key(key);
 }
 
+Task<void> Replica::set_sync_stage(SyncStage stage) {
+  auto step = [stage](catalog::CatalogTables& tables, catalog::RowBatch& /*changes*/) {
+    tables.set(&catalog::ReplicaState::is_seed, stage == SyncStage::seeding);
+    tables.set(&catalog::ReplicaState::has_synced, stage == SyncStage::synced);
+    return Result<void>();
+  };
+  co_return co_await catalog_->write(step, kv::Durability::now);
+}
+
 Task<void> Replica::run_maintenance(const Context& context) {
   const Result<void> collected = co_await tombstones_.collect(context);
   (void)co_await trust_.begin_to_vote();  // join quorums if caught up; else `status` says why not

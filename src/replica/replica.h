@@ -13,6 +13,9 @@
 
 namespace godwit::replica {
 
+/// A replica's stage in its initial sync. See ReplicaState::is_seed and `has_synced`.
+enum class SyncStage : std::uint8_t { copying, seeding, synced };
+
 /// A store together with its catalog (key index). Accepts writes, serves reads, and applies peers'
 /// changes. This class is a facade that owns the components, which README.md lists.
 ///
@@ -86,6 +89,8 @@ class Replica final : public Peer {
   [[nodiscard]] Task<void> set_paused(bool is_paused) {
     return catalog_->set(&catalog::ReplicaState::is_paused, is_paused, kv::Durability::now);
   }
+  /// Durably records the stage of the initial sync.
+  [[nodiscard]] Task<void> set_sync_stage(SyncStage stage);
   /// Collects the tombstones that no replica needs, and resolves in-doubt writes where possible.
   /// Call every few seconds.
   [[nodiscard]] Task<void> run_maintenance(const Context& context);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <optional>
 #include <span>
 #include <string>
@@ -46,6 +47,12 @@ struct ReplicaCore {
   /// follow a failover, so the configured primary remains a source even while it is a target.
   [[nodiscard]] bool is_source() const {
     return !is_target() || (options.is_configured_primary && options.detection.others_write);
+  }
+  /// Returns true if the store's existing objects belong to the group, even after a demotion,
+  /// because this replica was a new group's first primary and has not scanned them all yet.
+  [[nodiscard]] bool is_seeding() const {
+    const auto has_synced = [](const Peer* peer) { return peer->self().has_synced; };
+    return catalog.self().is_seed && std::ranges::none_of(peers, has_synced);
   }
   /// Returns true if versions of `key` are retained when they are replaced.
   [[nodiscard]] bool keeps_versions_of(const std::string& key) const {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 namespace godwit::replica {
@@ -119,12 +120,21 @@ Task<void> StoreTrust::verify(const Context& context) {
 /// finds nothing to repair.
 Task<bool> StoreTrust::compare_store(const Context& context, Continuity continuity) {
   const bool is_rolled_back = continuity == Continuity::rolled_back;
-  if (is_rolled_back) {
+  const bool resumes_refill = copy_ && !renewed_ && !repaired_;  // after a restart
+  if (is_rolled_back || resumes_refill) {
     incomplete_ = "the store was emptied or rolled back, and is being compared with its catalog";
     lacks_objects_ = true;
+  }
+  if (is_rolled_back) {
     const Context probe = context.with_timeout(core_.options.probe_timeout);
     const std::optional<RestoredStore> copy = copy_;
     GODWIT_CO_CHECK(co_await identity_.mark(probe, copy));
+  }
+  if (continuity == Continuity::unknown && !copy_) {
+    // Mark a new store before its first scan, or a store that vanishes during the scan would pass
+    // for an empty one. A read-only store is still scanned: `verify` then reports the same error.
+    const Context probe = context.with_timeout(core_.options.probe_timeout);
+    std::ignore = co_await identity_.mark(probe, std::nullopt);
   }
   GODWIT_CO_TRY(Comparison compared, co_await compare_(context, Remedy::refill));
   set_known();

@@ -180,6 +180,9 @@ def test_a_small_write_overtakes_a_large_object_whose_transfer_resumes_after_a_c
         nyc3.configure("multi_primary", {**ports, "sgp1": relay.port})
         sgp1.start()
         nyc3.start()
+        # During its initial sync, nyc3 would fetch the large object instead of returning 404.
+        eventually(lambda: sum(store["health"] == "healthy" and store["state"] == "active"
+                               for store in nyc3.daemon.status()["targets"]) == 2)
         sgp1.daemon.put("large", large)
         sgp1.daemon.put("small", b"1")
         eventually(lambda: nyc3.get("small") == b"1")

@@ -169,7 +169,7 @@ class ReplicationMonitor:
         """Returns the current health of all stores.
 
         After a failover, `primary` names the new primary and the original primary is listed as a
-        target.
+        target. A target without a complete copy has the additional entry `sync`, with its progress.
         """
         engine = self._engine.opened
         group = json.loads(engine.status()) if engine else {"primary": "primary", "primary_health": "unknown"}
@@ -194,6 +194,10 @@ class ReplicationMonitor:
             for target in group.get("targets", [])
             if target["name"] not in known
         ]
+        syncing = {target["name"]: target["sync"] for target in group.get("targets", []) if "sync" in target}
+        for target in stands:
+            if target["name"] in syncing:
+                target["sync"] = syncing[target["name"]]
         return {
             "primary": group["primary"],
             "primary_health": group["primary_health"],

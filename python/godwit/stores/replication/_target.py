@@ -28,7 +28,7 @@ class ReplicaState(Word):
 
     ACTIVE = "active"
     PAUSED = "paused"  # writes are queued until the target is resumed
-    SYNCING = "syncing"  # catching up
+    SYNCING = "syncing"  # has no complete copy yet
     FAILED = "failed"
     REMOVED = "removed"
 

@@ -1,0 +1,188 @@
+#include "support/group_fixture.h"
+#include "support/primary_fixture.h"
+
+namespace godwit::primary {
+namespace {
+
+using namespace group;  // the fixtures
+
+/// A new group whose primary already holds objects. The targets cannot store the keys that start
+/// with "bad", so their initial sync does not finish until `let_targets_copy`.
+class InitialSyncTest : public PrimaryReplicaTest {
+ protected:
+  void open_over_existing_objects() {
+    for (const char* const key : {"a", "bad1", "bad2"}) scribble("sgp1", key, "old");
+    outages_["nyc3"] = outages_["fra1"] = Outage::fails_bad;
+    open();
+  }
+  void let_targets_copy() { outages_["nyc3"] = outages_["fra1"] = Outage::none; }
+  void force_failover() {
+    outages_["sgp1"] = Outage::refuses;
+    ASSERT_TRUE(move({.kind = MoveKind::failover, .to = "nyc3"}));
+  }
+  std::string hold_reason() { return group_->status().failover_hold.value_or(FailoverHold()).why; }
+  static Code code_of(const Result<Receipt>& result) {
+    return result ? Code::internal : result.error().code();
+  }
+};
+
+TEST_F(InitialSyncTest, an_empty_group_is_in_sync_immediately) {
+  settling_ = 100ms;
+  open();
+  for (const TargetStatus& target : group_->status().targets) {
+    EXPECT_EQ(target.state, State::active) << target.name;
+  }
+}
+
+TEST_F(InitialSyncTest, a_target_is_syncing_until_it_is_complete_even_after_a_restart) {
+  open_over_existing_objects();
+  for (int start = 0; start < 2; ++start) {
+    const TargetStatus target = status("nyc3");
+    EXPECT_EQ(target.state, State::syncing);
+    EXPECT_FALSE(target.caught_up);
+    EXPECT_FALSE(target.last_comparison);
+    ASSERT_TRUE(target.sync);
+    EXPECT_EQ(*target.sync, (SyncProgress{.objects = 1,
+                                          .total_objects = 3,
+                                          .bytes = 3,
+                                          .total_bytes = 9,
+                                          .time_left = target.sync->time_left}));
+    reopen();
+  }
+  let_targets_copy();
+  wait(10min);
+  EXPECT_EQ(status("nyc3").state, State::active);
+  outages_["nyc3"] = Outage::fails_bad;
+  ASSERT_TRUE(put("bad3", "new"));
+  reopen();
+  EXPECT_FALSE(status("nyc3").sync) << "a complete target that lags is not syncing";
+}
+
+TEST_F(InitialSyncTest, an_added_target_is_syncing) {
+  open();
+  ASSERT_TRUE(put("bad", "1"));
+  outages_["syd1"] = Outage::fails_bad;
+  const TargetRole role;
+  ASSERT_TRUE(run(group_->add_target(context_, store_of("syd1"), role)));
+  EXPECT_EQ(status("syd1").state, State::syncing);
+  wait(3s);
+  EXPECT_EQ(status("syd1").sync.value().total_objects, 1U);
+  EXPECT_EQ(get("bad", {.from = "syd1"}), "unavailable");
+  EXPECT_EQ(get("absent", {.from = "syd1"}), "not_found");
+  outages_["syd1"] = Outage::none;
+  EXPECT_EQ(get("bad", {.from = "syd1"}), "1");
+}
+
+TEST_F(InitialSyncTest, an_incomplete_target_is_not_promoted_automatically) {
+  open_over_existing_objects();
+  outages_["sgp1"] = Outage::refuses;
+  wait(20s);
+  EXPECT_EQ(group_->primary(), "sgp1");
+  EXPECT_THAT(hold_reason(), HasSubstr("nyc3 is still syncing"));
+  EXPECT_EQ(get("bad1"), "unavailable");
+  const auto plan = move({.kind = MoveKind::failover, .dry_run = true});
+  ASSERT_TRUE(plan);
+  EXPECT_EQ(plan->lacking, 2U);
+  EXPECT_TRUE(plan->sync);
+}
+
+TEST_F(InitialSyncTest, a_target_that_lacks_too_long_a_period_is_not_promoted_automatically) {
+  open();
+  outages_["nyc3"] = outages_["fra1"] = Outage::fails_bad;
+  ASSERT_TRUE(put("bad1", "1"));
+  wait(2min);
+  ASSERT_TRUE(put("bad2", "2"));
+  outages_["sgp1"] = Outage::refuses;
+  wait(20s);
+  EXPECT_EQ(group_->primary(), "sgp1");
+  EXPECT_THAT(hold_reason(), HasSubstr("max_failover_lag"));
+}
+
+TEST_F(InitialSyncTest, the_time_since_the_last_write_does_not_count_as_failover_lag) {
+  open();
+  outages_["nyc3"] = outages_["fra1"] = Outage::fails_bad;
+  ASSERT_TRUE(put("bad", "1"));
+  wait(2min);
+  outages_["sgp1"] = Outage::refuses;
+  wait(20s);
+  EXPECT_NE(group_->primary(), "sgp1");
+}
+
+TEST_F(InitialSyncTest, a_switchover_waits_for_the_initial_sync) {
+  open_over_existing_objects();
+  const auto refused = move({.to = "nyc3", .patience = 1s});
+  ASSERT_FALSE(refused);
+  EXPECT_THAT(refused.error().message(), HasSubstr("initial sync"));
+}
+
+TEST_F(InitialSyncTest, an_incomplete_primary_never_takes_an_unknown_key_for_an_absent_one) {
+  open_over_existing_objects();
+  force_failover();
+  let_targets_copy();
+  const WriteOptions create{.expected = Expected{}};
+  EXPECT_TRUE(group_->status().primary_sync);
+  EXPECT_EQ(get("a"), "old");
+  EXPECT_EQ(get("bad1"), "unavailable");
+  EXPECT_EQ(get("bad1", {.preference = ReadPreference::secondary}), "unavailable");
+  EXPECT_EQ(code_of(put("bad1", "new", create)), Code::unavailable);
+  EXPECT_EQ(code_of(remove("bad1")), Code::unavailable);
+  EXPECT_EQ(list(), "abad1bad2") << "the former primary's store still serves listings";
+  EXPECT_TRUE(put("fresh", "new"));
+  EXPECT_EQ(list(), "unavailable") << "no store has all keys";
+
+  outages_["sgp1"] = Outage::none;
+  EXPECT_EQ(get("bad1"), "old");
+  EXPECT_EQ(code_of(put("bad2", "new", create)), Code::precondition_failed);
+  wait(10min);
+  EXPECT_EQ(list(), "abad1bad2fresh");
+  EXPECT_FALSE(group_->status().primary_sync);
+}
+
+TEST_F(InitialSyncTest, a_primary_that_is_demoted_before_its_scan_still_contributes_its_objects) {
+  scribble("sgp1", "a", "old");
+  scribble("sgp1", "deleted", "old");
+  outages_["sgp1"] = Outage::refuses;
+  open();
+  EXPECT_FALSE(status("nyc3").sync.value().is_total_known);
+  force_failover();
+  reopen();
+  EXPECT_EQ(get("a"), "unavailable");
+  EXPECT_EQ(list(), "unavailable");
+  ASSERT_TRUE(put("deleted", "new"));
+  ASSERT_TRUE(remove("deleted"));
+  outages_["sgp1"] = Outage::none;
+  wait(2min);
+  EXPECT_EQ(held("deleted"), "-|-|-");
+  EXPECT_EQ(held("a"), "old|old|old");
+  EXPECT_EQ(status("sgp1").last_comparison.value().extra, 0U);
+  EXPECT_EQ(get("absent"), "not_found");
+}
+
+TEST_F(InitialSyncTest, removing_a_lost_former_primary_ends_the_initial_sync) {
+  open_over_existing_objects();
+  force_failover();
+  ASSERT_TRUE(run(group_->remove_target("sgp1")));
+  wait(3s);
+  EXPECT_EQ(list(), "a");
+}
+
+using InitialSyncWithoutPrimaryTest = GroupFixture;
+
+TEST_F(InitialSyncWithoutPrimaryTest, a_new_region_never_reports_an_uncopied_key_as_absent) {
+  open({"sgp1", "nyc3"});
+  put("sgp1", "k", "1");
+  wait(3s);
+  for (const char* const region : {"sgp1", "nyc3"}) ASSERT_TRUE(run(group_->pause(region)));
+  close();
+  open();
+  wait(3s);
+  EXPECT_EQ(status("fra1").state, State::syncing);
+  EXPECT_EQ(get("k", {.from = "fra1"}), "unavailable");
+  ASSERT_TRUE(run(group_->resume("sgp1")));
+  EXPECT_EQ(get("k", {.from = "fra1"}), "1");
+  wait(3s);
+  EXPECT_EQ(status("fra1").state, State::active);
+}
+
+}  // namespace
+}  // namespace godwit::primary

@@ -1,0 +1,73 @@
+"""Initial sync: an incomplete replica is reported as such, and never calls an uncopied key absent."""
+import json
+
+from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE
+from support.regions import Regions
+from support.wait import eventually
+
+
+def fill(directory, count):
+    directory.mkdir(parents=True)
+    for number in range(count):
+        (directory / f"doc{number:04}").write_bytes(b"old")
+
+
+def target_of(status, name):
+    return next((target for target in status.get("targets", []) if target["name"] == name), {})
+
+
+def test_a_primary_that_vanishes_during_the_first_copy_is_not_replaced_or_forgotten(daemon):
+    old, new, away = (daemon.home / name for name in ("old", "new", "away"))
+    fill(old, 500)
+    new.touch()  # A file in place of the directory keeps the first copy from finishing.
+    daemon.configure(stores={"old": f"file://{old}", "new": f"file://{new}"}, failover=True,
+                     group=SLOW_PRIMARY_TOLERANCE).start()
+    eventually(lambda: (old / ".godwit/group").exists())
+    with daemon.frozen():
+        old.rename(away)
+    new.unlink()
+    new.mkdir()
+
+    eventually(lambda: "new is still syncing" in daemon.status().get("failover_hold", {}).get("why", ""))
+    assert "syncing" in [problem["kind"] for problem in daemon.status()["attention"]]
+    assert "syncing: " in daemon.cli("lag", "--max", "1h", expect=1).stdout
+    assert b'godwit_syncing{group="g",target="new",region="new"} 1' in daemon.request("GET", "/metrics")[1]
+    plan = json.loads(daemon.cli("failover", "--json", expect=None).stdout)
+    assert "sync" in plan and not plan["exact"]
+
+    daemon.cli("failover", "--yes", expect=None)
+    assert daemon.status()["primary"] == "new"
+    path = f"{GROUP}/objects/doc0499"
+    assert daemon.request("GET", path)[0] == 503
+    assert daemon.request("PUT", path + "?expected=absent", b"new")[0] == 503
+    assert daemon.request("GET", f"{GROUP}/objects")[0] == 503
+
+    away.rename(old)
+    eventually(lambda: daemon.request("GET", path) == (200, b"old"))
+    eventually(lambda: "primary_sync" not in daemon.status())
+    assert len(list(new.glob("doc*"))) == 500
+
+
+def test_a_node_in_initial_sync_reports_its_progress_and_no_absent_keys(make_daemon):
+    regions = Regions(make_daemon)
+    fill(regions["sgp1"].home / "sgp1-documents", 20)
+    regions.launch("nyc3")
+    eventually(lambda: regions.request("nyc3", "POST", "/targets/nyc3/pause")[0] in (200, 204))
+    for region in ("sgp1", "fra1"):
+        regions.launch(region)
+
+    def progress():
+        sync = target_of(regions.status("sgp1"), "nyc3").get("sync", {})
+        return [sync.get(name) for name in ("objects", "total_objects", "total_bytes", "total_known")]
+
+    eventually(lambda: progress() == [0, 20, 60, True])
+    for region in ("sgp1", "fra1"):
+        regions[region].kill()
+    regions.request("nyc3", "POST", "/targets/nyc3/resume")
+    assert regions.get("nyc3", "doc0007?from=nyc3") == 503
+
+    for region in ("sgp1", "fra1"):
+        regions.launch(region)
+    regions.wait_healthy()
+    assert regions.get("nyc3", "doc0007?from=nyc3") == b"old"
+    assert regions.get("nyc3", "absent?from=nyc3") == 404
