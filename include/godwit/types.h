@@ -27,8 +27,8 @@ enum class Mode : std::uint8_t {
   async       ///< when the primary holds the write; targets catch up in the background
 };
 
-/// What a write call returns if too few targets acknowledge it in time. In both cases the write is
-/// kept and will be replicated.
+/// What a write returns if too few targets acknowledge it in time. The write is kept, except that
+/// `fail` refuses a write (unavailable, not applied) if too few targets are known to be reachable.
 enum class OnInsufficientAcks : std::uint8_t {
   fail,    ///< the call fails with timed_out, Outcome::applied
   degrade  ///< the call succeeds, counted in `writes_degraded`; waits only for active targets
@@ -67,11 +67,11 @@ enum class State : std::uint8_t {
   removed   ///< no longer a target; never appears in a status
 };
 
-/// How concurrent writes of one key are resolved.
+/// How concurrent writes of one key are resolved. A later primary's write wins under every policy.
 enum class ConflictPolicy : std::uint8_t {
   last_write_wins,   ///< the newer version wins
   first_write_wins,  ///< the older version wins, regardless of arrival order
-  primary_wins,      ///< the write of the most recently promoted primary wins, then the newer write
+  primary_wins,      ///< a primary's write wins over an external change at a target
   merge,             ///< the bodies are merged (godwit/merge.h); a put wins over a delete
   manual             ///< reads return the newer version; the other awaits review (godwit/review.h)
 };
