@@ -574,6 +574,7 @@ TEST_F(ApiTest, slow_request_logging_can_be_disabled) {
 
 TEST_F(ApiTest, recent_events_can_exclude_write_events) {
   open();
+  ASSERT_TRUE(settled());  // the targets' first health checks emit events
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "1").status, 200U);
   const auto has_writes = [](const Json& json) {
     return std::ranges::any_of(json["events"],

@@ -13,7 +13,10 @@ TargetStatus target(const std::string& name) {
   return status;
 }
 
-std::vector<std::string> lines_of(const GroupStatus& status, const ReplicationConfig& config = {}) {
+ReplicationConfig group_config() { return {.name = "g", .primary = {.name = "a"}}; }
+
+std::vector<std::string> lines_of(const GroupStatus& status,
+                                  const ReplicationConfig& config = group_config()) {
   std::vector<std::string> lines;
   for (const Attention& each : attention_of(status, config)) {
     lines.push_back(each.kind + "|" + each.target + "|" + each.message);
@@ -41,9 +44,10 @@ TEST(Attention, says_that_a_new_group_needs_etcd_to_begin) {
   GroupStatus status{.primary = "a", .primary_health = Health::unhealthy};
   status.targets = {target("b")};
   status.etcd_error = "refused";
-  EXPECT_TRUE(attention_of(status, {}).front().todo.starts_with("start etcd"));
+  EXPECT_TRUE(attention_of(status, group_config()).front().todo.starts_with("start etcd"));
   status.epoch = 1;
-  EXPECT_EQ(attention_of(status, {}).front().todo, "make the primary or etcd reachable again");
+  EXPECT_EQ(attention_of(status, group_config()).front().todo,
+            "make the primary or etcd reachable again");
 }
 
 TEST(Attention, reports_comparison_results_with_a_remedy) {
@@ -56,7 +60,7 @@ TEST(Attention, reports_comparison_results_with_a_remedy) {
   TargetStatus fuller = target("c");
   fuller.last_comparison = LastComparison{.when = now - 2s, .by = ComparedBy::scan, .extra = 2000};
   status.targets = {lacking, fuller};
-  ReplicationConfig config{.name = "g"};
+  ReplicationConfig config = group_config();
   EXPECT_EQ(lines_of(status, config),
             (std::vector<std::string>{
                 "differs|b|differs from the primary in 202 objects (found by verify 3h 02m ago)",
@@ -101,12 +105,12 @@ TEST(Attention, reports_the_duration_and_cause_of_refused_writes) {
   EXPECT_NE(attention_of(status, {.name = "g"})[0].todo.find("godwit switchover --group g"),
             std::string::npos);
   status.refusal->store = "";
-  const Attention own = attention_of(status, {})[0];
+  const Attention own = attention_of(status, group_config())[0];
   EXPECT_TRUE(own.message.starts_with("the daemon's data_dir has refused writes"));
   EXPECT_EQ(own.todo.find("switchover"), std::string::npos) << "a switchover would not help";
   status.primary_health = Health::unhealthy;
-  EXPECT_EQ(attention_of(status, {})[0].kind, "primary_away");
-  EXPECT_EQ(attention_of(status, {}).size(), 1U);
+  EXPECT_EQ(attention_of(status, group_config())[0].kind, "primary_away");
+  EXPECT_EQ(attention_of(status, group_config()).size(), 1U);
 }
 
 TEST(Attention, reports_a_single_copy) {
@@ -117,7 +121,7 @@ TEST(Attention, reports_a_single_copy) {
 TEST(Attention, announces_a_pending_automatic_failover) {
   GroupStatus status{.primary = "a", .primary_health = Health::unhealthy};
   status.targets = {target("b")};
-  ReplicationConfig config{.name = "g"};
+  ReplicationConfig config = group_config();
   config.failover.automatic = true;
   EXPECT_TRUE(attention_of(status, config)[0].todo.starts_with("automatic failover should follow"));
   config.failover.automatic = false;
@@ -152,7 +156,8 @@ TEST(Attention, reports_the_queue_of_a_remote_target_and_refers_to_its_daemon) {
   status.targets = {target("sgp1"), away};
   EXPECT_EQ(lines_of(status),
             (std::vector<std::string>{"away|nyc3|fails: connection refused; 100 writes pending"}));
-  EXPECT_TRUE(attention_of(status, {})[0].todo.starts_with("check that the daemon of nyc3 is"));
+  EXPECT_TRUE(
+      attention_of(status, group_config())[0].todo.starts_with("check that the daemon of nyc3 is"));
   status.targets.back().state = State::paused;
   EXPECT_EQ(attention_of(status, {.name = "g"})[0].todo,
             "on the daemon of nyc3: godwit targets resume nyc3 --group g");
@@ -178,7 +183,7 @@ TEST(Attention, reports_store_roles_for_load_balancers) {
 }
 
 TEST(Attention, lists_the_primary_first_then_the_worst_problem_of_each_target) {
-  GroupStatus status{.primary = "sgp1", .primary_health = Health::unhealthy};
+  GroupStatus status{.primary = "a", .primary_health = Health::unhealthy};
   TargetStatus failed = target("b");
   failed.state = State::failed;
   failed.why_failed = "its bucket is another one";
@@ -198,7 +203,7 @@ TEST(Attention, lists_the_primary_first_then_the_worst_problem_of_each_target) {
   EXPECT_EQ(
       lines_of(status),
       (std::vector<std::string>{
-          "primary_away||primary sgp1 is unreachable", "failed|b|failed: its bucket is another one",
+          "primary_away||primary a is unreachable", "failed|b|failed: its bucket is another one",
           "paused|c|paused by an operator; 1 write pending",
           "away|d|is unreachable; 1234 writes pending", "full|f|is out of space; 2 writes pending",
           "dead_letters|e|has 2 dead letters"}));
@@ -209,16 +214,16 @@ TEST(Attention, lists_the_primary_first_then_the_worst_problem_of_each_target) {
 
 TEST(Attention, reports_warnings_of_a_working_group) {
   GroupStatus status;
-  status.targets = {target("sgp1")};
+  status.targets = {target("a")};
   status.targets[0].last_error = "two processes call themselves so";
   EXPECT_EQ(lines_of(status),
-            std::vector<std::string>{"warning|sgp1|two processes call themselves so"});
+            std::vector<std::string>{"warning|a|two processes call themselves so"});
 }
 
 TEST(Attention, reports_failing_scans_of_the_primary) {
   GroupStatus status{.primary = "a", .primary_health = Health::healthy};
   status.targets = {target("b")};
-  const auto all = attention_of(status, {}, "/srv/a/closed: Permission denied");
+  const auto all = attention_of(status, group_config(), "/srv/a/closed: Permission denied");
   ASSERT_EQ(all.size(), 1U);
   EXPECT_EQ(all[0].kind, "scan");
   EXPECT_NE(all[0].message.find("/srv/a/closed: Permission denied"), std::string::npos);
@@ -252,7 +257,7 @@ TEST(Attention, reports_a_primary_other_than_the_configured_one) {
 }
 
 TEST(Attention, reports_exceeded_alert_limits) {
-  ReplicationConfig config;
+  ReplicationConfig config = group_config();
   config.max_replication_lag = std::chrono::seconds(5);
   config.alerts.queue = 10;
   GroupStatus status{.primary = "a", .primary_health = Health::healthy};
