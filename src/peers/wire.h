@@ -56,7 +56,7 @@
 namespace godwit::peers {
 
 /// The protocol version. Nodes with a different version are rejected.
-inline constexpr std::uint64_t kProtocol = 6;
+inline constexpr std::uint64_t kProtocol = 7;
 /// Maximum size of a call's arguments, excluding object data.
 inline constexpr Bytes kMaxArgumentsSize = 64 * kKiB;
 /// Maximum number of feed rows per response.
