@@ -101,15 +101,16 @@ class Replica(catalog.Node):
 
     def current(self, key):
         """Returns the version that readers get."""
-        versions = self.records[key].versions.values() if key in self.records else ()
-        return max(versions, key=self.rank, default=NEVER_WRITTEN)
+        values = self.records[key].versions.values() if key in self.records else ()
+        return max((version for _, version, _ in values), key=self.rank, default=NEVER_WRITTEN)
 
     def rank(self, version):
         return version.epoch, version.time  # rule 6
 
     def write(self, key, version):
         """Replaces every known version of the key. A delete leaves a tombstone (rule B)."""
-        self.begin(key, version)
+        # The catalog gets no epoch, so that `rank` alone applies rule 6 and a mutant can change it.
+        self.begin(key, None if version is None else (version.time, version))
         self.finish(key)
 
 
