@@ -373,7 +373,7 @@ def test_dead_letters_are_filtered_and_retried(page, daemon):
         make_dead_letter(daemon, key)
     page.visit()
     page.wait_text("conflict lost from b", "#review")
-    page.click("#attention button")
+    page.click("#attention button[data-kind=dead_letter]")
     eventually(lambda: "lost" not in page.text("#review"))
     assert page.focused() == "To review"
     page.screenshot("dead-letters")
