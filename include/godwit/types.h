@@ -175,7 +175,7 @@ struct ChangeHint {
 enum class Ack : std::uint8_t {
   acknowledged,  ///< the target holds this write or a newer one
   pending,       ///< the write will be replicated in the background
-  excluded       ///< the target is paused and receives the write when resumed
+  excluded       ///< not waited for: a paused target, or in `sync` a primary yet to rejoin
 };
 
 struct TargetAck {

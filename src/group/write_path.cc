@@ -301,6 +301,9 @@ Task<Receipt> WritePath::await_acks(const Context& context, const Member& writer
   const bool may_degrade = options_.on_insufficient_acks == OnInsufficientAcks::degrade;
   if (may_degrade) std::erase_if(requests, std::mem_fn(&AckCollector::Request::seems_unreachable));
   Receipt receipt = receipt_of(writer, std::move(written));
+  for (TargetAck& target : receipt.targets) {
+    if (mode == Mode::sync && replicas_.is_fenced(target.target)) target.ack = Ack::excluded;
+  }
   const auto acks = std::make_shared<AckCollector>(quorum - 1, std::move(requests));
   AckCollector::start(acks, tasks_, context.with_cancel(background_.cancel()));
   const auto waited = co_await acks->wait(context);
