@@ -121,6 +121,11 @@ Task<void> InitialSync::update() {
 
 asio::awaitable<void> InitialSync::run(Context context) {
   const auto is_unsynced = [](const Member* member) { return !member->replica->self().has_synced; };
+  if (!replicas_.roles().has_primary) {
+    // A hung store times out twice: in the startup check, and in its first health check.
+    const MonoTime end = world_.mono_now() + 2 * replicas_.options().health_check_timeout;
+    for (Member* const member : replicas_.members()) member->first_checks_end = end;
+  }
   Duration interval = kMinSyncInterval;
   while (context.check()) {
     // After a catalog error the replica stays `syncing`, and its health check reports the error.
@@ -252,7 +257,8 @@ Task<void> fetch_uncopied(const Context& context, const ReplicaSet& replicas, co
 }
 
 Task<void> until_listable(const Context& context, const Member& member) {
-  const Context limited = context.with_timeout(kListingSyncTimeout);
+  const MonoTime earliest = std::max(context.world().mono_now(), member.first_checks_end);
+  const Context limited = context.with_deadline(earliest + kListingSyncTimeout);
   while (member.lacks_keys) {
     if (co_await member.replica->catalog().wait_for_commit(limited, kMinSyncInterval)) continue;
     co_return fail(Code::unavailable,

@@ -22,6 +22,9 @@ struct Member {
   bool is_removed = false;   ///< removed from the group; in-flight calls may still use it
   /// True while a key that this replica lacks may exist elsewhere. Set by InitialSync.
   bool lacks_keys = true;
+  /// Until this time, `lacks_keys` may be true only because another store has yet to pass or fail
+  /// its first health check. Set by InitialSync.
+  MonoTime first_checks_end{};
   SyncProgress sync_progress = {};  ///< read this through `sync_progress_of`
   HealthTracker health = {};
   TargetCounts counts = {};  ///< writes replicated to this replica
