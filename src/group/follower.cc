@@ -22,6 +22,9 @@ constexpr Duration kSaveInterval = std::chrono::seconds(1);
 /// Minimum interval between reads that reach the end of the peer's change feed, to batch writes:
 /// each read costs an fsync on both nodes. The first write after an idle period is not delayed.
 constexpr Duration kMinPageInterval = std::chrono::milliseconds(10);
+/// While pushes arrive from other nodes, how long the newest changes in a feed wait for their push.
+/// The push and the page leave the peer together, and the page must not start a needless download.
+constexpr Duration kPushGrace = std::chrono::milliseconds(50);
 /// Initial retry delay of `replicate_now`. Doubles with each attempt.
 constexpr Duration kFirstRetryDelay = std::chrono::milliseconds(1);
 
@@ -269,6 +272,9 @@ Task<void> Follower::read_page(const Context& context) {
   GODWIT_CO_TRY(catalog::FeedPage page,
                 co_await peer_.read_feed(context, read_position_, kFeedPageSize));
   if (page.is_last) next_page_ = begun + kMinPageInterval;
+  if (page.is_last && member_.replica->applier().pushes().has_traffic(world_.mono_now())) {
+    GODWIT_CO_CHECK(co_await context.sleep(kPushGrace));
+  }
   for (catalog::FeedEntry& offer : page.offers)
     offer.record.context = seen(offer.record, page.clock);
   GODWIT_CO_TRY(page.offers, co_await member_.replica->applier().apply_metadata_only(
@@ -302,6 +308,13 @@ Task<void> Follower::save(const Context& context) {
   GODWIT_CO_CHECK(co_await peer_.acknowledge_feed(context, reader.first, reader.second));
   acknowledged_position_ = reader;
   co_return Result<void>();
+}
+
+Task<replica::Holding> Follower::accept(const Context& context, const replica::Push& push) {
+  replica::Applier& applier = member_.replica->applier();
+  const replica::PushInbox::Listed listed(applier.pushes(), push);
+  GODWIT_CO_CHECK(co_await replicate_now(context, push.entry));
+  co_return co_await applier.holding_of(push);
 }
 
 Task<void> Follower::replicate_now(const Context& context, const catalog::FeedEntry& entry) {

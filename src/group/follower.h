@@ -26,6 +26,9 @@ class Follower {
   /// Errors: as for Applier::apply; limit_exceeded if 1000 such calls are in flight, in which case
   /// the feed delivers the write later.
   [[nodiscard]] Task<void> replicate_now(const Context& context, const catalog::FeedEntry& entry);
+  /// Applies a write that the peer has pushed, and returns what the local replica then durably
+  /// holds. Errors: as for `replicate_now` and Applier::holding_of.
+  [[nodiscard]] Task<replica::Holding> accept(const Context& context, const replica::Push& push);
   /// Like `replicate_now`, but first asks the peer for its current version of `key`.
   [[nodiscard]] Task<void> replicate_key(const Context& context, const std::string& key);
   [[nodiscard]] const Member& member() const { return member_; }

@@ -154,16 +154,17 @@ asio::awaitable<std::vector<StoreProbe>> Group::probe(const Context& context) {
   co_return probes;
 }
 
-Task<void> Group::apply_pushed(const Context& context, const std::string& store,
-                               const std::string& from, const catalog::FeedEntry& entry) {
+Task<replica::Holding> Group::apply_pushed(const Context& context, const std::string& store,
+                                           const replica::Push& push) {
   GODWIT_CO_TRY(const Member* const member, replicas_.find(store));
   if (member->is_paused()) co_return fail(Code::unavailable, store + " is paused");
+  member->replica->applier().pushes().record_traffic(context.world().mono_now());
   for (Follower* const follower : replicas_.followers()) {
-    const bool matches = &follower->member() == member && follower->peer().name() == from;
-    if (matches) co_return co_await follower->replicate_now(context, entry);
+    const bool matches = &follower->member() == member && follower->peer().name() == push.from;
+    if (matches) co_return co_await follower->accept(context, push);
   }
   co_return fail(Code::not_found,
-                 fmt::format("{} does not replicate from the store '{}'", store, from));
+                 fmt::format("{} does not replicate from the store '{}'", store, push.from));
 }
 
 }  // namespace godwit::group

@@ -79,10 +79,11 @@ class Group final : public GroupInterface {
   /// compared are listed in the report's `skipped`.
   [[nodiscard]] asio::awaitable<ScanReport> scan(const Context& context);
 
-  /// Makes the local `store` apply the change `entry`, which the remote store `from` has pushed,
-  /// ahead of the change feed. Errors: see Follower::replicate_now; not_found for an unknown store.
-  [[nodiscard]] Task<void> apply_pushed(const Context& context, const std::string& store,
-                                        const std::string& from, const catalog::FeedEntry& entry);
+  /// Makes the local `store` apply a push from another node, and returns what the store then holds.
+  /// Errors: see Follower::accept; not_found for an unknown store.
+  [[nodiscard]] Task<replica::Holding> apply_pushed(const Context& context,
+                                                    const std::string& store,
+                                                    const replica::Push& push);
   /// Returns the status of a local store, for reporting to other nodes.
   [[nodiscard]] replica::SelfReport report_of(const std::string& store) const {
     return reporter_.report_of(store);

@@ -39,6 +39,13 @@ asio::awaitable<void> push(Context context, AckCollector::Request request) {
   if (!request.seems_unreachable) (void)co_await request.send(context);
 }
 
+/// Awaits a target's response to the push of `write`, and succeeds if it is an acknowledgement.
+Task<void> acknowledgement(Task<replica::Holding> response, const Member& writer,
+                           catalog::Dot write) {
+  GODWIT_CO_TRY(const replica::Holding holding, co_await std::move(response));
+  co_return check_not_repaired(holding, write, writer.replica->status().lost, writer.name());
+}
+
 }  // namespace
 
 Task<Receipt> WritePath::put(const Context& context, const std::string& key,
@@ -244,13 +251,16 @@ Task<replica::Written> WritePath::attempt(const Context& context, const Member& 
   if (uploaded != nullptr && uploaded->store != to.name()) {
     co_return upload_elsewhere(uploaded->store);
   }
+  const bool is_pushed = options_.mode != Mode::async || options.priority == Priority::urgent ||
+                         options.mode.value_or(Mode::async) != Mode::async;
   const replica::PutRequest request{.body = *write.body,
                                     .metadata = options.metadata,
                                     .expected = options.expected,
                                     .time = options.time,
                                     .replaced = write.replaced,
                                     .merges = options.merge,
-                                    .guard = write.guard};
+                                    .guard = write.guard,
+                                    .is_pushed = is_pushed};
   co_return co_await to.replica->put(context, write.key, request);
 }
 
@@ -290,16 +300,17 @@ Task<Receipt> WritePath::await_acks(const Context& context, const Member& writer
   std::size_t quorum = std::max(write_quorum_for(replicas_, mode), min_quorum);
   std::vector<AckCollector::Request> requests;
   if (quorum > 1 && !writer.is_paused()) {
-    GODWIT_CO_TRY(requests, co_await ack_requests(context, writer, key, mode));
+    GODWIT_CO_TRY(requests, co_await ack_requests(context, writer, key, mode, written));
     // Count again, because a store may have been paused or resumed since the write began.
     if (mode == Mode::sync) quorum = std::max(1 + requests.size(), min_quorum);
   }
   if (quorum == 1 && options.priority == Priority::urgent && !writer.is_paused()) {
-    GODWIT_CO_TRY(auto pushes, co_await ack_requests(context, writer, key, mode));
+    GODWIT_CO_TRY(auto pushes, co_await ack_requests(context, writer, key, mode, written));
     for (auto& request : pushes) tasks_.spawn(push(background_, std::move(request)));
   }
   const bool may_degrade = options_.on_insufficient_acks == OnInsufficientAcks::degrade;
   if (may_degrade) std::erase_if(requests, std::mem_fn(&AckCollector::Request::seems_unreachable));
+  const catalog::Dot write = written.stamp.dot;
   Receipt receipt = receipt_of(writer, std::move(written));
   for (TargetAck& target : receipt.targets) {
     if (mode == Mode::sync && replicas_.is_fenced(target.target)) target.ack = Ack::excluded;
@@ -324,20 +335,30 @@ Task<Receipt> WritePath::await_acks(const Context& context, const Member& writer
   // Groups with a primary always report timed_out, whether a target failed or was too slow.
   const Code failure_code = replicas_.roles().has_primary ? Code::timed_out : Code::unavailable;
   if (!acks->last_error().empty()) message += "; " + acks->last_error();
+  const char* const hint =
+      replica::may_be_lost(write, writer.replica->status().lost)
+          ? "the store that accepted the write may have lost it: write the object again"
+          : "the write is kept and will be replicated when the other stores are reachable";
   co_return fail(
       Error(waited ? failure_code : waited.error().code(), "insufficient_acks: " + message)
           .with(Retry::never)
           .with(Outcome::applied)
-          .with_hint("the write is kept and will be replicated when the other stores are "
-                     "reachable"));
+          .with_hint(hint));
 }
 
 /// Returns a request for each store that can acknowledge a write of `writer` and counts for `mode`.
-Task<std::vector<AckCollector::Request>> WritePath::ack_requests(const Context& context,
-                                                                 const Member& writer,
-                                                                 const std::string& key,
-                                                                 Mode mode) const {
-  GODWIT_CO_TRY(const catalog::FeedEntry entry, co_await writer.replica->read_key(context, key));
+/// If `written` has no write ID, the requests push the key's current state.
+Task<std::vector<AckCollector::Request>> WritePath::ack_requests(
+    const Context& context, const Member& writer, const std::string& key, Mode mode,
+    const replica::Written& written) const {
+  // `read_key` syncs the catalog: a target must never hold a write that its writer could forget.
+  GODWIT_CO_TRY(catalog::FeedEntry entry, co_await writer.replica->read_key(context, key));
+  const catalog::Version* const current = chosen(options_.policy, entry.record.versions);
+  const bool has_id = written.stamp.dot.counter != 0;
+  const catalog::Dot write = has_id || current == nullptr ? written.stamp.dot : current->dot;
+  auto object = holds(entry.record.versions, write) ? written.object : nullptr;
+  const auto change = std::make_shared<const replica::Push>(replica::Push{
+      writer.name(), replicas_.roles().epoch, write, std::move(entry), std::move(object)});
   std::vector<AckCollector::Request> requests;
   const auto add = [&](const std::string& store, bool seems_unreachable, auto send) {
     const TargetRole role = replicas_.role_of(store);
@@ -349,13 +370,17 @@ Task<std::vector<AckCollector::Request>> WritePath::ack_requests(const Context& 
     const Member& to = follower->member();
     if (&follower->peer() != writer.replica.get() || to.is_paused()) continue;
     add(to.name(), to.health.health() == Health::unhealthy,
-        [follower, entry](const Context& call) { return follower->replicate_now(call, entry); });
+        [follower, &writer, change](const Context& call) {
+          return acknowledgement(follower->accept(call, *change), writer, change->write);
+        });
   }
   for (replica::RemoteReplica* const remote : options_.remote) {
     if (remote->self().is_paused) continue;
+    writer.replica->applier().pushes().record_traffic(world_.mono_now());
     add(remote->name(), !remote->last_error().empty(),
-        [remote, from = writer.name(), entry, epoch = replicas_.roles().epoch](
-            const Context& call) { return remote->take(call, from, entry, epoch); });
+        [remote, &writer, change](const Context& call) {
+          return acknowledgement(remote->take(call, *change), writer, change->write);
+        });
   }
   co_return requests;
 }

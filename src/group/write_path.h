@@ -62,10 +62,9 @@ class WritePath {
   [[nodiscard]] Task<Receipt> await_acks(const Context& context, const Member& writer,
                                          const std::string& key, replica::Written written,
                                          const WriteOptions& options);
-  [[nodiscard]] Task<std::vector<AckCollector::Request>> ack_requests(const Context& context,
-                                                                      const Member& writer,
-                                                                      const std::string& key,
-                                                                      Mode mode) const;
+  [[nodiscard]] Task<std::vector<AckCollector::Request>> ack_requests(
+      const Context& context, const Member& writer, const std::string& key, Mode mode,
+      const replica::Written& written = {}) const;
   [[nodiscard]] Receipt receipt_of(const Member& writer, replica::Written written) const;
 
   ReplicaSet& replicas_;

@@ -16,6 +16,9 @@ namespace {
 constexpr Duration kLongPollTimeout = std::chrono::seconds(15);
 /// How often a long poll checks for changes outside the catalog, such as the store's health.
 constexpr Duration kPollInterval = std::chrono::milliseconds(250);
+/// Minimum duration of a long poll while writes are pushed between nodes. Each report makes its
+/// receiver read the change feed, which then holds little that was not pushed.
+constexpr Duration kPollPaceWithPushes = std::chrono::milliseconds(100);
 /// Each other node may have hundreds of copies, acks and forwarded calls in flight.
 constexpr std::size_t kMaxConnections = 4096;
 
@@ -94,7 +97,8 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
     co_return;
   }
   replica::Replica& replica = *(*member)->replica;
-  const auto arguments = co_await exchange.read_body(kMaxArgumentsSize);
+  const Bytes max_size = call == "take" ? kMaxPushesSize : kMaxArgumentsSize;
+  const auto arguments = co_await exchange.read_body(max_size);
   if (!arguments) co_return co_await http::refuse_call(exchange, 400);
   if (call != "get") {
     auto response = execute(context, replica, call, *arguments);
@@ -146,6 +150,7 @@ ReplicaReport PeerServer::current_report(const replica::Replica& replica) const 
                        .objects = self.objects,
                        .bytes = self.bytes,
                        .uncommitted_writes = replica.uncommitted_writes(),
+                       .refused = self.refused,
                        .clock = self.clock,
                        .node = options_.known.own,
                        .report = served_.stores.report_of(replica.name())};
@@ -168,7 +173,8 @@ Task<std::string> PeerServer::execute(const Context& context, replica::Replica& 
     const std::size_t max_rows = std::clamp<std::uint64_t>(second, 1, kMaxRows);
     co_return packed(co_await replica.read_feed(context, first, max_rows));
   }
-  if (call == "take") co_return packed(co_await apply_push(context, replica.name(), arguments));
+  if (call == "take") co_return packed(co_await apply_pushes(context, replica.name(), arguments));
+  if (call == "refused") co_return packed(co_await replica.applier().refused_keys());
   if (call == "last") {
     GODWIT_CO_TRY(const auto writer, decode<catalog::ReplicaId>(arguments));
     co_return pack(replica.self().seen_in_records.of(writer));
@@ -186,18 +192,33 @@ Task<std::string> PeerServer::execute(const Context& context, replica::Replica& 
   co_return "";
 }
 
-/// Applies a write that another node pushes to the local `store`. Success acknowledges the write.
-Task<void> PeerServer::apply_push(const Context& context, const std::string& store,
-                                  const std::string& arguments) const {
-  std::string from;
-  catalog::FeedEntry entry;
-  std::uint32_t epoch = 0;
-  GODWIT_CO_CHECK(decode_into(arguments, from, entry, epoch));
-  GODWIT_CO_CHECK(co_await served_.stores.apply_pushed(context, store, from, entry));
-  if (served_.with_primary == nullptr) co_return Result<void>();
+/// Applies a batch of pushes concurrently, so that they share the catalog's commits.
+Task<std::vector<PushResult>> PeerServer::apply_pushes(const Context& context,
+                                                       const std::string& store,
+                                                       const std::string& arguments) const {
+  GODWIT_CO_TRY(const auto pushes, decode<std::vector<replica::Push>>(arguments));
+  std::vector<Result<replica::Holding>> applied(pushes.size());
+  TaskGroup tasks(world_.executor());
+  for (std::size_t i = 0; i < pushes.size(); ++i) {
+    tasks.spawn(store_result(apply_push(context, store, pushes[i]), applied[i]));
+  }
+  co_await tasks.join();
+  std::vector<PushResult> results;
+  for (const Result<replica::Holding>& holding : applied) {
+    results.push_back(holding ? PushResult{.holding = *holding} : PushResult{holding.error()});
+  }
+  co_return results;
+}
+
+/// Applies a write that another node pushes to the local `store`, and returns what the store holds.
+Task<replica::Holding> PeerServer::apply_push(const Context& context, const std::string& store,
+                                              const replica::Push& push) const {
+  GODWIT_CO_TRY(const auto holding, co_await served_.stores.apply_pushed(context, store, push));
+  if (served_.with_primary == nullptr) co_return holding;
   // Check for a failover only after applying. The write is then acknowledged only if this node had
   // it before learning of the failover, and the new primary fetches all such writes.
-  co_return served_.with_primary->check_writer(epoch);
+  GODWIT_CO_CHECK(served_.with_primary->check_writer(push.epoch));
+  co_return holding;
 }
 
 /// Long poll: waits until the replica's report differs from the caller's, or the poll times out.
@@ -205,6 +226,9 @@ Task<ReplicaReport> PeerServer::wait_for_change(const Context& context, replica:
                                                 const std::string& arguments) const {
   GODWIT_CO_TRY(const ReplicaReport previous, decode_report(arguments));
   const MonoTime until = world_.mono_now() + kLongPollTimeout;
+  if (replica.applier().pushes().has_traffic(world_.mono_now())) {
+    GODWIT_CO_CHECK(co_await context.sleep(kPollPaceWithPushes));
+  }
   while (current_report(replica) == previous && context.check() && world_.mono_now() < until) {
     std::ignore = co_await replica.catalog().wait_for_commit(context, kPollInterval);
   }

@@ -59,8 +59,11 @@ class PeerServer {
   [[nodiscard]] Task<std::string> execute(const Context& context, replica::Replica& replica,
                                           const std::string& call,
                                           const std::string& arguments) const;
-  [[nodiscard]] Task<void> apply_push(const Context& context, const std::string& store,
-                                      const std::string& arguments) const;
+  [[nodiscard]] Task<std::vector<PushResult>> apply_pushes(const Context& context,
+                                                           const std::string& store,
+                                                           const std::string& arguments) const;
+  [[nodiscard]] Task<replica::Holding> apply_push(const Context& context, const std::string& store,
+                                                  const replica::Push& push) const;
   [[nodiscard]] Task<ReplicaReport> wait_for_change(const Context& context,
                                                     replica::Replica& replica,
                                                     const std::string& arguments) const;

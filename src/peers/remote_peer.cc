@@ -23,6 +23,9 @@ RemotePeer::RemotePeer(World& world, http::Transport& transport, const NodeInfo&
       options_(std::move(options)),
       client_(transport, options_.node, options_.calls()),
       store_(make_remote_store(client_, is_unresponsive_)),
+      pushes_([this](const Context& context, const std::vector<replica::Push>& pushes) {
+        return call<std::vector<PushResult>>(context, "take", pack(pushes));
+      }),
       world_(world),
       changed_(world.executor()),
       tasks_(world.executor()) {}
@@ -121,6 +124,7 @@ void RemotePeer::record_report(ReplicaReport report) {
   self_.is_seed = report.is_seed;
   self_.objects = report.objects;
   self_.bytes = report.bytes;
+  self_.refused = report.refused;
   self_.clock = report.clock;
   last_report_ = std::move(report);
   changed_.notify_all();
@@ -141,9 +145,8 @@ Task<replica::Vote> RemotePeer::state_of(const Context& context, const std::stri
   return call<replica::Vote>(context, "state", pack(key));
 }
 
-Task<void> RemotePeer::take(const Context& context, const std::string& from,
-                            const catalog::FeedEntry& entry, std::uint32_t epoch) {
-  return call<void>(context, "take", pack(from, entry, epoch));
+Task<std::vector<catalog::FeedEntry>> RemotePeer::refused_keys(const Context& context) {
+  return call<std::vector<catalog::FeedEntry>>(context, "refused", "");
 }
 
 Task<std::uint64_t> RemotePeer::last_of(const Context& context, catalog::ReplicaId replica) {

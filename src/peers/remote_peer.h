@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 
+#include "peers/push_batcher.h"
 #include "peers/remote_store.h"
 #include "replica/peer.h"
 #include "world/signal.h"
@@ -53,8 +54,11 @@ class RemotePeer final : public replica::RemoteReplica {
                                                   const std::string& key) override;
   [[nodiscard]] Task<replica::Vote> state_of(const Context& context,
                                              const std::string& key) override;
-  [[nodiscard]] Task<void> take(const Context& context, const std::string& from,
-                                const catalog::FeedEntry& entry, std::uint32_t epoch) override;
+  [[nodiscard]] Task<replica::Holding> take(const Context& context,
+                                            const replica::Push& push) override {
+    return pushes_.send(context, push);
+  }
+  [[nodiscard]] Task<std::vector<catalog::FeedEntry>> refused_keys(const Context& context) override;
   [[nodiscard]] Task<std::uint64_t> last_of(const Context& context,
                                             catalog::ReplicaId replica) override;
   [[nodiscard]] Task<void> acknowledge_feed(const Context& context, catalog::ReplicaId reader,
@@ -88,6 +92,7 @@ class RemotePeer final : public replica::RemoteReplica {
   http::RpcClient client_;
   bool is_unresponsive_ = false;  ///< the last poll timed out, and the node has not called since
   std::unique_ptr<Store> store_;
+  PushBatcher pushes_;
   World& world_;
   ReplicaReport last_report_;
   catalog::ReplicaState self_;

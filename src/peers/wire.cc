@@ -18,6 +18,19 @@ bool Packed<std::optional<Error>>::read(Unpacker& packed, std::optional<Error>& 
   return true;
 }
 
+void Packed<std::shared_ptr<const replica::PushedObject>>::add(Packer& packer,
+                                                               const Pointer& object) {
+  pack_into(packer, object != nullptr);
+  if (object) pack_into(packer, *object);
+}
+
+bool Packed<std::shared_ptr<const replica::PushedObject>>::read(Unpacker& packed, Pointer& object) {
+  if (packed.number() == 0) return true;
+  const auto decoded = std::make_shared<replica::PushedObject>();
+  object = decoded;
+  return unpack_from(packed, *decoded);
+}
+
 namespace peers {
 
 std::string describe_difference(const Settings& here, const Settings& there) {

@@ -22,7 +22,8 @@
 ///   feed     a position and a row limit         -> a page of the feed
 ///   key      a key                              -> FeedEntry
 ///   state    a key                              -> Vote: `Peer::state_of`
-///   take     the source store and a FeedEntry   -> nothing: `RemoteReplica::take`
+///   take     a list of Push                     -> a PushResult for each: `RemoteReplica::take`
+///   refused  nothing                            -> FeedEntry list: `Applier::refused_keys`
 ///   last     a replica ID                       -> a counter: `RemoteReplica::last_of`
 ///   read     the reader's ID and a position     -> nothing: `Peer::acknowledge_feed`
 ///   recheck  a key                              -> nothing: `Peer::recheck`
@@ -56,9 +57,11 @@
 namespace godwit::peers {
 
 /// The protocol version. Nodes with a different version are rejected.
-inline constexpr std::uint64_t kProtocol = 7;
+inline constexpr std::uint64_t kProtocol = 8;
 /// Maximum size of a call's arguments, excluding object data.
 inline constexpr Bytes kMaxArgumentsSize = 64 * kKiB;
+/// Maximum size of the arguments of `take`, which include small objects.
+inline constexpr Bytes kMaxPushesSize = 4 * kMiB;
 /// Maximum number of feed rows per response.
 inline constexpr std::uint64_t kMaxRows = 1000;
 /// The header that carries an object's serialized attributes (base64) when the body is the object.
@@ -91,6 +94,7 @@ struct ReplicaReport {
   std::uint64_t objects = 0;
   Bytes bytes = 0;
   std::size_t uncommitted_writes = 0;
+  std::uint64_t refused = 0;  ///< number of keys whose object the store rejected
   catalog::VersionVector clock = {};
   NodeInfo node = {};
   /// The nodes, each named by a store, for which the sender has recently seen two processes.
@@ -136,6 +140,12 @@ struct WriteResult {
   catalog::VersionVector replaced = {};  ///< the versions that a retry must supersede
 };
 
+/// The response to one push. `holding` is valid only without an error.
+struct PushResult {
+  std::optional<Error> error;
+  replica::Holding holding = replica::Holding::version;
+};
+
 /// Serializes the value of `result` as a response, or passes on its error.
 template <class T>
 [[nodiscard]] Result<std::string> packed(const Result<T>& result) {
@@ -174,25 +184,31 @@ template <class T>
 BOOST_DESCRIBE_STRUCT(NodeInfo, (), (store, process, settings))
 BOOST_DESCRIBE_STRUCT(ReplicaReport, (),
                       (protocol, id, last, is_paused, is_complete, may_vote, has_synced, is_seed,
-                       objects, bytes, uncommitted_writes, clock, node, duplicates, report))
+                       objects, bytes, uncommitted_writes, refused, clock, node, duplicates,
+                       report))
 BOOST_DESCRIBE_STRUCT(Forwarded, (),
                       (state, timeout, key, write, replaced, read, list, move, s3_etag, etag,
                        deadline))
 BOOST_DESCRIBE_STRUCT(RemoteObjectInfo, (), (info, etag_is_md5))
 BOOST_DESCRIBE_STRUCT(UploadCall, (), (store, upload, metadata, part))
 BOOST_DESCRIBE_STRUCT(WriteResult, (), (error, receipt, should_retry, replaced))
+BOOST_DESCRIBE_STRUCT(PushResult, (), (error, holding))
 
 }  // namespace godwit::peers
 
 namespace godwit::catalog {
 BOOST_DESCRIBE_STRUCT(Version, (), (dot, time, epoch))
 BOOST_DESCRIBE_STRUCT(Record, (), (versions, context, hidden))
-BOOST_DESCRIBE_STRUCT(StoredObject, (), (size, etag, part_sizes))
+BOOST_DESCRIBE_ENUM(Gap, none, refused, kept, held)
+BOOST_DESCRIBE_STRUCT(StoredObject, (), (size, etag, gap, refusal, part_sizes))
 BOOST_DESCRIBE_STRUCT(FeedEntry, (), (key, record, position, stored))
 BOOST_DESCRIBE_STRUCT(FeedPage, (), (offers, end, is_last, clock))
 }  // namespace godwit::catalog
 
 namespace godwit::replica {
+BOOST_DESCRIBE_ENUM(Holding, version, successor)
+BOOST_DESCRIBE_STRUCT(PushedObject, (), (metadata, md5, modified, body))
+BOOST_DESCRIBE_STRUCT(Push, (), (from, epoch, write, entry, object))
 BOOST_DESCRIBE_STRUCT(Vote, (), (record, missing))
 BOOST_DESCRIBE_STRUCT(SelfReport, (),
                       (health, last_error, caught_up, tasks, lacks_since, in_doubt, replicated,
@@ -241,6 +257,13 @@ BOOST_DESCRIBE_STRUCT(SyncProgress, (),
                       (objects, total_objects, bytes, total_bytes, is_total_known, time_left))
 BOOST_DESCRIBE_STRUCT(MoveReport, (),
                       (from, to, epoch, kind, lacking, backfilled, at_risk, exact, sync))
+
+template <>
+struct Packed<std::shared_ptr<const replica::PushedObject>> {
+  using Pointer = std::shared_ptr<const replica::PushedObject>;
+  static void add(Packer& packer, const Pointer& object);
+  [[nodiscard]] static bool read(Unpacker& packed, Pointer& object);
+};
 
 template <>
 struct Packed<std::optional<Error>> {

@@ -1,8 +1,10 @@
 godwit_add_library(primary
   SOURCES commit_gate.cc inherited_versions.cc
           multi_node_lease.cc primary_lease.cc primary_locator.cc primary_monitor.cc
-          primary_mover.cc primary_replica.cc primary_role.cc read_router.cc saved_epoch.cc
-          single_node_lease.cc takeover.cc write_fence.cc write_forwarder.cc write_router.cc
+          primary_mover.cc primary_replica.cc primary_role.cc read_router.cc refused_keys.cc
+          saved_epoch.cc single_node_lease.cc takeover.cc write_fence.cc write_forwarder.cc
+          write_router.cc
   DEPS coordination group
   TESTS commit_gate_test.cc failover_wait_test.cc initial_sync_test.cc primary_replica_test.cc
+        refused_keys_test.cc
   TEST_DEPS repair store_file store_memory store_layers)

@@ -9,6 +9,7 @@
 
 #include "base/duration.h"
 #include "group/initial_sync.h"
+#include "primary/refused_keys.h"
 
 namespace godwit::primary {
 namespace {
@@ -68,11 +69,11 @@ Task<std::map<std::string, HybridTime>> unread_by(const Context& context, replic
   co_return keys;
 }
 
-/// Returns true if `store` responds and has the key's versions in `record`, or newer ones.
+/// Returns true if `store` responds and holds the key's versions in `record`, or newer ones.
 asio::awaitable<bool> has_applied(const Context& context, replica::Peer& store,
                                   const std::string& key, const catalog::Record& record) {
   const auto entry = co_await store.read_key(context, key);
-  co_return entry && !is_news(record, entry->record);
+  co_return entry && entry->stored.gap == catalog::Gap::none && !is_news(record, entry->record);
 }
 
 }  // namespace
@@ -136,6 +137,8 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
     GODWIT_CO_CHECK(co_await find_at_risk(context, *to, unreachable, report));
     // A switchover would wait for the missing writes, so none are at risk.
     if (!is_failover) report.at_risk.clear();
+    const Context limited = context.with_deadline(lease_.query_deadline());
+    co_await add_refused_keys(limited, replicas_, *to, report);
     co_return report;
   }
   if (is_failover && lease_.locate_primary().local != nullptr) {
@@ -145,6 +148,8 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
   }
   if (is_failover) GODWIT_CO_CHECK(co_await find_at_risk(context, *to, unreachable, report));
   if (!is_failover) GODWIT_CO_CHECK(co_await drain_to(context, options, *to));
+  const Context limited = context.with_deadline(lease_.query_deadline());
+  co_await add_refused_keys(limited, replicas_, *to, report);
   if (role_.epoch() + 1 != report.epoch) co_return already_promoted(role_.primary());
   GODWIT_CO_CHECK(co_await lease_.promote(context, report.to, options));
   co_return report;

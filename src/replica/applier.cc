@@ -63,15 +63,21 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
 
 /// If the peer overwrote the key while its change `offer` was queued, applies the newer version
 /// under the same key lock. Requeuing would never finish on a key that is overwritten constantly.
+/// A newer version that has been pushed is preferred, because it needs no request to the peer.
 Task<Applied> Applier::apply(const Context& context, Peer& peer, const FeedEntry& offer) {
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, offer.key));
-  GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_offer(context, held, offer.record));
-  std::optional<FeedEntry> successor;
+  std::optional<FeedEntry> successor = core_.pushes.successor_of(offer);
+  const Record& first = successor ? successor->record : offer.record;
+  GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_offer(context, held, first));
   for (int attempt = 1;; ++attempt) {
     const FeedEntry& tried = successor ? *successor : offer;
     auto applied = co_await apply_once(context, held, peer, tried);
     if (applied || attempt == kMaxAttempts || !peer.last_error().empty()) co_return applied;
+    if (auto pushed = core_.pushes.successor_of(tried)) {
+      successor = std::move(pushed);
+      continue;
+    }
     auto latest = co_await peer.read_key(context, offer.key);
     if (!latest || !latest->record.context.covers(tried.record.context)) co_return applied;
     if (latest->record.versions == tried.record.versions) co_return applied;
@@ -109,6 +115,7 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
     if (is_not_found(stored) && effect.after && !holds(offer.record.versions, effect.after->dot)) {
       // The peer's change exposes the loser of an earlier conflict, but no store holds the loser
       // any more. No retry can succeed, so let the change replace the loser too.
+      core_.lost.raise(effect.after->dot);
       FeedEntry extended = offer;
       extended.record.context.raise(effect.after->dot);
       co_return co_await apply_once(context, held, peer, extended);
@@ -216,6 +223,37 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
   // If the old version is gone or its copy's key is rejected, skip the copy: no retry can succeed.
   const bool is_impossible = !kept && (is_not_found(kept) || is_refused(core_.store, kept.error()));
   co_return is_impossible ? Result<void>() : kept;
+}
+
+Task<Holding> Applier::holding_of(const Push& push) {
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(push.entry.key));
+  const auto current = core_.winner(entry.record.versions);
+  if (current && entry.stored.gap == catalog::Gap::refused) {
+    co_return fail(Code::unsupported, "the store cannot hold the object: " + entry.stored.refusal);
+  }
+  const bool is_recorded = seen(entry.record, core_.catalog.self().clock).covers(push.write);
+  const auto hidden = std::ranges::find(entry.record.hidden, push.write, &catalog::Version::dot);
+  const bool lost_to_later_epoch =
+      hidden != entry.record.hidden.end() && hidden->epoch < epoch_of(entry.record);
+  if (!is_recorded || lost_to_later_epoch || (current && entry.stored.is_removed())) {
+    co_return fail(Code::unavailable, "the store does not hold the object");
+  }
+  const bool is_current = current && current->dot == push.write;
+  const Holding holding = is_current ? Holding::version : Holding::successor;
+  GODWIT_CO_CHECK(check_not_repaired(holding, push.write, core_.lost, core_.options.name));
+  co_return holding;
+}
+
+Task<std::vector<FeedEntry>> Applier::refused_keys() const {
+  constexpr std::size_t kMaxKeys = 1000;
+  const std::string start;
+  GODWIT_CO_TRY(auto rows, co_await core_.catalog.gaps(catalog::Gap::refused, start, kMaxKeys));
+  std::vector<FeedEntry> refused;
+  for (catalog::CatalogRow& row : rows) {
+    refused.push_back({std::move(row.key), std::move(row.entry.record), row.entry.position,
+                       std::move(row.entry.stored)});
+  }
+  co_return refused;
 }
 
 asio::awaitable<void> Applier::catch_up(const Context& context, const std::string& key) {

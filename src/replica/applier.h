@@ -26,6 +26,13 @@ class Applier {
   /// conflict is archived first.
   [[nodiscard]] Task<Applied> apply(const Context& context, Peer& peer,
                                     const catalog::FeedEntry& offer);
+  /// Returns what the replica durably holds of the write in `push`. Call this after `apply`.
+  /// Errors: unsupported if the store rejected the object; unavailable if the store lacks the
+  /// object for another reason, or a repair may have replaced the write.
+  [[nodiscard]] Task<Holding> holding_of(const Push& push);
+  [[nodiscard]] PushInbox& pushes() { return core_.pushes; }
+  /// Returns the first 1000 keys whose object the store rejected.
+  [[nodiscard]] Task<std::vector<catalog::FeedEntry>> refused_keys() const;
   /// Fetches each reachable peer's versions of `key` and updates this replica now. Best effort.
   [[nodiscard]] asio::awaitable<void> catch_up(const Context& context, const std::string& key);
   /// Durably records how far a peer's change feed has been applied.

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/checksum.h"
 #include "replica/archive.h"
 #include "store/etag.h"
 #include "transfer/comparison.h"
@@ -42,6 +43,31 @@ Task<void> check_replaced(const Context& context, Store& store, const std::strin
   if (etag == replaced.etag) co_return Result<void>();
   co_return fail(Error(Code::precondition_failed, "the object changed before it could be replaced")
                      .at(location_of(store, "put", key)));
+}
+
+/// Writes a pushed object to `store`, with the same checks as a copy from the writer's store.
+Task<catalog::StoredObject> put_pushed(const Context& context, Store& store,
+                                       const Fetcher::CopyRequest& request,
+                                       const PushedObject& object) {
+  const std::string& key = request.target_key;
+  const bool must_verify = !object.md5.empty() && !store.capabilities().put_returns_md5;
+  if (must_verify && to_hex(md5(as_bytes(object.body))) != object.md5) {
+    co_return fail(Error(Code::corrupted, "the pushed object does not match its MD5")
+                       .with(Outcome::not_applied));
+  }
+  PutOptions options{.metadata = object.metadata, .content_etag = object.md5};
+  if (store.capabilities().keeps_modified) options.modified = object.modified;
+  if (key != request.key) prepare_archive_copy(request.key, options);
+  if (can_check(store, request.replaced.condition)) {
+    options.condition = request.replaced.condition;
+    options.etag = request.replaced.etag;
+  } else {
+    GODWIT_CO_CHECK(co_await check_replaced(context, store, key, request.replaced));
+  }
+  ViewBody body(as_bytes(object.body));
+  const Upload upload{.body = &body, .size = object.body.size()};
+  GODWIT_CO_TRY(PutResult stored, co_await store.put(context, key, upload, options));
+  co_return catalog::StoredObject{object.body.size(), std::move(stored.etag)};
 }
 
 }  // namespace
@@ -116,6 +142,10 @@ Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyReques
 
 Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyRequest& request,
                                            const Source& first) {
+  const auto pushed = core_.pushes.object_of(request.key, request.version.dot);
+  if (pushed && !request.stamp) {
+    co_return co_await put_pushed(context, core_.store, request, *pushed);
+  }
   std::vector<Source> all;
   if (first.replica != nullptr) all.push_back(first);
   bool is_complete = false;
@@ -132,6 +162,12 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
     auto copied = co_await copy(context, source, request);
     if (copied) co_return copied;
     if (copied.error().code() == Code::not_found) {
+      // A search of the other stores takes several round trips, while the push waits for the lock.
+      if (request.target_key == request.key &&
+          core_.pushes.replaces(request.key, request.version.dot)) {
+        last = Error(Code::unavailable, "a newer write replaced the version");
+        break;
+      }
       // The source's catalog lists a version that its store lacks, so ask the source to recheck.
       if (source.row.key == request.key) source.replica->recheck(request.key);
       continue;

@@ -104,6 +104,7 @@ Task<void> Installer::replace_lost(const Context& context, const Held& held, con
     GODWIT_CO_CHECK(co_await install(context, held, replacement, replaced, kAnySource));
     co_return Result<void>();
   }
+  core_.lost.raise(lost);
   GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   std::vector<catalog::Version> survivors = survivors_of(records, state.record, lost);
   const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;

@@ -4,6 +4,7 @@
 
 #include "catalog/catalog.h"
 #include "godwit/types.h"
+#include "replica/push.h"
 #include "store/store.h"
 
 namespace godwit::replica {
@@ -79,10 +80,11 @@ class RemoteReplica : public Peer {
  public:
   /// Returns the last report received. `last_error` indicates whether the node is still reachable.
   [[nodiscard]] virtual const SelfReport& report() const = 0;
-  /// Pushes `entry`, a change at the local replica `from`, for the remote replica to apply now.
-  /// `epoch` is the sender's epoch. A node that knows a later epoch does not acknowledge.
-  [[nodiscard]] virtual Task<void> take(const Context& context, const std::string& from,
-                                        const catalog::FeedEntry& entry, std::uint32_t epoch) = 0;
+  /// Makes the remote replica apply `push` now, and returns what that replica then durably holds.
+  [[nodiscard]] virtual Task<Holding> take(const Context& context, const Push& push) = 0;
+  /// Returns the remote replica's `Applier::refused_keys`.
+  [[nodiscard]] virtual Task<std::vector<catalog::FeedEntry>> refused_keys(
+      const Context& context) = 0;
   /// Returns the highest write counter of `replica` that the remote replica knows, or 0.
   [[nodiscard]] virtual Task<std::uint64_t> last_of(const Context& context,
                                                     catalog::ReplicaId replica) = 0;

@@ -334,6 +334,7 @@ Task<void> Reconciler::remove_if_unreplicated(const Context& context, const std:
   for (const catalog::Record& peer_record : peer_records) {
     if (holds(peer_record.versions, record.expected->dot)) co_return Result<void>();
   }
+  core_.lost.raise(record.expected->dot);
   co_return co_await importer_.import_removal(held);
 }
 

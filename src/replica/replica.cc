@@ -72,7 +72,8 @@ ReplicaStatus Replica::status() const {
           .put_back = installer_.put_back(),
           .restored = installer_.restored(),
           .archived = fetcher_.archived(),
-          .external = importer_.throttle()};
+          .external = importer_.throttle(),
+          .lost = core_.lost};
 }
 
 Task<void> Replica::acknowledge_feed(const Context& /*context*/, catalog::ReplicaId reader,

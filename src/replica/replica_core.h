@@ -33,6 +33,10 @@ struct ReplicaCore {
   /// Per-key locks. Lock order: a key before the keys of its old versions, and "a/b" before "a".
   KeyLocks locks{world};
   std::vector<Peer*> peers = {};  ///< all other replicas of the group
+  PushInbox pushes = {};
+  /// Covers each version that a repair has replaced, since the replica was opened, because no store
+  /// held the version. Being a version vector, it also covers all earlier write IDs.
+  catalog::VersionVector lost = {};
 
   [[nodiscard]] bool is_target() const {
     return roles.has_primary && roles.primary != options.name;

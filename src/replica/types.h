@@ -11,6 +11,7 @@
 #include "crdt/merge.h"
 #include "godwit/replicated_store.h"
 #include "replica/external_changes.h"
+#include "replica/push.h"
 #include "replica/stamp.h"
 #include "store/store.h"
 #include "transfer/incoming.h"
@@ -62,6 +63,8 @@ struct Written {
   std::string etag;  ///< empty for a delete
   /// Nothing was written, because the key has a version with the same or a later time.
   bool is_superseded = false;
+  /// The object, if it is small and PutRequest::is_pushed was set. Otherwise null.
+  std::shared_ptr<const PushedObject> object = {};
 };
 
 /// The result of a read.
@@ -99,6 +102,7 @@ struct PutRequest {
   bool merges = false;                   ///< merge with the stored object; see WriteOptions::merge
   bool keeps_replaced = false;           ///< archive the stored object before replacing it
   WriteGuard guard = {};
+  bool is_pushed = false;  ///< the write will be pushed; see Written::object
 };
 
 /// How far a replica has applied a peer's change feed.
@@ -121,6 +125,7 @@ struct ReplicaStatus {
   std::uint64_t restored = 0;  ///< `put_back`, plus repairs of objects that did not match
   std::uint64_t archived = 0;  ///< objects archived since the replica was opened
   const ExternalChanges& external;
+  const catalog::VersionVector& lost;  ///< see ReplicaCore::lost
 };
 
 }  // namespace godwit::replica

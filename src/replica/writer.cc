@@ -5,6 +5,7 @@
 
 #include "replica/archive.h"
 #include "store/etag.h"
+#include "transfer/modified.h"
 
 namespace godwit::replica {
 namespace {
@@ -24,6 +25,23 @@ StoredObject expected_object_of(const transfer::PrefetchedBody& body) {
   const transfer::Uploaded* const uploaded = body.rest.uploaded;
   return {.etag = uploaded == nullptr ? "" : compose_etag(uploaded->parts).value_or(""),
           .part_sizes = transfer::part_sizes_of(body)};
+}
+
+/// Returns the object that `request` has just stored as `written`, or null if it is not pushed.
+std::shared_ptr<const PushedObject> object_to_push(const ReplicaCore& core,
+                                                   const PutRequest& request, Metadata metadata,
+                                                   const Written& written) {
+  const transfer::PrefetchedBody& body = request.body;
+  if (!request.is_pushed || !body.is_whole || body.begun.size() > kMaxPushedSize) return nullptr;
+  const auto etag = ContentEtag::parse(written.etag);
+  const bool is_md5 = core.store.capabilities().etag_is_md5 && etag && etag->parts == 0;
+  ObjectInfo info{.modified = core.world.wall_now(), .metadata = std::move(metadata)};
+  info.metadata.storage_class.clear();  // a copy gets the default class of its own store
+  const WallTime modified = transfer::modified_of(info);
+  return std::make_shared<const PushedObject>(PushedObject{.metadata = std::move(info.metadata),
+                                                           .md5 = is_md5 ? written.etag : "",
+                                                           .modified = modified,
+                                                           .body = body.begun});
 }
 
 }  // namespace
@@ -51,12 +69,13 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
   Written written{.stamp = intents_.stamp(intent)};
   put_stamp(options.metadata, core_.options.owner_of(key), written.stamp);
   const auto size = body.is_whole ? std::optional<Bytes>(body.begun.size()) : body.rest.size;
-  auto put = co_await transfer::put_body(context, core_.store, key, body, std::move(options));
+  auto put = co_await transfer::put_body(context, core_.store, key, body, options);
   if (!put) {
     intents_.end(held, std::unexpected(put.error()));
     co_return std::unexpected(std::move(put).error());
   }
   written.etag = std::move(put->etag);
+  written.object = object_to_push(core_, request, std::move(options.metadata), written);
   // If the body's size is unknown, record no size or ETag. Replication reads both from the store.
   StoredObject stored;
   if (size)

@@ -1,0 +1,127 @@
+#!/usr/bin/env python3
+"""Measures the cost of a 4 KiB semi_sync PUT with one daemon per region, on directories.
+
+Reports the latency between regions that are 230 ms apart, for distinct keys and for one key, and
+the CPU time of all three daemons per PUT, compared with one daemon that has a single store.
+Usage: node_commit.py PATH/TO/godwit PATH/TO/relay [SECONDS]
+"""
+import contextlib
+import os
+import pathlib
+import re
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "tests"))
+from support import daemon, regions  # noqa: E402
+from support.ports import release_ports  # noqa: E402
+
+ROUND_TRIP_MS = 230
+PUTS_PER_SECOND = 20
+CLIENTS = (1, 16, 64)
+BODY = os.urandom(4096)
+
+
+class DistantRegions(regions.Regions):
+    """Regions whose nodes reach each other on the ports that `route(port)` returns."""
+
+    def __init__(self, make_daemon, route):
+        super().__init__(make_daemon)
+        self._route = route
+
+    def launch(self, region):
+        super().launch(region, lambda config: re.sub(
+            r"(?<=http://127\.0\.0\.1:)\d+", lambda port: self._route(port[0]), config))
+
+
+@contextlib.contextmanager
+def daemon_factory(binary):
+    """Yields `make_daemon(name)`, and the stack that cleans up after the daemons."""
+    with tempfile.TemporaryDirectory() as home, contextlib.ExitStack() as cleanup:
+        cleanup.callback(release_ports)
+        yield lambda name: cleanup.enter_context(daemon.Daemon(binary, home, name)), cleanup
+
+
+def paced_puts(nodes, key_of, seconds):
+    """Starts PUTS_PER_SECOND writes a second. Returns their latencies and the number of failures."""
+    def put(number):
+        begun = time.monotonic()
+        status = nodes.put("sgp1", key_of(number), BODY)
+        return time.monotonic() - begun, status
+
+    start, puts = time.monotonic(), []
+    with ThreadPoolExecutor(256) as pool:
+        for number in range(int(seconds * PUTS_PER_SECOND)):
+            time.sleep(max(0, start + number / PUTS_PER_SECOND - time.monotonic()))
+            puts.append(pool.submit(put, number))
+    latencies, statuses = zip(*(each.result() for each in puts))
+    return sorted(latencies), sum(status != 200 for status in statuses)
+
+
+def measure_latency(binary, relay, seconds):
+    with daemon_factory(binary) as (make_daemon, cleanup):
+        def route(port):
+            process = cleanup.enter_context(subprocess.Popen(
+                [relay, "--to", f"127.0.0.1:{port}", "--rtt-ms", str(ROUND_TRIP_MS)],
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+            return process.stdout.readline().strip()
+
+        nodes = DistantRegions(make_daemon, route).start()
+        paced_puts(nodes, "warm-up{}".format, 2)  # Opens the connections between the nodes.
+        for name, key_of in ("distinct keys", "key{}".format), ("one key", lambda _: "hot"):
+            latencies, failures = paced_puts(nodes, key_of, seconds)
+            trips = [latency * 1000 / ROUND_TRIP_MS for latency in latencies]
+            print(f"{name:14} p50 {statistics.median(trips):.2f} round trips (target 1.15), "
+                  f"max {trips[-1]:.2f}; {failures} of {len(trips)} PUTs failed", flush=True)
+
+
+def cpu_seconds(nodes):
+    stats = (pathlib.Path(f"/proc/{node.process.pid}/stat").read_text() for node in nodes)
+    ticks = sum(int(field) for stat in stats for field in stat.rpartition(")")[2].split()[11:13])
+    return ticks / os.sysconf("SC_CLK_TCK")
+
+
+def cpu_per_put(nodes, group, clients, seconds):
+    """Writes distinct keys at nodes[0]. Returns all nodes' CPU seconds per replicated PUT."""
+    def write(client):
+        with contextlib.closing(nodes[0].connect()) as connection:
+            count = 0
+            while time.monotonic() < end:
+                connection.request("PUT", f"{group}/objects/{clients}/{client}-{count}", BODY)
+                response = connection.getresponse()
+                text = response.read()
+                assert response.status == 200, text
+                count += 1
+            return count
+
+    before, end = cpu_seconds(nodes), time.monotonic() + seconds
+    with ThreadPoolExecutor(clients) as pool:
+        puts = sum(pool.map(write, range(clients)))
+    nodes[0].wait_settled(group)
+    return (cpu_seconds(nodes) - before) / puts
+
+
+def measure_cpu(binary, seconds):
+    with daemon_factory(binary) as (make_daemon, _):
+        single = make_daemon("single")
+        single.configure(stores={"a": f"file://{single.home / 'a'}"}).start()
+        nodes = list(regions.Regions(make_daemon).start().daemons.values())
+        for clients in CLIENTS:
+            one = cpu_per_put([single], daemon.GROUP, clients, seconds)
+            three = cpu_per_put(nodes, regions.GROUP, clients, seconds)
+            print(f"{clients:3} clients    CPU per PUT: {three * 1e6:.0f} us, {three / one:.1f} "
+                  f"times a single store's {one * 1e6:.0f} us (target 5)", flush=True)
+
+
+def main(binary, relay, seconds=5):
+    binary = os.path.abspath(binary)
+    measure_latency(binary, relay, float(seconds))
+    measure_cpu(binary, float(seconds))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -1,0 +1,47 @@
+// Tests switchovers and failovers to a store that cannot hold some keys.
+#include "store/file/file_store.h"
+#include "support/primary_fixture.h"
+
+namespace godwit::group {
+namespace {
+
+/// The target nyc3 is a directory, which rejects the key "logs//today".
+class RefusedKeysTest : public PrimaryReplicaTest {
+ protected:
+  RefusedKeysTest() {
+    registry_.add(file::file_scheme());
+    StoreSpec directory{.scheme = "file", .name = "nyc3", .prefix = "/nyc3"};
+    directory.options["missing"] = "empty";
+    std::vector<ReplicaStore> all;
+    all.push_back(store_of("sgp1"));
+    all.push_back({"nyc3", "nyc3", registry_.open(world_, directory).value()});
+    all.push_back(store_of("fra1"));
+    const GroupOptions options{.group = "g",
+                               .data_dir = "/data",
+                               .topology = Topology::primary_replica,
+                               .primary = "sgp1"};
+    auto opened = run(Group::open(context_, engine_, options, std::move(all))).value();
+    group_ =
+        run(PrimaryReplica::open(context_, *coordinator_, options_, std::move(opened))).value();
+    wait(3s);
+    EXPECT_TRUE(put("logs//today", "1"));
+    EXPECT_TRUE(put("ordinary", "1"));
+    wait(3s);
+  }
+};
+
+TEST_F(RefusedKeysTest, a_plan_lists_the_keys_that_the_new_primary_cannot_hold) {
+  for (const MoveKind kind : {MoveKind::switchover, MoveKind::failover}) {
+    EXPECT_THAT(keys_of(move({.kind = kind, .to = "nyc3", .dry_run = true}).value()),
+                ElementsAre("logs//today"));
+    EXPECT_THAT(keys_of(move({.kind = kind, .to = "fra1", .dry_run = true}).value()), IsEmpty());
+  }
+}
+
+TEST_F(RefusedKeysTest, a_completed_switchover_reports_the_keys_too) {
+  EXPECT_THAT(keys_of(move({.kind = MoveKind::switchover, .to = "nyc3"}).value()),
+              ElementsAre("logs//today"));
+}
+
+}  // namespace
+}  // namespace godwit::group

@@ -1,0 +1,49 @@
+"""With a daemon per region, a target acknowledges only the writes that its store holds."""
+import json
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from support.daemon import SLOW_PRIMARY_TOLERANCE
+from support.regions import REGIONS, Regions
+from support.wait import eventually
+
+# A lease that does not expire while the targets are frozen.
+NO_FAILOVER = 'failover_detection_window = "20s"\n' + SLOW_PRIMARY_TOLERANCE
+
+
+@pytest.fixture
+def regions(make_daemon):
+    return Regions(make_daemon)
+
+
+def test_a_write_that_the_primary_loses_is_pushed_or_fails(regions):
+    regions.start(group=NO_FAILOVER)
+    store = regions["sgp1"].home / "sgp1-documents"
+    bodies = {"small": b"second", "large": bytes(1 << 20)}
+    for key in bodies:
+        assert regions.put("sgp1", f"{key}?mode=sync", b"first") == 200
+    with ThreadPoolExecutor() as pool, regions["nyc3"].frozen(), regions["fra1"].frozen():
+        puts = {key: pool.submit(regions.put, "sgp1", key, body) for key, body in bodies.items()}
+        for key, body in bodies.items():
+            eventually(lambda: (store / key).read_bytes() == body)
+            (store / key).unlink()
+    assert {key: put.result() for key, put in puts.items()} == {"small": 200, "large": 504}
+    eventually(lambda: regions.get("sgp1", "small") == b"second")
+
+
+def test_a_key_that_the_targets_reject_is_neither_acknowledged_nor_called_safe(regions):
+    for region in reversed(REGIONS):
+        regions.launch(region, lambda config: (
+            config.replace("file://", "rocksdb://") if region == "sgp1" else config
+        ).replace("[api]", NO_FAILOVER + "[api]"))
+    regions.wait_healthy()
+    key = "x" * 300  # Too long for a file name.
+    status, body = regions.request("sgp1", "PUT", f"/objects/{key}", b"precious")
+    assert status != 200 and b"cannot hold the object" in body, body
+
+    def keys_at_risk():
+        plan = json.loads(regions.cli("sgp1", "switchover", "nyc3", "--json"))
+        return [write["key"] for write in plan["at_risk"]]
+
+    assert eventually(keys_at_risk) == [key]
