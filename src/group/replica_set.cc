@@ -134,6 +134,8 @@ Task<Member*> ReplicaSet::add(const Context& context, ReplicaStore store, Target
   }
   has_forgotten_ = false;
   GODWIT_CO_CHECK(co_await forget_former_peers());
+  // The store may have been changed or replaced while it was outside the group.
+  GODWIT_CO_CHECK(co_await member->replica->trust().forget_contents());
   options_.roles[name] = role;
   member->limits = role.limits;
   member->health = {};

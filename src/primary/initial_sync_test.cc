@@ -73,6 +73,25 @@ TEST_F(InitialSyncTest, an_added_target_is_syncing) {
   EXPECT_EQ(get("bad", {.from = "syd1"}), "1");
 }
 
+TEST_F(InitialSyncTest, a_readded_target_is_syncing_until_its_store_has_been_checked) {
+  open();
+  ASSERT_TRUE(put("k", "1"));
+  wait(3s);
+  const std::string name = "fra1";
+  ASSERT_TRUE(run(group_->remove_target(name)));
+  erase(name, "k");
+  outages_[name] = Outage::refuses;
+  const TargetRole role;
+  ASSERT_TRUE(run(group_->add_target(context_, store_of(name), role)));
+  wait(10s);
+  EXPECT_EQ(status(name).state, State::syncing);
+  EXPECT_FALSE(status(name).caught_up);
+  outages_[name] = Outage::none;
+  wait(10s);
+  EXPECT_TRUE(status(name).caught_up);
+  EXPECT_EQ(held(name, "k"), "1");
+}
+
 TEST_F(InitialSyncTest, an_incomplete_target_is_not_promoted_automatically) {
   open_over_existing_objects();
   outages_["sgp1"] = Outage::refuses;

@@ -55,6 +55,13 @@ Task<void> StoreTrust::renew(Outdated outdated) {
   co_return Result<void>();
 }
 
+Task<void> StoreTrust::forget_contents() {
+  GODWIT_CO_CHECK(
+      co_await core_.catalog.set(&ReplicaState::is_complete, false, kv::Durability::now));
+  is_known_ = is_open_ = false;
+  co_return Result<void>();
+}
+
 Task<void> StoreTrust::verify(const Context& context) {
   if (has_failed_.token().cancelled()) has_failed_ = CancelSource();
   const Context probe = context.with_timeout(core_.options.probe_timeout);

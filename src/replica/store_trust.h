@@ -87,6 +87,8 @@ class StoreTrust {
   [[nodiscard]] const std::string& incomplete() const { return incomplete_; }
   /// Returns true until a comparison has restored all objects. Listings are incomplete until then.
   [[nodiscard]] bool lacks_objects() const { return lacks_objects_; }
+  /// Clears `is_known` until `verify` has compared the whole store. Errors: those of the catalog.
+  [[nodiscard]] Task<void> forget_contents();
   /// Records that a request failed, so that the next health check (`verify`) runs early.
   void report_failure() { has_failed_.cancel(); }
   /// Returns a token that is cancelled from `report_failure` until the next `verify` begins.
