@@ -111,6 +111,17 @@ TEST_F(CommittedReads, existing_objects_are_readable_during_the_initial_sync) {
   EXPECT_EQ(get("bad"), "unavailable");
 }
 
+TEST_F(CommittedReads, a_synced_target_must_hold_a_write_although_another_target_is_syncing) {
+  outages_["fra1"] = Outage::refuses;
+  open_in(Mode::semi_sync);
+  ASSERT_EQ(status("nyc3").state, State::active);
+  write_uncommitted({"nyc3"});
+  reopen();
+  EXPECT_EQ(get("bad"), "unavailable");
+  outages_["nyc3"] = Outage::none;
+  EXPECT_EQ(get("bad"), "2");
+}
+
 TEST_F(CommittedReads, a_key_that_is_written_constantly_stays_readable) {
   open_in(Mode::sync);
   ASSERT_TRUE(put("k", "0"));
