@@ -48,7 +48,11 @@ bool acts_as_seed(const ReplicaSet& replicas, const Member& member) {
   const auto is_seed = [](const replica::Peer* peer) { return peer->self().is_seed; };
   if (std::ranges::any_of(all, has_synced)) return false;
   if (member.replica->self().is_seed) return true;
-  return roles.primary == member.name() && roles.epoch == 1 && std::ranges::none_of(all, is_seed);
+  if (roles.primary != member.name() || roles.epoch != 1) return false;
+  // A primary that has lost its data_dir looks new too, so a silent node may hold a complete copy.
+  const auto has_reported = [](const replica::Peer* peer) { return peer->self().id != 0; };
+  return std::ranges::none_of(all, is_seed) &&
+         (replicas.is_new_group() || std::ranges::all_of(all, has_reported));
 }
 
 SyncSources sync_sources_of(const ReplicaSet& replicas, const Member& member) {
@@ -94,7 +98,10 @@ std::optional<Duration> estimate_time_left(const SyncProgress& first, const Sync
 Task<bool> copy_if_present(const Context& context, const ReplicaSet& replicas, Follower& source,
                            const std::string& key) {
   replica::Peer& peer = source.peer();
-  if (!peer.last_error().empty()) co_return fail(Code::unavailable, peer.last_error());
+  // A node that has never responded may have started since the last poll, so try that node anyway.
+  if (!peer.last_error().empty() && peer.self().id != 0) {
+    co_return fail(Code::unavailable, peer.last_error());
+  }
   const Context query = context.with_timeout(replicas.options().health_check_timeout);
   // `state_of` checks the store, and imports an object that the peer's scan has not reached yet.
   if (!has_whole_feed(replicas, peer)) GODWIT_CO_CHECK(co_await peer.state_of(query, key));

@@ -16,7 +16,8 @@ namespace godwit::group {
 /// The sources are, in order of preference:
 /// 1. a replica that has synced, and the primary if it is one of them;
 /// 2. the *seed*, which is the first primary of a new group. The seed itself has no sources, and
-///    remains the seed even if it is demoted before it has scanned its existing objects;
+///    remains the seed even if it is demoted before it has scanned its existing objects. The group
+///    counts as new only if etcd says so, or if every node has reported that it has not synced;
 /// 3. all other replicas.
 ///
 /// Until then, the replica cannot tell an absent key from a key that it has not copied yet.

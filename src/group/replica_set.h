@@ -57,6 +57,9 @@ class ReplicaSet {
   /// Sets the former primaries that have not rejoined. `sync` writes do not wait for these stores.
   void set_fenced(std::set<std::string> stores) { fenced_ = std::move(stores); }
   [[nodiscard]] bool is_fenced(const std::string& store) const { return fenced_.contains(store); }
+  /// Records that no node has served as the primary before, according to the shared coordinator.
+  void set_new_group() { is_new_group_ = true; }
+  [[nodiscard]] bool is_new_group() const { return is_new_group_; }
   [[nodiscard]] TargetRole role_of(const std::string& store) const;
   /// Returns the clock that timestamps this node's writes.
   [[nodiscard]] HybridClock& clock() { return clock_; }
@@ -108,6 +111,7 @@ class ReplicaSet {
   std::unique_ptr<LastMarkers> markers_;
   replica::Roles roles_;
   std::set<std::string> fenced_;
+  bool is_new_group_ = false;
   std::deque<Member> all_members_;  ///< includes removed members
   std::vector<Member*> members_;
   std::deque<Follower> all_followers_;  ///< includes retired followers

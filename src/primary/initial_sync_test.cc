@@ -185,6 +185,20 @@ TEST_F(InitialSyncTest, removing_a_lost_former_primary_ends_the_initial_sync) {
   EXPECT_EQ(list(), "a");
 }
 
+TEST_F(InitialSyncTest, an_emptied_primary_that_reaches_no_target_reports_no_key_as_absent) {
+  options_.failover.automatic = false;
+  open();
+  ASSERT_TRUE(put("k", "1"));
+  wait(3s);
+  outages_["nyc3"] = outages_["fra1"] = Outage::refuses;
+  for (const char* const key : {"k", ".godwit/group"}) erase("sgp1", key);
+  reopen();
+  EXPECT_EQ(get("k"), "unavailable");
+  EXPECT_EQ(list(), "unavailable");
+  let_targets_copy();
+  EXPECT_EQ(get("k"), "1");
+}
+
 using InitialSyncWithoutPrimaryTest = GroupFixture;
 
 TEST_F(InitialSyncWithoutPrimaryTest, a_new_region_never_reports_an_uncopied_key_as_absent) {

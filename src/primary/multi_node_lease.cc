@@ -20,6 +20,9 @@ constexpr Duration kSilenceUntilDead = 3 * kHeartbeatInterval;
 /// How long a failover waits for other nodes to report which keys they hold.
 constexpr Duration kQueryTimeout = std::chrono::milliseconds(500);
 
+/// Returns true if no primary of the group has ever acquired a lease.
+bool is_first_start(const GroupState& state) { return state.epoch <= 1 && state.lease == 0; }
+
 /// What the heartbeats have revealed about another node.
 struct Neighbour {
   OtherNode* node = nullptr;
@@ -182,7 +185,7 @@ class MultiNodeLease final : public PrimaryLease {
   Result<void> check_automatic_failover() const override {
     if (!has_etcd_) return fail(Code::precondition_failed, "the group has no etcd");
     // The nodes of a new group start one by one, so the primary may simply not be up yet.
-    if (role_.epoch() > 1 || role_.state().lease != 0) return {};
+    if (!is_first_start(role_.state())) return {};
     return fail(Code::precondition_failed, "the group has not finished its first start");
   }
 
@@ -350,6 +353,7 @@ class MultiNodeLease final : public PrimaryLease {
     const MonoTime requested = world_.mono_now();
     GODWIT_CO_TRY(const LeaseId lease, co_await coordinator_.grant_lease(limited, ttl_));
     const PrimaryRole::Edit record_lease = [&](GroupState& state) -> Result<void> {
+      if (has_etcd_ && is_first_start(state)) node_.group.replicas().set_new_group();
       if (is_wanted()) state.lease = lease;
       return {};
     };

@@ -1,8 +1,9 @@
 """Initial sync: an incomplete replica is reported as such, and never calls an uncopied key absent."""
 import json
+import shutil
 
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE
-from support.regions import Regions
+from support.regions import REGIONS, Regions
 from support.wait import eventually
 
 
@@ -71,3 +72,23 @@ def test_a_node_in_initial_sync_reports_its_progress_and_no_absent_keys(make_dae
     regions.wait_healthy()
     assert regions.get("nyc3", "doc0007?from=nyc3") == b"old"
     assert regions.get("nyc3", "absent?from=nyc3") == 404
+
+
+def test_a_replaced_primary_that_reaches_no_node_reports_no_absent_keys(make_daemon, etcd):
+    regions = Regions(make_daemon).start(etcd, 'mode = "async"\nenable_failover = false\n')
+    eventually(lambda: regions.put("sgp1", "k?mode=sync", b"old") == 200)
+    for region in REGIONS:
+        regions[region].kill()
+    for lost in ("sgp1-documents", "sgp1-godwit"):
+        shutil.rmtree(regions["sgp1"].home / lost)
+
+    regions.launch("sgp1")
+    eventually(lambda: regions.put("sgp1", "fresh", b"new") == 200)
+    assert regions.request("sgp1", "GET", "/objects")[0] == 503
+    assert regions.get("sgp1", "k") == 503
+    assert "primary_sync" in regions.status("sgp1")
+
+    regions.launch("nyc3")  # One complete replica suffices.
+    eventually(lambda: "primary_sync" not in regions.status("sgp1"))
+    eventually(lambda: regions.get("sgp1", "k") == b"old")
+    eventually(lambda: regions.get("sgp1", "absent") == 404)
