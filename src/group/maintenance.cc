@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "group/recovery_probe.h"
 #include "replica/archive.h"
 
 namespace godwit::group {
@@ -82,9 +83,8 @@ asio::awaitable<void> Maintenance::check_health(Member& member) {
   replica::StoreTrust& trust = member.replica->trust();
   const catalog::ReplicaId id = member.replica->self().id;
   const bool was_ours = trust.is_known() && !trust.refusal();
-  const Result<void> verified = co_await trust.verify(context_);
   const Health before = member.health.health();
-  member.health.record(verified);
+  co_await verify_and_probe(context_, member, options_.health_check_timeout);
   // Archived versions also expire, and a mirror tool may delete them, so count them again.
   if (!member.conflicts.empty()) member.conflicts_as_of.reset();
   if (member.health.health() != before) reporter_.emit_changes();

@@ -177,6 +177,28 @@ TEST_F(InitialSyncTest, a_primary_that_is_demoted_before_its_scan_still_contribu
   EXPECT_EQ(get("absent"), "not_found");
 }
 
+TEST_F(InitialSyncTest, a_primary_is_healthy_while_it_repeats_an_interrupted_scan) {
+  constexpr std::size_t kObjects = 2400;  // a slow store takes 30 seconds to scan them
+  for (std::size_t i = 0; i < kObjects; ++i) scribble("sgp1", std::to_string(i), "old");
+  outages_["sgp1"] = Outage::is_slow;
+  open();
+  for (int interruption = 0; interruption < 2; ++interruption) {
+    outages_["sgp1"] = Outage::refuses;
+    wait(10s);
+    EXPECT_EQ(group_->status().primary_health, Health::unhealthy);
+    outages_["sgp1"] = Outage::is_slow;
+    wait(8s);
+    ASSERT_FALSE(status("nyc3").sync.value().is_total_known) << "the scan is still running";
+    EXPECT_EQ(group_->status().primary_health, Health::healthy);
+    EXPECT_FALSE(group_->status().failover_hold);
+  }
+  outages_["sgp1"] = Outage::none;
+  wait(1min);
+  EXPECT_EQ(group_->primary(), "sgp1");
+  EXPECT_TRUE(status("nyc3").caught_up);
+  EXPECT_EQ(stores().replicas().find("nyc3").value()->replica->self().objects, kObjects);
+}
+
 TEST_F(InitialSyncTest, removing_a_lost_former_primary_ends_the_initial_sync) {
   open_over_existing_objects();
   force_failover();

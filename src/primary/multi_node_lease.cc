@@ -164,8 +164,9 @@ class MultiNodeLease final : public PrimaryLease {
   std::optional<Result<void>> assess_primary() override {
     const std::optional<Result<void>>& checked = node_.detector.last_result();
     const Health health = own_.health.health();
-    store_is_reachable_ =
-        checked && *checked && (health == Health::healthy || health == Health::degraded);
+    // The first health check includes the store's first scan, during which a primary serves.
+    const bool is_usable = health == Health::unknown ? is_primary() : health != Health::unhealthy;
+    store_is_reachable_ = checked && *checked && is_usable;
     std::optional<Result<void>> result = check_primary();
     // Ignore failures at first, because nodes need a moment to connect.
     const bool is_early = world_.mono_now() < role_.since() + node_.failover.check_timeout;

@@ -65,7 +65,9 @@ Task<void> StoreTrust::forget_contents() {
 Task<void> StoreTrust::verify(const Context& context) {
   if (has_failed_.token().cancelled()) has_failed_ = CancelSource();
   const Context probe = context.with_timeout(core_.options.probe_timeout);
+  has_checked_marker_ = false;
   const auto checked = co_await identity_.check(probe);
+  has_checked_marker_ = checked.has_value();
   refusal_.reset();
   marker_error_ = checked ? std::nullopt : std::optional(checked.error());
   if (!checked && checked.error().code() == Code::precondition_failed) refusal_ = checked.error();

@@ -62,6 +62,9 @@ class StoreTrust {
   /// copied, or the catalog is new or outdated, runs a full comparison, which can take a long time.
   /// Additional errors: those of the comparison.
   [[nodiscard]] Task<void> verify(const Context& context);
+  /// Returns true once the latest `verify`, which may still be running, has read a valid marker
+  /// object or found that the store has none.
+  [[nodiscard]] bool has_checked_marker() const { return has_checked_marker_; }
   /// Waits until the catalog knows the store's contents.
   /// Errors: unavailable after `probe_timeout`; the error in `refusal`.
   [[nodiscard]] Task<void> until_known(const Context& context);
@@ -132,6 +135,7 @@ class StoreTrust {
   std::optional<RestoredStore> copy_;
   std::string incomplete_;
   bool lacks_objects_ = false;
+  bool has_checked_marker_ = false;
   CancelSource has_failed_;
   std::optional<Error> marker_error_;  ///< why the last read of the marker object failed
 };

@@ -1,0 +1,43 @@
+#include "group/recovery_probe.h"
+
+#include "group/probe.h"
+
+namespace godwit::group {
+namespace {
+
+constexpr Duration kRecoveryProbeInterval = std::chrono::seconds(1);
+
+bool has_failed_check(const Member& member) {
+  const Health health = member.health.health();
+  return health == Health::degraded || health == Health::unhealthy;
+}
+
+/// Probes the store until it is healthy or `verified` is cancelled. A probe in flight is completed,
+/// so that its test object is deleted.
+asio::awaitable<void> probe_until_healthy(const Context& context, Member& member, Duration timeout,
+                                          const CancelToken& verified) {
+  const CancelScope until_verified(context, verified);
+  while (has_failed_check(member)) {
+    if (!co_await until_verified.context().sleep(kRecoveryProbeInterval)) co_return;
+    // The store may be hung, or may belong to another group or process.
+    if (!member.replica->trust().has_checked_marker()) continue;
+    StoreProbe probe;
+    co_await probe_store(context, timeout, member.replica->store(), probe);
+    if (verified.cancelled()) co_return;
+    member.health.record(probe.error ? std::unexpected(*probe.error) : Result<void>());
+  }
+}
+
+}  // namespace
+
+asio::awaitable<void> verify_and_probe(const Context& context, Member& member, Duration timeout) {
+  CancelSource verified;
+  TaskGroup probes(context.world().executor());
+  probes.spawn(probe_until_healthy(context, member, timeout, verified.token()));
+  const Result<void> result = co_await member.replica->trust().verify(context);
+  member.health.record(result);
+  verified.cancel();
+  if (probes.running() > 0) co_await probes.join();
+}
+
+}  // namespace godwit::group
