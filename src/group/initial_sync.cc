@@ -94,9 +94,9 @@ std::optional<Duration> estimate_time_left(const SyncProgress& first, const Sync
   return std::chrono::ceil<std::chrono::seconds>(std::min(left, kMaxEstimate));
 }
 
-/// Copies `key` from `source`. Returns false if the source has no such object.
-Task<bool> copy_if_present(const Context& context, const ReplicaSet& replicas, Follower& source,
-                           const std::string& key) {
+/// Copies `key` from `source`, unless the object is larger than `max_size`.
+Task<Fetched> copy_if_present(const Context& context, const ReplicaSet& replicas, Follower& source,
+                              const std::string& key, Bytes max_size) {
   replica::Peer& peer = source.peer();
   // A node that has never responded may have started since the last poll, so try that node anyway.
   if (!peer.last_error().empty() && peer.self().id != 0) {
@@ -106,13 +106,14 @@ Task<bool> copy_if_present(const Context& context, const ReplicaSet& replicas, F
   // `state_of` checks the store, and imports an object that the peer's scan has not reached yet.
   if (!has_whole_feed(replicas, peer)) GODWIT_CO_CHECK(co_await peer.state_of(query, key));
   GODWIT_CO_TRY(const catalog::FeedEntry entry, co_await peer.read_key(query, key));
-  if (entry.record.versions.empty()) co_return false;
+  if (entry.record.versions.empty()) co_return Fetched::nothing;
   if (source.member().is_paused() || peer.self().is_paused) {
     co_return fail(Code::unavailable, "replication is paused");
   }
+  if (entry.stored.size > max_size) co_return Fetched::too_large;
   context.world().mark("a replica in initial sync fetches a key ahead of the feed");
   GODWIT_CO_CHECK(co_await source.replicate_now(context, entry));
-  co_return true;
+  co_return Fetched::object;
 }
 
 }  // namespace
@@ -239,17 +240,17 @@ std::optional<SyncProgress> sync_progress_of(const ReplicaSet& replicas,
   return member->sync_progress;
 }
 
-Task<void> fetch_uncopied(const Context& context, const ReplicaSet& replicas, const Member& member,
-                          const std::string& key) {
-  if (member.replica->self().has_synced) co_return Result<void>();
+Task<Fetched> fetch_uncopied(const Context& context, const ReplicaSet& replicas,
+                             const Member& member, const std::string& key, Bytes max_size) {
+  if (member.replica->self().has_synced) co_return Fetched::nothing;
   GODWIT_CO_TRY(const catalog::Entry own, co_await member.replica->catalog().find_latest(key));
-  if (own.position != 0) co_return Result<void>();
+  if (own.position != 0) co_return Fetched::nothing;
   const SyncSources sources = sync_sources_of(replicas, member);
   std::size_t confirmations = 0;  // sources that have no such object
   std::optional<Error> failure;
   for (Follower* const source : sources.followers) {
-    const Result<bool> copied = co_await copy_if_present(context, replicas, *source, key);
-    if (copied && *copied) co_return Result<void>();
+    const auto copied = co_await copy_if_present(context, replicas, *source, key, max_size);
+    if (copied && *copied != Fetched::nothing) co_return copied;
     if (copied) {
       ++confirmations;
       continue;
@@ -259,7 +260,7 @@ Task<void> fetch_uncopied(const Context& context, const ReplicaSet& replicas, co
               fmt::format("'{}' is in initial sync and cannot read '{}' from '{}': {}",
                           member.name(), key, source->peer().name(), copied.error().message()));
   }
-  if (!failure || (sources.is_one_enough && confirmations > 0)) co_return Result<void>();
+  if (!failure || (sources.is_one_enough && confirmations > 0)) co_return Fetched::nothing;
   co_return fail(std::move(*failure).with(Retry::later).with(Outcome::not_applied));
 }
 

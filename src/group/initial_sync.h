@@ -1,5 +1,6 @@
 #pragma once
 
+#include <limits>
 #include <map>
 #include <optional>
 #include <string>
@@ -68,11 +69,16 @@ class InitialSync {
 [[nodiscard]] std::optional<SyncProgress> sync_progress_of(const ReplicaSet& replicas,
                                                            const replica::Peer& store);
 
-/// Copies `key` to `member` ahead of the initial sync, unless its catalog knows the key already.
-/// After a success, a key that `member` lacks does not exist.
+/// The result of `fetch_uncopied`.
+enum class Fetched : std::uint8_t { nothing, object, too_large };
+
+/// Copies `key` to `member` ahead of the initial sync, unless its catalog knows the key already or
+/// the object is larger than `max_size`. After any result but `too_large`, a key that `member`
+/// lacks does not exist.
 /// Errors: unavailable if no source can supply the object or confirm that there is none.
-[[nodiscard]] Task<void> fetch_uncopied(const Context& context, const ReplicaSet& replicas,
-                                        const Member& member, const std::string& key);
+[[nodiscard]] Task<Fetched> fetch_uncopied(const Context& context, const ReplicaSet& replicas,
+                                           const Member& member, const std::string& key,
+                                           Bytes max_size = std::numeric_limits<Bytes>::max());
 
 /// Checks that `member` has every key. Waits briefly, which suffices for a new, nearly empty group.
 /// Errors: unavailable.

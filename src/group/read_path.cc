@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "group/initial_sync.h"
+#include "group/uncopied_reader.h"
 
 namespace godwit::group {
 namespace {
@@ -20,25 +21,45 @@ std::vector<Member*> filter_members(std::vector<Member*> order,
   return order;
 }
 
+Task<ReadResult> get_at(const Context& context, const Member& member, const std::string& key,
+                        const GetOptions& options) {
+  GODWIT_CO_TRY(replica::ReadResult got, co_await member.replica->get(context, key, options));
+  co_return ReadResult{std::move(got.object), std::move(got.version), member.name()};
+}
+
+/// Reads a key that `member`, a replica in initial sync, lacks. Copies a small object and calls
+/// `read`. Calls `stream` with an UncopiedReader for a large object, which is copied only if that
+/// reader declines.
+template <typename T, typename Read, typename Stream>
+Task<T> read_uncopied(const Context& context, const ReplicaSet& replicas, Member& member,
+                      const std::string& key, const Read& read, const Stream& stream) {
+  Result<Fetched> fetched =
+      co_await fetch_uncopied(context, replicas, member, key, kMaxCopiedForRead);
+  // If no complete store is reachable, another incomplete store may still hold a large object.
+  if (!fetched || *fetched == Fetched::too_large) {
+    const UncopiedReader reader(replicas, member, key);
+    GODWIT_CO_TRY(std::optional<T> streamed, co_await stream(reader));
+    if (streamed) co_return *std::move(streamed);
+    if (fetched) fetched = co_await fetch_uncopied(context, replicas, member, key);
+  }
+  if (!fetched) co_return std::unexpected(std::move(fetched).error());
+  co_return co_await read(member);
+}
+
 /// Reads the stores in `order` until one has the version `options.at_least` or a newer version.
-template <typename T, typename Read>
-Task<std::pair<T, const Member*>> read_first(const Context& context, const ReplicaSet& replicas,
-                                             const std::vector<Member*>& order,
-                                             const std::string& key, const ReadOptions& options,
-                                             const Read& read) {
+template <typename T, typename Read, typename Stream>
+Task<T> read_first(const Context& context, const ReplicaSet& replicas,
+                   const std::vector<Member*>& order, const std::string& key,
+                   const ReadOptions& options, const Read& read, const Stream& stream) {
   Error error = Error(Code::unavailable, "no store has this version yet").with(Retry::later);
   for (Member* const member : order) {
     // Test this first: the initial sync may copy the key and finish during the read.
     const bool lacked_keys = member->lacks_keys;
     Result<T> got = co_await read(*member);
     if (lacked_keys && replica::is_not_found(got)) {
-      const Result<void> fetched = co_await fetch_uncopied(context, replicas, *member, key);
-      if (fetched) got = co_await read(*member);
-      if (!fetched) got = std::unexpected(fetched.error());
+      got = co_await read_uncopied<T>(context, replicas, *member, key, read, stream);
     }
-    if (got && !(got->version < options.at_least.value_or(Version()))) {
-      co_return std::pair<T, const Member*>(*std::move(got), member);
-    }
+    if (got && !(got->version < options.at_least.value_or(Version()))) co_return got;
     const bool is_absent = !got && got.error().code() == Code::not_found;
     if (got || (is_absent && options.at_least)) continue;
     error = std::move(got).error();
@@ -166,14 +187,14 @@ Task<ReadResult> ReadPath::get_from(const Context& context, std::vector<Member*>
                                     const std::string& key, const ReadOptions& options) {
   const MonoTime begun = context.world().mono_now();
   const GetOptions get_options{.range = options.range, .if_match = {}};
-  const auto read = [&](Member& from) { return from.replica->get(context, key, get_options); };
-  GODWIT_CO_TRY(auto got, co_await read_first<replica::ReadResult>(context, replicas_, order, key,
-                                                                   options, read));
+  const auto read = [&](Member& from) { return get_at(context, from, key, get_options); };
+  const auto stream = [&](const UncopiedReader& from) { return from.get(context, get_options); };
+  GODWIT_CO_TRY(ReadResult got, co_await read_first<ReadResult>(context, replicas_, order, key,
+                                                                options, read, stream));
   counts_.read_time.add(context.world().mono_now() - begun);
-  Metadata& metadata = got.first.object.info.metadata;
+  Metadata& metadata = got.object.info.metadata;
   metadata = replica::without_stamp(std::move(metadata));
-  co_return ReadResult{std::move(got.first.object), std::move(got.first.version),
-                       got.second->name()};
+  co_return got;
 }
 
 Task<Head> ReadPath::head(const Context& context, const std::string& key,
@@ -185,10 +206,11 @@ Task<Head> ReadPath::head(const Context& context, const std::string& key,
 Task<Head> ReadPath::head_from(const Context& context, std::vector<Member*> order,
                                const std::string& key, const ReadOptions& options) {
   const auto read = [&](Member& from) { return from.replica->head(context, key); };
-  GODWIT_CO_TRY(auto got, co_await read_first<Head>(context, replicas_, order, key, options, read));
-  Metadata& metadata = got.first.info.metadata;
-  metadata = replica::without_stamp(std::move(metadata));
-  co_return std::move(got.first);
+  const auto stream = [&](const UncopiedReader& from) { return from.head(context); };
+  GODWIT_CO_TRY(Head got,
+                co_await read_first<Head>(context, replicas_, order, key, options, read, stream));
+  got.info.metadata = replica::without_stamp(std::move(got.info.metadata));
+  co_return got;
 }
 
 std::unique_ptr<Listing> list_from(Result<std::vector<Member*>> order, const ListOptions& range) {

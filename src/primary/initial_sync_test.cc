@@ -157,6 +157,71 @@ TEST_F(InitialSyncTest, an_incomplete_primary_never_takes_an_unknown_key_for_an_
   EXPECT_FALSE(group_->status().primary_sync);
 }
 
+/// An initial sync with an object that is too large to be copied before a read.
+class LargeUncopiedObject : public InitialSyncTest {
+ protected:
+  void open_over_large_object() {
+    scribble("sgp1", "bad-large", std::string(2 * kMiB, '.') + "end");
+    open_over_existing_objects();
+  }
+  std::string get_end(ReadOptions options = {}) {
+    options.range = ByteRange{.offset = 2 * kMiB, .size = 3};
+    return get("bad-large", options);
+  }
+  Result<Head> head() { return run(group_->head(context_, "bad-large", {})); }
+};
+
+TEST_F(LargeUncopiedObject, is_streamed_from_the_former_primary) {
+  mode_ = Mode::semi_sync;
+  open_over_large_object();
+  const Version version = head().value().version;
+  EXPECT_EQ(get_end({.from = "fra1"}), "end");
+  force_failover();
+  EXPECT_EQ(get_end(), "unavailable");
+  outages_["sgp1"] = Outage::none;
+  const std::size_t gets = requests_["sgp1"].gets;
+  EXPECT_EQ(get_end(), "end");
+  EXPECT_EQ(requests_["sgp1"].gets, gets + 1) << "the read starts no copy";
+  const Result<Head> streamed = head();
+  ASSERT_TRUE(streamed);
+  EXPECT_EQ(streamed->version, version);
+  EXPECT_EQ(streamed->from, "sgp1");
+  EXPECT_EQ(held("nyc3", "bad-large"), "-");
+  let_targets_copy();
+  wait(10min);
+  EXPECT_EQ(head().value().from, "nyc3");
+  EXPECT_EQ(head().value().version, version);
+}
+
+TEST_F(LargeUncopiedObject, is_streamed_from_another_target_while_the_former_primary_is_lost) {
+  options_.failover.automatic = false;
+  open_over_large_object();
+  outages_["fra1"] = Outage::none;
+  wait(10min);
+  force_failover();
+  EXPECT_EQ(get_end(), "end");
+  EXPECT_EQ(get_end({.preference = ReadPreference::secondary}), "end");
+  EXPECT_EQ(held("nyc3", "bad-large"), "-");
+}
+
+TEST_F(LargeUncopiedObject, is_not_streamed_while_the_stores_disagree) {
+  options_.failover.automatic = false;
+  open_over_large_object();
+  outages_["fra1"] = Outage::none;
+  wait(10min);
+  outages_["fra1"] = Outage::fails_bad;
+  ASSERT_TRUE(put("bad-large", std::string(2 * kMiB, '.') + "new"));
+  force_failover();
+  EXPECT_EQ(get_end(), "unavailable");
+}
+
+TEST_F(LargeUncopiedObject, is_not_streamed_after_another_program_replaced_it) {
+  open_over_large_object();
+  ASSERT_EQ(get_end({.from = "fra1"}), "end");
+  scribble("sgp1", "bad-large", std::string(2 * kMiB, '.') + "new");
+  EXPECT_EQ(get_end({.from = "fra1"}), "unavailable");
+}
+
 TEST_F(InitialSyncTest, a_primary_that_is_demoted_before_its_scan_still_contributes_its_objects) {
   scribble("sgp1", "a", "old");
   scribble("sgp1", "deleted", "old");

@@ -6,6 +6,8 @@
 #include <type_traits>
 #include <utility>
 
+#include "group/uncopied_reader.h"
+
 namespace godwit::primary {
 namespace {
 
@@ -112,11 +114,24 @@ template <class T, class Local>
 Task<T> ReadRouter::read_committed(const Context& context, Member& primary, const std::string& key,
                                    const Local& local) {
   const std::uint32_t epoch = node_.role.epoch();
-  if (!takeover_.is_done()) GODWIT_CO_CHECK(co_await takeover_.fetch(context, primary, key));
-  if (!gate_.is_enabled()) co_return co_await local(context, primary);
-  GODWIT_CO_CHECK(co_await inherited_.secure(context, primary, key));
+  std::vector<catalog::Version> uncopied;  // large versions, which `local` tries to stream
+  if (!takeover_.is_done()) {
+    GODWIT_CO_TRY(uncopied,
+                  co_await takeover_.fetch(context, primary, key, group::kMaxCopiedForRead));
+  }
+  if constexpr (std::is_same_v<T, NewestRecord>) {
+    if (!uncopied.empty()) co_return std::nullopt;  // the caller then reads at the primary
+  }
+  if (gate_.is_enabled()) GODWIT_CO_CHECK(co_await inherited_.secure(context, primary, key));
   Result<T> result = co_await local(context, primary);
-  if (!is_final(result)) co_return result;
+  const auto was_read = [&result](const catalog::Version& version) {
+    return version_time(result) == version.time;
+  };
+  if (!std::ranges::all_of(uncopied, was_read)) {
+    GODWIT_CO_CHECK(co_await takeover_.fetch(context, primary, key));
+    result = co_await local(context, primary);
+  }
+  if (!gate_.is_enabled() || !is_final(result)) co_return result;
   // A returning store may have delivered the version during the read.
   GODWIT_CO_CHECK(co_await inherited_.secure(context, primary, key));
   const CommitGate::Observation observed{

@@ -113,7 +113,9 @@ Task<std::optional<catalog::FeedEntry>> Takeover::query(const Context& context,
   co_return *queued;
 }
 
-Task<void> Takeover::fetch(const Context& context, const Member& primary, const std::string& key) {
+Task<std::vector<catalog::Version>> Takeover::fetch(const Context& context, const Member& primary,
+                                                    const std::string& key, Bytes max_size) {
+  std::vector<catalog::Version> skipped;
   const std::deque<Source> snapshot = sources();
   for (const Source& source : snapshot) {
     GODWIT_CO_TRY(const auto entry, co_await query(context, primary, source, key));
@@ -123,12 +125,17 @@ Task<void> Takeover::fetch(const Context& context, const Member& primary, const 
     // Apply a delete even if the primary has no such object: a copy of the object may be in flight.
     const bool is_removal = entry->position != 0 && entry->record.versions.empty();
     if (!is_removal && !is_news(entry->record, own)) continue;
+    if (!is_removal && primary.lacks_keys && own.versions.empty() &&
+        entry->stored.size > max_size) {
+      skipped.insert(skipped.end(), entry->record.versions.begin(), entry->record.versions.end());
+      continue;
+    }
     world_.mark("a new primary fetches a key ahead of the feed");
     auto fetched =
         co_await replicas_.follower(primary, *source.peer).replicate_now(context, *entry);
     if (!fetched) co_return fail(std::move(fetched).error().with(Outcome::not_applied));
   }
-  co_return Result<void>();
+  co_return skipped;
 }
 
 Task<catalog::VersionVector> Takeover::versions_of(const Context& context, const Member& primary,

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <deque>
+#include <limits>
 #include <optional>
 #include <string>
 #include <vector>
@@ -38,8 +39,11 @@ class Takeover {
   /// catalog was lost, and so may lack any number of objects.
   [[nodiscard]] Task<void> prepare_listing(const Context& context, const Member& primary);
   /// Copies newer versions of `key` from the other stores to the primary. Call before a read.
-  [[nodiscard]] Task<void> fetch(const Context& context, const Member& primary,
-                                 const std::string& key);
+  /// A primary in initial sync that has no version of `key` skips objects larger than `max_size`.
+  /// Returns the skipped versions.
+  [[nodiscard]] Task<std::vector<catalog::Version>> fetch(
+      const Context& context, const Member& primary, const std::string& key,
+      Bytes max_size = std::numeric_limits<Bytes>::max());
   /// Returns the versions of `key` in the other stores, for the next write to replace.
   [[nodiscard]] Task<catalog::VersionVector> versions_of(const Context& context,
                                                          const Member& primary,
