@@ -88,6 +88,13 @@ Task<void> Group::close() {
   co_return co_await replicas_.close();
 }
 
+Task<Receipt> Group::write_at(const Context& context, const std::string& store,
+                              ClientWrite& write) {
+  GODWIT_CO_TRY(Member* const member, replicas_.find(store));
+  const std::vector<Member*> order{member};
+  co_return co_await writes_.write_to(context, order, write);
+}
+
 Task<void> Group::add_store(const Context& context, ReplicaStore store, TargetRole role) {
   GODWIT_CO_TRY(Member* const member, co_await replicas_.add(context, std::move(store), role));
   replicas_.start_followers(tasks_, background_);

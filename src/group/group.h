@@ -27,6 +27,8 @@ class Group final : public GroupInterface {
                                      const WriteOptions& options) override {
     return writes_.remove(context, key, options);
   }
+  [[nodiscard]] Task<Receipt> write_at(const Context& context, const std::string& store,
+                                       ClientWrite& write) override;
   [[nodiscard]] Task<ReadResult> get(const Context& context, const std::string& key,
                                      const ReadOptions& options) override {
     return reads_.get(context, key, options);

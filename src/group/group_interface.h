@@ -30,6 +30,7 @@ struct ClientWrite {
   /// Versions that this write supersedes besides the store's current ones, e.g. earlier attempts.
   catalog::VersionVector replaced = {};
   replica::WriteGuard guard = {};
+  bool keeps_replaced = false;  ///< move the object that a put replaces to the conflict archive
 
   /// Returns true if the body is streamed rather than buffered, and so can be sent only once.
   [[nodiscard]] bool is_large() const { return body != nullptr && !body->is_whole; }
@@ -57,6 +58,9 @@ class GroupInterface {
                                           const WriteOptions& options) = 0;
   [[nodiscard]] virtual Task<Receipt> remove(const Context& context, const std::string& key,
                                              const WriteOptions& options) = 0;
+  /// Executes `write` at the primary, on any node. Without a primary, uses the local `store`.
+  [[nodiscard]] virtual Task<Receipt> write_at(const Context& context, const std::string& store,
+                                               ClientWrite& write) = 0;
   [[nodiscard]] virtual Task<ReadResult> get(const Context& context, const std::string& key,
                                              const ReadOptions& options) = 0;
   [[nodiscard]] virtual Task<Head> head(const Context& context, const std::string& key,

@@ -7,7 +7,6 @@
 
 #include "base/suggest.h"
 #include "group/initial_sync.h"
-#include "replica/archive.h"
 
 namespace godwit::group {
 namespace {
@@ -144,30 +143,6 @@ Task<Receipt> WritePath::write_to(const Context& context, const std::vector<Memb
   }
 }
 
-Task<void> WritePath::restore_archived(const Context& context, Member& keeper,
-                                       const std::string& name) {
-  Store& archive = keeper.replica->store();
-  GODWIT_CO_TRY(const std::string key, co_await replica::archived_key(context, archive, name));
-  const replica::Roles& roles = replicas_.roles();
-  Member* const writer =
-      roles.has_primary ? replicas_.find(roles.primary).value_or(nullptr) : &keeper;
-  if (writer == nullptr) {
-    co_return fail(Error(Code::unsupported, "only the primary's daemon can restore a conflict")
-                       .with_hint(fmt::format("send the request to the daemon of {}, whose store "
-                                              "also keeps the losing versions",
-                                              roles.primary)));
-  }
-  GODWIT_CO_TRY(KeyRwLocks::Held lock, co_await locks_.lock_shared(context, key));
-  GODWIT_CO_TRY(const catalog::VersionVector replaced, co_await versions_to_replace(context, key));
-  GODWIT_CO_TRY(auto written, co_await replica::restore_archived(context, archive, *writer->replica,
-                                                                 name, replaced));
-  lock.release();
-  const WriteOptions defaults;
-  auto acks = await_acks(context, *writer, key, std::move(written), defaults);
-  GODWIT_CO_CHECK(co_await commits_.track(*writer, key, std::move(acks)));
-  co_return Result<void>();
-}
-
 Task<void> WritePath::commit_key(const Context& context, const Member& primary,
                                  const std::string& key) {
   GODWIT_CO_CHECK(co_await commits_.track(primary, key, resend(context, primary, key)));
@@ -259,6 +234,7 @@ Task<replica::Written> WritePath::attempt(const Context& context, const Member& 
                                     .time = options.time,
                                     .replaced = write.replaced,
                                     .merges = options.merge,
+                                    .keeps_replaced = write.keeps_replaced,
                                     .guard = write.guard,
                                     .is_pushed = is_pushed};
   co_return co_await to.replica->put(context, write.key, request);

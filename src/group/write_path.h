@@ -38,10 +38,6 @@ class WritePath {
   /// `write.replaced` includes any version that this call may have stored, so a retry replaces it.
   [[nodiscard]] Task<Receipt> write_to(const Context& context, const std::vector<Member*>& order,
                                        ClientWrite& write);
-  /// Restores `name`, a version that lost a conflict and is archived in `keeper`, as a new write.
-  /// Errors: as for `put`; not_found; unsupported if another node serves the primary.
-  [[nodiscard]] Task<void> restore_archived(const Context& context, Member& keeper,
-                                            const std::string& name);
   /// Sends the current state of `key` from `primary` to the targets, and waits for as many
   /// acknowledgements as the group's mode requires. Errors: unavailable, timed_out, cancelled.
   [[nodiscard]] Task<void> commit_key(const Context& context, const Member& primary,

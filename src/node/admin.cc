@@ -96,7 +96,7 @@ Task<ReviewPage> review(Session& session, const ReviewQuery& query) {
 
 Task<void> resolve(Session& session, const std::string& id, ReviewAction action) {
   const Context context = session.streaming_context({}, "resolve");
-  co_return co_await repair::resolve(context, session.stores(), id, action);
+  co_return co_await repair::resolve(context, session.group(), session.stores(), id, action);
 }
 
 Task<std::vector<ObjectVersion>> versions(Session& session, const std::string& key) {

@@ -52,7 +52,10 @@ Task<std::string> serve_write(const Context& context, PrimaryReplica& group,
                               const std::string& name, Forwarded& call, ForwardedBody& bytes) {
   WriteResult result;
   call.write.receipt = &result.receipt;
-  group::ClientWrite write{.key = call.key, .options = call.write, .replaced = call.replaced};
+  group::ClientWrite write{.key = call.key,
+                           .options = call.write,
+                           .replaced = call.replaced,
+                           .keeps_replaced = call.keeps_replaced};
   transfer::Uploaded uploaded;
   Result<transfer::PrefetchedBody> body;
   if (name != "remove") {

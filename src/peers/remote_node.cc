@@ -73,7 +73,8 @@ Task<primary::WriteAttempt> RemoteNode::write(const Context& context, const Grou
                        .key = write.key,
                        .write = write.options,
                        .replaced = write.replaced,
-                       .deadline = deadline};
+                       .deadline = deadline,
+                       .keeps_replaced = write.keeps_replaced};
   GODWIT_CO_TRY(const std::string response, co_await send_write(context, calls_, call, write.body));
   Result<WriteResult> result = decode<WriteResult>(response);
   if (!result) co_return fail(std::move(result).error().with(Outcome::unknown));

@@ -122,6 +122,7 @@ struct Forwarded {
   bool s3_etag = false;  ///< use the body's MD5 as the ETag; see transfer::Incoming
   std::string etag = {};
   primary::ClockReading deadline = {};  ///< for the start of a write, on the receiver's clock
+  bool keeps_replaced = false;          ///< see group::ClientWrite
 };
 
 /// The arguments of a multipart call. Each call uses only the fields that it needs.
@@ -188,7 +189,7 @@ BOOST_DESCRIBE_STRUCT(ReplicaReport, (),
                        report))
 BOOST_DESCRIBE_STRUCT(Forwarded, (),
                       (state, timeout, key, write, replaced, read, list, move, s3_etag, etag,
-                       deadline))
+                       deadline, keeps_replaced))
 BOOST_DESCRIBE_STRUCT(RemoteObjectInfo, (), (info, etag_is_md5))
 BOOST_DESCRIBE_STRUCT(UploadCall, (), (store, upload, metadata, part))
 BOOST_DESCRIBE_STRUCT(WriteResult, (), (error, receipt, should_retry, replaced))

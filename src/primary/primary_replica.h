@@ -44,6 +44,10 @@ class PrimaryReplica final : public group::GroupInterface {
                                   const WriteOptions& options) override;
   [[nodiscard]] Task<Receipt> remove(const Context& context, const std::string& key,
                                      const WriteOptions& options) override;
+  [[nodiscard]] Task<Receipt> write_at(const Context& context, const std::string& /*store*/,
+                                       group::ClientWrite& write) override {
+    return writes_.write(context, write);
+  }
   [[nodiscard]] Task<group::ReadResult> get(const Context& context, const std::string& key,
                                             const ReadOptions& options) override {
     return reads_.get(context, key, options);

@@ -117,7 +117,7 @@ TEST_F(RefusalsTest, a_key_with_an_invalid_file_name_is_a_dead_letter_until_dele
   remove("a/b");
   wait(5s);
   EXPECT_EQ(dead_letters("files"), Keys{"a"});
-  EXPECT_TRUE(run(resolve(context_, *group_, "dead_letter/files/a", ReviewAction::retry)));
+  EXPECT_TRUE(run(resolve(context_, *group_, *group_, "dead_letter/files/a", ReviewAction::retry)));
   wait(1s);
   EXPECT_EQ(keys("files"), Keys{"a"});
   EXPECT_TRUE(status("files").caught_up);

@@ -157,15 +157,30 @@ Task<void> retry_dead_letter(const Context& context, const ReplicaSet& replicas,
   co_return co_await member.replica->reconciler().fill_gap(context, key, catalog::Gap::refused);
 }
 
-Task<void> resolve_conflict(const Context& context, Group& stores, const std::string& name,
-                            ReviewAction action) {
+/// Writes the archive entry `name` of `keeper` as the newest version of its key, and deletes the
+/// entry. The replaced object is archived in turn. Errors: not_found; the errors of a put.
+Task<void> restore_conflict(const Context& context, group::GroupInterface& group,
+                            const Member& keeper, const std::string& name) {
+  Store& archive = keeper.replica->store();
+  GODWIT_CO_TRY(const GetResult entry, co_await replica::open_archived(context, archive, name));
+  const transfer::Incoming incoming{.body = entry.body.get(), .size = entry.info.size};
+  GODWIT_CO_TRY(transfer::PrefetchedBody body, co_await transfer::prefetch_body(incoming));
+  const WriteOptions options{.metadata = entry.info.metadata};
+  group::ClientWrite write{
+      .key = entry.info.key, .body = &body, .options = options, .keeps_replaced = true};
+  GODWIT_CO_CHECK(co_await group.write_at(context, keeper.name(), write));
+  co_return co_await replica::drop_archived(context, archive, name);
+}
+
+Task<void> resolve_conflict(const Context& context, group::GroupInterface& group, Group& stores,
+                            const std::string& name, ReviewAction action) {
   const std::vector<Member*> members = stores.replicas().members();
   bool is_resolved = false;
   for (Member* const member : members) {
     Result<void> done = co_await check_reachable(context, *member);
     if (!done) continue;
     if (action == ReviewAction::restore && !is_resolved) {
-      done = co_await stores.writes().restore_archived(context, *member, name);
+      done = co_await restore_conflict(context, group, *member, name);
     } else {
       done = co_await replica::drop_archived(context, member->replica->store(), name);
     }
@@ -209,8 +224,8 @@ Task<ReviewPage> review(const Context& context, const Group& stores, const Revie
   co_return page;
 }
 
-Task<void> resolve(const Context& context, Group& stores, const std::string& id,
-                   ReviewAction action) {
+Task<void> resolve(const Context& context, group::GroupInterface& group, Group& stores,
+                   const std::string& id, ReviewAction action) {
   // An ID is "conflict/ARCHIVE_NAME", or "KIND/STORE/KEY" for the other kinds.
   const std::size_t first = id.find('/');
   const std::size_t second = id.find('/', first + 1);
@@ -225,7 +240,7 @@ Task<void> resolve(const Context& context, Group& stores, const std::string& id,
   }
   if (*kind == ReviewKind::conflict) {
     const std::string name = id.substr(first + 1);
-    co_return co_await resolve_conflict(context, stores, name, action);
+    co_return co_await resolve_conflict(context, group, stores, name, action);
   }
   GODWIT_CO_TRY(Member* const member,
                 stores.replicas().find(id.substr(first + 1, second - first - 1)));

@@ -10,7 +10,8 @@ namespace godwit::repair {
 
 [[nodiscard]] Task<ReviewPage> review(const Context& context, const group::Group& stores,
                                       const ReviewQuery& query);
-[[nodiscard]] Task<void> resolve(const Context& context, group::Group& stores,
-                                 const std::string& id, ReviewAction action);
+/// `group` routes the write that restores a conflict's losing version, and is built on `stores`.
+[[nodiscard]] Task<void> resolve(const Context& context, group::GroupInterface& group,
+                                 group::Group& stores, const std::string& id, ReviewAction action);
 
 }  // namespace godwit::repair

@@ -34,7 +34,8 @@ TEST_F(ReviewTest, restoring_a_loser_before_the_winner_arrives_keeps_the_winner)
   EXPECT_TRUE(run(group_->resume("fra1")));
   wait(1s);
   const auto page = run(review(context_, *group_, {.store = "fra1"}));
-  EXPECT_TRUE(run(resolve(context_, *group_, page->items.at(0).id, ReviewAction::restore)));
+  EXPECT_TRUE(
+      run(resolve(context_, *group_, *group_, page->items.at(0).id, ReviewAction::restore)));
   wait(5s);
   EXPECT_EQ(bodies("late"), "loser|loser|loser");
   const auto archive = store("fra1").list({".godwit/conflicts/"});

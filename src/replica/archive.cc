@@ -4,7 +4,8 @@
 
 #include <utility>
 
-#include "replica/replica.h"
+#include "replica/stamp.h"
+#include "store/objects.h"
 
 namespace godwit::replica {
 namespace {
@@ -100,25 +101,14 @@ Task<std::vector<std::string>> archived_names(const Context& context, Store& sto
   co_return names;
 }
 
-Task<std::string> archived_key(const Context& context, Store& store, const std::string& name) {
+Task<GetResult> open_archived(const Context& context, Store& store, const std::string& name) {
   GODWIT_CO_TRY(const ObjectInfo object, co_await find_entry(context, store, name));
-  co_return original_key(object);
-}
-
-Task<Written> restore_archived(const Context& context, Store& store, Replica& writer,
-                               const std::string& name, const catalog::VersionVector& replaced) {
-  GODWIT_CO_TRY(const ObjectInfo object, co_await find_entry(context, store, name));
-  const GetOptions options{.range = {}, .if_match = {}};
-  GODWIT_CO_TRY(const GetResult got, co_await store.get(context, object.key, options));
-  const transfer::Incoming incoming{.body = got.body.get(), .size = got.info.size};
-  GODWIT_CO_TRY(transfer::PrefetchedBody body, co_await transfer::prefetch_body(incoming));
-  PutRequest request{
-      .body = body, .metadata = got.info.metadata, .replaced = replaced, .keeps_replaced = true};
-  request.metadata.user.erase(kKeyMetadata);
-  const std::string key = original_key(object);
-  GODWIT_CO_TRY(Written written, co_await writer.put(context, key, request));
-  GODWIT_CO_CHECK(co_await remove_one(context, store, object.key));
-  co_return written;
+  const GetOptions whole;
+  GODWIT_CO_TRY(GetResult got, co_await store.get(context, object.key, whole));
+  got.info.key = original_key(object);
+  got.info.metadata = without_stamp(std::move(got.info.metadata));
+  got.info.metadata.user.erase(kKeyMetadata);
+  co_return got;
 }
 
 Task<void> drop_archived(const Context& context, Store& store, const std::string& name) {

@@ -11,8 +11,6 @@
 /// `.godwit/conflicts/WRITE_ID/KEY` until the version is restored or dropped.
 namespace godwit::replica {
 
-class Replica;
-
 /// An entry of the conflict archive.
 struct Archived {
   std::string name;  ///< "WRITE_ID/KEY"; truncated if too long
@@ -37,15 +35,10 @@ void prepare_archive_copy(const std::string& key, PutOptions& copy);
                                                        std::size_t limit);
 /// Returns the names of unreviewed conflicts on the archive's first listing page. Cost: one LIST.
 [[nodiscard]] Task<std::vector<std::string>> archived_names(const Context& context, Store& store);
-/// Returns the original key of the entry `name`. Errors: not_found.
-[[nodiscard]] Task<std::string> archived_key(const Context& context, Store& store,
-                                             const std::string& name);
-/// Writes the entry `name` of `store` through `writer` as the newest version of its key, and
-/// deletes the entry. The replaced object is archived in turn. For `replaced`, see PutRequest.
-/// Errors: not_found; the errors of `Replica::put`.
-[[nodiscard]] Task<Written> restore_archived(const Context& context, Store& store, Replica& writer,
-                                             const std::string& name,
-                                             const catalog::VersionVector& replaced);
+/// Opens the entry `name` for reading. The result has the object's original key, and the metadata
+/// that the user wrote. Errors: not_found.
+[[nodiscard]] Task<GetResult> open_archived(const Context& context, Store& store,
+                                            const std::string& name);
 /// Deletes the entry `name` permanently. Errors: not_found.
 [[nodiscard]] Task<void> drop_archived(const Context& context, Store& store,
                                        const std::string& name);

@@ -223,7 +223,7 @@ class PrimaryReplicaTest : public testing::Test {
     return run(repair::review(context_, stores(), query)).value().items;
   }
   Result<void> resolve(const std::string& id, ReviewAction action) {
-    return run(repair::resolve(context_, stores(), id, action));
+    return run(repair::resolve(context_, *group_, stores(), id, action));
   }
   void set_paused(const std::string& store, bool is_paused) {
     ASSERT_TRUE(run(is_paused ? stores().pause(store) : stores().resume(store)));
