@@ -229,6 +229,8 @@ bool is_scanned(const ReplicaSet& replicas, const Member& member) {
   // store is the primary, a second scan imports them.
   if (replicas.roles().has_primary && replicas.roles().primary.empty()) return false;
   if (replica.importer().accepts_writes() && replica.importer().has_unmanaged()) return false;
+  // A store that loses its marker object is served as known, even if its first scan never ended.
+  if (!replica.self().is_complete && !replica.trust().last_comparison()) return false;
   return replica.trust().is_known() && !replica.trust().lacks_objects();
 }
 

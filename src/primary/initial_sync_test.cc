@@ -264,6 +264,22 @@ TEST_F(InitialSyncTest, a_primary_is_healthy_while_it_repeats_an_interrupted_sca
   EXPECT_EQ(stores().replicas().find("nyc3").value()->replica->self().objects, kObjects);
 }
 
+TEST_F(InitialSyncTest, a_marker_that_a_mirror_tool_deletes_does_not_end_the_first_scan) {
+  constexpr std::size_t kObjects = 1200;  // a slow store takes 15 seconds to scan them
+  for (std::size_t i = 0; i < kObjects; ++i) scribble("sgp1", std::to_string(i), "old");
+  detection_.others_write = true;
+  outages_["sgp1"] = Outage::is_slow;
+  open();
+  erase("sgp1", ".godwit/group");
+  reopen();
+  ASSERT_LT(stores().replicas().find("sgp1").value()->replica->self().objects, kObjects);
+  EXPECT_FALSE(status("nyc3").sync.value_or(SyncProgress()).is_total_known);
+  outages_["sgp1"] = Outage::none;
+  wait(1min);
+  EXPECT_EQ(status("nyc3").state, State::active);
+  EXPECT_EQ(stores().replicas().find("nyc3").value()->replica->self().objects, kObjects);
+}
+
 TEST_F(InitialSyncTest, removing_a_lost_former_primary_ends_the_initial_sync) {
   open_over_existing_objects();
   force_failover();
