@@ -80,7 +80,8 @@ std::string encode(const ReplicaState& self) {
   const std::uint64_t flags = (self.is_complete ? kComplete : 0) | (self.may_vote ? 0 : kNewcomer) |
                               (self.has_synced ? kSynced : 0) | (self.is_seed ? kSeed : 0);
   return pack(kFormat, self.id, self.counter, self.clock, self.seen_in_records, self.last,
-              self.read_from, self.read_by, self.is_paused, flags, self.objects, self.bytes);
+              self.read_from, self.read_by, self.is_paused, flags, self.objects, self.bytes,
+              self.scanned_epoch);
 }
 
 std::string encode(const Entry& entry) {
@@ -132,7 +133,8 @@ Result<ReplicaState> decode_self(std::string_view row) {
       unpack_from(fields, format, self.id, self.counter, self.clock, self.seen_in_records,
                   self.last, self.read_from, self.read_by, self.is_paused, flags);
   const bool is_old_row = !has_more(fields);  // written before initial sync was recorded
-  const bool has_rest = is_old_row || unpack_from(fields, self.objects, self.bytes);
+  const bool has_rest = (is_old_row || unpack_from(fields, self.objects, self.bytes)) &&
+                        (!has_more(fields) || unpack_from(fields, self.scanned_epoch));
   self.is_complete = (flags & kComplete) != 0;
   self.may_vote = (flags & kNewcomer) == 0;
   self.has_synced = is_old_row ? self.may_vote : (flags & kSynced) != 0;

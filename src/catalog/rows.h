@@ -56,6 +56,7 @@ struct ReplicaState {
   bool is_seed = false;       ///< the first primary of a new group, until `has_synced`
   std::uint64_t objects = 0;  ///< keys that have a version
   Bytes bytes = 0;            ///< total size of the objects, as far as their sizes are recorded
+  std::uint32_t scanned_epoch = 0;  ///< the last epoch in which the store was scanned as primary
   /// For each lagging peer in `read_by`, the position of its oldest unread change. Not persisted.
   std::map<ReplicaId, FeedPosition> missing = {};
   std::uint64_t refused = 0;  ///< keys whose object the store rejected; not persisted

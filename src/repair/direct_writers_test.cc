@@ -71,6 +71,21 @@ TEST_F(DirectWriters, a_mirror_tool_works_night_after_night) {
   EXPECT_EQ(list(), "day4ledger");
 }
 
+TEST_F(DirectWriters, objects_deleted_from_a_target_are_restored_after_its_promotion) {
+  open();
+  for (const char* key : {"read", "scanned"}) ASSERT_TRUE(put(key, "1"));
+  wait(10s);
+  for (const char* key : {"read", "scanned"}) erase("nyc3", key);
+  ASSERT_TRUE(move({.kind = MoveKind::switchover, .to = "nyc3"}));
+  EXPECT_EQ(get("read"), "1");
+  wait(20s);
+  EXPECT_EQ(held("read") + " " + held("scanned"), "1|1|1 1|1|1");
+  // After that scan, a missing object is a delete, even across a restart.
+  reopen();
+  erase("nyc3", "scanned");
+  EXPECT_EQ(scan().removed, 1U);
+}
+
 TEST_F(DirectWriters, deletes_that_are_not_propagated_stay_deleted_at_the_mirrored_store) {
   detection_.propagate_removals = false;
   mirror({{"a", "1"}, {"b", "1"}});

@@ -51,7 +51,7 @@ class Importer {
   /// Records a completed scan, and returns the number of unmanaged objects that the scan found.
   [[nodiscard]] std::uint64_t end_scan(const ScanStart& start, const ScanReport& report);
   /// Returns true if a full scan is due: after a demotion, after a promotion with unmanaged
-  /// objects, or to recount those objects.
+  /// objects or with change detection, or to recount unmanaged objects.
   [[nodiscard]] bool needs_scan() const;
   /// Returns true if the last count of unmanaged objects (unknown to the group) is current. In a
   /// store filled before joining the group, every object is unmanaged until a peer's change feed

@@ -96,8 +96,10 @@ Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const
   const Detection& detection = core_.options.detection;
   const bool is_user_key = !is_version_key(held.key());
   if (options.absence == Absence::ignore && is_user_key) co_return ExternalChange::kept;
+  const bool may_predate_promotion =
+      core_.is_unscanned_source() && record.expected && record.expected->epoch < core_.roles.epoch;
   bool is_removal =
-      core_.is_source() && is_user_key &&
+      core_.is_source() && is_user_key && !may_predate_promotion &&
       (detection.propagate_removals || (detection.others_write && core_.roles.has_primary));
   if (is_removal && options.absence != Absence::review) {
     GODWIT_CO_TRY(const MarkerState marker, co_await trust_.marker_state(context));

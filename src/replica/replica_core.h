@@ -52,6 +52,14 @@ struct ReplicaCore {
   [[nodiscard]] bool is_source() const {
     return !is_target() || (options.is_configured_primary && options.detection.others_write);
   }
+  /// Returns true if the store became a source by promotion, and has not been scanned since. Nobody
+  /// watches a target for deletes, so a missing object may be old damage instead of a new delete.
+  [[nodiscard]] bool is_unscanned_source() const {
+    const bool was_source = options.is_configured_primary && options.detection.others_write;
+    const bool is_promoted =
+        roles.has_primary && !is_target() && roles.epoch > catalog::kFirstEpoch;
+    return is_promoted && !was_source && catalog.self().scanned_epoch != roles.epoch;
+  }
   /// Returns true if the store's existing objects belong to the group, even after a demotion,
   /// because this replica was a new group's first primary and has not scanned them all yet.
   [[nodiscard]] bool is_seeding() const {

@@ -50,6 +50,7 @@ Task<std::string> Scanner::reconcile_some(const Context& context, const std::str
 Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
   core_.world.mark("a store is compared with its catalog");
   const Importer::ScanStart start = importer_.begin_scan();
+  const std::uint32_t epoch = core_.roles.epoch;
   const std::uint64_t restored = installer_.restored();
   const bool imports_removals = core_.options.detection.propagate_removals && core_.is_source() &&
                                 !trust_.copy() && scan.options.absence == Absence::import;
@@ -69,6 +70,13 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
   const LastComparison comparison{
       .by = scan.by, .compared = report.total, .extra = importer_.end_scan(start, report)};
   const ComparisonCoverage coverage{.covers_all_keys = scan.result.missing_reason.empty()};
+  if (coverage.covers_all_keys && !start.was_target && core_.is_unscanned_source()) {
+    auto step = [epoch](catalog::CatalogTables& tables, catalog::RowBatch& /*changes*/) {
+      tables.set_scanned_epoch(epoch);
+      return Result<void>();
+    };
+    GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::later));
+  }
   co_return co_await trust_.record_comparison(comparison, coverage);
 }
 
