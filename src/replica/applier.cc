@@ -45,12 +45,16 @@ Applier::Effect Applier::effect_of(const Record& offer, const catalog::Entry& ol
 Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context,
                                                           std::vector<FeedEntry> offers) {
   GODWIT_CO_CHECK(co_await trust_.until_known(context));
+  const bool has_unmanaged = reconciler_.has_unmanaged();
   auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<std::vector<FeedEntry>> {
     std::vector<FeedEntry> remaining;
     for (FeedEntry& offer : offers) {
       GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, offer.key));
       const Effect effect = effect_of(offer.record, old, tables.self().clock);
-      if (effect.before == effect.after && !effect.loser && !tables.intents().contains(offer.key)) {
+      // The delete of an unknown key must also remove an unmanaged object from the store.
+      const bool needs_store =
+          effect.before != effect.after || effect.loser || (old.position == 0 && has_unmanaged);
+      if (!needs_store && !tables.intents().contains(offer.key)) {
         GODWIT_CHECK(tables.take(changes, offer.key, offer.record));
       } else {
         remaining.push_back(std::move(offer));
@@ -68,8 +72,8 @@ Task<Applied> Applier::apply(const Context& context, Peer& peer, const FeedEntry
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, offer.key));
   std::optional<FeedEntry> successor = core_.pushes.successor_of(offer);
-  const Record& first = successor ? successor->record : offer.record;
-  GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_offer(context, held, first));
+  const FeedEntry& first = successor ? *successor : offer;
+  GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_offer(context, held, peer, first));
   for (int attempt = 1;; ++attempt) {
     const FeedEntry& tried = successor ? *successor : offer;
     auto applied = co_await apply_once(context, held, peer, tried);
@@ -121,8 +125,8 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
       co_return co_await apply_once(context, held, peer, extended);
     }
     if (stored.error().code() != Code::precondition_failed) co_return fail(Error(stored.error()));
-    // Another program wrote the object. Record the write, so the conflict policy considers it.
-    const ReconcileOptions options{.imports_unmanaged = true};
+    // Another program wrote the object. Record or archive that object, and try again.
+    const ReconcileOptions options{.offer = &offer, .offered_by = &peer};
     GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, held, options));
   }
   co_return core_.in_doubt_error(offer.key);
@@ -216,9 +220,7 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
       co_return Result<void>();
     }
   }
-  // Do not retain an object that another program put in a target; the conflict archive has it.
-  const bool is_unmanaged = version.time == kUnmanagedObjectTime;
-  if (is_unmanaged || version_keeper_.has_expired(replaced)) co_return Result<void>();
+  if (version_keeper_.has_expired(replaced)) co_return Result<void>();
   auto kept = co_await version_keeper_.retain(context, held, version, effect.stored.etag, replaced);
   // If the old version is gone or its copy's key is rejected, skip the copy: no retry can succeed.
   const bool is_impossible = !kept && (is_not_found(kept) || is_refused(core_.store, kept.error()));

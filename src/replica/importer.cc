@@ -24,20 +24,14 @@ Task<void> Importer::import_write(const Held& held, const ObjectInfo& object, Hy
   co_return Result<void>();
 }
 
-Task<void> Importer::import_object(const Held& held, const ObjectInfo& object, Finding finding) {
-  HybridTime time = HybridTime::at(object.modified);
-  if (!accepts_writes()) {
-    // Pick a time that loses to every version of the primary, because the store may have been
-    // filled from an old backup whose files have recent modification times.
-    const bool first_wins = core_.options.policy == ConflictPolicy::first_write_wins;
-    time = first_wins ? HybridTime::at(core_.world.wall_now()) : kUnmanagedObjectTime;
-  }
-  GODWIT_CO_CHECK(co_await import_write(held, object, time));
-  if (finding == Finding::unmanaged) {
-    ++imported_;
-    is_count_stale_ = has_unmanaged_;
-  }
-  co_return Result<void>();
+Task<void> Importer::adopt(const Held& held, const ObjectInfo& object,
+                           const catalog::Record& offer) {
+  core_.world.mark("what is equal is not copied");
+  auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<void> {
+    GODWIT_CHECK(tables.take(changes, held.key(), offer));
+    return tables.set_stored(changes, held.key(), {object.size, object.etag});
+  };
+  co_return co_await core_.catalog.write(step, kv::Durability::later);
 }
 
 Task<void> Importer::import_as_conflict(const Context& context, const Held& held,
@@ -101,13 +95,18 @@ void Importer::skip_unmanaged() {
   ++skipped_;
 }
 
+void Importer::count_resolved_unmanaged() {
+  ++resolved_;
+  is_count_stale_ = has_unmanaged_;
+}
+
 Importer::ScanStart Importer::begin_scan() const {
-  return {core_.world.mono_now(), core_.is_target(), skipped_, imported_};
+  return {core_.world.mono_now(), core_.is_target(), skipped_, resolved_};
 }
 
 std::uint64_t Importer::end_scan(const ScanStart& start, const ScanReport& report) {
   has_unmanaged_ = skipped_ > start.skipped;
-  is_count_stale_ = has_unmanaged_ && imported_ > start.imported;
+  is_count_stale_ = has_unmanaged_ && resolved_ > start.resolved;
   if (start.was_target && report.failed == 0) is_former_primary_ = false;
   throttle_.forget_before(start.time);
   return skipped_ - start.skipped;

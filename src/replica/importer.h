@@ -6,9 +6,6 @@
 
 namespace godwit::replica {
 
-/// The timestamp for objects that other programs wrote to a target: earlier than any real write.
-inline constexpr HybridTime kUnmanagedObjectTime{1};
-
 /// Updates the catalog to match the store, and counts objects that other programs wrote to a target
 /// (unmanaged objects). Never writes the key, because such a program may be writing it too.
 class Importer {
@@ -19,9 +16,9 @@ class Importer {
   /// Records another program's write in the catalog, as a write of this replica at `time`.
   [[nodiscard]] Task<void> import_write(const Held& held, const ObjectInfo& object,
                                         HybridTime time);
-  /// Like `import_write`, but chooses the timestamp for another program's `object`.
-  [[nodiscard]] Task<void> import_object(const Held& held, const ObjectInfo& object,
-                                         Finding finding);
+  /// Records that `object`, which another program wrote, is the current version of `offer`.
+  [[nodiscard]] Task<void> adopt(const Held& held, const ObjectInfo& object,
+                                 const catalog::Record& offer);
   /// Records `object` as the current version without discarding `previous`, because the object may
   /// come from a backup. The two versions conflict, so the other stores archive `previous`.
   [[nodiscard]] Task<void> import_as_conflict(const Context& context, const Held& held,
@@ -36,6 +33,8 @@ class Importer {
   [[nodiscard]] Task<void> record_stored(const Held& held, catalog::StoredObject stored);
   /// Counts an object that another program wrote to this target and that was not imported.
   void skip_unmanaged();
+  /// Counts an unmanaged object that is being adopted or archived.
+  void count_resolved_unmanaged();
   /// Records that this replica is no longer the primary. If other programs write to the store, such
   /// writes are still imported until the next scan completes.
   void record_demotion() { is_former_primary_ = core_.options.detection.others_write; }
@@ -45,7 +44,7 @@ class Importer {
     MonoTime time;
     bool was_target = false;
     std::uint64_t skipped = 0;
-    std::uint64_t imported = 0;
+    std::uint64_t resolved = 0;
   };
   [[nodiscard]] ScanStart begin_scan() const;
   /// Records a completed scan, and returns the number of unmanaged objects that the scan found.
@@ -77,9 +76,9 @@ class Importer {
   ExternalChanges throttle_;
   bool is_former_primary_ = false;  ///< demoted, but still imports external writes
   bool has_unmanaged_ = false;
-  bool is_count_stale_ = false;  ///< unmanaged objects were imported since the last scan began
+  bool is_count_stale_ = false;  ///< unmanaged objects were resolved since the last scan began
   std::uint64_t skipped_ = 0;    ///< number of times that an unmanaged object was skipped
-  std::uint64_t imported_ = 0;   ///< number of unmanaged objects imported
+  std::uint64_t resolved_ = 0;   ///< number of unmanaged objects adopted or archived
 };
 
 }  // namespace godwit::replica

@@ -145,6 +145,30 @@ Task<Finding> Reconciler::classify_object(const Context& context, const ObjectIn
   co_return Finding::possibly_external;
 }
 
+/// Returns true if a target keeps an object that another program wrote under an unused key. The
+/// object stays until a peer's change concerns the key, and then only if it equals the peer's
+/// object. It never becomes a version of its own, which would survive a concurrent delete.
+Task<bool> Reconciler::keep_unmanaged(const Context& context, const Held& held,
+                                      const ObjectInfo& object, ReconcileOptions options) {
+  if (options.offer == nullptr) {
+    importer_.skip_unmanaged();
+    co_return true;
+  }
+  const catalog::FeedEntry& offer = *options.offer;
+  GODWIT_CO_TRY(const catalog::Entry own, co_await core_.catalog.find_latest(held.key()));
+  const catalog::VersionVector known = seen(own.record, core_.catalog.self().clock);
+  const auto offered = core_.winner(merge(own.record, known, offer.record).versions);
+  if (!offered && own.position != 0) co_return true;  // the object postdates the key's delete
+  importer_.count_resolved_unmanaged();
+  const bool may_be_equal = offered && offered == core_.winner(offer.record.versions) &&
+                            !offer.stored.etag.empty() && offer.stored.size == object.size;
+  if (!may_be_equal) co_return false;
+  const Fetcher::Source source = Fetcher::Source::of(*options.offered_by, offer);
+  GODWIT_CO_TRY(const bool is_equal, co_await fetcher_.is_equal(context, object, source));
+  if (is_equal) GODWIT_CO_CHECK(co_await importer_.adopt(held, object, offer.record));
+  co_return is_equal;
+}
+
 /// Handles an unexpected object according to the result of `classify_object`.
 Task<ExternalChange> Reconciler::reconcile_object(const Context& context, const Held& held,
                                                   const ObjectInfo& object, const KeyRecord& record,
@@ -152,18 +176,18 @@ Task<ExternalChange> Reconciler::reconcile_object(const Context& context, const 
   const std::string& key = held.key();
   const std::optional<Stamp> stamp = core_.stamp(object, key);
   GODWIT_CO_TRY(const Finding finding, co_await classify_object(context, object, record, options));
-  if (finding == Finding::unmanaged && !options.imports_unmanaged) {
-    importer_.skip_unmanaged();
-    co_return ExternalChange::none;
+  if (finding == Finding::unmanaged) {
+    GODWIT_CO_TRY(const bool is_kept, co_await keep_unmanaged(context, held, object, options));
+    if (is_kept) co_return ExternalChange::none;
   }
-  if (finding == Finding::external || finding == Finding::unmanaged) {
+  if (finding == Finding::external) {
     const Duration age = core_.world.wall_now() - object.modified;
     const MonoTime now = core_.world.mono_now();
     if (options.wait_until_stable && !importer_.throttle().is_ready(key, age, now)) {
       co_return fail(Error(Code::unavailable, "the object was modified too recently to import")
                          .at(location_of(core_.store, "head", key)));
     }
-    GODWIT_CO_CHECK(co_await importer_.import_object(held, object, finding));
+    GODWIT_CO_CHECK(co_await importer_.import_write(held, object, HybridTime::at(object.modified)));
     co_return ExternalChange::written;
   }
   if (finding == Finding::unknown_write) {
@@ -212,11 +236,11 @@ Task<void> Reconciler::reconcile_for_read(const Context& context, const std::str
   co_return Result<void>();
 }
 
-Task<void> Reconciler::reconcile_for_offer(const Context& context, const Held& held,
-                                           const catalog::Record& offer) {
+Task<void> Reconciler::reconcile_for_offer(const Context& context, const Held& held, Peer& peer,
+                                           const catalog::FeedEntry& offer) {
   if (trust_.is_known() && !importer_.has_unmanaged()) co_return Result<void>();
-  // Record another program's object first: if the peer's object is equal, no copy is needed.
-  const ReconcileOptions options{.imports_unmanaged = !offer.versions.empty()};
+  // Look for another program's object first: if the peer's object is equal, no copy is needed.
+  const ReconcileOptions options{.offer = &offer, .offered_by = &peer};
   GODWIT_CO_CHECK(co_await reconcile(context, held, options));
   co_return Result<void>();
 }

@@ -8,7 +8,9 @@ namespace godwit::replica {
 
 struct ReconcileOptions {
   bool wait_until_stable = false;  ///< postpone importing an object that may still be changing
-  bool imports_unmanaged = false;  ///< record even a target's external object, before a write
+  /// A peer's change that is about to be applied to the key, or null.
+  const catalog::FeedEntry* offer = nullptr;
+  Peer* offered_by = nullptr;
   /// How to treat a missing object: as a delete (`import`), by reporting ExternalChange::kept and
   /// changing nothing (`ignore`), or by holding the delete for review instead of propagating it
   /// (`hold`). `review` always holds the delete, and is for Remedy::hold_removals.
@@ -44,8 +46,10 @@ class Reconciler {
   [[nodiscard]] Task<void> reconcile_for_read(const Context& context, const std::string& key,
                                               const ObjectInfo* object);
   /// Checks the key at the store before a peer's change is applied, if the catalog may be wrong.
-  [[nodiscard]] Task<void> reconcile_for_offer(const Context& context, const Held& held,
-                                               const catalog::Record& offer);
+  [[nodiscard]] Task<void> reconcile_for_offer(const Context& context, const Held& held, Peer& peer,
+                                               const catalog::FeedEntry& offer);
+  /// Returns true if the store may hold objects that the catalog does not list.
+  [[nodiscard]] bool has_unmanaged() const { return importer_.has_unmanaged(); }
   /// See ReplicatedStore::import_change.
   [[nodiscard]] Task<ExternalChange> import_change(const Context& context, const std::string& key,
                                                    const ChangeHint& hint);
@@ -78,6 +82,8 @@ class Reconciler {
                                                       const ObjectInfo& object,
                                                       const KeyRecord& record,
                                                       ReconcileOptions options);
+  [[nodiscard]] Task<bool> keep_unmanaged(const Context& context, const Held& held,
+                                          const ObjectInfo& object, ReconcileOptions options);
   [[nodiscard]] Task<Finding> classify_object(const Context& context, const ObjectInfo& info,
                                               const KeyRecord& record, ReconcileOptions options);
   [[nodiscard]] asio::awaitable<void> run_recheck(std::string key);

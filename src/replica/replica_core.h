@@ -41,8 +41,8 @@ struct ReplicaCore {
   [[nodiscard]] bool is_target() const {
     return roles.has_primary && roles.primary != options.name;
   }
-  /// Returns the epoch for a write that originates at this replica. A target's write, such as an
-  /// unmanaged object, must hide no write of a primary, and under primary_wins must always lose.
+  /// Returns the epoch for a write that originates at this replica. A target's write, such as a
+  /// repair, must hide no write of a primary, and under primary_wins must always lose.
   [[nodiscard]] std::uint32_t write_epoch() const {
     if (!is_target()) return roles.epoch;
     return options.policy == ConflictPolicy::primary_wins ? 0 : catalog::kFirstEpoch;
