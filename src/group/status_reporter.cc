@@ -111,6 +111,7 @@ replica::SelfReport StatusReporter::report_of(const std::string& store) const {
           .tasks = status.tasks,
           .lacks_since = is_lagging ? now - status.lag : WallTime(),
           .in_doubt = status.in_doubt,
+          .dead_letters = status.dead_letters,
           .replicated = status.counts.replicated,
           .bytes = status.counts.bytes,
           .counted_since = status.counted_since,
@@ -134,6 +135,7 @@ TargetStatus StatusReporter::status_of(const replica::RemoteReplica& remote, Wal
                       .last_error = is_reachable ? report.last_error : remote.last_error(),
                       .counted_since = report.counted_since,
                       .tasks = is_reachable ? report.tasks : 0,
+                      .dead_letters = report.dead_letters,
                       .in_doubt = report.in_doubt,
                       .caught_up = is_known && report.caught_up};
   add_sync_progress(report.sync, status);

@@ -212,8 +212,8 @@ BOOST_DESCRIBE_STRUCT(PushedObject, (), (metadata, md5, modified, body))
 BOOST_DESCRIBE_STRUCT(Push, (), (from, epoch, write, entry, object))
 BOOST_DESCRIBE_STRUCT(Vote, (), (record, missing))
 BOOST_DESCRIBE_STRUCT(SelfReport, (),
-                      (health, last_error, caught_up, tasks, lacks_since, in_doubt, replicated,
-                       bytes, counted_since, is_scanned, sync))
+                      (health, last_error, caught_up, tasks, lacks_since, in_doubt, dead_letters,
+                       replicated, bytes, counted_since, is_scanned, sync))
 }  // namespace godwit::replica
 
 namespace godwit::transfer {

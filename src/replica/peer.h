@@ -24,6 +24,7 @@ struct SelfReport {
   std::uint64_t tasks = 0;     ///< number of other replicas' writes not yet applied
   WallTime lacks_since{};      ///< when the oldest unapplied write was made; 1970 if none
   std::uint64_t in_doubt = 0;  ///< keys with a write whose outcome is unknown
+  std::uint64_t dead_letters = 0;
   std::uint64_t replicated = 0;
   Bytes bytes = 0;  ///< total size of the replicated writes
   WallTime counted_since{};

@@ -47,3 +47,9 @@ def test_a_key_that_the_targets_reject_is_neither_acknowledged_nor_called_safe(r
         return [write["key"] for write in plan["at_risk"]]
 
     assert eventually(keys_at_risk) == [key]
+
+    def targets_with_dead_letters():
+        status = json.loads(regions.request("sgp1", "GET", "")[1])
+        return {item["target"] for item in status["attention"] if item["kind"] == "dead_letters"}
+
+    eventually(lambda: targets_with_dead_letters() == {"nyc3", "fra1"})
