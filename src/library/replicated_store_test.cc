@@ -614,7 +614,11 @@ TEST_F(StoreTest, status_and_metrics_serialize_to_json) {
 
 TEST_F(StoreTest, closing_cancels_calls_in_flight) {
   config_.mode = Mode::sync;
-  // The target's first health check hangs, so the write starts before the target is unhealthy.
+  // The write starts when the startup check of the silent target times out. The target's first
+  // health check then takes as long again, so the write is not refused.
+  config_.health_check_timeout = 3s;
+  ::setenv("AWS_ACCESS_KEY_ID", "key", 1);
+  ::setenv("AWS_SECRET_ACCESS_KEY", "secret", 1);
   test::PeerServer silent([](test::Peer& peer, int) { peer.wait_for_close(); });
   config_.targets[1].url =
       "s3://bucket?endpoint=http://127.0.0.1:" + std::to_string(silent.port()) + "&region=x";
