@@ -239,7 +239,9 @@ std::optional<SyncProgress> sync_progress_of(const ReplicaSet& replicas,
   if (const auto* const remote = as_remote(replicas, store)) return remote->report().sync;
   const Member* const member = replicas.find(store.name()).value_or(nullptr);
   if (member == nullptr || !(member->lacks_keys || is_being_refilled(*member))) return std::nullopt;
-  return member->sync_progress;
+  // A survey has yet to show whether the store lacks anything.
+  const bool is_surveyed = !member->lacks_keys && member->replica->trust().surveys_on_marker_loss();
+  return is_surveyed ? SyncProgress{.is_total_known = false} : member->sync_progress;
 }
 
 Task<Fetched> fetch_uncopied(const Context& context, const ReplicaSet& replicas,

@@ -39,6 +39,7 @@ bool SyncAllReport::is_complete() const {
 }
 
 std::string to_string(const SyncProgress& progress) {
+  if (!progress.is_total_known && progress.total_objects == 0) return "syncing: counting objects";
   const char* const bound = progress.is_total_known ? "" : "at least ";
   return fmt::format("syncing: {} of {}{} objects, {} of {}{}, ETA {}", progress.objects, bound,
                      progress.total_objects, format_bytes(progress.bytes), bound,

@@ -294,6 +294,10 @@ class ReadRouter::RoutedListing final : public Listing {
   Task<Entries> start(const Context& context, Member& primary) {
     GODWIT_CO_CHECK(co_await router_.takeover_.prepare_listing(context, primary));
     replica::Replica& source = *primary.replica;
+    // If a mirror tool has deleted the marker, the targets lack that tool's latest changes.
+    if (!source.trust().incomplete().empty()) {
+      GODWIT_CO_CHECK(co_await source.trust().until_surveyed(context));
+    }
     if (primary.lacks_keys || !source.trust().incomplete().empty())
       options_.preference = ReadPreference::secondary;
     std::vector<Member*> order = router_.preferred_stores(options_);

@@ -71,6 +71,15 @@ TEST_F(DirectWriters, a_mirror_tool_works_night_after_night) {
   EXPECT_EQ(list(), "day4ledger");
 }
 
+TEST_F(DirectWriters, listings_and_status_are_true_while_a_mirrored_store_is_compared) {
+  mirror({{"a", "1"}, {"b", "1"}, {"old", "1"}});
+  open();
+  mirror({{"a", "1"}, {"b", "1"}, {"new", "1"}});
+  for (int i = 0; i < 1000 && !group_->status().primary_sync; ++i) wait(100ms);
+  EXPECT_EQ(group_->status().primary_sync, (SyncProgress{.is_total_known = false}));
+  EXPECT_EQ(list(), "abnew");
+}
+
 TEST_F(DirectWriters, objects_deleted_from_a_target_are_restored_after_its_promotion) {
   open();
   for (const char* key : {"read", "scanned"}) ASSERT_TRUE(put(key, "1"));
