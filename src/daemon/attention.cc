@@ -229,12 +229,13 @@ std::string group_remedy(const std::string& kind, const GroupStatus& status,
   if (kind == "primary_away") {
     std::string failover = "godwit failover" + group;
     if (!config.failover.automatic) return failover;
-    if (const auto& hold = status.failover_hold) {
-      if (std::ranges::all_of(status.targets,
-                              [](const auto& each) { return each.sync.has_value(); })) {
-        return fmt::format("{}; make {} reachable again, or see what a failover would lack: {}",
-                           describe_failover_hold(*hold, status.at), status.primary, failover);
-      }
+    const auto& hold = status.failover_hold;
+    if (std::ranges::all_of(status.targets, [](const auto& each) { return bool(each.sync); })) {
+      return fmt::format("{}; make {} reachable again, or see what a failover would lack: {}",
+                         hold ? describe_failover_hold(*hold, status.at) : "no target is complete",
+                         status.primary, failover);
+    }
+    if (hold) {
       return fmt::format("{}; to fail over now: {} --yes", describe_failover_hold(*hold, status.at),
                          failover);
     }
@@ -248,14 +249,15 @@ std::string group_remedy(const std::string& kind, const GroupStatus& status,
     return remedy + "; until then another store can take the writes: godwit switchover" + group;
   }
   if (kind == "syncing") {
-    return "keep the other stores reachable until the copy finishes: they hold the missing objects";
+    return "keep the other stores reachable, because they hold any missing objects; a brief sync "
+           "is normal after a mirror tool has deleted .godwit/";
   }
   if (kind == "failover_paused") return "godwit failover --resume" + group;
   if (kind == "etcd")
     return "restore access to etcd; until then writes continue while all daemons are reachable";
   if (kind == "no_quorum") return "make the stores listed below available again";
   if (kind == "one_copy") return "godwit targets add STORE" + group;
-  return "give the daemon read access to the location in the message";
+  return "restore the daemon's read access to that location; the warning may last until a scan";
 }
 
 /// Returns the default remedy for a target's problem.
