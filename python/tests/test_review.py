@@ -34,7 +34,7 @@ def make_conflict(store, file):
 def test_conflict_loser_is_restored_and_the_replaced_version_dropped(store, copy):
     make_conflict(store, copy / "k")
     (lost,) = store.review()
-    assert (lost.kind, lost.key, lost.region, lost.size) == (ReviewKind.CONFLICT, "k", "r", 6)
+    assert (lost.kind, lost.key, lost.region, lost.size) == (ReviewKind.CONFLICT, "k", "", 6)
     assert store.review("dead_letter") == []
     store.resolve(lost, "restore")
     assert store.get("k") == b"theirs"

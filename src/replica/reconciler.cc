@@ -147,7 +147,8 @@ Task<Finding> Reconciler::classify_object(const Context& context, const ObjectIn
 
 /// Returns true if a target keeps an object that another program wrote under an unused key. The
 /// object stays until a peer's change concerns the key, and then only if it equals the peer's
-/// object. It never becomes a version of its own, which would survive a concurrent delete.
+/// object. It becomes a version of its own only as a merger's input, because such a version
+/// survives a concurrent delete.
 Task<bool> Reconciler::keep_unmanaged(const Context& context, const Held& held,
                                       const ObjectInfo& object, ReconcileOptions options) {
   if (options.offer == nullptr) {
@@ -162,11 +163,19 @@ Task<bool> Reconciler::keep_unmanaged(const Context& context, const Held& held,
   importer_.count_resolved_unmanaged();
   const bool may_be_equal = offered && offered == core_.winner(offer.record.versions) &&
                             !offer.stored.etag.empty() && offer.stored.size == object.size;
-  if (!may_be_equal) co_return false;
-  const Fetcher::Source source = Fetcher::Source::of(*options.offered_by, offer);
-  GODWIT_CO_TRY(const bool is_equal, co_await fetcher_.is_equal(context, object, source));
-  if (is_equal) GODWIT_CO_CHECK(co_await importer_.adopt(held, object, offer.record));
-  co_return is_equal;
+  bool is_equal = false;
+  if (may_be_equal) {
+    const Fetcher::Source source = Fetcher::Source::of(*options.offered_by, offer);
+    GODWIT_CO_TRY(is_equal, co_await fetcher_.is_equal(context, object, source));
+  }
+  if (is_equal) {
+    GODWIT_CO_CHECK(co_await importer_.adopt(held, object, offer.record));
+    co_return true;
+  }
+  if (!offered || !core_.options.merger) co_return false;
+  constexpr HybridTime kBeforeAllWrites{1};
+  GODWIT_CO_CHECK(co_await importer_.import_write(held, object, kBeforeAllWrites));
+  co_return true;
 }
 
 /// Handles an unexpected object according to the result of `classify_object`.
