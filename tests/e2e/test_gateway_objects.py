@@ -240,7 +240,8 @@ def test_a_key_that_a_directory_cannot_hold_is_rejected_with_the_reason(gateway)
 def test_a_key_that_no_target_can_hold_does_not_block_a_switchover(gateway):
     gateway.start("rocks", group='mode = "semi_sync"\nkeep_versions = "1d"\n')
     for _ in range(2):
-        gateway.put("folder/", b"")
+        with raises_s3_error(503, "ServiceUnavailable"):
+            gateway.put("folder/", b"")
     gateway.s3.delete_object(Bucket="bucket", Key="folder/")
     gateway.daemon.cli("switchover", "dir", "--yes")
 
