@@ -55,6 +55,9 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
   const bool imports_removals = core_.options.detection.propagate_removals && core_.is_source() &&
                                 !trust_.copy() && scan.options.absence == Absence::import;
   if (imports_removals) scan.options.absence = Absence::ignore;
+  // No later scan is due for the unmanaged objects of a new primary, so postpone none of them.
+  if (importer_.accepts_writes() && importer_.has_unmanaged())
+    scan.options.wait_until_stable = false;
   const std::string user_keys;
   GODWIT_CO_CHECK(co_await scan_prefix(context, user_keys, scan));
   if (scan.options.absence == Absence::ignore) scan.options.absence = Absence::import;
@@ -123,6 +126,8 @@ asio::awaitable<void> Scanner::scan_keys(const Context& context, std::vector<std
     // One unreadable file does not abort the scan. Only reads of that key fail.
     ++report.failed;
     if (affects_only_one_key(change.error().code())) continue;
+    // The key may still hold an unmanaged object, so the new primary must scan again.
+    if (importer_.accepts_writes() && importer_.has_unmanaged()) importer_.skip_unmanaged();
     // Find out whether the local store or a peer failed. Only a local failure aborts the scan.
     const auto probe = co_await head_if_exists(context, core_.store, key);
     if (probe) scan.result.missing_reason = change.error().to_string();
