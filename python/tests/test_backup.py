@@ -80,7 +80,7 @@ async def test_overwritten_object_in_the_secondary_awaits_review(manager, primar
     nyc3.put("dump", b"theirs")
     await (await manager.replicate_backup(await primary.upload(b"ours", "dump")))
     (item,) = await manager.review()
-    assert (item.kind, item.key, item.region) == ("conflict", "dump", "nyc3")
+    assert (item.kind, item.key, item.store) == ("conflict", "dump", "nyc3")
     await manager.resolve(item, "drop")
     assert (await manager.review(), nyc3.backups()) == ([], {"dump": b"ours"})
 

@@ -339,11 +339,11 @@ def test_conflict_is_restored_and_dropped_by_keyboard(page, daemon):
     page.wait_text("Nothing needs review.", "#review")
     make_conflict(daemon)
     page.wait_text("6 B, written ", "#review")
-    page.tab_to("Restore k from b")
+    page.tab_to("Restore k at b")
     page.press(ENTER)
     page.wait_text("Restore this version?", "dialog[open]")
     page.press(ESCAPE)
-    eventually(lambda: page.focused() == "Restore k from b")
+    eventually(lambda: page.focused() == "Restore k at b")
     assert (daemon.home / "a/k").read_bytes() == b"ours"
     page.press(ENTER)
     page.wait_text("Restore this version?", "dialog[open]")
@@ -372,7 +372,7 @@ def test_dead_letters_are_filtered_and_retried(page, daemon):
     for key in ("one", "two", "three"):
         make_dead_letter(daemon, key)
     page.visit()
-    page.wait_text("conflict lost from b", "#review")
+    page.wait_text("conflict lost at b", "#review")
     page.click("#attention button[data-kind=dead_letter]")
     eventually(lambda: "lost" not in page.text("#review"))
     assert page.focused() == "To review"
