@@ -194,7 +194,9 @@ def test_a_small_write_overtakes_a_large_object_whose_transfer_resumes_after_a_c
         with nyc3.killed():
             relay.drop_connections()
             relay.resume()
-        eventually(lambda: nyc3.get("large") == large)
+        # Watch the store, because a read would stream the uncopied object through the relay again.
+        eventually((nyc3.daemon.home / "nyc3" / "large").exists)
+        assert nyc3.get("large") == large
         # Only the parts that were in flight are sent twice. A copy that restarted from the
         # beginning would transfer 270 MiB in total.
         assert relay.delivered_bytes < 240 * MIB
