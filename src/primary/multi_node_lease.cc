@@ -407,8 +407,14 @@ class MultiNodeLease final : public PrimaryLease {
   /// Promotes `to` once the primary's lease has expired. A manual failover revokes the lease.
   Task<void> replace_remote_primary(const Context& context, const std::string& to,
                                     const MoveOptions& options) {
-    const Context limited = context.with_timeout(ttl_);
     const GroupState from = role_.state();
+    // A primary that was just cut off still trusts its last heartbeats, and does not consult etcd.
+    // Another target may have received one heartbeat more than this node.
+    const Duration trusted = kSilenceUntilDead + kHeartbeatInterval - silence();
+    if (!options.automatic && trusted > Duration::zero()) {
+      GODWIT_CO_CHECK(co_await context.sleep(trusted));
+    }
+    const Context limited = context.with_timeout(ttl_);
     if (from.lease != 0) {
       const bool is_certain = !options.automatic || is_primary_dead();
       Result<void> held;

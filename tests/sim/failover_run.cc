@@ -438,16 +438,14 @@ class FailoverRun {
   }
 
   /// Returns true if a failover shortly after the write reported that the write may have been lost.
-  /// A deposed primary can also acknowledge writes just after a forced failover (decision 0032).
   [[nodiscard]] bool is_named(const std::string& key, const Operation& write) const {
     constexpr Duration kMaxFailoverDelay = 30s;
-    constexpr Duration kMaxServingWhenDeposed = 675ms;
     const auto names = [&key](const auto& move) {
       return move.second.contains("'" + key + "'") ||
              move.second.contains("writes that no target acknowledged");
     };
     const auto& moves = cluster_.moves();
-    return std::any_of(moves.lower_bound(MonoTime(write.start - kMaxServingWhenDeposed)),
+    return std::any_of(moves.lower_bound(MonoTime(write.start)),
                        moves.upper_bound(MonoTime(write.end + kMaxFailoverDelay)), names);
   }
 
