@@ -1,36 +1,12 @@
 #include "group/follower.h"
 
+#include "support/distant_store.h"
 #include "support/group_fixture.h"
 
 namespace godwit::group {
 namespace {
 
 constexpr Bytes kPart = 8;
-
-/// Simulates a slow or failing network link for reads of objects whose keys begin with "large".
-struct Link {
-  Duration pause{};  ///< delay before each response
-  std::size_t gets = 0;
-  std::size_t max_gets = 10'000;  ///< number of gets before the link fails
-};
-
-class FarStore final : public ForwardingStore {
- public:
-  FarStore(std::unique_ptr<Store> inner, Link& link)
-      : ForwardingStore(std::move(inner)), link_(link) {}
-  Task<GetResult> get(const Context& context, const std::string& key,
-                      const GetOptions& options) override {
-    if (key.starts_with("large")) {
-      if (link_.gets >= link_.max_gets) co_return fail(Code::unavailable, "the link is down");
-      ++link_.gets;
-      GODWIT_CO_CHECK(co_await context.sleep(link_.pause));
-    }
-    co_return co_await inner().get(context, key, options);
-  }
-
- private:
-  Link& link_;
-};
 
 class FollowerTest : public GroupFixture {
  protected:
@@ -39,14 +15,14 @@ class FollowerTest : public GroupFixture {
     open({"sgp1", "nyc3"});
   }
   std::unique_ptr<Store> store_of(const std::string& region) override {
-    return std::make_unique<FarStore>(GroupFixture::store_of(region), link_);
+    return std::make_unique<test::DistantStore>(GroupFixture::store_of(region), link_);
   }
 
-  Link link_;
+  test::Link link_{.prefix = "large"};
 };
 
 TEST_F(FollowerTest, a_large_object_on_a_slow_link_does_not_block_small_objects) {
-  link_.pause = 42s;
+  link_.latency = 42s;
   constexpr std::size_t kParts = 80;  // four are copied concurrently
   constexpr std::size_t kObjects = 20;
   for (std::size_t i = 0; i < kObjects; ++i) {
@@ -84,7 +60,7 @@ TEST_F(FollowerTest, an_interrupted_copy_resumes_at_its_offset) {
 TEST_F(FollowerTest, lag_is_the_age_of_the_oldest_missing_write) {
   put("sgp1", "a", "1");
   wait(100s);
-  link_.pause = 10s;
+  link_.latency = 10s;
   put("sgp1", "large", "a body of two parts");
   wait(2s);
   EXPECT_EQ(std::chrono::floor<std::chrono::seconds>(status("nyc3").lag), 2s);

@@ -4,33 +4,11 @@
 #include <map>
 
 #include "store/file/file_store.h"
+#include "support/distant_store.h"
 #include "support/group_fixture.h"
 
 namespace godwit::group {
 namespace {
-
-/// How a store treats reads of client objects, which only copies make in these tests.
-struct Downloads {
-  Duration latency{};
-  std::size_t count = 0;
-};
-
-class DistantStore final : public ForwardingStore {
- public:
-  DistantStore(std::unique_ptr<Store> inner, Downloads& downloads)
-      : ForwardingStore(std::move(inner)), downloads_(downloads) {}
-  Task<GetResult> get(const Context& context, const std::string& key,
-                      const GetOptions& options) override {
-    if (!key.starts_with(kOwnKeys)) {
-      ++downloads_.count;
-      GODWIT_CO_CHECK(co_await context.sleep(downloads_.latency));
-    }
-    co_return co_await inner().get(context, key, options);
-  }
-
- private:
-  Downloads& downloads_;
-};
 
 /// A region whose name starts with "files" has a directory store, and any other a memory store.
 class PushTest : public GroupFixture {
@@ -41,7 +19,7 @@ class PushTest : public GroupFixture {
   }
   std::unique_ptr<Store> store_of(const std::string& region) override {
     if (!region.starts_with("files")) {
-      return std::make_unique<DistantStore>(GroupFixture::store_of(region), downloads_[region]);
+      return std::make_unique<test::DistantStore>(GroupFixture::store_of(region), links_[region]);
     }
     StoreSpec spec{.scheme = "file", .name = region, .prefix = "/" + region};
     spec.options["missing"] = "empty";
@@ -50,7 +28,7 @@ class PushTest : public GroupFixture {
 
   /// Writes `body` to "k" at sgp1, and deletes the object there before any download has begun.
   Result<Receipt> write_and_lose(const std::string& body) {
-    downloads_["sgp1"].latency = 100ms;
+    links_["sgp1"].latency = 100ms;
     Result<Receipt> written;
     TaskGroup tasks(world_.executor());
     tasks.spawn(store_result(write("k", body, {}), written));
@@ -62,7 +40,7 @@ class PushTest : public GroupFixture {
   }
 
   const std::string large_ = std::string(replica::kMaxPushedSize + 1, 'x');
-  std::map<std::string, Downloads> downloads_;
+  std::map<std::string, test::Link> links_;  ///< only copies read from the stores in these tests
 };
 
 TEST_F(PushTest, a_small_write_reaches_all_stores_without_a_download) {
@@ -72,7 +50,7 @@ TEST_F(PushTest, a_small_write_reaches_all_stores_without_a_download) {
   options.metadata.content_type = "text/plain";
   ASSERT_TRUE(run(write("k", "1", options)));
   wait(3s);
-  for (const std::string& region : kRegions) EXPECT_EQ(downloads_[region].count, 0U) << region;
+  for (const std::string& region : kRegions) EXPECT_EQ(links_[region].gets, 0U) << region;
   EXPECT_EQ(bodies("k"), "1|1|1");
   const std::string key = "k";
   EXPECT_EQ(run(store("fra1").head(context_, key))->metadata,
@@ -108,7 +86,7 @@ TEST_F(PushTest, recording_a_delete_does_not_acknowledge_a_lost_quorum_write) {
 TEST_F(PushTest, a_later_client_write_acknowledges_the_write_that_it_replaced) {
   open();
   wait(3s);
-  downloads_["sgp1"].latency = 100ms;
+  links_["sgp1"].latency = 100ms;
   Result<Receipt> replaced;
   TaskGroup tasks(world_.executor());
   tasks.spawn(store_result(write("k", large_, {}), replaced));
@@ -116,7 +94,7 @@ TEST_F(PushTest, a_later_client_write_acknowledges_the_write_that_it_replaced) {
   put("sgp1", "k", "later");
   (void)world_.run(tasks.join());
   EXPECT_TRUE(replaced);
-  EXPECT_EQ(downloads_["sgp1"].count, 2U) << "each target gave up after one download";
+  EXPECT_EQ(links_["sgp1"].gets, 2U) << "each target gave up after one download";
   EXPECT_EQ(bodies("k"), "later|later|later");
 }
 
@@ -124,7 +102,7 @@ TEST_F(PushTest, a_key_that_is_rewritten_faster_than_a_download_is_acknowledged_
   options_.mode = Mode::semi_sync;
   open();
   wait(3s);
-  for (const std::string& region : kRegions) downloads_[region].latency = 230ms;
+  for (const std::string& region : kRegions) links_[region].latency = 230ms;
   std::vector<Result<Receipt>> written(100);
   TaskGroup tasks(world_.executor());
   for (std::size_t i = 0; i < written.size(); ++i) {
