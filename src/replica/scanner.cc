@@ -55,7 +55,7 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
   const bool imports_removals = core_.options.detection.propagate_removals && core_.is_source() &&
                                 !trust_.copy() && scan.options.absence == Absence::import;
   if (imports_removals) scan.options.absence = Absence::ignore;
-  // No later scan is due for the unmanaged objects of a new primary, so postpone none of them.
+  // A new primary imports its unmanaged objects in this one scan, so it must skip no recent file.
   if (importer_.accepts_writes() && importer_.has_unmanaged())
     scan.options.wait_until_stable = false;
   const std::string user_keys;
