@@ -15,7 +15,7 @@ ServiceJson target(const char* name) {
           {"lag_ms", 0},
           {"tasks", 0},
           {"dead_letters", 0},
-          {"compared", "2m 10s ago: all the same"},
+          {"compared", "2m 10s ago: no problems"},
           {"note", "has every write made through godwit"}};
 }
 
@@ -40,9 +40,9 @@ TEST(StatusView, says_that_all_is_well_only_when_it_is) {
             "All is well.\n\n"
             "backups: primary sgp1 (healthy), epoch 3\n"
             "  TARGET  REGION  HEALTH   STATE   LAG  QUEUE  LAST COMPARED\n"
-            "  nyc3    r-1     healthy  active  0    0      2m 10s ago: all the same  "
+            "  nyc3    r-1     healthy  active  0    0      2m 10s ago: no problems  "
             "has every write made through godwit\n"
-            "  fra1    r-1     healthy  active  0    0      2m 10s ago: all the same  "
+            "  fra1    r-1     healthy  active  0    0      2m 10s ago: no problems  "
             "has every write made through godwit\n");
 }
 

@@ -357,7 +357,7 @@ std::string comparison_of(const TargetStatus& target, WallTime now) {
   const LastComparison& last = *target.last_comparison;
   std::string text = time_between(last.when, now) + " ago";
   if (!last.prefix.empty()) text += " below " + last.prefix;
-  if (last.found_nothing()) return text + ": all the same";
+  if (last.found_nothing()) return text + ": no problems";
   if (last.extra == 0) return fmt::format("{}: {} differ", text, last.differ);
   if (last.differ == 0) return fmt::format("{}: {} extra", text, last.extra);
   return fmt::format("{}: {} differ, {} extra", text, last.differ, last.extra);

@@ -70,7 +70,7 @@ TEST(Attention, reports_comparison_results_with_a_remedy) {
   EXPECT_EQ(comparison_of(lacking, now), "3h 02m ago: 202 differ, 1 extra");
   EXPECT_EQ(comparison_of(target("d"), now), "never");
   lacking.last_comparison = LastComparison{.when = now - 2s, .prefix = "logs/"};
-  EXPECT_EQ(comparison_of(lacking, now), "2.0s ago below logs/: all the same");
+  EXPECT_EQ(comparison_of(lacking, now), "2.0s ago below logs/: no problems");
 }
 
 TEST(Attention, reports_a_lost_quorum) {

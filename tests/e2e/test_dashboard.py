@@ -170,7 +170,7 @@ def test_differences_are_shown_until_repaired(page, daemon, godwit):
     page.wait_text("All is well", "h1")
     card = "li[data-key='target b']"
     page.wait_text("Has every write made through godwit.", card)
-    assert re.search(r"Compared\n.* ago: all the same", page.text(card))
+    assert re.search(r"Compared\n.* ago: no problems", page.text(card))
     godwit("jobs", "verify", "b", expect=1)
     page.wait_text("1 thing needs attention", "h1")
     page.wait_text("b differs from the primary in 2 objects (found by verify", "#attention")

@@ -57,7 +57,7 @@ def test_differences_are_reported_everywhere_until_they_are_repaired(daemon, tmp
     cli("jobs", "repair", "c")
     status = cli("status").stdout
     assert status.startswith("All is well.\n")
-    assert "ago: all the same" in status
+    assert "ago: no problems" in status
     for target in "bc":
         assert metric(daemon, "godwit_differing_objects", target) == 0
         assert last_comparison(daemon, target)["differ"] == 0
