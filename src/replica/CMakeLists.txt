@@ -6,5 +6,5 @@ godwit_add_library(replica
           version_merger.cc writer.cc
   DEPS base world kv store clock crdt catalog coordination transfer
   LINK nlohmann_json::nlohmann_json
-  TESTS classify_test.cc replica_test.cc
-  TEST_DEPS store_memory store_layers)
+  TESTS classify_test.cc identity_test.cc replica_test.cc
+  TEST_DEPS store_file store_memory store_layers)

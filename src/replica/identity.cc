@@ -164,6 +164,18 @@ Task<void> Identity::claim(const Context& context) {
   co_return Result<void>();
 }
 
+/// Pins a store that has no recorded location to its current directory, so that a directory that
+/// vanishes during its first marker write is not recreated. Returns the directory's name, or "" if
+/// nothing was pinned. A directory that does not exist yet is created by the marker write.
+asio::awaitable<std::string> Identity::pin_new_directory(const Context& context) {
+  MountPoint* const mount = store_.mount_point();
+  const auto latest = markers_.of(name_);
+  if (mount == nullptr || (latest && !latest->location.empty())) co_return "";
+  const auto name = co_await mount->name(context);
+  if (name) mount->bind(*name);
+  co_return name.value_or("");
+}
+
 /// Writes the store's marker object, and returns the name of the store's current location.
 Task<std::string> Identity::put(const Context& context, std::uint64_t number,
                                 const std::optional<RestoredStore>& copy) {
@@ -184,13 +196,21 @@ Task<std::string> Identity::put(const Context& context, std::uint64_t number,
   if (!etag_.empty() && !can.put_if_match) {
     GODWIT_CO_CHECK(co_await check_marker(context, store_, etag_));
   }
-  GODWIT_CO_TRY(PutResult put, co_await store_.put(context, kMarkerKey, upload, options));
-  etag_ = std::move(put.etag);
+  const std::string pinned = co_await pin_new_directory(context);
+  auto put = co_await store_.put(context, kMarkerKey, upload, options);
+  MountPoint* const mount = store_.mount_point();
+  if (!put) {
+    // A directory that rejects the marker, such as a read-only one, may be replaced by another.
+    const bool is_rejected =
+        put.error().outcome() == Outcome::not_applied && put.error().code() != Code::unavailable;
+    if (is_rejected && !pinned.empty()) mount->bind("");
+    co_return std::unexpected(std::move(put).error());
+  }
+  etag_ = std::move(put->etag);
   number_ = number;
   copy_ = copy;
   is_marked_ = true;
-  MountPoint* const mount = store_.mount_point();
-  if (mount == nullptr) co_return std::string();
+  if (mount == nullptr || !pinned.empty()) co_return pinned;
   GODWIT_CO_TRY(std::string name, co_await mount->name(context));
   mount->bind(name);
   co_return name;

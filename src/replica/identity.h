@@ -53,6 +53,7 @@ class Identity {
  private:
   [[nodiscard]] Task<std::uint64_t> read(const Context& context);
   [[nodiscard]] Task<bool> has_moved(const Context& context);
+  [[nodiscard]] asio::awaitable<std::string> pin_new_directory(const Context& context);
   [[nodiscard]] Task<std::string> put(const Context& context, std::uint64_t number,
                                       const std::optional<RestoredStore>& copy);
 

@@ -23,7 +23,7 @@ def test_a_primary_that_vanishes_during_the_first_copy_is_not_replaced_or_forgot
     new.touch()  # A file in place of the directory keeps the first copy from finishing.
     daemon.configure(stores={"old": f"file://{old}", "new": f"file://{new}"}, failover=True,
                      group=SLOW_PRIMARY_TOLERANCE).start()
-    eventually(lambda: target_of(daemon.status(), "new").get("sync", {}).get("total_objects"))
+    eventually(lambda: (old / ".godwit/group").exists())
     with daemon.frozen():
         old.rename(away)
     new.unlink()
