@@ -396,7 +396,7 @@ Keys<NodeConfig> node_keys() {
           key("ca_file", GODWIT_FIELD(ca_file),
               "PEM file of additional CA certificates, for https to stores and other nodes"),
           key("drain", GODWIT_FIELD(drain),
-              "maximum time that a shutdown waits for the targets to catch up"),
+              "maximum time that a shutdown waits for transfers to end and targets to catch up"),
           key("event_loops", GODWIT_FIELD(event_loops),
               "event loop threads shared by all groups, excluding threads for blocking calls; 0: "
               "one per CPU")};

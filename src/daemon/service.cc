@@ -11,7 +11,7 @@
 namespace godwit::daemon {
 namespace {
 
-/// Time allowed for in-flight requests at shutdown.
+/// Minimum time allowed for in-flight requests at shutdown.
 constexpr Duration kGrace = std::chrono::seconds(3);
 
 /// Rate limit for requests with a wrong token: allows for typos but slows down guessing.
@@ -144,12 +144,15 @@ asio::awaitable<void> Service::close() {
   // Keep connections open while targets catch up, so that waiting clients still get their result.
   CancelSource server_stopped;
   stopping.spawn(stop_server(server_.get(), config_.node.drain + 2 * kGrace, server_stopped));
-  const MonoTime grace_end = world_.mono_now() + kGrace;
-  if (s3_) co_await s3_->close(kGrace);
-  (void)co_await world_.sleep_until(grace_end, server_stopped.token());
+  const MonoTime begun = world_.mono_now();
+  const Duration drain = config_.node.drain;
+  if (s3_) co_await s3_->close(std::max(drain, kGrace));
+  // The targets get the time that S3 transfers have left over, and enough for the last upload.
+  const Duration left = std::max(drain - (world_.mono_now() - begun), std::min(drain, kGrace));
+  (void)co_await world_.sleep_until(begun + kGrace, server_stopped.token());
   jobs_.cancel_all();
   // Closing the groups also ends the HTTP requests that are still waiting for a store.
-  const std::vector<GroupClosing> closings = co_await groups_.close(config_.node.drain);
+  const std::vector<GroupClosing> closings = co_await groups_.close(left);
   co_await stopping.join();
   for (const GroupClosing& closing : closings) log_closing(log_, closing);
   co_await jobs_.join();

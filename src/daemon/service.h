@@ -37,8 +37,8 @@ class Service {
   /// even after a failure. Errors: port in use, a public address without a token, and the errors of
   /// `ReplicatedStore::open`.
   [[nodiscard]] Task<void> open();
-  /// Stops accepting requests and gives in-flight requests a few seconds. Then waits up to
-  /// `node.drain` for all targets to catch up, and logs any remaining backlog.
+  /// Stops accepting requests and waits up to `node.drain` for S3 transfers to end and for all
+  /// targets to catch up. Logs any remaining backlog.
   [[nodiscard]] asio::awaitable<void> close();
   /// Rereads the config and applies the changes (see `Reload`). If reading fails, nothing changes.
   [[nodiscard]] Task<ReloadReport> reload();

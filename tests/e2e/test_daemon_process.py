@@ -1,14 +1,16 @@
-"""The daemon as a process: startup errors, reloading and systemd notifications."""
+"""The daemon as a process: startup errors, reloading, stopping and systemd notifications."""
 import contextlib
 import json
 import shutil
 import signal
 import socket
 import ssl
+import time
 
 import pytest
 
 from support.daemon import GROUP, make_certificate
+from support.gateway import MIB
 from support.wait import DEFAULT_TIMEOUT, eventually
 
 
@@ -95,3 +97,22 @@ def test_systemd_is_notified(daemon, tmp_path):
         daemon.send_signal(signal.SIGTERM)
         eventually(lambda: has_received("STOPPING=1"), interval=0)
         assert daemon.wait_exit() == 0
+
+
+def test_an_upload_in_progress_gets_the_whole_drain_time(gateway):
+    gateway.start(node='drain = "60s"\n', group='mode = "async"\n')
+    size = 24 * MIB
+    headers = gateway.sign("PUT", "/bucket/dump", {"Content-Length": str(size)})
+
+    def body():
+        yield bytes(size - MIB)  # More than the socket buffers hold, so the daemon has begun.
+        gateway.daemon.send_signal(signal.SIGTERM)
+        eventually(lambda: "stopping" in gateway.daemon.log())
+        time.sleep(5)  # Outlast the 3 seconds that other requests get.
+        yield bytes(MIB)
+
+    with contextlib.closing(gateway.connect()) as connection:
+        connection.request("PUT", "/bucket/dump", body(), headers)
+        assert connection.getresponse().status == 200
+    assert gateway.daemon.wait_exit() == 0
+    assert (gateway.home / "dir2/dump").stat().st_size == size, "the target has caught up too"
