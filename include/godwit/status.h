@@ -110,6 +110,20 @@ struct FailoverHold {
   std::optional<WallTime> until;  ///< when a failover becomes possible; absent: unknown
 };
 
+/// Background work on a store that keeps failing, such as the expiry of older versions.
+struct BackgroundFailure {
+  std::string store;  ///< empty if the work concerns the whole group
+  std::string work;   ///< completes the sentence "cannot ...", such as "scan the store"
+  WallTime since{};
+  std::string error;  ///< the most recent error
+};
+
+/// The health of one etcd endpoint, as seen from this node.
+struct EtcdMember {
+  std::string endpoint;
+  std::string error;  ///< why the member keeps failing its health checks; empty if it passes them
+};
+
 /// The status of a group.
 struct GroupStatus {
   std::string name;
@@ -138,11 +152,15 @@ struct GroupStatus {
   std::optional<WallTime> last_failover;      ///< absent if there was no failover
   bool failover_is_paused = false;            ///< an operator has disabled automatic failover
   std::string etcd_error;  ///< why this node cannot use etcd; empty if it can, or without etcd
+  std::vector<EtcdMember> etcd_members;  ///< empty without etcd
   /// Present while the primary itself lacks objects: it was promoted too early, or was emptied.
   std::optional<SyncProgress> primary_sync;
   std::vector<TargetStatus> targets;
-  std::uint64_t handler_errors = 0;  ///< exceptions thrown by callbacks and event handlers
-  std::uint64_t events_dropped = 0;  ///< events dropped because handlers were too slow
+  /// Persistent failures of background work on this node. Omits stores that are not healthy.
+  std::vector<BackgroundFailure> background_failures;
+  std::uint64_t background_errors = 0;  ///< all failures of background work, even transient ones
+  std::uint64_t handler_errors = 0;     ///< exceptions thrown by callbacks and event handlers
+  std::uint64_t events_dropped = 0;     ///< events dropped because handlers were too slow
 
   /// Returns the oldest `last_sync_time` of the targets, or nullopt if any target has none.
   [[nodiscard]] std::optional<WallTime> last_sync_time() const;

@@ -36,6 +36,20 @@ groups:
         annotations:
           summary: "{{ $labels.group }}: no failover is possible while etcd fails"
           action: "`godwit status` shows the cause. Writes stop if a daemon is lost too."
+      - alert: GodwitEtcdMemberFailing
+        expr: godwit_etcd_members_failing > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.group }}: an etcd member fails"
+          action: "`godwit status` names the member. The runbook explains how to replace it."
+      - alert: GodwitBackgroundWorkFailing
+        expr: godwit_background_failing > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.group }}: background work keeps failing"
+          action: "`godwit status` shows the work and the error."
       - alert: GodwitFailover
         expr: increase(godwit_failovers_total[15m]) > 0
         labels: {severity: page}

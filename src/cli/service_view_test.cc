@@ -110,7 +110,8 @@ TEST(StatusView, lists_problems_and_remedies_first) {
       << view.text;
   EXPECT_EQ(view.attention.size(), 3U);
   EXPECT_NE(view.text.find("12m"), std::string::npos) << view.text;
-  EXPECT_NE(view.text.find("no problems  is unreachable; 1234 writes pending\n"), std::string::npos);
+  EXPECT_NE(view.text.find("no problems  is unreachable; 1234 writes pending\n"),
+            std::string::npos);
   EXPECT_TRUE(is_lag_within(groups, 723s));
   EXPECT_FALSE(is_lag_within(groups, 722s));
 }

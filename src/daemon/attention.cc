@@ -211,6 +211,28 @@ std::vector<Attention> review_problems(const GroupStatus& status, const Replicat
   return problems;
 }
 
+/// Reports etcd members that fail while etcd as a whole works, and failing background work.
+std::vector<Attention> latent_problems(const GroupStatus& status) {
+  std::vector<Attention> problems;
+  for (const EtcdMember& member : status.etcd_members) {
+    if (member.error.empty() || !status.etcd_error.empty()) continue;
+    problems.push_back(
+        {.kind = "etcd_member",
+         .message = fmt::format("etcd member {} fails: {}", member.endpoint, member.error),
+         .todo = "restart or replace the member (see the runbook); failover needs a majority of "
+                 "the members"});
+  }
+  for (const BackgroundFailure& failure : status.background_failures) {
+    const std::string place = failure.store.empty() ? "" : " at " + failure.store;
+    problems.push_back(
+        {.kind = "background",
+         .message = fmt::format("cannot {}{}, for {} now: {}", failure.work, place,
+                                time_between(failure.since, status.at), failure.error),
+         .todo = "fix this error; godwit keeps retrying"});
+  }
+  return problems;
+}
+
 /// Explains why automatic failover is on hold, and for how long.
 std::string describe_failover_hold(const FailoverHold& hold, WallTime now) {
   const std::string remaining =
@@ -315,6 +337,7 @@ std::vector<Attention> attention_of(const GroupStatus& status, const Replication
     if (target.is_remote && found->kind != "syncing") found->todo = remote_target_remedy(*found);
     problems.push_back(*std::move(found));
   }
+  std::ranges::move(latent_problems(status), std::back_inserter(problems));
   if (auto problem = moved_primary(status, config)) problems.push_back(*std::move(problem));
   return problems;
 }

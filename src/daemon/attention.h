@@ -12,9 +12,9 @@ namespace godwit::daemon {
 /// A problem that needs an operator's attention.
 struct Attention {
   /// Machine-readable kind. For a group: "primary_away", "writes_refused", "failover_paused",
-  /// "etcd", "no_quorum", "one_copy", "scan", "conflicts", "removals_held", "primary_moved". For a
-  /// target: "failed", "paused", "away", "full", "dead_letters", "differs", "extra", "lag",
-  /// "queue", "warning". For both: "syncing".
+  /// "etcd", "etcd_member", "background", "no_quorum", "one_copy", "scan", "conflicts",
+  /// "removals_held", "primary_moved". For a target: "failed", "paused", "away", "full",
+  /// "dead_letters", "differs", "extra", "lag", "queue", "warning". For both: "syncing".
   std::string kind;
   std::string target;  ///< empty if the problem concerns the whole group
   std::string message;

@@ -168,6 +168,17 @@ const std::vector<GroupMetric>& group_metrics() {
       {"godwit_etcd_failing", Kind::gauge,
        "1 if this node cannot use etcd, which prevents failover.",
        [](G g) { return double(!g.status.etcd_error.empty()); }},
+      {"godwit_etcd_members_failing", Kind::gauge,
+       "etcd members that keep failing this node's health checks.",
+       [](G g) {
+         const auto is_failing = [](const EtcdMember& member) { return !member.error.empty(); };
+         return double(std::ranges::count_if(g.status.etcd_members, is_failing));
+       }},
+      {"godwit_background_errors_total", Kind::counter,
+       "Failures of background work, such as scans and expiry; the log shows the causes.",
+       [](G g) { return double(g.status.background_errors); }},
+      {"godwit_background_failing", Kind::gauge, "Kinds of background work that keep failing.",
+       [](G g) { return double(g.status.background_failures.size()); }},
       {"godwit_scan_in_trouble", Kind::gauge,
        "1 if scans of the primary fail, so that external changes may be missed.",
        [](G g) { return double(g.scan_failing); }},

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "godwit/log.h"
 #include "godwit/replicated_store.h"
 #include "group/member.h"
 
@@ -56,6 +57,7 @@ struct GroupOptions {
   /// running (ping.h). Only for groups whose stores are all served by one process. 0: do not wait.
   Duration other_process_timeout{};
   std::function<void(Duration)> on_wait = {};  ///< called when `open` starts that wait
+  LogSink* log = &null_log();                  ///< never null; must outlive the group
 };
 
 }  // namespace godwit::group

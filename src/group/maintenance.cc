@@ -17,6 +17,7 @@ constexpr Duration kUnhealthyInterval = std::chrono::seconds(2);
 constexpr Duration kMinCheckInterval = std::chrono::milliseconds(250);
 /// Maximum interval between full scans of a store, which detect external deletes.
 constexpr Duration kScanInterval = std::chrono::hours(24);
+constexpr Duration kScanRetryInterval = std::chrono::minutes(10);
 /// Interval for checking the status and emitting events about changes.
 constexpr Duration kStatusInterval = std::chrono::seconds(1);
 /// Minimum interval between two listings of a store's archive of versions that lost a conflict.
@@ -62,11 +63,13 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
     const bool is_healthy = member.health.health() == Health::healthy;
     const Duration check_interval = is_healthy ? options_.health_check_interval : Duration();
     if (is_due) next_check = world_.mono_now() + check_interval;
-    (void)co_await replicas_.forget_former_peers();
-    (void)co_await replica.run_maintenance(context_);
-    if (world_.mono_now() >= next_scan || (is_healthy && replica.importer().needs_scan())) {
-      (void)co_await replica.scanner().scan(context_);
-      next_scan = world_.mono_now() + kScanInterval;
+    failures_.record({"forget former peers", ""}, co_await replicas_.forget_former_peers());
+    failures_.record({"clean up the catalog", member.name()},
+                     co_await replica.run_maintenance(context_));
+    if (is_healthy && (world_.mono_now() >= next_scan || replica.importer().needs_scan())) {
+      const Result<ScanReport> scanned = co_await replica.scanner().scan(context_);
+      failures_.record({"scan the store", member.name()}, scanned);
+      next_scan = world_.mono_now() + (scanned ? kScanInterval : kScanRetryInterval);
     }
     // Wake up early if a request to a healthy store fails.
     const Duration pause = std::min(is_healthy ? kHealthyInterval : kUnhealthyInterval,
@@ -77,6 +80,7 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
     if (pause > min_pause) (void)co_await until_failure.context().sleep(pause - min_pause);
   }
   maintained_.erase(&member);
+  failures_.forget(member.name());
 }
 
 asio::awaitable<void> Maintenance::check_health(Member& member) {
@@ -87,6 +91,8 @@ asio::awaitable<void> Maintenance::check_health(Member& member) {
   co_await verify_and_probe(context_, member, options_.health_check_timeout);
   // Archived versions also expire, and a mirror tool may delete them, so count them again.
   if (!member.conflicts.empty()) member.conflicts_as_of.reset();
+  // An outage explains the failures of all work on the store, and `status` reports the outage.
+  if (before != Health::healthy) failures_.forget(member.name());
   if (member.health.health() != before) reporter_.emit_changes();
   if (was_ours && trust.refusal()) {
     events_.emit({.type = EventType::taken_over,
@@ -116,8 +122,10 @@ asio::awaitable<void> Maintenance::expire_conflicts() {
     const WallTime oldest = world_.wall_now() - options_.archive_retention;
     const std::vector<Member*> members = replicas_.members();
     for (Member* const member : members) {
-      (void)co_await replica::drop_archived_before(context_, member->replica->store(), oldest,
-                                                   options_.policy);
+      Store& store = member->replica->store();
+      failures_.record(
+          {"expire archived conflicts", member->name()},
+          co_await replica::drop_archived_before(context_, store, oldest, options_.policy));
     }
     pause = kConflictExpiryInterval;
   }
@@ -139,8 +147,11 @@ asio::awaitable<void> Maintenance::expire_versions() {
   while (co_await context_.sleep(pause)) {
     const std::vector<Member*> members = replicas_.members();
     for (Member* const member : members) {
-      if (member->replica->is_target()) continue;
-      (void)co_await member->replica->version_keeper().expire_versions(context_);
+      Result<void> expired;  // the primary's deletes are replicated to the targets
+      if (!member->replica->is_target()) {
+        expired = co_await member->replica->version_keeper().expire_versions(context_);
+      }
+      failures_.record({"expire older versions", member->name()}, expired);
     }
     pause = std::clamp(options_.keep_versions / 10, kMinVersionExpiryInterval,
                        kMaxVersionExpiryInterval);

@@ -8,8 +8,8 @@
 namespace godwit::group {
 
 /// A group's periodic work: health checks, tombstone collection, scans, events about the status,
-/// and the expiry of conflict losers and older versions. A step that fails is repeated in the next
-/// round. Thread safety: engine executor only.
+/// and the expiry of conflict losers and older versions. A step that fails is recorded in the
+/// FailureLog and repeated in the next round. Thread safety: engine executor only.
 class Maintenance {
  public:
   /// The work runs in `tasks` until `context` is cancelled. All arguments must outlive this object.
@@ -43,6 +43,7 @@ class Maintenance {
   const Context& context_;
   World& world_ = context_.world();
   const GroupOptions& options_ = replicas_.options();
+  FailureLog& failures_ = replicas_.failures();
   std::set<const Member*> maintained_;  ///< members whose `maintain` is running or will be started
 };
 

@@ -79,7 +79,7 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
       .detection = options_.detection,
       .keep_versions = options_.keep_versions,
       .is_configured_primary = store.name == options_.configured_primary};
-  const replica::NodeResources shared{engine_, *markers_, clock_, roles_};
+  const replica::NodeResources shared{engine_, *markers_, clock_, roles_, failures_};
   auto replica =
       co_await replica::Replica::open(world_, shared, std::move(store.store), std::move(options));
   if (!replica) co_return fail(std::move(replica).error().with_context(store.name));
@@ -119,7 +119,7 @@ Task<Member*> ReplicaSet::add(const Context& context, ReplicaStore store, Target
     GODWIT_CO_TRY(member, co_await open_member(std::move(store)));
   } else {
     const bool is_same = member->replica->store().identity().url == store.store->identity().url;
-    (void)co_await store.store->close();
+    failures_.report({"close the store", name}, co_await store.store->close());
     if (!is_same) {
       co_return fail(
           Error(Code::precondition_failed,
@@ -197,8 +197,12 @@ Task<void> ReplicaSet::forget_former_peers() {
   has_forgotten_ = true;
   const std::vector<Member*> members = members_;
   for (Member* const member : members) {
-    if (was_forgotten(*member)) GODWIT_CO_CHECK(co_await member->replica->trust().stop_voting());
-    GODWIT_CO_CHECK(co_await member->replica->applier().forget_former_peers());
+    Result<void> result;
+    if (was_forgotten(*member)) result = co_await member->replica->trust().stop_voting();
+    if (result) result = co_await member->replica->applier().forget_former_peers();
+    if (result) continue;
+    has_forgotten_ = false;  // the next call tries again
+    co_return result;
   }
   co_return Result<void>();
 }
@@ -215,7 +219,9 @@ bool ReplicaSet::was_forgotten(const Member& member) const {
 asio::awaitable<void> ReplicaSet::renew_ids(replica::Outdated outdated, const Member* except) {
   const std::vector<Member*> members = members_;
   for (Member* const member : members) {
-    if (member != except) (void)co_await member->replica->trust().renew(outdated);
+    if (member == except) continue;
+    failures_.report({"renew the replica ID", member->name()},
+                     co_await member->replica->trust().renew(outdated));
   }
 }
 

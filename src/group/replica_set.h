@@ -63,6 +63,8 @@ class ReplicaSet {
   [[nodiscard]] TargetRole role_of(const std::string& store) const;
   /// Returns the clock that timestamps this node's writes.
   [[nodiscard]] HybridClock& clock() { return clock_; }
+  /// Returns the log for the results of the group's background work.
+  [[nodiscard]] FailureLog& failures() const { return failures_; }
 
   /// Returns the number of replicas on all nodes.
   [[nodiscard]] std::size_t size() const { return members_.size() + options_.remote.size(); }
@@ -108,6 +110,7 @@ class ReplicaSet {
   Events& events_;
   BusyTime& copy_time_;
   HybridClock clock_;
+  mutable FailureLog failures_{world_, *options_.log};
   std::unique_ptr<LastMarkers> markers_;
   replica::Roles roles_;
   std::set<std::string> fenced_;

@@ -38,9 +38,13 @@ Task<void> StartupCheck::claim_stores(const Context& context) {
                        .with_hint("only one process serves a store: send requests to that process "
                                   "(such as `godwit run`), or stop it first"));
   }
-  // Ignore errors: the marker object is written again once the store is compared with its catalog.
+  // Only log errors: the marker object is written again once the store is compared with its
+  // catalog.
   const Context bounded = context.with_timeout(options.health_check_timeout);
-  for (Member* const member : *outdated_) (void)co_await member->replica->trust().claim(bounded);
+  for (Member* const member : *outdated_) {
+    replicas_.failures().report({"claim the store", member->name()},
+                                co_await member->replica->trust().claim(bounded));
+  }
   co_return Result<void>();
 }
 

@@ -177,6 +177,12 @@ GroupStatus StatusReporter::status() const {
   }
   status.conflicts = conflicts.size();
   status.writes_degraded = counts_.writes_degraded;
+  status.background_errors = replicas_.failures().count();
+  for (const auto& [activity, since, error] : replicas_.failures().persistent()) {
+    const auto member = replicas_.find(activity.subject);
+    if (member && (*member)->health.health() != Health::healthy) continue;
+    status.background_failures.push_back({activity.subject, activity.work, since, error});
+  }
   for (const replica::RemoteReplica* const remote : options_.remote) {
     status.targets.push_back(status_of(*remote, status.at));
   }

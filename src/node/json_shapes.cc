@@ -87,6 +87,20 @@ Shape shape_of(const FailoverHold& hold) {
            {"until", hold.until, "when a failover becomes possible; absent: unknown"}}};
 }
 
+Shape shape_of(const BackgroundFailure& failure) {
+  return {"BackgroundFailure",
+          {{"store", failure.store, "\"\": the work concerns the whole group"},
+           {"work", failure.work, "completes the sentence \"cannot ...\""},
+           {"since", failure.since},
+           {"error", failure.error, "the most recent error"}}};
+}
+
+Shape shape_of(const EtcdMember& member) {
+  return {"EtcdMember",
+          {{"endpoint", member.endpoint},
+           {"error", if_any(member.error), "present while the member keeps failing its checks"}}};
+}
+
 Shape shape_of(const GroupStatus& status) {
   return {
       "Group",
@@ -113,6 +127,10 @@ Shape shape_of(const GroupStatus& status) {
         "writes that succeeded with too few acknowledgements"},
        {"failover_paused", status.failover_is_paused, "an operator has paused automatic failover"},
        {"targets", status.targets},
+       {"etcd_members", status.etcd_members, "as seen from this node; empty without etcd"},
+       {"background_failures", status.background_failures,
+        "background work on this node that keeps failing"},
+       {"background_errors", status.background_errors, "all failures of background work"},
        {"handler_errors", status.handler_errors},
        {"events_dropped", status.events_dropped},
        {"refusal", status.refusal, "why writes are rejected; present until a put succeeds"},

@@ -12,6 +12,8 @@ namespace godwit {
 [[nodiscard]] Shape shape_of(const SyncProgress& progress);
 [[nodiscard]] Shape shape_of(const TargetStatus& target);
 [[nodiscard]] Shape shape_of(const Refusal& refusal);
+[[nodiscard]] Shape shape_of(const BackgroundFailure& failure);
+[[nodiscard]] Shape shape_of(const EtcdMember& member);
 [[nodiscard]] Shape shape_of(const FailoverHold& hold);
 [[nodiscard]] Shape shape_of(const GroupStatus& status);
 [[nodiscard]] Shape shape_of(const DurationHistogram& times);

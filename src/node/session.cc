@@ -92,6 +92,7 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
         {.name = member.name, .region = region_of(config, member.name), .store = std::move(store)});
   }
   GODWIT_CO_TRY(group::GroupOptions options, group_options_of(config, plan, links_->peers()));
+  options.log = &log();
   if (decides_primary) options.primary = is_first_open ? config.primary.name : saved.state.primary;
   GODWIT_CO_TRY(auto base, co_await group::Group::open(context, databases_, std::move(options),
                                                        std::move(stores)));
@@ -125,7 +126,8 @@ Task<void> Session::open_coordinator(const Context& context, const ReplicationCo
                         .password = config.etcd.password,
                         .tls = {.ca_file = config.ca_file},
                         .timeout = config.failover.check_timeout};
-  GODWIT_CO_TRY(auto client, etcd::Client::make(*node_client_, std::move(options)));
+  GODWIT_CO_TRY(auto client, etcd::Client::make(*node_client_, options));
+  etcd_members_.emplace(world(), *node_client_, std::move(options), log());
   coordinator_ = make_etcd_coordinator(std::move(client), config.etcd.prefix);
   co_return Result<void>();
 }
@@ -175,6 +177,8 @@ Task<void> Session::release() {
   group_.reset();
   if (coordinator_) record(co_await coordinator_->close());
   coordinator_.reset();
+  if (etcd_members_) co_await etcd_members_->stop();
+  etcd_members_.reset();
   for (auto* const client : {&client_, &node_client_}) {
     record(co_await (*client)->close());
     client->reset();
@@ -215,6 +219,10 @@ GroupStatus Session::status() const {
   GroupStatus status = group_->status();
   status.handler_errors = handlers_.errors();
   status.events_dropped = handlers_.dropped();
+  if (!etcd_members_) return status;
+  for (auto& [endpoint, error] : etcd_members_->members()) {
+    status.etcd_members.push_back({std::move(endpoint), std::move(error)});
+  }
   return status;
 }
 

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "coordination/coordinator.h"
+#include "coordination/etcd_members.h"
 #include "godwit/replicated_store.h"
 #include "http/client.h"
 #include "kv/rocks_engine.h"
@@ -43,7 +44,7 @@ class Session {
   /// Like `context`, but without a deadline if `timeout` is 0.
   [[nodiscard]] Context streaming_context(Duration timeout, const std::string& request_id) const;
 
-  /// Returns the group's status, including the counters of `handlers`.
+  /// Returns the group's status, including the health of etcd and the counters of `handlers`.
   [[nodiscard]] GroupStatus status() const;
   /// Returns the interface for reading and writing the group's objects, whatever the topology.
   [[nodiscard]] group::GroupInterface& group() { return *group_; }
@@ -82,6 +83,7 @@ class Session {
   kv::RocksEngine databases_;
   std::optional<StoreOpener> opener_;
   std::unique_ptr<Coordinator> coordinator_;
+  std::optional<etcd::MemberMonitor> etcd_members_;
   std::unique_ptr<group::GroupInterface> group_;
   group::Group* stores_ = nullptr;                   ///< `group_`, or the stores underneath it
   primary::PrimaryReplica* with_primary_ = nullptr;  ///< `group_`, if it has a primary

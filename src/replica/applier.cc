@@ -262,7 +262,7 @@ asio::awaitable<void> Applier::catch_up(const Context& context, const std::strin
   const std::vector<Peer*> peers = core_.peers;
   for (Peer* const peer : peers) {
     const auto offer = co_await peer->read_key(context, key);
-    if (offer) (void)co_await apply(context, *peer, *offer);
+    if (offer) core_.report("update a key for a read", co_await apply(context, *peer, *offer));
   }
 }
 

@@ -298,7 +298,7 @@ Task<void> Reconciler::fill_gap(const Context& context, const std::string& key, 
   GODWIT_CO_CHECK(co_await check_refusal(key));
   if (expected && gap == catalog::Gap::refused) {
     const std::string archived = archive_key(expected->dot, key);
-    (void)co_await remove_one(context, core_.store, archived);  // a leftover entry is harmless
+    core_.report("delete an archived object", co_await remove_one(context, core_.store, archived));
   }
   co_return Result<void>();
 }
@@ -350,13 +350,13 @@ asio::awaitable<void> Reconciler::stop() {
 
 /// Rechecks `key` for a peer. Runs in the background, because the peer holds its lock on the key
 /// and the check may query the peer. The delay keeps two replicas from triggering each other in a
-/// tight loop. Errors are dropped, because the peer asks again with each retry of its copy.
+/// tight loop. Errors are only logged, because the peer asks again with each retry of its copy.
 asio::awaitable<void> Reconciler::run_recheck(std::string key) {
   const Context context =
       Context(core_.world).with_cancel(stopped_.token()).with_timeout(core_.options.probe_timeout);
   (void)co_await context.sleep(kRecheckDelay);
-  (void)co_await reconcile(context, key);
-  (void)co_await remove_if_unreplicated(context, key);
+  core_.report("check a key for a peer", co_await reconcile(context, key));
+  core_.report("check a key for a peer", co_await remove_if_unreplicated(context, key));
   rechecking_.erase(key);
 }
 

@@ -8,7 +8,8 @@ Replica::Replica(World& world, const NodeResources& shared, std::unique_ptr<Stor
                  ReplicaOptions options, std::unique_ptr<catalog::Catalog> catalog)
     : store_(std::move(store)),
       catalog_(std::move(catalog)),
-      core_{world, *store_, *catalog_, shared.roles, shared.clock, std::move(options)},
+      core_{world,        *store_,         *catalog_,         shared.roles,
+            shared.clock, shared.failures, std::move(options)},
       trust_(core_, shared.markers,
              [this](const Context& context, Remedy remedy) {
                return scanner_.compare(context, remedy);
@@ -28,7 +29,7 @@ Task<std::unique_ptr<Replica>> Replica::open(World& world, const NodeResources& 
       new Replica(world, shared, std::move(store), std::move(options), std::move(catalog)));
   auto loaded = co_await replica->trust_.load();
   if (!loaded) {
-    (void)co_await replica->close();
+    replica->core_.report("close the replica", co_await replica->close());
     co_return std::unexpected(std::move(loaded).error());
   }
   const std::optional<LastComparison>& last = replica->trust_.last_comparison();

@@ -29,6 +29,7 @@ struct ReplicaCore {
   catalog::Catalog& catalog;
   const Roles& roles;
   HybridClock& clock;
+  FailureLog& failures;
   const ReplicaOptions options;
   /// Per-key locks. Lock order: a key before the keys of its old versions, and "a/b" before "a".
   KeyLocks locks{world};
@@ -85,6 +86,11 @@ struct ReplicaCore {
     std::vector<catalog::ReplicaId> ids;
     for (const Peer* const peer : peers) ids.push_back(peer->self().id);
     return ids;
+  }
+  /// Logs the failure of a step that the caller can do without. See FailureLog::report.
+  template <class T>
+  void report(std::string work, const Result<T>& result) const {
+    failures.report({std::move(work), options.name}, result);
   }
   [[nodiscard]] std::unexpected<Error> in_doubt_error(const std::string& key) const {
     return fail(Error(Code::unavailable, "an earlier write of the key is still in doubt")

@@ -119,7 +119,7 @@ class ReplicaTest : public testing::Test {
     options.late_write_window = late_write_window_;
     auto disk = std::make_unique<test::MovedStore>(open(region.name), region.disk);
     auto store = std::make_unique<EmptiedStore>(std::move(disk), is_emptied_);
-    const NodeResources shared{engine_, *region.markers, clock_, roles_};
+    const NodeResources shared{engine_, *region.markers, clock_, roles_, failures_};
     region.replica =
         run(Replica::open(world_, shared, std::move(store), std::move(options))).value();
     region.peer = std::make_unique<SilentPeer>(*region.replica);
@@ -198,6 +198,7 @@ class ReplicaTest : public testing::Test {
   kv::SimEngine engine_{[this] { return world_.random(); }};
   HybridClock clock_{std::chrono::minutes(1), {}};
   const Roles roles_ = {};
+  FailureLog failures_{world_, null_log()};
   Duration late_write_window_ = {};
   bool is_emptied_ = false;  ///< empties the next store that is checked
   Region a_{.name = "a", .data_dir = "/a"};

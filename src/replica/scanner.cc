@@ -125,6 +125,7 @@ asio::awaitable<void> Scanner::scan_keys(const Context& context, std::vector<std
     }
     // One unreadable file does not abort the scan. Only reads of that key fail.
     ++report.failed;
+    core_.report("scan an object", change);
     if (affects_only_one_key(change.error().code())) continue;
     // The key may still hold an unmanaged object, so the new primary must scan again.
     if (importer_.accepts_writes() && importer_.has_unmanaged()) importer_.skip_unmanaged();

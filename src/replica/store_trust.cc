@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <tuple>
 #include <utility>
 
 namespace godwit::replica {
@@ -143,7 +142,7 @@ Task<bool> StoreTrust::compare_store(const Context& context, Continuity continui
     // Mark a new store before its first scan, or a store that vanishes during the scan would pass
     // for an empty one. A read-only store is still scanned: `verify` then reports the same error.
     const Context probe = context.with_timeout(core_.options.probe_timeout);
-    std::ignore = co_await identity_.mark(probe, std::nullopt);
+    core_.report("write the first marker", co_await identity_.mark(probe, std::nullopt));
   }
   GODWIT_CO_TRY(Comparison compared, co_await compare_(context, Remedy::refill));
   set_known();

@@ -15,6 +15,7 @@
 #include "replica/stamp.h"
 #include "store/store.h"
 #include "transfer/incoming.h"
+#include "world/failure_log.h"
 
 /// Parameter and result types of Replica.
 namespace godwit::replica {
@@ -52,6 +53,7 @@ struct NodeResources {
   LastMarkers& markers;
   HybridClock& clock;  ///< shared, so that new writes are later than any local store's versions
   const Roles& roles;
+  FailureLog& failures;
 };
 
 /// Whether to include a write that was sent to the store but whose result is not yet recorded.

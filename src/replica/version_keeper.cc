@@ -43,15 +43,20 @@ Task<void> VersionKeeper::expire_versions(const Context& context) {
   const std::string prefix(kVersionKeys);
   const LocalWrite removal;
   std::string after;
+  Result<void> result;  // the first error that concerns a single version
   while (true) {
     GODWIT_CO_TRY(const auto rows, co_await core_.catalog.rows(prefix, after));
-    if (rows.empty() || core_.is_target()) co_return Result<void>();
+    if (rows.empty() || core_.is_target()) co_return result;
     after = rows.back().key;
     for (const catalog::CatalogRow& row : rows) {
       if (!is_due(row.entry) || intents_.is_in_doubt(row.key)) continue;
       GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, row.key));
       GODWIT_CO_TRY(const catalog::Entry latest, co_await core_.catalog.find_latest(row.key));
-      if (is_due(latest)) GODWIT_CO_CHECK(co_await intents_.remove(context, held, removal));
+      if (!is_due(latest)) continue;
+      const auto removed = co_await intents_.remove(context, held, removal);
+      if (removed) continue;
+      if (!affects_only_one_key(removed.error().code())) co_return std::unexpected(removed.error());
+      if (result) result = std::unexpected(removed.error());
     }
   }
 }

@@ -23,7 +23,8 @@ class VersionKeeper {
     return replaced.wall() + core_.options.keep_versions <= core_.world.wall_now();
   }
   /// Deletes retained versions that have expired. Does nothing at a target, which replicates the
-  /// primary's deletes instead. Cost: a catalog scan of the retained versions.
+  /// primary's deletes instead. A version that cannot be deleted does not keep the others from
+  /// expiring, but its error is returned. Cost: a catalog scan of the retained versions.
   [[nodiscard]] Task<void> expire_versions(const Context& context);
 
  private:

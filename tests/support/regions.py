@@ -28,14 +28,15 @@ class Regions:
         self.daemons = {region: make_daemon(region) for region in REGIONS}
         self.extra = dict.fromkeys(REGIONS, "")  # Additional config sections, per region.
         self._node_ports = {region: reserve_port() for region in REGIONS}
-        self._etcd, self._group = None, ""
+        self._etcd_endpoints, self._group = [], ""
 
     def __getitem__(self, region):
         return self.daemons[region]
 
-    def start(self, etcd=None, group=""):
+    def start(self, etcd=None, group="", more_etcd_endpoints=()):
         """Starts all daemons and waits until they are healthy. `group` has lines for the group."""
-        self._etcd, self._group = etcd, group
+        self._etcd_endpoints = [etcd.url, *more_etcd_endpoints] if etcd else []
+        self._group = group
         for region in reversed(REGIONS):
             self.launch(region)
         self.wait_healthy()
@@ -49,7 +50,8 @@ class Regions:
                       lambda match: f"127.0.0.1:{ports[match[1]]}", text)
         text = re.sub("/srv/|/var/lib/", f"{daemon.home}/{region}-", text)
         text = re.sub("nodes_token_file.*", 'nodes_token = "secret"', text)
-        text = re.sub("etcd = .*", f'etcd = ["{self._etcd.url}"]' if self._etcd else "", text)
+        endpoints = self._etcd_endpoints
+        text = re.sub("etcd = .*", f"etcd = {json.dumps(endpoints)}" if endpoints else "", text)
         if re.search("^mode =", self._group, re.MULTILINE):
             text = re.sub("^mode =.*", "", text, flags=re.MULTILINE)
         text += f'{self._group}failover_cooldown = "0s"\n'

@@ -251,6 +251,28 @@ tests:
             exp_annotations:
               summary: "orders: b:5432 lags by 1m 30s"
               action: "`godwit pg doctor`: check for a long-running query or a slow network."
+  - name: an etcd member and background work fail for longer than a restart takes
+    interval: 1m
+    input_series:
+      - {series: 'godwit_etcd_members_failing{group="g"}', values: '0 1x20'}
+      - {series: 'godwit_background_failing{group="g"}', values: '0 2x20'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: GodwitEtcdMemberFailing, exp_alerts: []}
+      - {eval_time: 5m, alertname: GodwitBackgroundWorkFailing, exp_alerts: []}
+      - eval_time: 15m
+        alertname: GodwitEtcdMemberFailing
+        exp_alerts:
+          - exp_labels: {severity: ticket, group: g}
+            exp_annotations:
+              summary: "g: an etcd member fails"
+              action: "`godwit status` names the member. The runbook explains how to replace it."
+      - eval_time: 15m
+        alertname: GodwitBackgroundWorkFailing
+        exp_alerts:
+          - exp_labels: {severity: ticket, group: g}
+            exp_annotations:
+              summary: "g: background work keeps failing"
+              action: "`godwit status` shows the work and the error."
   - name: etcd fails for longer than it takes to replace its leader
     interval: 1m
     input_series:

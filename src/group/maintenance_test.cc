@@ -1,0 +1,62 @@
+#include "group/maintenance.h"
+
+#include "store/objects.h"
+#include "support/group_fixture.h"
+
+namespace godwit::group {
+namespace {
+
+/// Rejects the deletion of keys that contain `*locked`, unless `*locked` is empty.
+class LockingStore final : public ForwardingStore {
+ public:
+  LockingStore(std::unique_ptr<Store> inner, const std::string* locked)
+      : ForwardingStore(std::move(inner)), locked_(locked) {}
+
+  Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
+                                         const RemoveOptions& options) override {
+    if (!locked_->empty() && keys.front().contains(*locked_)) {
+      co_return fail(Error(Code::permission_denied, "object is locked").with(Outcome::not_applied));
+    }
+    co_return co_await inner().remove(context, keys, options);
+  }
+
+ private:
+  const std::string* locked_;
+};
+
+class MaintenanceTest : public GroupFixture {
+ protected:
+  std::unique_ptr<Store> store_of(const std::string& region) override {
+    return std::make_unique<LockingStore>(GroupFixture::store_of(region), &locked_);
+  }
+  std::size_t older_versions() {
+    const auto listing = store("sgp1").list({.prefix = std::string(replica::kVersionKeys)});
+    return run(listing->next(context_))->size();
+  }
+
+  std::string locked_;
+};
+
+TEST_F(MaintenanceTest, a_version_that_cannot_expire_is_reported_and_does_not_block_the_others) {
+  options_.keep_versions = 10s;
+  open({"sgp1"});
+  for (const char* const key : {"before", "locked", "other"}) {
+    put("sgp1", key, "1");
+    put("sgp1", key, "2");
+  }
+  locked_ = "locked";
+  wait(30s);
+  EXPECT_EQ(older_versions(), 1U);
+  const GroupStatus failing = group_->status();
+  ASSERT_EQ(failing.background_failures.size(), 1U);
+  EXPECT_EQ(failing.background_failures[0].store, "sgp1");
+  EXPECT_EQ(failing.background_failures[0].work, "expire older versions");
+  EXPECT_GT(failing.background_errors, 1U);
+  locked_.clear();
+  wait(2s);
+  EXPECT_EQ(older_versions(), 0U);
+  EXPECT_TRUE(group_->status().background_failures.empty());
+}
+
+}  // namespace
+}  // namespace godwit::group
