@@ -42,14 +42,16 @@ std::optional<ReplicationQueue::Attempt> ReplicationQueue::start(MonoTime now) {
   item->second.is_active = true;
   item->second.next = 0;
   ++lane_of(item->second.offer).active;
-  return Attempt{.offer = item->second.offer, .has_failed = item->second.failure != nullptr};
+  return Attempt{.offer = item->second.offer,
+                 .has_failed = item->second.failure != nullptr,
+                 .generation = generation_};
 }
 
 void ReplicationQueue::finish(const Attempt& attempt) {
   --lane_of(attempt.offer).active;
   consecutive_failures_ = 0;
+  if (attempt.generation != generation_) return;
   const auto indexed = positions_.find(attempt.offer.key);
-  if (indexed == positions_.end()) return;
   const auto item = items_.find(indexed->second);
   dequeue(item);
   if (const auto& failure = item->second.failure) {
@@ -69,8 +71,8 @@ void ReplicationQueue::fail(const Attempt& attempt, const Error& error, Fault fa
   // If every key fails, the store is unreachable, so pause the whole queue.
   if (fault != Fault::key && ++consecutive_failures_ >= kMaxConsecutiveFailures)
     pause_until_ = now + kUnreachablePause;
+  if (attempt.generation != generation_) return;
   const auto indexed = positions_.find(attempt.offer.key);
-  if (indexed == positions_.end()) return;
   const auto item = items_.find(indexed->second);
   dequeue(item);
   item->second.is_active = false;
@@ -136,6 +138,7 @@ bool ReplicationQueue::has_tried_up_to(catalog::FeedPosition end) const {
 }
 
 void ReplicationQueue::clear() {
+  ++generation_;
   items_.clear();
   positions_.clear();
   small_.waiting.clear();

@@ -56,7 +56,8 @@ class ReplicationQueue {
   /// One attempt to apply a peer's change of a key (a put or a delete) to the local store.
   struct Attempt {
     catalog::FeedEntry offer;
-    bool has_failed = false;  ///< this is a retry, so the peer may have a newer version by now
+    bool has_failed = false;       ///< this is a retry, so the peer may have a newer version by now
+    std::uint64_t generation = 0;  ///< how often the queue had been cleared at the start
   };
   [[nodiscard]] bool may_start(MonoTime now) const { return next_lane(now) != nullptr; }
   /// Starts an attempt for the oldest key that is due, or returns nullopt if none may start. Every
@@ -68,6 +69,7 @@ class ReplicationQueue {
   void fail(const Attempt& attempt, const Error& error, Fault fault, MonoTime now);
   /// Makes `key` due immediately, and clears its dead-letter state until it fails again.
   void retry(const std::string& key);
+  /// Removes all keys. Attempts in flight no longer affect the queue, even if their keys return.
   void clear();
 
   /// The failure state of a key whose last attempt failed.
@@ -136,6 +138,7 @@ class ReplicationQueue {
   std::unordered_map<std::string, catalog::FeedPosition> positions_;  ///< index into `items_`
   Lane small_;
   Lane large_;
+  std::uint64_t generation_ = 0;          ///< the number of calls of `clear`
   std::size_t failing_ = 0;               ///< keys whose last attempt failed
   std::size_t dead_ = 0;                  ///< failing keys that have used up all their attempts
   std::size_t consecutive_failures_ = 0;  ///< failures since the last success

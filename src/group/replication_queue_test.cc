@@ -42,6 +42,18 @@ class ReplicationQueueTest : public testing::Test {
 
 using Keys = std::vector<std::string>;
 
+TEST_F(ReplicationQueueTest, an_attempt_from_before_a_clear_does_not_finish_a_later_change) {
+  add("a", 1);
+  EXPECT_EQ(begin(), Keys{"a"});
+  queue_.clear();  // the peer has a new replica ID, and its change feed is read again
+  add("a", 2);
+  end("a");
+  EXPECT_EQ(queue_.oldest(), 2);
+  EXPECT_EQ(begin(), Keys{"a"});
+  end("a");
+  EXPECT_TRUE(queue_.empty());
+}
+
 TEST_F(ReplicationQueueTest, the_oldest_change_stays_until_it_is_applied) {
   add("a", 1);
   add("b", 2);
