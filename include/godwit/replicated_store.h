@@ -125,9 +125,8 @@ struct CloseReport {
 ///   and for blocking calls on the engine thread (in a callback or merger), which would deadlock;
 /// - limit_exceeded if more than `max_pending_calls` calls are in flight.
 /// For every error code, `outcome()` reports whether a failed write took effect. If the outcome is
-/// unknown, for example after a concurrent takeover, read the key before deciding what to do. The
-/// next write of the key waits until the outcome is known, which takes about `late_write_window` at
-/// most while the primary is reachable.
+/// unknown, for example after a concurrent takeover, read the key before deciding what to do. Such
+/// a write may still take effect until the next write of the key is acknowledged.
 ///
 /// Timeouts: unless documented otherwise, a call without a timeout, or with a timeout of 0, uses
 /// `ReplicationConfig::call_timeout`. Calls blocked on a hung local disk do not time out.

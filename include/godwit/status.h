@@ -78,7 +78,7 @@ struct TargetStatus {
   std::uint64_t tasks = 0;         ///< unreplicated writes; writes of one key may count as one
   std::uint64_t dead_letters = 0;  ///< writes that the target keeps rejecting; see ReviewKind
   /// Keys with an in-doubt write: the response was lost, and the store may still apply the write.
-  /// Further writes of these keys wait until `ReplicationConfig::late_write_window` has passed.
+  /// The next write of such a key abandons the in-doubt write.
   std::uint64_t in_doubt = 0;
   bool caught_up = false;  ///< durably holds every write made through godwit
   /// Present until the target holds a complete copy, even while it is paused or unreachable.

@@ -153,6 +153,15 @@ Task<std::optional<LastComparison>> Catalog::last_comparison() const {
   co_return co_await run_blocking(world_, std::move(work));
 }
 
+Task<std::vector<kv::Row>> Catalog::exposures(const std::string& after) const {
+  auto work = [&]() -> Result<std::vector<kv::Row>> {
+    GODWIT_TRY(auto rows, database_->scan(rows_below(exposure_key(""), exposure_key(after))));
+    for (kv::Row& row : rows) row.key.erase(0, 1);
+    return rows;
+  };
+  co_return co_await run_blocking(world_, std::move(work));
+}
+
 Task<std::vector<CatalogRow>> Catalog::rows(const std::string& prefix,
                                             const std::string& after) const {
   auto work = [&]() -> Result<std::vector<CatalogRow>> {

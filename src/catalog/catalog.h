@@ -87,6 +87,9 @@ class Catalog {
   [[nodiscard]] Task<std::vector<CatalogRow>> gaps(Gap gap, const std::string& after,
                                                    std::size_t limit) const;
   [[nodiscard]] Task<std::optional<LastComparison>> last_comparison() const;
+  /// Returns the next batch of exposed keys after `after`, each with the value that was put at its
+  /// `exposure_key`. An empty result marks the end.
+  [[nodiscard]] Task<std::vector<kv::Row>> exposures(const std::string& after) const;
   /// Returns the unfinished store writes by key. After a restart, their outcome is unknown.
   [[nodiscard]] const std::unordered_map<std::string, PendingWrite>& pending() const {
     return pending_;

@@ -184,6 +184,7 @@ Result<LastComparison> decode_comparison(std::string_view row) {
 }
 
 std::string record_key(std::string_view key) { return std::string("r").append(key); }
+std::string exposure_key(std::string_view key) { return std::string("e").append(key); }
 std::string intent_key(std::uint64_t number) { return numbered('i', number); }
 std::string feed_key(FeedPosition position) { return numbered('f', position); }
 std::string removed_key(FeedPosition position) { return numbered('t', position); }

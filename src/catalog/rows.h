@@ -21,6 +21,7 @@
 ///   x KEY          since when the store has rejected the object: Gap::refused
 ///   h KEY          since when an external delete has awaited review: Gap::held
 ///   c              the result of the store's last comparison: LastComparison
+///   e KEY          abandoned writes that can still change the key: replica/exposed_keys.h
 namespace godwit::catalog {
 
 /// The schema version. Increment it whenever rows written by an older release would be misread.
@@ -122,6 +123,7 @@ struct Intent {
 inline const std::string kSelfKey = "s";
 inline const std::string kComparisonKey = "c";
 [[nodiscard]] std::string record_key(std::string_view key);
+[[nodiscard]] std::string exposure_key(std::string_view key);
 [[nodiscard]] std::string intent_key(std::uint64_t number);
 [[nodiscard]] std::string feed_key(FeedPosition position);
 [[nodiscard]] std::string removed_key(FeedPosition position);

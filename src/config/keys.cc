@@ -239,7 +239,7 @@ Keys<GroupDraft> make_health_keys() {
           "timeout of a health check"),
       key("late_write_window", GODWIT_FIELD(config.late_write_window),
           "how long godwit assumes that a store may still apply a write whose response was lost; "
-          "the next write of the same key waits meanwhile")};
+          "the key's current version has a safety copy meanwhile")};
 }
 
 /// Keys for the timeout and the number of pending operations on a group, and for the lag alert.

@@ -328,7 +328,7 @@ void check_in_doubt(const GroupFacts& group, CheckList& checks) {
                .severity = Severity::warning,
                .what = fmt::format("{} writes are in doubt (no response from the store)",
                                    group.status.in_doubt),
-               .why = "their keys are blocked until the store responds",
+               .why = "the store may still apply them",
                .todo = "check that the store is reachable: godwit status " + checks.group()});
 }
 

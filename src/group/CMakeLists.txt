@@ -5,6 +5,7 @@ godwit_add_library(group
           replica_set.cc replication_queue.cc startup_check.cc status_reporter.cc status_watch.cc
           recovery_probe.cc uncopied_reader.cc write_path.cc
   DEPS base world kv store clock crdt catalog coordination transfer replica
-  TESTS conditions_test.cc follower_test.cc group_test.cc large_copy_test.cc maintenance_test.cc
+  TESTS conditions_test.cc follower_test.cc group_test.cc large_copy_test.cc late_writes_test.cc
+        maintenance_test.cc
         push_test.cc quorum_test.cc replication_queue_test.cc status_watch_test.cc
   TEST_DEPS store_file store_memory store_layers)

@@ -38,7 +38,7 @@ TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const
                       .counts = member.counts,
                       .counted_since = member.counted_since,
                       .dead_letters = member.replica->self().refused + member.dead_letters.size(),
-                      .in_doubt = member.replica->status().in_doubt,
+                      .in_doubt = member.replica->status().unsettled,
                       .caught_up = trust.incomplete().empty(),
                       .last_comparison = trust.last_comparison(),
                       .round_trip = member.round_trip.value,
@@ -170,7 +170,7 @@ GroupStatus StatusReporter::status() const {
   std::set<std::string_view> conflicts;
   for (const Member* const member : replicas_.members()) {
     status.targets.push_back(status_of(*member, status.at));
-    status.in_doubt += member->replica->status().in_doubt;
+    status.in_doubt += member->replica->status().unsettled;
     status.being_written += member->replica->status().external.being_written();
     status.removals_held += member->replica->self().held;
     conflicts.insert(member->conflicts.begin(), member->conflicts.end());

@@ -185,11 +185,7 @@ Task<StoredObject> Applier::update_store(const Context& context, const Held& hel
   // archive, and not into the key's history.
   if (has_object && core_.keeps_versions_of(offer.key) && !effect.hides_before) {
     auto kept = co_await retain_replaced(context, held, effect, peer, offer);
-    if (!kept) {
-      const Result<StoredObject> unsent = fail(std::move(kept).error().with(Outcome::not_applied));
-      intents_.end(held, unsent);
-      co_return unsent;
-    }
+    if (!kept) co_return intents_.end_unsent(held, std::move(kept).error());
   }
   const bool is_offered = effect.after == core_.winner(offer.record.versions);
   const Fetcher::Source source = is_offered ? Fetcher::Source::of(peer, offer) : kAnySource;

@@ -148,6 +148,9 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
   }
   std::vector<Source> all;
   if (first.replica != nullptr) all.push_back(first);
+  if (auto safety_copy = core_.exposed.safety_key(request.key, request.version.dot)) {
+    all.push_back({&self_, {.key = *std::move(safety_copy)}});
+  }
   bool is_complete = false;
   Error last(Code::not_found, "no store has this version of the object");
   for (std::size_t i = 0; i < all.size() || !is_complete; ++i) {

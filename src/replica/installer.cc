@@ -63,7 +63,7 @@ Task<StoredObject> Installer::install(const Context& context, const Held& held,
     // A key that the store cannot hold has no object to delete.
     if (!removed && !is_refused(store, removed.error())) stored = std::unexpected(removed.error());
   }
-  intents_.end(held, stored);
+  stored = co_await intents_.end(context, held, std::move(stored));
   if (stored) co_return stored;
   // A client's write may be waiting for this copy. That write was never sent, so say not_applied.
   co_return fail(std::move(stored).error().with(Outcome::not_applied));
@@ -122,8 +122,7 @@ Task<void> Installer::replace_lost(const Context& context, const Held& held, con
   const LocalWrite removal;
   GODWIT_CO_CHECK(co_await intents_.begin_write(context, held, removal));
   const auto removed = co_await remove_replaced(context, core_.store, key, replaced);
-  intents_.end_removal(held, removed);
-  co_return removed;
+  co_return co_await intents_.end_removal(context, held, removed);
 }
 
 /// Writes a surviving older version again under a new write ID, because peers regard the old ID as
@@ -144,8 +143,8 @@ Task<void> Installer::restore_survivor(const Context& context, const Held& held,
   if (!intent) co_return core_.in_doubt_error(key);
   const Fetcher::CopyRequest request{key, survivor, key, precondition_of(object),
                                      intents_.stamp(*intent)};
-  const auto stored = co_await fetcher_.fetch(context, request, kAnySource);
-  intents_.end(held, stored);
+  auto stored = co_await fetcher_.fetch(context, request, kAnySource);
+  stored = co_await intents_.end(context, held, std::move(stored));
   if (!stored) co_return fail(Error(stored.error()).with(Outcome::not_applied));
   core_.world.mark("the newest that is left takes the place of what was lost");
   co_return Result<void>();
@@ -219,9 +218,8 @@ Task<void> Installer::evict(const Context& context, const std::string& key) {
   const std::optional<catalog::Version> no_version;
   GODWIT_CO_CHECK(co_await intents_.begin_copy(held, same_versions, no_version));
   const auto removed = co_await remove_one(context, core_.store, key);
-  intents_.end_removal(
-      held, removed, {.gap = catalog::Gap::refused, .refusal = "there are objects below its name"});
-  co_return removed;
+  StoredObject gap{.gap = catalog::Gap::refused, .refusal = "there are objects below its name"};
+  co_return co_await intents_.end_removal(context, held, removed, std::move(gap));
 }
 
 }  // namespace godwit::replica

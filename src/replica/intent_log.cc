@@ -18,6 +18,8 @@ using catalog::StoredObject;
 constexpr Duration kPollInterval = std::chrono::milliseconds(500);
 /// How long to remember a write that got no response and was presumed not applied.
 constexpr Duration kAbandonedRetention = std::chrono::minutes(10);
+/// Maximum number of times that a write is sent while the store gives no definite response.
+constexpr int kMaxSends = 3;
 
 /// Returns `time`, raised above the times of the key's versions, which may come from a fast clock.
 Result<HybridTime> after_known_versions(const RowBatch& changes, const std::string& key,
@@ -29,15 +31,75 @@ Result<HybridTime> after_known_versions(const RowBatch& changes, const std::stri
   return time;
 }
 
+Task<StoredObject> send_removal(const Context& context, Store& store, const std::string& key) {
+  if (can_hold(store, key)) GODWIT_CO_CHECK(co_await remove_one(context, store, key));
+  co_return StoredObject();
+}
+
+/// Returns true if the pending write is a multipart upload's completion. Such an object has no
+/// write ID, so it would pass for another program's write if it arrived after being abandoned.
+bool may_lack_stamp(const catalog::KeyState& state) { return !state.expected_object.etag.empty(); }
+
 }  // namespace
 
-IntentLog::IntentLog(ReplicaCore& core, Reconcile reconcile)
-    : core_(core), reconcile_(std::move(reconcile)) {
+IntentLog::IntentLog(ReplicaCore& core, SafetyCopies& safety_copies, Reconcile reconcile)
+    : core_(core), safety_copies_(safety_copies), reconcile_(std::move(reconcile)) {
   const bool has_late_writes = !core_.store.capabilities().no_late_writes;
   for (const auto& [key, write] : core_.catalog.pending()) {
     mark_in_doubt(key, has_late_writes ? core_.options.late_write_window : Duration::zero());
     uncommitted_.insert(key);
   }
+}
+
+Task<void> IntentLog::load() {
+  const MonoTime window_end = core_.world.mono_now() + core_.options.late_write_window;
+  for (std::string after;;) {
+    GODWIT_CO_TRY(const std::vector<kv::Row> rows, co_await core_.catalog.exposures(after));
+    if (rows.empty()) co_return Result<void>();
+    for (const kv::Row& row : rows) {
+      GODWIT_CO_CHECK(core_.exposed.decode(row.key, row.value, window_end));
+    }
+    after = rows.back().key;
+  }
+}
+
+Task<IntentLog::Executed> IntentLog::execute(const Context& context, const Held& held,
+                                             const LocalWrite& write, const Send& send,
+                                             Resend resend) {
+  // A local store reports an unknown outcome if an fsync fails. Such a write must not be
+  // acknowledged, even though the store shows it.
+  const bool is_remote = !core_.store.capabilities().no_late_writes;
+  const int max_sends = resend == Resend::if_in_doubt && is_remote ? kMaxSends : 1;
+  GODWIT_CO_TRY(Intent intent, co_await begin_write(context, held, write));
+  for (int sends = 1;; ++sends) {
+    auto stored = co_await send(intent);
+    stored = co_await end(context, held, std::move(stored));
+    if (stored) co_return Executed{std::move(intent), *std::move(stored)};
+    Error error = std::move(stored).error();
+    const bool may_resend =
+        max_sends > sends && error.outcome() == Outcome::unknown && error.retry() == Retry::later;
+    // After a crash, an abandoned attempt could still count, so the outcome remains unknown.
+    if (sends > 1) error = std::move(error).with(Outcome::unknown);
+    if (!may_resend || !co_await resolve(context, held)) co_return fail(std::move(error));
+    auto entry = co_await core_.catalog.find_latest(held.key());
+    if (!entry) co_return fail(std::move(error));
+    // A delete that took effect is simply repeated, because it leaves no version to look for.
+    if (holds(entry->record.versions, *intent.own)) {
+      co_return Executed{std::move(intent), std::move(entry->stored)};
+    }
+    auto next = co_await begin_write(context, held, write);
+    if (!next) co_return fail(std::move(error));
+    core_.world.mark("an in-doubt write is sent again");
+    intent = *std::move(next);
+  }
+}
+
+Task<Intent> IntentLog::remove(const Context& context, const Held& held, const LocalWrite& write) {
+  const Send send = [&](const Intent& /*intent*/) {
+    return send_removal(context, core_.store, held.key());
+  };
+  GODWIT_CO_TRY(Executed done, co_await execute(context, held, write, send, Resend::if_in_doubt));
+  co_return std::move(done.intent);
 }
 
 Task<Intent> IntentLog::begin_write(const Context& context, const Held& held,
@@ -72,9 +134,7 @@ Task<Intent> IntentLog::begin_write(const Context& context, const Held& held,
     // admitting epoch still lasts, those versions cannot include a write of the next primary.
     Result<void> admitted = write.guard ? write.guard(WriteStage::starting) : Result<void>();
     if (admitted) co_return **std::move(begun);
-    const auto unsent = fail(std::move(admitted).error().with(Outcome::not_applied));
-    end(held, unsent);
-    co_return unsent;
+    co_return end_unsent(held, std::move(admitted).error());
   }
 }
 
@@ -87,7 +147,46 @@ Task<void> IntentLog::begin_copy(const Held& held, const catalog::Record& offer,
   co_return co_await core_.catalog.write(step, kv::Durability::now);
 }
 
-void IntentLog::end(const Held& held, const Result<StoredObject>& response) {
+Task<StoredObject> IntentLog::end(const Context& context, const Held& held,
+                                  Result<StoredObject> response) {
+  if (response && core_.exposed.contains(held.key())) {
+    auto committed = co_await commit_exposed(context, held, *response);
+    if (committed) co_return response;
+    // Hide not_found and precondition_failed, which mean that a late write replaced the object.
+    response = fail(Error(Code::unavailable, committed.error().message())
+                        .with_context("safety copy")
+                        .at(location_of(core_.store, "put", held.key()))
+                        .with(Outcome::unknown));
+  }
+  record(held, response);
+  co_return response;
+}
+
+/// Commits a write that the store has applied to an exposed key. The commit is durable, because
+/// after a crash the store might show a late write instead of this write.
+Task<void> IntentLog::commit_exposed(const Context& context, const Held& held,
+                                     const StoredObject& stored) {
+  const std::string& key = held.key();
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  // The written version is new, or is an earlier conflict's loser that the change brings back.
+  std::vector<catalog::Version> versions = state.change.versions;
+  std::ranges::copy(state.record.versions, std::back_inserter(versions));
+  const auto written = std::ranges::find(versions, state.pending, &catalog::Version::dot);
+  if (written != versions.end() && stored.gap == catalog::Gap::none) {
+    GODWIT_CO_CHECK(co_await safety_copies_.save(context, held, *written, stored.etag));
+  }
+  auto step = [&](CatalogTables& tables, RowBatch& changes) {
+    return tables.finish(changes, key, stored);
+  };
+  GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::now));
+  const auto replaced = core_.winner(state.record.versions);
+  if (replaced && replaced->dot != state.pending) {
+    co_await safety_copies_.discard(context, held, replaced->dot);
+  }
+  co_return Result<void>();
+}
+
+void IntentLog::record(const Held& held, const Result<StoredObject>& response) {
   const std::string& key = held.key();
   if (!response && response.error().outcome() != Outcome::not_applied) {
     // If the error says that the write was applied, one HEAD can confirm that without waiting.
@@ -109,19 +208,18 @@ void IntentLog::end(const Held& held, const Result<StoredObject>& response) {
   core_.catalog.write_behind(std::move(step), std::move(on_commit));
 }
 
-void IntentLog::end_removal(const Held& held, const Result<void>& response,
-                            const StoredObject& gap) {
-  end(held, response ? Result<StoredObject>(gap) : std::unexpected(response.error()));
+Task<void> IntentLog::end_removal(const Context& context, const Held& held, Result<void> response,
+                                  StoredObject gap) {
+  Result<StoredObject> stored = std::move(gap);
+  if (!response) stored = std::unexpected(std::move(response).error());
+  GODWIT_CO_CHECK(co_await end(context, held, std::move(stored)));
+  co_return Result<void>();
 }
 
-Task<Intent> IntentLog::remove(const Context& context, const Held& held, const LocalWrite& write) {
-  const std::string& key = held.key();
-  GODWIT_CO_TRY(Intent intent, co_await begin_write(context, held, write));
-  Result<void> removed;
-  if (can_hold(core_.store, key)) removed = co_await remove_one(context, core_.store, key);
-  end_removal(held, removed);
-  GODWIT_CO_CHECK(removed);
-  co_return intent;
+std::unexpected<Error> IntentLog::end_unsent(const Held& held, Error error) {
+  const auto unsent = fail(std::move(error).with(Outcome::not_applied));
+  record(held, unsent);
+  return unsent;
 }
 
 Task<void> IntentLog::record_applied(const Held& held, std::optional<HybridTime> time,
@@ -151,19 +249,25 @@ Stamp IntentLog::stamp(const Intent& intent, HybridTime removal_time) const {
           .context = intent.change.context};
 }
 
+std::size_t IntentLog::unsettled_count() const {
+  std::size_t count = core_.exposed.size();
+  for (const auto& write : in_doubt_) count += core_.exposed.contains(write.first) ? 0 : 1;
+  return count;
+}
+
 void IntentLog::mark_in_doubt(const std::string& key, Duration window) {
   in_doubt_[key] = core_.world.mono_now() + window;
 }
 
 Task<void> IntentLog::resolve(const Context& context, const Held& held) {
-  GODWIT_CO_TRY(const bool is_resolved, co_await try_resolve(context, held));
+  GODWIT_CO_TRY(const bool is_resolved, co_await try_resolve(context, held, IfUnknown::abandon));
   if (!is_resolved) co_return core_.in_doubt_error(held.key());
   co_return Result<void>();
 }
 
 Task<void> IntentLog::until_resolved(const Context& context, const Held& held) {
   while (true) {
-    GODWIT_CO_TRY(const bool is_resolved, co_await try_resolve(context, held));
+    GODWIT_CO_TRY(const bool is_resolved, co_await try_resolve(context, held, IfUnknown::abandon));
     if (is_resolved) co_return Result<void>();
     if (!co_await context.sleep(kPollInterval)) co_return core_.in_doubt_error(held.key());
   }
@@ -172,42 +276,57 @@ Task<void> IntentLog::until_resolved(const Context& context, const Held& held) {
 Task<void> IntentLog::resolve_all(const Context& context) {
   const MonoTime cutoff = core_.world.mono_now() - kAbandonedRetention;
   std::erase_if(abandoned_, [cutoff](const auto& write) { return write.second < cutoff; });
-  const std::map<std::string, MonoTime> snapshot = in_doubt_;
-  for (const auto& write : snapshot) {
-    GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, write.first));
-    GODWIT_CO_CHECK(co_await try_resolve(context, held));
+  std::set<std::string> keys = core_.exposed.keys();
+  for (const auto& write : in_doubt_) keys.insert(write.first);
+  Result<void> result;
+  for (const std::string& key : keys) {
+    auto checked = co_await check_late_writes(context, key);
+    if (checked) continue;
+    if (!affects_only_one_key(checked.error().code())) co_return checked;
+    if (result) result = std::move(checked);
   }
+  GODWIT_CO_CHECK(co_await safety_copies_.remove_unused(context));
+  co_return result;
+}
+
+/// Checks the key's in-doubt write and its abandoned writes. Forgets the abandoned writes that
+/// could no longer arrive when the check began.
+Task<void> IntentLog::check_late_writes(const Context& context, const std::string& key) {
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+  const MonoTime begun = core_.world.mono_now();
+  GODWIT_CO_TRY(const bool is_resolved, co_await try_resolve(context, held, IfUnknown::wait));
+  if (!is_resolved || !core_.exposed.contains(key)) co_return Result<void>();
+  GODWIT_CO_CHECK(co_await reconcile_(context, held));
+  if (!core_.exposed.forget_before(key, begun)) co_return Result<void>();
+  auto step = [&key](CatalogTables& /*tables*/, RowBatch& changes) {
+    changes.erase(catalog::exposure_key(key));
+    return Result<void>();
+  };
+  GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::now));
+  abandoned_[key] = begun;
+  core_.exposed.release(key);
+  safety_copies_.expect_unused();
   co_return Result<void>();
 }
 
-Task<bool> IntentLog::try_resolve(const Context& context, const Held& held) {
+/// Tries to end the key's in-doubt write. Returns true if the key has no such write any more.
+Task<bool> IntentLog::try_resolve(const Context& context, const Held& held, IfUnknown action) {
   const std::string& key = held.key();
   const auto write = in_doubt_.find(key);
   if (write == in_doubt_.end()) co_return true;
   const MonoTime window_end = write->second;
-  const bool is_over = core_.world.mono_now() > window_end;
   GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   if (state.pending) {
-    GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
-    const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
-    const Dot& intended = *state.pending;
-    // A multipart upload has no write ID in its metadata, so match its ETag. If the previous object
-    // had the same ETag, a match counts only once the write can no longer arrive.
-    const bool is_expected_object = object && !stamp && !object->etag.empty() &&
-                                    object->etag == state.expected_object.etag &&
-                                    (is_over || object->etag != state.stored.etag);
-    const Dot found = stamp ? stamp->dot : is_expected_object ? intended : kNoObject;
-    // A missing object does not prove that the delete ran: the key may have been absent before.
-    const bool is_applied = found == intended && (intended != kNoObject || (is_over && !object));
-    if (!is_applied && !is_over) co_return false;
-    if (!is_applied) abandoned_[key] = core_.world.mono_now();
-    std::optional<StoredObject> stored;
-    if (is_applied) stored = object ? StoredObject{object->size, object->etag} : StoredObject();
-    if (stored) stored->part_sizes = state.expected_object.part_sizes;
-    auto step = [&](CatalogTables& tables, RowBatch& changes) {
-      return tables.finish(changes, key, stored);
-    };
-    GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::later));
+    // Nobody has observed a pending write of an exposed key, so its outcome does not matter.
+    const bool is_unobserved = core_.exposed.contains(key) && !may_lack_stamp(state);
+    bool has_ended = false;
+    if (!is_unobserved) {
+      GODWIT_CO_TRY(has_ended, co_await finish_if_known(context, held, state));
+    }
+    if (!has_ended && (is_unobserved || action == IfUnknown::abandon)) {
+      GODWIT_CO_TRY(has_ended, co_await abandon(context, held, state));
+    }
+    if (!has_ended) co_return false;
   }
   in_doubt_.erase(key);
   // Recheck the key: if a copy's source was overwritten, the store may hold another version.
@@ -217,6 +336,91 @@ Task<bool> IntentLog::try_resolve(const Context& context, const Held& held) {
     co_return std::unexpected(reconciled.error());
   }
   uncommitted_.erase(key);
+  co_return true;
+}
+
+/// Checks the store for the outcome of the key's in-doubt write, and records a known outcome.
+Task<bool> IntentLog::finish_if_known(const Context& context, const Held& held,
+                                      const catalog::KeyState& state) {
+  const std::string& key = held.key();
+  const bool is_over = core_.world.mono_now() > in_doubt_.at(key);
+  GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
+  const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
+  const Dot& intended = *state.pending;
+  // A multipart upload has no write ID in its metadata, so match its ETag. If the previous object
+  // had the same ETag, a match counts only once the write can no longer arrive.
+  const bool is_expected_object = object && !stamp && !object->etag.empty() &&
+                                  object->etag == state.expected_object.etag &&
+                                  (is_over || object->etag != state.stored.etag);
+  const Dot found = stamp ? stamp->dot : is_expected_object ? intended : kNoObject;
+  // A missing object does not prove that the delete ran: the key may have been absent before.
+  const bool is_applied = found == intended && (intended != kNoObject || (is_over && !object));
+  if (!is_applied && !is_over) co_return false;
+  if (!is_applied) abandoned_[key] = core_.world.mono_now();
+  std::optional<StoredObject> stored;
+  if (is_applied) stored = object ? StoredObject{object->size, object->etag} : StoredObject();
+  if (stored) stored->part_sizes = state.expected_object.part_sizes;
+  if (stored && core_.exposed.contains(key)) {
+    GODWIT_CO_CHECK(co_await commit_exposed(context, held, *stored));
+    co_return true;
+  }
+  auto step = [&](CatalogTables& tables, RowBatch& changes) {
+    return tables.finish(changes, key, stored);
+  };
+  GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::later));
+  co_return true;
+}
+
+/// Ends the key's in-doubt write although it can still arrive. Returns false if that would be
+/// unsafe, so that the caller must wait for the write.
+Task<bool> IntentLog::abandon(const Context& context, const Held& held,
+                              const catalog::KeyState& state) {
+  const std::string& key = held.key();
+  if (may_lack_stamp(state) || !core_.exposed.has_room(key)) co_return false;
+  if (core_.exposed.contains(key)) co_return co_await log_abandoned(held, state, std::nullopt);
+  core_.exposed.expose(key, core_.world.random());
+  auto is_abandoned = co_await abandon_first(context, held, state);
+  if (is_abandoned.value_or(false)) co_return true;
+  core_.exposed.release(key);
+  safety_copies_.expect_unused();
+  GODWIT_CO_CHECK(is_abandoned);
+  co_return co_await finish_if_known(context, held, state);
+}
+
+/// Abandons the write that has just exposed its key. Readers could observe this write until the
+/// exposure began, so the write must count if the store shows it now.
+Task<bool> IntentLog::abandon_first(const Context& context, const Held& held,
+                                    const catalog::KeyState& state) {
+  const std::string& key = held.key();
+  const auto current = core_.winner(state.record.versions);
+  Result<void> saved;
+  if (current && state.stored.gap == catalog::Gap::none) {
+    const Context until_window_end = context.with_deadline(in_doubt_.at(key));
+    saved = co_await safety_copies_.save(until_window_end, held, *current, state.stored.etag);
+  }
+  GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
+  // A missing object does not prove that a delete has arrived, so the delete stays abandoned too.
+  const bool is_deleted = !object && state.pending == kNoObject;
+  if (is_deleted) co_return co_await log_abandoned(held, state, StoredObject());
+  const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
+  if (stamp && stamp->dot == state.pending) co_return false;
+  core_.report("make a safety copy", saved);
+  if (!saved) co_return false;
+  co_return co_await log_abandoned(held, state, std::nullopt);
+}
+
+/// Adds the pending write to the key's abandoned writes, and finishes it with the result `stored`.
+/// Needs no fsync: the intent of the key's next write is durable before that write is sent.
+Task<bool> IntentLog::log_abandoned(const Held& held, const catalog::KeyState& state,
+                                    std::optional<StoredObject> stored) {
+  const std::string& key = held.key();
+  core_.exposed.add(key, *state.pending, in_doubt_.at(key));
+  auto step = [&, row = core_.exposed.encode(key)](CatalogTables& tables, RowBatch& changes) {
+    changes.put(catalog::exposure_key(key), row);
+    return tables.finish(changes, key, stored);
+  };
+  GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::later));
+  core_.world.mark("an in-doubt write is abandoned");
   co_return true;
 }
 

@@ -32,16 +32,20 @@ std::unexpected<Error> awaits_survey(const Store& store, const std::string& key)
 Task<std::optional<Version>> Reconciler::match(const std::string& key, const ObjectInfo* object) {
   GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   const auto expected = core_.winner(state.record.versions);
+  // A pending write of an exposed key may still be abandoned, so nobody may observe the write.
+  const auto pending = core_.exposed.contains(key) ? std::nullopt : state.pending;
   if (object == nullptr) {
     const bool stays_removed = state.stored.is_removed() && core_.is_source() && !trust_.copy();
     const bool is_refused = state.stored.gap == catalog::Gap::refused;
-    const bool matches = state.pending == kNoObject || stays_removed || is_refused || !expected;
+    const bool matches = pending == kNoObject || stays_removed || is_refused || !expected;
     co_return matches ? std::optional(Version()) : std::nullopt;
   }
   const auto stamp = core_.stamp(*object, key);
-  if (stamp && state.pending == stamp->dot) co_return stamp->version;
+  if (stamp && pending == stamp->dot) co_return stamp->version;
   if (!expected || state.stored.is_removed()) co_return std::nullopt;
   const bool is_stamped = stamp && stamp->dot == expected->dot;
+  // A late write with the same content has the same ETag, but may have other metadata.
+  if (stamp && !is_stamped && core_.exposed.is_abandoned(key, stamp->dot)) co_return std::nullopt;
   const bool is_etag_reliable = !state.stored.etag.empty() && !is_doubtful(object->etag);
   const bool is_as_recorded = is_etag_reliable && object->etag == state.stored.etag;
   // Trust the ETag over the write ID in the metadata: a file edited in place keeps its old ID.
@@ -77,8 +81,11 @@ Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& h
   GODWIT_CO_TRY(const auto version, co_await match(key, object ? &*object : nullptr));
   if (version) co_return ExternalChange::none;
   GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  const auto stamp = object ? core_.stamp(*object, key) : Stamp{.dot = kNoObject};
   Result<ExternalChange> change;
-  if (object) {
+  if (stamp && core_.exposed.is_abandoned(key, stamp->dot)) {
+    change = co_await undo_late_write(context, held, record, object ? &*object : nullptr);
+  } else if (object) {
     change = co_await reconcile_object(context, held, *object, record, options);
   } else {
     change = co_await reconcile_absence(context, held, record, options);
@@ -86,6 +93,15 @@ Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& h
   // Do not pass on not_found from a failed repair: callers would conclude that the key is absent.
   if (is_not_found(change)) co_return core_.in_doubt_error(key);
   co_return change;
+}
+
+/// Restores the key's current version after an abandoned write has left `object` (null: no object).
+Task<ExternalChange> Reconciler::undo_late_write(const Context& context, const Held& held,
+                                                 const KeyRecord& record,
+                                                 const ObjectInfo* object) {
+  core_.world.mark("a late write is undone");
+  GODWIT_CO_CHECK(co_await installer_.restore(context, held, record.expected, object, kAnySource));
+  co_return ExternalChange::none;
 }
 
 /// Handles an object that the catalog lists but the store lacks. Restores the object, or records an

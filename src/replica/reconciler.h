@@ -75,6 +75,9 @@ class Reconciler {
 
  private:
   [[nodiscard]] Task<KeyRecord> key_record(const std::string& key) const;
+  [[nodiscard]] Task<ExternalChange> undo_late_write(const Context& context, const Held& held,
+                                                     const KeyRecord& record,
+                                                     const ObjectInfo* object);
   [[nodiscard]] Task<ExternalChange> reconcile_absence(const Context& context, const Held& held,
                                                        const KeyRecord& record,
                                                        ReconcileOptions options);

@@ -14,7 +14,7 @@ Replica::Replica(World& world, const NodeResources& shared, std::unique_ptr<Stor
              [this](const Context& context, Remedy remedy) {
                return scanner_.compare(context, remedy);
              }),
-      intents_(core_, [this](const Context& context, const Held& held) {
+      intents_(core_, safety_copies_, [this](const Context& context, const Held& held) {
         return reconciler_.reconcile(context, held);
       }) {
   // Start the clock after every recorded version. `last`, the latest change, is a timestamp.
@@ -28,6 +28,7 @@ Task<std::unique_ptr<Replica>> Replica::open(World& world, const NodeResources& 
   auto replica = std::unique_ptr<Replica>(
       new Replica(world, shared, std::move(store), std::move(options), std::move(catalog)));
   auto loaded = co_await replica->trust_.load();
+  if (loaded) loaded = co_await replica->intents_.load();
   if (!loaded) {
     replica->core_.report("close the replica", co_await replica->close());
     co_return std::unexpected(std::move(loaded).error());
@@ -70,6 +71,7 @@ Task<void> Replica::run_maintenance(const Context& context) {
 ReplicaStatus Replica::status() const {
   return {.pending = catalog_->pending(),
           .in_doubt = intents_.in_doubt_count(),
+          .unsettled = intents_.unsettled_count(),
           .put_back = installer_.put_back(),
           .restored = installer_.restored(),
           .archived = fetcher_.archived(),

@@ -22,13 +22,14 @@ enum class SyncStage : std::uint8_t { copying, seeding, synced };
 /// The store knows nothing about versions, and its responses can be lost. Four rules keep the
 /// replica correct (tests/model/replica.py):
 /// 1. The catalog durably records an intent before a write is sent to the store (IntentLog).
-/// 2. A key with an in-doubt write accepts no other write until the outcome is known (IntentLog).
+/// 2. A key with an in-doubt write accepts another write only once the outcome is known, or the
+///    write is abandoned and can be undone if it arrives late (IntentLog, ExposedKeys).
 /// 3. Every response of the store is checked against the catalog, and mismatches are reconciled
 ///    before the response is used (Reconciler).
 /// 4. A write that is sent twice may be applied twice, so no lower layer retries a write silently.
 ///
 /// For all calls, including those of the components:
-/// Errors: store and catalog errors; unavailable for a key with an in-doubt write.
+/// Errors: store and catalog errors; unavailable if an in-doubt write cannot be abandoned.
 /// Thread safety: engine executor only; calls may run concurrently.
 class Replica final : public Peer {
  public:
@@ -138,6 +139,7 @@ class Replica final : public Peer {
   StoreTrust trust_;
   Fetcher fetcher_{core_, *this, trust_};
   VersionMerger merger_{core_, fetcher_};
+  SafetyCopies safety_copies_{core_, fetcher_};
   IntentLog intents_;
   Importer importer_{core_, intents_, fetcher_};
   Installer installer_{core_, intents_, fetcher_, importer_};

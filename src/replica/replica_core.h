@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "catalog/catalog.h"
+#include "replica/exposed_keys.h"
 #include "replica/peer.h"
 #include "replica/types.h"
 #include "replica/version_key.h"
@@ -35,6 +36,7 @@ struct ReplicaCore {
   KeyLocks locks{world};
   std::vector<Peer*> peers = {};  ///< all other replicas of the group
   PushInbox pushes = {};
+  ExposedKeys exposed = {};  ///< changed only by IntentLog, with the key's lock
   /// Covers each version that a repair has replaced, since the replica was opened, because no store
   /// held the version. Being a version vector, it also covers all earlier write IDs.
   catalog::VersionVector lost = {};

@@ -122,6 +122,8 @@ struct ReplicaStatus {
   /// Writes that were sent to the store and whose result is not yet recorded, by key.
   const std::unordered_map<std::string, catalog::PendingWrite>& pending;
   std::size_t in_doubt = 0;  ///< how many of those writes got no response from the store
+  /// Keys that a late write can still change: those with an in-doubt or an abandoned write.
+  std::size_t unsettled = 0;
   /// Objects restored after an external delete, since the replica was opened.
   std::uint64_t put_back = 0;
   std::uint64_t restored = 0;  ///< `put_back`, plus repairs of objects that did not match

@@ -25,11 +25,13 @@ Task<void> VersionKeeper::retain(const Context& context, const Held& held,
   GODWIT_CO_CHECK(check_key(copy_key));
   GODWIT_CO_TRY(const Held copy, co_await core_.locks.acquire(context, copy_key));
   const LocalWrite write{.time = replaced};
-  GODWIT_CO_TRY(const catalog::Intent intent, co_await intents_.begin_write(context, copy, write));
-  const Fetcher::CopyRequest request{held.key(), version, copy_key, {}, intents_.stamp(intent)};
-  const auto stored = co_await fetcher_.copy_own(context, request, etag);
-  intents_.end(copy, stored);
-  GODWIT_CO_CHECK(stored);
+  Fetcher::CopyRequest request{held.key(), version, copy_key, {}};
+  const IntentLog::Send send = [&](const catalog::Intent& intent) {
+    request.stamp = intents_.stamp(intent);
+    return fetcher_.copy_own(context, request, etag);
+  };
+  GODWIT_CO_CHECK(
+      co_await intents_.execute(context, copy, write, send, IntentLog::Resend::if_in_doubt));
   core_.world.mark("what is replaced is kept as an older version");
   co_return Result<void>();
 }

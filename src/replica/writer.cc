@@ -23,8 +23,21 @@ HybridTime exact_time(WallTime time) {
 
 StoredObject expected_object_of(const transfer::PrefetchedBody& body) {
   const transfer::Uploaded* const uploaded = body.rest.uploaded;
-  return {.etag = uploaded == nullptr ? "" : compose_etag(uploaded->parts).value_or(""),
+  return {.etag = uploaded == nullptr ? "" : compose_etag(uploaded->parts).value_or("unknown"),
           .part_sizes = transfer::part_sizes_of(body)};
+}
+
+/// Writes `body` to the store, sets `etag`, and returns the attributes for the catalog.
+Task<StoredObject> store_body(const Context& context, Store& store, const std::string& key,
+                              transfer::PrefetchedBody& body, const PutOptions& options,
+                              std::string& etag) {
+  const auto size = body.is_whole ? std::optional<Bytes>(body.begun.size()) : body.rest.size;
+  GODWIT_CO_TRY(PutResult put, co_await transfer::put_body(context, store, key, body, options));
+  etag = put.etag;
+  // If the body's size is unknown, record no size or ETag. Replication reads both from the store.
+  if (!size) co_return StoredObject();
+  co_return StoredObject{
+      .size = *size, .etag = std::move(put.etag), .part_sizes = transfer::part_sizes_of(body)};
 }
 
 /// Returns the object that `request` has just stored as `written`, or null if it is not pushed.
@@ -65,22 +78,16 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
   }
   GODWIT_CO_CHECK(co_await version_keeper_.retain_current(context, held, *write.time));
   write.expected_object = expected_object_of(body);
-  GODWIT_CO_TRY(const catalog::Intent intent, co_await intents_.begin_write(context, held, write));
-  Written written{.stamp = intents_.stamp(intent)};
-  put_stamp(options.metadata, core_.options.owner_of(key), written.stamp);
-  const auto size = body.is_whole ? std::optional<Bytes>(body.begun.size()) : body.rest.size;
-  auto put = co_await transfer::put_body(context, core_.store, key, body, options);
-  if (!put) {
-    intents_.end(held, std::unexpected(put.error()));
-    co_return std::unexpected(std::move(put).error());
-  }
-  written.etag = std::move(put->etag);
+  std::string etag;
+  const IntentLog::Send send = [&](const catalog::Intent& intent) {
+    put_stamp(options.metadata, core_.options.owner_of(key), intents_.stamp(intent));
+    return store_body(context, core_.store, key, body, options, etag);
+  };
+  const auto resend = body.is_whole ? IntentLog::Resend::if_in_doubt : IntentLog::Resend::never;
+  GODWIT_CO_TRY(auto done, co_await intents_.execute(context, held, write, send, resend));
+  Written written{.stamp = intents_.stamp(done.intent),
+                  .etag = done.stored.etag.empty() ? etag : done.stored.etag};
   written.object = object_to_push(core_, request, std::move(options.metadata), written);
-  // If the body's size is unknown, record no size or ETag. Replication reads both from the store.
-  StoredObject stored;
-  if (size)
-    stored = {.size = *size, .etag = written.etag, .part_sizes = write.expected_object.part_sizes};
-  intents_.end(held, std::move(stored));
   if (body.rest.uploaded == nullptr) co_return written;
   // S3 fixes a multipart upload's metadata at its start, before the write has an ID. Only the
   // catalog can identify the object, by its ETag, so fsync the catalog before acknowledging.
@@ -114,10 +121,10 @@ Task<Held> Writer::prepare(const Context& context, const std::string& key,
   if (!reconciled) co_return fail(std::move(reconciled).error().with(Outcome::not_applied));
   if (!expected) co_return held;
   GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
-  std::optional<Version> version;
-  if (object) {
-    GODWIT_CO_TRY(version, co_await reconciler_.match(key, &*object));
-  }
+  GODWIT_CO_TRY(auto version, co_await reconciler_.match(key, object ? &*object : nullptr));
+  // A late write may have arrived since the key was reconciled.
+  if (!version && core_.exposed.contains(key)) co_return core_.in_doubt_error(key);
+  if (!object) version.reset();
   const bool exists_as_expected = object.has_value() == expected->version.has_value();
   if (exists_as_expected && version == expected->version) co_return held;
   co_return fail(
