@@ -1,6 +1,7 @@
 #include "catalog/catalog.h"
 
 #include "base/packing.h"
+#include "world/bulkhead.h"
 
 namespace godwit::catalog {
 namespace {
@@ -28,6 +29,7 @@ struct Catalog::Batch {
 
 Catalog::Catalog(World& world, std::unique_ptr<kv::Database> database)
     : world_(world),
+      threads_(std::make_unique<Bulkhead>(world)),
       database_(std::move(database)),
       fresh_id_(random_id(world)),
       next_(std::make_shared<Batch>(world.executor())),
@@ -128,7 +130,7 @@ Task<KeyState> Catalog::find(const std::string& key) const {
   if (const auto cached = database_->get_cached(record_key(key))) {
     entry = decode_entry(*cached);
   } else {
-    entry = co_await run_blocking(world_, std::move(work));
+    entry = co_await threads_->run_to_end(Traffic::reads, std::move(work));
   }
   GODWIT_CO_CHECK(entry);
   state.record = std::move(entry->record);
@@ -150,7 +152,7 @@ Task<std::optional<LastComparison>> Catalog::last_comparison() const {
     if (!row) return std::nullopt;
     return decode_comparison(*row);
   };
-  co_return co_await run_blocking(world_, std::move(work));
+  co_return co_await threads_->run_to_end(Traffic::reads, std::move(work));
 }
 
 Task<std::vector<kv::Row>> Catalog::exposures(const std::string& after) const {
@@ -174,7 +176,7 @@ Task<std::vector<CatalogRow>> Catalog::rows(const std::string& prefix,
     }
     return rows;
   };
-  co_return co_await run_blocking(world_, std::move(work));
+  co_return co_await threads_->run_to_end(Traffic::reads, std::move(work));
 }
 
 Task<std::vector<CatalogRow>> Catalog::gaps(Gap gap, const std::string& after,
@@ -192,7 +194,7 @@ Task<std::vector<CatalogRow>> Catalog::gaps(Gap gap, const std::string& after,
     }
     return rows;
   };
-  co_return co_await run_blocking(world_, std::move(work));
+  co_return co_await threads_->run_to_end(Traffic::reads, std::move(work));
 }
 
 asio::awaitable<void> Catalog::work() {
@@ -201,7 +203,7 @@ asio::awaitable<void> Catalog::work() {
     if (next_->steps.empty() && next_->reads.empty()) co_return;
     const auto batch = std::exchange(next_, std::make_shared<Batch>(world_.executor()));
     auto work = [this, batch] { return execute(*batch); };
-    batch->result = co_await run_blocking(world_, std::move(work));
+    batch->result = co_await threads_->run_to_end(Traffic::writes, std::move(work));
     if (batch->result) publish(*batch);
     for (OnCommit& callback : batch->on_commit) callback(batch->result);
     batch->is_done = true;

@@ -15,6 +15,10 @@
 #include "world/signal.h"
 #include "world/world.h"
 
+namespace godwit {
+class Bulkhead;
+}  // namespace godwit
+
 namespace godwit::catalog {
 
 /// Returns a random, nonzero replica ID. IDs have only 48 bits because every row stores several.
@@ -121,6 +125,7 @@ class Catalog {
   void publish(Batch& batch);
 
   World& world_;
+  std::unique_ptr<Bulkhead> threads_;
   std::unique_ptr<kv::Database> database_;
   ReplicaId fresh_id_;
   std::optional<CatalogTables> tables_;  ///< blocking pool only; empty: must be reloaded

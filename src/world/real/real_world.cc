@@ -18,6 +18,12 @@
 #include "world/real/real_disk.h"
 
 namespace godwit {
+namespace {
+
+/// A last resort against exhausting the system. Each `Bulkhead` has a much lower limit of its own.
+constexpr std::size_t kMaxDedicatedThreads = 4096;
+
+}  // namespace
 
 struct RealWorld::Impl {
   explicit Impl(const RealWorldOptions& options)
@@ -27,7 +33,8 @@ struct RealWorld::Impl {
         signals(io),
         hangups(io),
         generator(std::random_device()()),
-        blocking(options.blocking_threads) {}
+        blocking(options.blocking_threads),
+        dedicated(kMaxDedicatedThreads) {}
 
   /// Calls `action` for each signal in `set`. `action` must outlive the run.
   static void wait_for_signal(asio::signal_set& set, std::function<void()>& action) {
@@ -47,7 +54,9 @@ struct RealWorld::Impl {
   std::mt19937_64 generator;
   std::function<void()> interrupted;
   std::function<void()> hung_up;
-  BlockingPool blocking;  // declared last, because queued work may use the other members
+  // The pools are declared last, because queued work may use the other members.
+  BlockingPool blocking;
+  BlockingPool dedicated;
 };
 
 RealWorld::RealWorld(const RealWorldOptions& options) : impl_(std::make_unique<Impl>(options)) {
@@ -118,6 +127,10 @@ Task<void> RealWorld::sleep_until(MonoTime deadline, CancelToken cancel) {
 
 void RealWorld::post_blocking(std::move_only_function<void()> work) {
   impl_->blocking.post(std::move(work));
+}
+
+void RealWorld::post_dedicated(std::move_only_function<void()> work) {
+  impl_->dedicated.post(std::move(work));
 }
 
 Disk& RealWorld::disk() { return impl_->disk; }

@@ -4,13 +4,14 @@
 #include <memory>
 
 #include "godwit/event_loop.h"
+#include "world/dedicated_threads.h"
 #include "world/world.h"
 
 namespace godwit {
 
 struct RealWorldOptions {
-  /// Maximum number of threads for blocking work (file I/O, DNS), started on demand. May exceed the
-  /// core count: the threads wait for disks, and file systems batch concurrent fsync calls.
+  /// Maximum number of threads for blocking work (compression, DNS), started on demand. Stores and
+  /// catalogs have additional threads of their own (see `Bulkhead`).
   std::size_t blocking_threads = 8;
   /// An event loop thread to run on, which other `RealWorld` objects may share. If null, the thread
   /// that calls `run` runs the event loop.
@@ -22,7 +23,7 @@ struct RealWorldOptions {
 ///
 /// The pool's queue has no limit of its own. Callers bound it, with one entry per operation in
 /// flight.
-class RealWorld final : public World {
+class RealWorld final : public World, public DedicatedThreads {
  public:
   explicit RealWorld(const RealWorldOptions& options = {});
   RealWorld(RealWorld&&) = delete;
@@ -43,6 +44,7 @@ class RealWorld final : public World {
   [[nodiscard]] asio::any_io_executor executor() override;
   [[nodiscard]] Task<void> sleep_until(MonoTime deadline, CancelToken cancel) override;
   void post_blocking(std::move_only_function<void()> work) override;
+  void post_dedicated(std::move_only_function<void()> work) override;
   [[nodiscard]] Disk& disk() override;
   [[nodiscard]] std::optional<std::string> environment(const std::string& name) override;
 
