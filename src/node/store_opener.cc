@@ -4,6 +4,7 @@
 
 #include "node/item_objects.h"
 #include "store/coding/coded_store.h"
+#include "store/layers/adaptive_limit.h"
 #include "store/layers/layers.h"
 #include "store/schemes/schemes.h"
 
@@ -28,6 +29,8 @@ Result<std::unique_ptr<Store>> StoreOpener::open(const Member& member) {
   if (spec.scheme == "file") spec.options.try_emplace("odd_names", "skip");
   GODWIT_TRY(const auto coding, in_field(member.name, coding::take_coding(spec)));
   GODWIT_TRY(auto store, in_field(member.name, registry_.open(world_, spec)));
+  // A local disk refuses no requests. The threads of its store limit the load instead.
+  if (!spec.on_disk()) store = with_adaptive_limit(std::move(store));
   return in_field(member.name, coding::with_coding(world_, with_layers(std::move(store), layers),
                                                    coding, coding::Listed::often));
 }

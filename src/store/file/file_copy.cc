@@ -7,7 +7,6 @@ namespace godwit::file {
 
 namespace {
 
-constexpr Bytes kStep = 64 * kMiB;
 constexpr std::size_t kBuffer = 256 * kKiB;
 
 std::unexpected<Error> changed() {
@@ -39,6 +38,7 @@ Result<void> FileCopy::begin() {
 }
 
 Result<bool> FileCopy::step() {
+  if (!staged_) GODWIT_CHECK(begin());
   if (to_compare_ > 0) {
     const Bytes count = std::min(kStep, to_compare_);
     GODWIT_CHECK(compare(before_.size - to_compare_, count));

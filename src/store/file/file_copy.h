@@ -10,6 +10,8 @@ namespace godwit::file {
 /// caller can cancel in between. All calls block. Not thread-safe.
 class FileCopy {
  public:
+  static constexpr Bytes kStep = 64 * kMiB;
+
   struct Ends {
     std::shared_ptr<const Tree> source;
     std::shared_ptr<const Tree> target;
@@ -23,15 +25,18 @@ class FileCopy {
         options_(std::move(options)),
         random_(random) {}
 
-  /// Opens the source and creates the staging file.
+  /// Opens the source and creates the staging file. The first `step` calls this if necessary.
   /// Errors: not_found; precondition_failed if the source's ETag does not match; no_space.
   [[nodiscard]] Result<void> begin();
-  /// Copies up to 64 MiB, and returns true when finished. If the source grew during the copy,
-  /// further steps compare the copied data with the source.
-  /// Errors: precondition_failed if the source changed since `begin` other than by appending.
+  /// Copies up to `kStep` bytes, and returns true when finished. If the source grew during the
+  /// copy, further steps compare the copied data with the source. Errors: precondition_failed if
+  /// the source changed since `begin` other than by appending.
   [[nodiscard]] Result<bool> step();
   /// Atomically gives the finished copy its target name. Errors: see `Tree::commit`.
   [[nodiscard]] Result<PutResult> commit();
+
+  /// Returns the source's size. REQUIRES: a step has succeeded.
+  [[nodiscard]] Bytes size() const { return before_.size; }
 
  private:
   /// Returns true if the source grew. Fails with precondition_failed on any other change.

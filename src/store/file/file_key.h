@@ -9,6 +9,11 @@ namespace godwit::file {
 /// The internal directory in a store's root, for temporary files, uploads and metadata files.
 inline constexpr std::string_view kOwnDirectory = ".godwit";
 
+/// Returns true for the key of an older version, whose file may be a hard link (`Tree::link`).
+[[nodiscard]] inline bool may_be_link(std::string_view key) {
+  return key.starts_with(".godwit/versions/");
+}
+
 /// Checks that `key` maps 1:1 to a path under the root: UTF-8, 1 to 1024 bytes, no NUL, and
 /// components of 1 to 255 bytes other than "." and "..". Under ".godwit/", only the keys of higher
 /// layers are allowed: "group", "candidate", "probes/", "versions/", "conflicts/", "staged/".

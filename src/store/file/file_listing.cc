@@ -1,5 +1,7 @@
 #include "store/file/file_listing.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <optional>
 #include <span>
@@ -267,24 +269,35 @@ class Walk {
 
 class FileListing final : public Listing {
  public:
-  FileListing(World& world, std::shared_ptr<const Tree> tree, const ListOptions& options,
+  FileListing(Bulkhead threads, std::shared_ptr<const Tree> tree, const ListOptions& options,
               Where where)
-      : world_(world),
+      : threads_(std::move(threads)),
         left_out_(options.left_out),
         walk_(std::make_shared<Walk>(std::move(tree), options)),
         where_(std::move(where)) {}
 
   Task<std::vector<ListEntry>> next(const Context& context) override {
     GODWIT_CO_CHECK(context.check());
-    auto work = [walk = walk_] { return walk->next_page(); };
-    Result<std::vector<ListEntry>> page = co_await run_blocking(world_, std::move(work));
+    auto work = [walk = walk_, next = next_page_]() -> Result<void> {
+      if (!*next) *next = walk->next_page();
+      return {};
+    };
+    // The name keeps a retry from sharing the walk with an abandoned job. No key has such a name.
+    BlockingCall call{.names = {fmt::format("\xfe{}", fmt::ptr(walk_.get()))}};
+    Result<void> done = co_await threads_.run(context, std::move(call), std::move(work));
+    if (!done) co_return fail(std::move(done).error().at(where_));
+    Page page = *std::exchange(*next_page_, std::nullopt);
     for (const auto& [key, what] : walk_->take_left_out()) left_out_(key, what);
     if (!page) co_return fail(std::move(page).error().at(where_));
     co_return page;
   }
 
  private:
-  World& world_;
+  using Page = Result<std::vector<ListEntry>>;
+
+  Bulkhead threads_;
+  /// Keeps the result of an abandoned job for the next call, so that no page is skipped.
+  std::shared_ptr<std::optional<Page>> next_page_ = std::make_shared<std::optional<Page>>();
   std::function<void(const std::string& key, std::string_view what)> left_out_;
   std::shared_ptr<Walk> walk_;
   Where where_;
@@ -292,9 +305,10 @@ class FileListing final : public Listing {
 
 }  // namespace
 
-std::unique_ptr<Listing> list_tree(World& world, std::shared_ptr<const Tree> tree,
+std::unique_ptr<Listing> list_tree(Bulkhead threads, std::shared_ptr<const Tree> tree,
                                    const ListOptions& options, Where where) {
-  return std::make_unique<FileListing>(world, std::move(tree), options, std::move(where));
+  return std::make_unique<FileListing>(std::move(threads), std::move(tree), options,
+                                       std::move(where));
 }
 
 }  // namespace godwit::file

@@ -6,13 +6,27 @@
 #include "store/file/file_key.h"
 #include "store/file/file_receive.h"
 #include "store/receive.h"
+#include "store/traffic.h"
 
 namespace godwit::file {
+namespace {
+
+/// Timeout of an abort, which must also work after the caller's context has ended.
+constexpr Duration kAbortTimeout = std::chrono::seconds(10);
+
+/// Describes a job that changes an upload. The name is not UTF-8, so no key has the same name.
+BlockingCall change_of_upload(const UploadId& upload, Bytes size = 0) {
+  return change_of("\xff" + upload.id, size);
+}
+
+}  // namespace
 
 template <class F>
-auto FileMultipart::run(const char* operation, const std::string& key, F work) {
+auto FileMultipart::run(const Context& context, BlockingCall call, const char* operation,
+                        const std::string& key, F work) {
   auto job = [uploads = uploads_, work = std::move(work)] { return work(*uploads); };
-  return located(run_blocking(world_, std::move(job)), location_of(store_, operation, key));
+  return located(threads_.run(context, std::move(call), std::move(job)),
+                 location_of(store_, operation, key));
 }
 
 Task<UploadId> FileMultipart::create(const Context& context, const std::string& key,
@@ -22,7 +36,8 @@ Task<UploadId> FileMultipart::create(const Context& context, const std::string& 
     GODWIT_CHECK(check_key(key));
     return uploads.create(key, options, random);
   };
-  co_return co_await run("create upload", key, std::move(work));
+  const BlockingCall call{.traffic = Traffic::writes};
+  co_return co_await run(context, call, "create upload", key, std::move(work));
 }
 
 Task<PartInfo> FileMultipart::put_part(const Context& context, const UploadId& upload,
@@ -37,14 +52,16 @@ Task<PartInfo> FileMultipart::receive_part(const Context& context, const UploadI
   auto begin = [uploads = uploads_, upload, position, size = part.size] {
     return uploads->begin_part(upload, position, size);
   };
-  GODWIT_CO_TRY(Uploads::OpenPart open, co_await run_blocking(world_, std::move(begin)));
+  const BlockingCall call = change_of_upload(upload, part.size);
+  GODWIT_CO_TRY(Uploads::OpenPart open, co_await threads_.run(context, call, std::move(begin)));
   HashedUpload hashed(part, open.wants_md5);
-  GODWIT_CO_CHECK(co_await receive_into(context, *open.file, open.where.offset, hashed.upload()));
+  GODWIT_CO_CHECK(co_await receive_into(context, threads_, call, open.file, open.where.offset,
+                                        hashed.upload()));
   open.where.md5 = hashed.md5_or("");
   auto end = [uploads = uploads_, upload, open = std::move(open)] {
     return uploads->end_part(upload, open);
   };
-  co_return co_await run_blocking(world_, std::move(end));
+  co_return co_await threads_.run(context, call, std::move(end));
 }
 
 Task<PartInfo> FileMultipart::copy_part(const Context& context, const UploadId& upload,
@@ -55,7 +72,7 @@ Task<PartInfo> FileMultipart::copy_part(const Context& context, const UploadId& 
 Task<std::vector<PartInfo>> FileMultipart::parts(const Context& context, const UploadId& upload) {
   GODWIT_CO_CHECK(context.check());
   auto work = [upload](Uploads& uploads) { return uploads.parts(upload); };
-  co_return co_await run("list parts", upload.key, std::move(work));
+  co_return co_await run(context, {}, "list parts", upload.key, std::move(work));
 }
 
 Task<PutResult> FileMultipart::complete(const Context& context, const UploadId& upload,
@@ -64,18 +81,23 @@ Task<PutResult> FileMultipart::complete(const Context& context, const UploadId& 
   GODWIT_CO_CHECK(context.check());
   auto work = [upload, wanted = std::vector(parts.begin(), parts.end()),
                options](Uploads& uploads) { return uploads.complete(upload, wanted, options); };
-  co_return co_await run("complete upload", upload.key, std::move(work));
+  BlockingCall call = change_of_upload(upload);
+  call.names.push_back(upload.key);
+  for (const PartInfo& part : parts) call.size += part.size;
+  co_return co_await run(context, std::move(call), "complete upload", upload.key, std::move(work));
 }
 
 Task<void> FileMultipart::abort(const Context&, const UploadId& upload) {
   auto work = [id = upload.id](Uploads& uploads) { return uploads.remove(id); };
-  co_return co_await run("abort upload", upload.key, std::move(work));
+  const Context bounded = Context(world_).with_timeout(kAbortTimeout);
+  co_return co_await run(bounded, change_of_upload(upload), "abort upload", upload.key,
+                         std::move(work));
 }
 
 Task<std::vector<UploadId>> FileMultipart::list(const Context& context, const std::string& prefix) {
   GODWIT_CO_CHECK(context.check());
   auto work = [prefix](Uploads& uploads) { return uploads.list(prefix); };
-  co_return co_await run("list uploads", prefix, std::move(work));
+  co_return co_await run(context, {}, "list uploads", prefix, std::move(work));
 }
 
 }  // namespace godwit::file

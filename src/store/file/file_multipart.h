@@ -3,15 +3,19 @@
 #include <memory>
 
 #include "store/file/file_uploads.h"
-#include "world/world.h"
+#include "world/bulkhead.h"
 
 namespace godwit::file {
 
 /// Adapts the blocking `Uploads` (file_uploads.h) to the `Multipart` interface.
 class FileMultipart final : public Multipart {
  public:
-  FileMultipart(const Store& store, World& world, std::shared_ptr<const Tree> tree)
-      : store_(store), world_(world), uploads_(std::make_shared<Uploads>(std::move(tree))) {}
+  FileMultipart(const Store& store, World& world, Bulkhead threads,
+                std::shared_ptr<const Tree> tree)
+      : store_(store),
+        world_(world),
+        threads_(std::move(threads)),
+        uploads_(std::make_shared<Uploads>(std::move(tree))) {}
 
   [[nodiscard]] Task<UploadId> create(const Context& context, const std::string& key,
                                       const PutOptions& options) override;
@@ -29,14 +33,16 @@ class FileMultipart final : public Multipart {
                                                  const std::string& prefix) override;
 
  private:
-  /// Runs `work(uploads)` on the blocking pool and adds the location to any error.
+  /// Runs `work(uploads)` on a thread of the store and adds the location to any error.
   template <class F>
-  [[nodiscard]] auto run(const char* operation, const std::string& key, F work);
+  [[nodiscard]] auto run(const Context& context, BlockingCall call, const char* operation,
+                         const std::string& key, F work);
   [[nodiscard]] Task<PartInfo> receive_part(const Context& context, const UploadId& upload,
                                             PartPosition position, Upload part);
 
   const Store& store_;
   World& world_;
+  Bulkhead threads_;
   std::shared_ptr<Uploads> uploads_;
 };
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/checksum.h"
+#include "store/file/file_key.h"
 
 namespace godwit::file {
 namespace {
@@ -13,7 +14,16 @@ constexpr Bytes kLargestRecord = 64 * kKiB;
 
 Result<std::optional<Record>> Records::read(const std::string& key, const FileStat& file,
                                             const std::optional<std::string>& attribute) const {
-  if (attribute) return decode(*attribute);
+  // The attribute of a hard link describes the file's first name, so the sidecar takes precedence.
+  if (!attribute || may_be_link(key)) {
+    GODWIT_TRY(std::optional<Record> record, read_sidecar(key, file));
+    if (record || !attribute) return record;
+  }
+  return decode(*attribute);
+}
+
+Result<std::optional<Record>> Records::read_sidecar(const std::string& key,
+                                                    const FileStat& file) const {
   if (!has_sidecars()) return std::nullopt;
   GODWIT_TRY(const std::optional<std::string> text,
              read_file_if_there(disk_, sidecar(key, file.inode), kLargestRecord));
@@ -33,6 +43,11 @@ Result<void> Records::write(File& file, const std::string& key, const FileStat& 
   const auto written = file.set_attribute(kAttribute, text);
   if (written || written.error().code() != Code::unsupported) return written;
   return write_sidecar(sidecar(key, stat.inode), text, durable);
+}
+
+Result<void> Records::write_for_link(const std::string& key, const FileStat& stat,
+                                     const Record& record) const {
+  return write_sidecar(sidecar(key, stat.inode), encode(record), /*durable=*/true);
 }
 
 Result<void> Records::write_sidecar(const std::string& path, const std::string& text,

@@ -30,12 +30,17 @@ class Records {
   /// the sidecar directory. Errors: no_space; invalid_argument if the metadata exceeds 64 KiB.
   [[nodiscard]] Result<void> write(File& file, const std::string& key, const FileStat& stat,
                                    const Record& record, bool durable) const;
+  /// Like a durable `write`, for a hard link: always uses a sidecar, and leaves the file unchanged.
+  [[nodiscard]] Result<void> write_for_link(const std::string& key, const FileStat& stat,
+                                            const Record& record) const;
   /// Removes the sidecar metadata file, if any, of the version of `key` with this inode.
   void forget(const std::string& key, std::uint64_t inode) const;
   /// Returns true if any file may have its metadata in a sidecar file instead of an attribute.
   [[nodiscard]] bool has_sidecars() const;
 
  private:
+  [[nodiscard]] Result<std::optional<Record>> read_sidecar(const std::string& key,
+                                                           const FileStat& file) const;
   [[nodiscard]] std::string sidecar(const std::string& key, std::uint64_t inode) const;
   [[nodiscard]] Result<void> write_sidecar(const std::string& path, const std::string& text,
                                            bool durable) const;

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <map>
 #include <utility>
 
 #include "base/checksum.h"
@@ -14,14 +15,24 @@
 #include "store/file/file_receive.h"
 #include "store/file/file_tree.h"
 #include "store/receive.h"
+#include "store/traffic.h"
 
 namespace godwit::file {
 namespace {
 
-/// Files up to this size are read or written in a single job on the blocking pool.
+/// Files up to this size are read or written in a single blocking job.
 constexpr Bytes kMaxSingleJobSize = 256 * kKiB;
+/// Maximum size and timeout of one read of a body, which has no deadline of its own.
+constexpr std::size_t kMaxBodyRead = kMiB;
+constexpr Duration kBodyReadTimeout = std::chrono::seconds(60);
 /// Key of the object that identifies a store as a member of a replication group.
 const std::string kMarkerKey = ".godwit/group";
+
+/// A staging file that an abandoned job may hold after the store is gone.
+struct Staged {
+  std::shared_ptr<const Tree> tree;  // owns the disk that `staging` refers to
+  StagingFile staging;
+};
 
 /// An object opened for reading.
 struct OpenObject {
@@ -58,8 +69,13 @@ Result<std::string> name_of_store(Disk& disk, const Tree& tree, const std::strin
 /// it to verify that it is unchanged.
 class FileBody final : public Body {
  public:
-  FileBody(World& world, std::unique_ptr<const OpenObject> object, ByteRange range, Where where)
-      : world_(world), object_(std::move(object)), range_(range), where_(std::move(where)) {}
+  FileBody(World& world, Bulkhead threads, std::unique_ptr<const OpenObject> object,
+           ByteRange range, Where where)
+      : world_(world),
+        threads_(std::move(threads)),
+        object_(std::move(object)),
+        range_(range),
+        where_(std::move(where)) {}
 
   Task<std::size_t> read(MutableByteSpan into) override {
     const auto want = static_cast<std::size_t>(std::min<Bytes>(into.size(), range_.size - done_));
@@ -91,16 +107,24 @@ class FileBody final : public Body {
 
  private:
   Task<std::size_t> read_file_at(Bytes at, MutableByteSpan into) {
-    auto work = [file = object_->file, at, into] { return file->read_at(at, into); };
-    Result<std::size_t> got = co_await run_blocking(world_, std::move(work));
+    // The job reads into a buffer of its own, because an abandoned job outlives `into`.
+    const std::size_t size = std::min(into.size(), kMaxBodyRead);
+    const auto buffer = std::make_shared_for_overwrite<std::byte[]>(size);
+    auto work = [file = object_->file, at, buffer, size] {
+      return file->read_at(at, MutableByteSpan(buffer.get(), size));
+    };
+    const Context bounded = Context(world_).with_timeout(kBodyReadTimeout);
+    Result<std::size_t> got = co_await threads_.run(bounded, {}, std::move(work));
     if (!got) co_return fail(std::move(got).error().at(where_));
+    std::copy_n(buffer.get(), *got, into.begin());
     co_return got;
   }
 
   Task<void> check_unchanged() {
     checked_ = true;
     auto work = [file = object_->file] { return file->stat(); };
-    const Result<FileStat> now = co_await run_blocking(world_, std::move(work));
+    const Context bounded = Context(world_).with_timeout(kBodyReadTimeout);
+    const Result<FileStat> now = co_await threads_.run(bounded, {}, std::move(work));
     if (!now) co_return fail(Error(now.error()).at(where_));
     if (now->size == object_->stat.size && now->modified == object_->stat.modified) {
       co_return Result<void>();
@@ -133,6 +157,7 @@ class FileBody final : public Body {
   }
 
   World& world_;
+  Bulkhead threads_;
   std::unique_ptr<const OpenObject> object_;
   ByteRange range_;
   Where where_;
@@ -146,12 +171,13 @@ class FileStore final : public Driver, public MountPoint {
   /// `url` is the path as the user wrote it. The tree's root has symbolic links resolved.
   FileStore(World& world, const TreeOptions& options, const std::string& url)
       : world_(world),
+        threads_(world),
         tree_(std::make_shared<const Tree>(world.disk(), options)),
         identity_{.scheme = "file",
                   .url = url,
                   .service = "file",
                   .location = fmt::format("file:{}/", options.root)},
-        multipart_(*this, world, tree_) {
+        multipart_(*this, world, threads_, tree_) {
     capabilities_.put_if_absent = true;
     capabilities_.get_if_match = true;
     capabilities_.list_has_etag = true;
@@ -176,7 +202,8 @@ class FileStore final : public Driver, public MountPoint {
     auto work = [&disk = world_.disk(), tree = tree_, bound = bound_] {
       return name_of_store(disk, *tree, bound);
     };
-    auto name = co_await run_blocking(world_, std::move(work));
+    const BlockingCall call{.traffic = Traffic::health_checks};
+    auto name = co_await threads_.run(context, call, std::move(work));
     if (!name && name.error().code() == Code::not_found) {
       co_return fail(Error(Code::unavailable, name.error().message())
                          .with_hint("mount the disk, or restore the original directory")
@@ -192,15 +219,17 @@ class FileStore final : public Driver, public MountPoint {
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
     GODWIT_CO_CHECK(check_call(context, "head", key));
     auto work = [tree = tree_, key] { return tree->info(key); };
-    co_return located(co_await run_blocking(world_, std::move(work)), "head", key);
+    co_return located(co_await threads_.run(context, reading_of(key), std::move(work)), "head",
+                      key);
   }
 
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
     GODWIT_CO_CHECK(check_call(context, "get", key));
     auto work = [tree = tree_, key] { return open_file(*tree, key); };
-    GODWIT_CO_TRY(std::unique_ptr<OpenObject> object,
-                  located(co_await run_blocking(world_, std::move(work)), "get", key));
+    GODWIT_CO_TRY(
+        std::unique_ptr<OpenObject> object,
+        located(co_await threads_.run(context, reading_of(key), std::move(work)), "get", key));
     if (!options.if_match.empty() && options.if_match != object->info.etag) {
       co_return located<GetResult>(version_mismatch(), "get", key);
     }
@@ -208,7 +237,7 @@ class FileStore final : public Driver, public MountPoint {
                   located(resolve_range(options, object->info.size), "get", key));
     GetResult result;
     result.info = object->info;
-    result.body = std::make_unique<FileBody>(world_, std::move(object), range,
+    result.body = std::make_unique<FileBody>(world_, threads_, std::move(object), range,
                                              location_of(*this, "get", key));
     co_return result;
   }
@@ -218,7 +247,7 @@ class FileStore final : public Driver, public MountPoint {
     GODWIT_CO_CHECK(check_call(context, "put", key));
     HashedUpload hashed(upload, options);
     if (upload.size <= kMaxSingleJobSize) {
-      co_return located(co_await put_small(key, hashed, options), "put", key);
+      co_return located(co_await put_small(context, key, hashed, options), "put", key);
     }
     co_return located(co_await put_large(context, key, hashed, options), "put", key);
   }
@@ -234,7 +263,23 @@ class FileStore final : public Driver, public MountPoint {
     GODWIT_CO_CHECK(located(check_key(source.key), "copy", source.key));
     auto job = std::make_shared<FileCopy>(FileCopy::Ends{from->tree_, tree_, key}, source, options,
                                           world_.random());
-    co_return located(co_await run_copy(context, std::move(job)), "copy", key);
+    const Bulkhead& transfers =
+        copy_threads_.try_emplace(from->identity_.location, world_).first->second;
+    Result<PutResult> copied = co_await run_copy(context, transfers, key, std::move(job));
+    const bool is_full = !copied && copied.error().code() == Code::no_space &&
+                         copied.error().outcome() == Outcome::not_applied;
+    if (is_full && from == this && may_be_link(key) && source.metadata == MetadataFrom::options &&
+        options.condition == Condition::none) {
+      // A delete first keeps an older version, and must also work on a full disk. A link is only
+      // the fallback, because an edit of the current file would change the older version too.
+      auto link = [tree = tree_, source, key, options, random = world_.random()] {
+        return tree->link(source, key, options, random);
+      };
+      Result<PutResult> linked = co_await threads_.run(context, change_of(key), std::move(link));
+      // If the file system has no hard links, the full disk remains the cause.
+      if (linked || linked.error().outcome() != Outcome::not_applied) copied = std::move(linked);
+    }
+    co_return located(std::move(copied), "copy", key);
   }
 
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
@@ -248,7 +293,8 @@ class FileStore final : public Driver, public MountPoint {
       Result<void> removed = check_call(context, "remove", key);
       if (removed) {
         auto work = [tree = tree_, key] { return tree->remove(key); };
-        removed = located(co_await run_blocking(world_, std::move(work)), "remove", key);
+        removed =
+            located(co_await threads_.run(context, change_of(key), std::move(work)), "remove", key);
       }
       outcome.push_back(std::move(removed));
     }
@@ -256,40 +302,48 @@ class FileStore final : public Driver, public MountPoint {
   }
 
   std::unique_ptr<Listing> list(const ListOptions& options) override {
-    return list_tree(world_, tree_, options, location_of(*this, "list", options.prefix));
+    return list_tree(threads_, tree_, options, location_of(*this, "list", options.prefix));
   }
 
   Task<void> flush(const Context&) override {
     auto work = [tree = tree_] { return tree->flush(); };
-    co_return located(co_await run_blocking(world_, std::move(work)), "flush", {});
+    co_return located(co_await threads_.run_to_end(Traffic::writes, std::move(work)), "flush", {});
   }
 
-  Task<void> close() override { co_return Result<void>(); }
+  Task<void> close() override {
+    co_await threads_.join();
+    for (const auto& [source, threads] : copy_threads_) co_await threads.join();
+    co_return Result<void>();
+  }
 
  private:
-  /// Copies a small file in one job on the blocking pool, and a large file in several.
-  Task<PutResult> run_copy(const Context& context, std::shared_ptr<FileCopy> job) {
-    using Outcome = Result<std::optional<PutResult>>;
-    auto finish = [job]() -> Outcome {
-      GODWIT_TRY(const bool done, job->step());
-      if (!done) return std::nullopt;
-      return job->commit();
-    };
-    auto start = [job, finish]() -> Outcome {
-      GODWIT_CHECK(job->begin());
-      return finish();
-    };
-    Outcome outcome = co_await run_blocking(world_, std::move(start));
-    while (outcome && !*outcome) {
-      GODWIT_CO_CHECK(context.check());
-      auto next = finish;
-      outcome = co_await run_blocking(world_, std::move(next));
+  /// Transfers the data in steps, and then publishes the copy with a job that does not touch the
+  /// source. A copy without a deadline, as in `godwit sync`, does the first step on the store's own
+  /// threads, so that a small file takes a single job.
+  Task<PutResult> run_copy(const Context& context, const Bulkhead& transfers,
+                           const std::string& key, std::shared_ptr<FileCopy> job) {
+    if (context.deadline() == kNoDeadline) {
+      auto whole = [job]() -> Result<std::optional<PutResult>> {
+        GODWIT_TRY(const bool is_done, job->step());
+        if (!is_done) return std::nullopt;
+        return job->commit();
+      };
+      GODWIT_CO_TRY(auto copied,
+                    co_await threads_.run(context, change_of(key, FileCopy::kStep), whole));
+      if (copied) co_return *std::move(copied);
     }
-    if (!outcome) co_return fail(std::move(outcome).error());
-    co_return **std::move(outcome);
+    auto step = [job] { return job->step(); };
+    const BlockingCall call{.traffic = Traffic::writes};
+    for (bool is_done = false; !is_done;) {
+      GODWIT_CO_CHECK(context.check());
+      GODWIT_CO_TRY(is_done, co_await transfers.run(context, call, step));
+    }
+    auto commit = [job] { return job->commit(); };
+    co_return co_await threads_.run(context, change_of(key, job->size()), std::move(commit));
   }
 
-  Task<PutResult> put_small(const std::string& key, HashedUpload& hashed, PutOptions options) {
+  Task<PutResult> put_small(const Context& context, const std::string& key, HashedUpload& hashed,
+                            PutOptions options) {
     GODWIT_CO_TRY(std::string bytes, co_await read_exactly(hashed.upload()));
     options.content_etag = hashed.md5_or(options.content_etag);
     auto work = [tree = tree_, key, options = std::move(options), bytes = std::move(bytes),
@@ -298,20 +352,35 @@ class FileStore final : public Driver, public MountPoint {
       GODWIT_CHECK(staged.file->write_at(0, as_bytes(bytes)));
       return tree->commit(staged, key, options);
     };
-    co_return co_await run_blocking(world_, std::move(work));
+    BlockingCall call = change_of(key);
+    call.overload = OnOverload::shed;
+    co_return co_await threads_.run(context, std::move(call), std::move(work));
   }
 
   Task<PutResult> put_large(const Context& context, const std::string& key, HashedUpload& hashed,
                             PutOptions options) {
-    auto stage = [tree = tree_, key, random = world_.random()] { return tree->stage(key, random); };
-    GODWIT_CO_TRY(StagingFile staged, co_await run_blocking(world_, std::move(stage)));
-    GODWIT_CO_CHECK(co_await receive_into(context, *staged.file, 0, hashed.upload()));
+    auto stage = [tree = tree_, key, random = world_.random()]() -> Result<Staged> {
+      GODWIT_TRY(StagingFile file, tree->stage(key, random));
+      return Staged{tree, std::move(file)};
+    };
+    const BlockingCall first{.traffic = Traffic::writes, .overload = OnOverload::shed};
+    GODWIT_CO_TRY(Staged created, co_await threads_.run(context, first, std::move(stage)));
+    auto staged = std::make_shared<Staged>(std::move(created));
+    const BlockingCall next{.traffic = Traffic::writes};
+    GODWIT_CO_CHECK(co_await receive_into(
+        context, threads_, next, {staged, staged->staging.file.get()}, 0, hashed.upload()));
     options.content_etag = hashed.md5_or(options.content_etag);
-    auto work = [&] { return tree_->commit(staged, key, options); };
-    co_return co_await run_blocking(world_, std::move(work));
+    auto work = [staged = std::move(staged), key, options = std::move(options)] {
+      return staged->tree->commit(staged->staging, key, options);
+    };
+    co_return co_await threads_.run(context, change_of(key, hashed.upload().size), std::move(work));
   }
 
   World& world_;
+  Bulkhead threads_;
+  /// The threads that transfer the data of copies, by source store. A hung source must block
+  /// neither this store's own writes nor copies from other stores.
+  std::map<std::string, Bulkhead> copy_threads_;
   std::shared_ptr<const Tree> tree_;
   std::string bound_;  ///< identifier that the root directory must have; empty accepts any
   StoreIdentity identity_;

@@ -500,6 +500,34 @@ Result<PutResult> Tree::commit(StagingFile& staged, const std::string& key,
   return PutResult{etag_of(stat, &record)};
 }
 
+Result<PutResult> Tree::link(const CopySource& source, const std::string& key,
+                             const PutOptions& options, std::uint64_t random) const {
+  GODWIT_TRY(OpenedFile opened, open(source.key));
+  if (!source.if_match.empty() && source.if_match != opened.etag()) {
+    return fail(Code::precondition_failed, "the source has a different version");
+  }
+  const FileStat& file = opened.stat;
+  const Record record{.metadata = options.metadata,
+                      .content_etag = options.content_etag,
+                      .size = file.size,
+                      .modified = file.modified};
+  // An earlier attempt may have left an object under `key`. A link gets only the new metadata,
+  // because a rename between two links of one file has no effect.
+  const Result<FileStat> existing = stat(key);
+  const bool is_linked = existing && existing->inode == file.inode;
+  StagingFile staged;
+  staged.disk = &disk_;
+  staged.file = std::move(opened.file);
+  staged.spare_path = own_path(fmt::format("tmp/link-{:016x}", random));
+  Result<void> linked = records_.write_for_link(key, file, record);
+  if (linked) linked = sync_names(own_path("meta"));
+  if (linked && !is_linked) linked = publish(staged, key, OnExisting::replace);
+  const bool is_unpublished = !linked && linked.error().outcome() == Outcome::not_applied;
+  if (is_unpublished && !is_linked) records_.forget(key, file.inode);
+  GODWIT_CHECK(linked);
+  return PutResult{etag_of(file, &record)};
+}
+
 /// Removes the sidecar metadata file of a replaced or deleted file, once the change is durable.
 /// Otherwise a power loss could restore the old file without its metadata.
 void Tree::forget_record(const std::string& key, std::uint64_t inode) const {

@@ -128,6 +128,11 @@ class Tree {
   /// outcome is unknown if the file is visible but a power loss could still undo the change.
   [[nodiscard]] Result<PutResult> commit(StagingFile& staged, const std::string& key,
                                          const PutOptions& options) const;
+  /// Publishes the file `source.key` as `key` too, as a hard link with the metadata of `options`.
+  /// Needs no space for the data. REQUIRES: `may_be_link(key)`.
+  /// Errors: as for `open` and `commit`; precondition_failed if the source's ETag does not match.
+  [[nodiscard]] Result<PutResult> link(const CopySource& source, const std::string& key,
+                                       const PutOptions& options, std::uint64_t random) const;
   /// Makes the entries of `directory` durable, and the path that leads to it. Costs one sync, plus
   /// one per ancestor on the first call for a directory.
   [[nodiscard]] Result<void> sync_names(std::string directory) const;

@@ -20,10 +20,12 @@ template <class T, class F>
 Task<T> Around::around(const Context& context, StoreCall call, F run) {
   const MonoTime start = context.world().mono_now();
   GODWIT_CO_TRY(const Context narrowed, co_await before(context, call));
+  const MonoTime sent = context.world().mono_now();
   Result<T> result = co_await run(narrowed);
-  after(
-      context, call,
-      {.error = result ? nullptr : &result.error(), .elapsed = context.world().mono_now() - start});
+  after(context, call,
+        {.error = result ? nullptr : &result.error(),
+         .elapsed = context.world().mono_now() - start,
+         .sent = sent});
   co_return result;
 }
 

@@ -71,6 +71,7 @@ class Around : public ForwardingStore {
   struct Ended {
     const Error* error = nullptr;  ///< null on success
     Duration elapsed{};
+    MonoTime sent{};  ///< when `before` let the call proceed
   };
   virtual void after(const Context& context, const StoreCall& call, const Ended& ended);
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/integer.h"
+#include "world/bulkhead.h"
 
 namespace godwit::table::postgres {
 namespace {
@@ -105,12 +106,18 @@ Session::Connection Session::connect(const Parameters& parameters) {
 
 Task<std::unique_ptr<Session>> Session::open(const Context& context, const Parameters& parameters) {
   auto work = [parameters] { return connect(parameters); };
-  Connection connection = co_await run_blocking(context.world(), std::move(work));
+  // The connection pool limits these jobs, so each can have a thread outside the shared pool.
+  const Bulkhead thread(context.world());
+  Connection connection = co_await thread.run_to_end(Traffic::reads, std::move(work));
   if (::PQstatus(connection.get()) != CONNECTION_OK) {
     const std::string why = message_of(::PQerrorMessage(connection.get()));
     const bool is_refused = why.find("authentication failed") != std::string::npos ||
                             why.find("no password supplied") != std::string::npos ||
                             why.find("pg_hba.conf") != std::string::npos;
+    // libpq reports no SQLSTATE for a failed connection, so only the text identifies the cause.
+    const bool is_full = why.contains("too many connections") || why.contains("too many clients") ||
+                         why.contains("remaining connection slots");
+    if (is_full) co_return fail(Code::throttled, why);
     co_return fail(is_refused ? Code::permission_denied : Code::unavailable, why);
   }
   (void)::PQsetnonblocking(connection.get(), 1);

@@ -50,8 +50,7 @@ WallTime time_of(std::int64_t nanoseconds) { return WallTime(Duration(nanosecond
 
 class PostgresTable final : public table::Table {
  public:
-  PostgresTable(World& world, Parameters parameters)
-      : parameters_(std::move(parameters)), sessions_(world) {}
+  explicit PostgresTable(Parameters parameters) : parameters_(std::move(parameters)) {}
 
   Task<std::optional<Row>> find(const Context& context, const std::string& key,
                                 Part part) override {
@@ -155,8 +154,7 @@ SchemeInfo postgres_scheme() {
                            .url = StoreSpec{spec.scheme, spec.name, spec.prefix, {}, {}}.to_url(),
                            .service = service,
                            .location = fmt::format("{}/{}", service, spec.prefix)};
-    return table::make_table_store(world,
-                                   std::make_unique<PostgresTable>(world, std::move(parameters)),
+    return table::make_table_store(world, std::make_unique<PostgresTable>(std::move(parameters)),
                                    std::move(identity), spec.prefix);
   };
   return {.scheme = "postgres",

@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "world/bulkhead.h"
+
 namespace godwit::table::redis {
 namespace {
 
@@ -27,7 +29,7 @@ constexpr std::array kMeanings{Meaning{"NOAUTH", Code::permission_denied},
                                Meaning{"NOREPLICAS", Code::unavailable},
                                Meaning{"CLUSTERDOWN", Code::unavailable},
                                Meaning{"TRYAGAIN", Code::unavailable},
-                               Meaning{"ERR max number", Code::unavailable},
+                               Meaning{"ERR max number", Code::throttled},
                                Meaning{"MOVED", Code::unsupported},
                                Meaning{"ERR invalid password", Code::permission_denied}};
 
@@ -68,7 +70,8 @@ Task<std::unique_ptr<Session>> Session::open(const Context& context, const Serve
   auto connect = [server] {
     return Connection(::redisConnectNonBlock(server.host.c_str(), server.port));
   };
-  Connection connection = co_await run_blocking(context.world(), std::move(connect));
+  const Bulkhead thread(context.world());
+  Connection connection = co_await thread.run_to_end(Traffic::reads, std::move(connect));
   if (!connection || connection->err != 0) {
     const std::string why =
         connection ? static_cast<const char*>(connection->errstr) : "out of memory";

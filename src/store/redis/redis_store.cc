@@ -70,7 +70,7 @@ const char* name_of(Condition condition) {
 
 class RedisTable final : public table::Table {
  public:
-  RedisTable(World& world, Server server) : server_(std::move(server)), sessions_(world) {}
+  explicit RedisTable(Server server) : server_(std::move(server)) {}
 
   Task<std::optional<Row>> find(const Context& context, const std::string& key,
                                 Part part) override {
@@ -199,7 +199,7 @@ SchemeInfo redis_scheme() {
                            .url = StoreSpec{spec.scheme, spec.name, spec.prefix, {}, {}}.to_url(),
                            .service = service,
                            .location = fmt::format("{}/{}", service, spec.prefix)};
-    return table::make_table_store(world, std::make_unique<RedisTable>(world, std::move(server)),
+    return table::make_table_store(world, std::make_unique<RedisTable>(std::move(server)),
                                    std::move(identity), spec.prefix);
   };
   return {.scheme = "redis",

@@ -56,7 +56,7 @@ class RocksBody final : public Body {
       return tables->bodies.chunk(extent, index);
     };
     Result<std::string> chunk = std::exchange(object_.small, {});
-    if (chunk->empty()) chunk = co_await access_.run(std::move(work));
+    if (chunk->empty()) chunk = co_await access_.run(std::move(work), Traffic::reads);
     if (!chunk) co_return fail(std::move(chunk).error().at(where_));
     chunk_ = *std::move(chunk);
     in_chunk_ = static_cast<std::size_t>(in_extent_ % kChunk);

@@ -106,7 +106,7 @@ class RocksListing final : public Listing {
     auto work = [walk = walk_](const std::shared_ptr<Tables>& tables) {
       return walk->next(tables->objects);
     };
-    Result<std::vector<ListEntry>> page = co_await access_.run(std::move(work));
+    Result<std::vector<ListEntry>> page = co_await access_.run(std::move(work), Traffic::reads);
     if (!page) co_return fail(std::move(page).error().at(where_));
     co_return page;
   }

@@ -12,6 +12,7 @@
 #include "store/rocksdb/rocks_body.h"
 #include "store/rocksdb/rocks_listing.h"
 #include "store/rocksdb/rocks_multipart.h"
+#include "store/traffic.h"
 
 namespace godwit::rocks {
 namespace {
@@ -59,7 +60,8 @@ class RocksStore final : public Driver, public MountPoint {
   Task<std::string> name(const Context& context) override {
     GODWIT_CO_CHECK(located(context.check(), "check", {}));
     auto work = [directory = access_.directory()] { return directory->name_of_store(); };
-    co_return located(co_await run_blocking(access_.world(), std::move(work)), "check", {});
+    const BlockingCall call{.traffic = Traffic::health_checks};
+    co_return located(co_await access_.threads().run(context, call, std::move(work)), "check", {});
   }
   void bind(std::string name) override { access_.directory()->bind(std::move(name)); }
 
@@ -68,7 +70,9 @@ class RocksStore final : public Driver, public MountPoint {
     auto work = [key = root_ + key](const std::shared_ptr<Tables>& tables) {
       return tables->objects.find(key);
     };
-    GODWIT_CO_TRY(const Header header, located(co_await access_.run(std::move(work)), "head", key));
+    GODWIT_CO_TRY(
+        const Header header,
+        located(co_await access_.read(context, reading_of(key), std::move(work)), "head", key));
     co_return info_of(key, header);
   }
 
@@ -78,7 +82,9 @@ class RocksStore final : public Driver, public MountPoint {
     auto work = [key = root_ + key](const std::shared_ptr<Tables>& tables) {
       return open_object(tables, key);
     };
-    GODWIT_CO_TRY(OpenObject object, located(co_await access_.run(std::move(work)), "get", key));
+    GODWIT_CO_TRY(
+        OpenObject object,
+        located(co_await access_.read(context, reading_of(key), std::move(work)), "get", key));
     if (!options.if_match.empty() && options.if_match != object.header.etag) {
       co_return located<GetResult>(version_mismatch(), "get", key);
     }

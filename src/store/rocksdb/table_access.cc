@@ -49,11 +49,12 @@ HeaderDefaults TableAccess::defaults() const {
 }
 
 Task<void> TableAccess::close() {
+  co_await threads_.join();
   auto work = [directory = std::exchange(directory_, nullptr)]() mutable -> Result<void> {
     directory.reset();
     return {};
   };
-  co_return co_await run_blocking(world_, std::move(work));
+  co_return co_await threads_.run_to_end(Traffic::writes, std::move(work));
 }
 
 }  // namespace godwit::rocks

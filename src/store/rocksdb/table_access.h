@@ -5,28 +5,39 @@
 #include <utility>
 
 #include "store/rocksdb/database_dir.h"
-#include "world/world.h"
+#include "world/bulkhead.h"
 
 namespace godwit::rocks {
 
-/// Lets coroutines access the database tables through the blocking pool.
+/// Lets coroutines access the database tables on the store's own threads.
 class TableAccess {
  public:
   TableAccess(World& world, std::shared_ptr<DatabaseDir> directory)
-      : world_(world), directory_(std::move(directory)) {}
+      : world_(world), threads_(world), directory_(std::move(directory)) {}
 
   [[nodiscard]] World& world() const { return world_; }
   [[nodiscard]] const std::shared_ptr<DatabaseDir>& directory() const { return directory_; }
 
-  /// Opens the database if needed, and returns the result of `work(tables)`.
+  [[nodiscard]] const Bulkhead& threads() const { return threads_; }
+
+  /// Returns a job that opens the database if needed, and returns the result of `work(tables)`.
   template <class F>
-  [[nodiscard]] auto run(F work) const {
+  [[nodiscard]] auto with_tables(F work) const {
     using R = std::invoke_result_t<F&, const std::shared_ptr<Tables>&>;
-    auto job = [directory = directory_, work = std::move(work)]() mutable -> R {
+    return [directory = directory_, work = std::move(work)]() mutable -> R {
       GODWIT_TRY(const std::shared_ptr<Tables> tables, directory->tables());
       return work(tables);
     };
-    return run_blocking(world_, std::move(job));
+  }
+  /// Returns the result of `work(tables)`, however long the disk takes.
+  template <class F>
+  [[nodiscard]] auto run(F work, Traffic traffic = Traffic::writes) const {
+    return threads_.run_to_end(traffic, with_tables(std::move(work)));
+  }
+  /// Like `run`, for a read that may be abandoned when `context` ends (see `Bulkhead::run`).
+  template <class F>
+  [[nodiscard]] auto read(const Context& context, BlockingCall call, F work) const {
+    return threads_.run(context, std::move(call), with_tables(std::move(work)));
   }
 
   /// Writes an upload's data to the database, uncommitted, buffering one chunk. A single-chunk body
@@ -42,6 +53,7 @@ class TableAccess {
                                         Upload upload) const;
 
   World& world_;
+  Bulkhead threads_;
   std::shared_ptr<DatabaseDir> directory_;
 };
 

@@ -1,49 +1,92 @@
 #pragma once
 
-#include <array>
+#include <algorithm>
 #include <memory>
-#include <string>
 #include <utility>
+#include <vector>
 
-#include "world/key_locks.h"
+#include "world/admission_queue.h"
 
 namespace godwit::table {
 
 /// A connection pool. Each connection serves one caller at a time, and callers wait when all are in
-/// use. Use only on the event loop thread.
+/// use. If the server has too many connections, the pool shrinks to the connections that it holds,
+/// and later grows again. Use only on the event loop thread.
 template <class Connection>
 class Connections {
  public:
   static constexpr std::size_t kMaxTableConnections = 16;
+  /// Interval at which a pool that has shrunk may try one more connection.
+  static constexpr Duration kGrowthInterval = std::chrono::seconds(5);
+  /// Delay before another attempt, in which the server stops counting the refused connections.
+  static constexpr Duration kRefusalPause = std::chrono::milliseconds(50);
 
-  explicit Connections(World& world) : in_use_(world) {}
+  /// Exclusive use of one connection. Must not outlive the pool.
+  class Lease {
+   public:
+    explicit Lease(Connections& pool) : pool_(&pool) {}
+    Lease(Lease&& other) noexcept
+        : connection(std::move(other.connection)), pool_(std::exchange(other.pool_, nullptr)) {}
+    ~Lease() {
+      if (pool_ == nullptr) return;
+      if (connection) pool_->idle_.push_back(std::move(connection));
+      pool_->slots_.leave();
+    }
 
-  /// Exclusive use of one connection.
-  struct Lease {
-    KeyLocks::Held held;
-    Connection* connection;
+    std::unique_ptr<Connection> connection;
+
+   private:
+    Connections* pool_;
   };
 
-  /// Waits for a slot, and calls `Connection::open` if the slot has no usable connection.
-  /// Errors: cancelled, timed_out; any from `Connection::open`.
+  /// Waits for a slot, and calls `Connection::open` if no usable connection is idle. `open` must
+  /// report "too many connections" as throttled.
+  /// Errors: cancelled, timed_out; any from `Connection::open`, but throttled only if the server
+  /// refuses the pool's only connection.
   template <class Server>
   [[nodiscard]] Task<Lease> take(const Context& context, const Server& server) {
-    std::size_t slot = 0;
-    while (slot < kMaxTableConnections && in_use_.held(std::to_string(slot))) ++slot;
-    if (slot == kMaxTableConnections) slot = next_++ % kMaxTableConnections;
-    GODWIT_CO_TRY(auto held, co_await in_use_.acquire(context, std::to_string(slot)));
-    std::unique_ptr<Connection>& connection = connections_.at(slot);
-    if (!connection || !connection->is_usable()) {
-      GODWIT_CO_TRY(connection, co_await Connection::open(context, server));
+    while (true) {
+      grow(context.world().mono_now());
+      GODWIT_CO_CHECK(co_await slots_.enter(context));
+      const bool is_only = slots_.limit() == 1;
+      Result<Lease> lease = co_await connect(context, server);
+      if (lease || lease.error().code() != Code::throttled) co_return lease;
+      if (is_only) co_return lease;
+      GODWIT_CO_CHECK(co_await context.sleep(kRefusalPause));
     }
-    co_return Lease{std::move(held), connection.get()};
   }
-  void close() { connections_ = {}; }
+  void close() { idle_.clear(); }
 
  private:
-  KeyLocks in_use_;
-  std::array<std::unique_ptr<Connection>, kMaxTableConnections> connections_;
-  std::size_t next_ = 0;  ///< round-robin slot to wait for when all are in use
+  /// Takes over the caller's slot, and releases the slot on failure.
+  template <class Server>
+  [[nodiscard]] Task<Lease> connect(const Context& context, const Server& server) {
+    Lease lease(*this);
+    GODWIT_CO_CHECK(context.check());
+    while (!idle_.empty() && !lease.connection) {
+      if (idle_.back()->is_usable()) lease.connection = std::move(idle_.back());
+      idle_.pop_back();
+    }
+    if (lease.connection) co_return lease;
+    auto opened = co_await Connection::open(context, server);
+    if (!opened && opened.error().code() == Code::throttled) {
+      const std::size_t others = slots_.admitted() - 1 + idle_.size();
+      slots_.set_limit(std::min(slots_.limit(), others));
+      next_growth_ = context.world().mono_now() + kGrowthInterval;
+    }
+    GODWIT_CO_TRY(lease.connection, std::move(opened));
+    co_return lease;
+  }
+
+  void grow(MonoTime now) {
+    if (now < next_growth_ || slots_.limit() == kMaxTableConnections) return;
+    next_growth_ = now + kGrowthInterval;
+    slots_.set_limit(slots_.limit() + 1);
+  }
+
+  AdmissionQueue slots_{kMaxTableConnections};
+  std::vector<std::unique_ptr<Connection>> idle_;
+  MonoTime next_growth_{};
 };
 
 }  // namespace godwit::table

@@ -1,0 +1,108 @@
+#include "store/layers/adaptive_limit.h"
+
+#include <algorithm>
+
+#include "store/layers/around.h"
+#include "store/traffic.h"
+#include "world/budget.h"
+
+namespace godwit {
+namespace {
+
+/// The limit is kept as the minimum interval between the starts of two calls.
+constexpr Duration kFirstInterval = std::chrono::milliseconds(1);
+constexpr Duration kMaxInterval = std::chrono::milliseconds(100);
+/// Below this interval, or this long after the last refusal, the limit is lifted.
+constexpr Duration kMinInterval = std::chrono::microseconds(250);
+constexpr Duration kLimitLifetime = std::chrono::seconds(10);
+/// Factors for the interval after a refusal: near the service's limit, and far above that limit.
+constexpr double kGentleBackOff = 1.2;
+constexpr double kSteepBackOff = 2;
+/// The nth success after a back-off shortens the interval by n times this share. About 27 successes
+/// undo a gentle back-off, and about 155 lift the strictest limit.
+constexpr double kRecoveryStep = 0.0005;
+
+bool is_read(Operation operation) {
+  return operation == Operation::head || operation == Operation::get ||
+         operation == Operation::list || operation == Operation::list_parts ||
+         operation == Operation::list_uploads;
+}
+
+class AdaptiveLimitStore final : public Around {
+ public:
+  using Around::Around;
+
+ protected:
+  Task<Context> before(const Context& context, StoreCall call) override {
+    if (context.world().mono_now() > last_refusal_ + kLimitLifetime) interval_ = {};
+    if (interval_ == Duration::zero() || is_health_check_key(call.key)) co_return context;
+    Result<void> waited = co_await wait_for_turn(context, call.operation);
+    if (waited) co_return context;
+    if (waited.error().code() != Code::cancelled) waited = too_busy("the store is overloaded");
+    co_return fail(std::move(waited).error().at(
+        location_of(*this, std::string(to_string(call.operation)), std::string(call.key))));
+  }
+
+  void after(const Context& context, const StoreCall& call, const Ended& ended) override {
+    if (ended.error == nullptr || ended.error->code() == Code::not_found) return recover();
+    // Health checks have short timeouts, which a store exceeds if it is merely distant or slow.
+    const bool is_late = ended.error->code() == Code::timed_out && !is_health_check_key(call.key);
+    if (is_late || ended.error->code() == Code::throttled) {
+      back_off(ended.sent, context.world().mono_now());
+    }
+  }
+
+ private:
+  Task<void> wait_for_turn(const Context& context, Operation operation) {
+    AdmissionQueue& queue = is_read(operation) ? reads_ : writes_;
+    // Refusing a part would waste the work that its upload has already done.
+    const bool is_part = operation == Operation::put_part || operation == Operation::copy_part ||
+                         operation == Operation::complete_upload;
+    GODWIT_CO_CHECK(co_await queue.enter(context, is_part ? OnOverload::wait : OnOverload::shed));
+    const MonoTime now = context.world().mono_now();
+    const MonoTime turn = std::max(next_turn_, now - interval_);
+    next_turn_ = turn + interval_;
+    Result<void> slept;
+    if (turn > now) slept = co_await context.sleep(turn - now);
+    queue.leave();
+    co_return slept;
+  }
+
+  void back_off(MonoTime sent, MonoTime now) {
+    last_refusal_ = now;
+    ++refusals_;
+    // A call that started before the last back-off says nothing about the current limit.
+    if (sent < last_back_off_) return;
+    const double factor = refusals_ > successes_ ? kSteepBackOff : kGentleBackOff;
+    interval_ = std::clamp(scaled(factor), kFirstInterval, kMaxInterval);
+    last_back_off_ = now;
+    refusals_ = successes_ = 0;
+  }
+
+  void recover() {
+    if (interval_ == Duration::zero()) return;
+    interval_ = scaled(1 - kRecoveryStep * ++successes_);
+    if (interval_ < kMinInterval) interval_ = {};
+  }
+
+  [[nodiscard]] Duration scaled(double factor) const {
+    return std::chrono::duration_cast<Duration>(interval_ * factor);
+  }
+
+  Duration interval_{};  ///< zero: no limit
+  MonoTime next_turn_{};
+  MonoTime last_refusal_{};
+  MonoTime last_back_off_{};
+  std::uint32_t refusals_ = 0;   ///< since the last back-off
+  std::uint32_t successes_ = 0;  ///< since the last back-off
+  AdmissionQueue reads_{1};
+  AdmissionQueue writes_{1};
+};
+
+}  // namespace
+
+std::unique_ptr<Store> with_adaptive_limit(std::unique_ptr<Store> inner) {
+  return std::make_unique<AdaptiveLimitStore>(std::move(inner));
+}
+
+}  // namespace godwit

@@ -1,0 +1,94 @@
+#include "store/layers/adaptive_limit.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "store/layers/around.h"
+#include "store/memory/memory_store.h"
+#include "world/signal.h"
+#include "world/sim/sim_world.h"
+
+namespace godwit {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// A service that accepts `rate` requests per second, in bursts of up to a second's worth.
+class RateLimitedService final : public Around {
+ public:
+  using Around::Around;
+
+  double rate = 40;
+  Duration latency{};
+  std::size_t accepted = 0;
+  std::size_t refused = 0;
+
+ protected:
+  Task<Context> before(const Context& context, StoreCall /*call*/) override {
+    const MonoTime now = context.world().mono_now();
+    const std::chrono::duration<double> idle = now - std::exchange(last_, now);
+    tokens_ = std::min(rate, tokens_ + rate * idle.count());
+    const bool is_accepted = tokens_ >= 1;
+    if (is_accepted) tokens_ -= 1;
+    ++(is_accepted ? accepted : refused);
+    GODWIT_CO_CHECK(co_await context.sleep(latency));
+    if (!is_accepted) co_return fail(Code::throttled, "SlowDown");
+    co_return context;
+  }
+
+ private:
+  double tokens_ = 0;
+  MonoTime last_{};
+};
+
+class AdaptiveLimitTest : public testing::TestWithParam<int> {
+ protected:
+  AdaptiveLimitTest() {
+    auto service = std::make_unique<RateLimitedService>(make_memory_store(world_, "m"));
+    service_ = service.get();
+    service_->latency = std::chrono::milliseconds(GetParam());
+    store_ = with_adaptive_limit(std::move(service));
+  }
+
+  asio::awaitable<void> work_until(MonoTime end) {
+    const std::string key = "key";
+    while (world_.mono_now() < end) EXPECT_FALSE(co_await store_->head(context_, key));
+  }
+  asio::awaitable<void> load(Duration duration) {
+    service_->accepted = service_->refused = 0;
+    TaskGroup workers(world_.executor());
+    for (int i = 0; i < 64; ++i) workers.spawn(work_until(world_.mono_now() + duration));
+    co_await workers.join();
+  }
+  /// Returns the requests per second that the service accepts from 64 workers.
+  double accepted_rate(Duration duration) {
+    const MonoTime start = world_.mono_now();
+    EXPECT_TRUE(world_.run(load(duration)));
+    const std::chrono::duration<double> elapsed = world_.mono_now() - start;
+    return static_cast<double>(service_->accepted) / elapsed.count();
+  }
+
+  SimWorld world_{1};
+  Context context_{world_};
+  RateLimitedService* service_ = nullptr;
+  std::unique_ptr<Store> store_;
+};
+
+TEST_P(AdaptiveLimitTest, uses_most_of_the_permitted_rate_with_few_refusals) {
+  EXPECT_GT(accepted_rate(10s), 0) << "the limit settles";
+  EXPECT_GT(accepted_rate(120s), 0.8 * service_->rate);
+  EXPECT_LT(service_->refused, service_->accepted / 10);
+}
+
+TEST_P(AdaptiveLimitTest, recovers_after_the_service_has_refused_everything) {
+  service_->rate = 0;
+  EXPECT_EQ(accepted_rate(30s), 0);
+  service_->rate = 1e9;
+  EXPECT_GT(accepted_rate(10s), 100);
+}
+
+INSTANTIATE_TEST_SUITE_P(LatencyInMilliseconds, AdaptiveLimitTest, testing::Values(5, 100));
+
+}  // namespace
+}  // namespace godwit

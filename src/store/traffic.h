@@ -1,0 +1,33 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "store/objects.h"
+#include "world/bulkhead.h"
+
+namespace godwit {
+
+/// Returns true for the objects that health checks use: the probes, and the objects directly below
+/// `.godwit/`, such as the marker. Calls for these keys never queue behind other calls.
+[[nodiscard]] inline bool is_health_check_key(std::string_view key) {
+  if (!key.starts_with(kOwnKeys)) return false;
+  key.remove_prefix(kOwnKeys.size());
+  return key.starts_with("probes/") || !key.contains('/');
+}
+
+/// Describes a job that reads the object `key`.
+[[nodiscard]] inline BlockingCall reading_of(const std::string& key) {
+  return {.traffic = is_health_check_key(key) ? Traffic::health_checks : Traffic::reads,
+          .names = {key}};
+}
+
+/// Describes a job that replaces or deletes the object `key`, and syncs up to `size` bytes.
+[[nodiscard]] inline BlockingCall change_of(const std::string& key, Bytes size = 0) {
+  return {.traffic = is_health_check_key(key) ? Traffic::health_checks : Traffic::writes,
+          .names = {key},
+          .if_abandoned = Outcome::unknown,
+          .size = size};
+}
+
+}  // namespace godwit
