@@ -10,6 +10,8 @@ constexpr Duration kUnreachablePause = std::chrono::seconds(1);
 /// Number of consecutive failures after which the store is assumed to be unreachable.
 constexpr std::size_t kMaxConsecutiveFailures = 64;
 
+bool is_delete(const catalog::FeedEntry& offer) { return offer.record.versions.empty(); }
+
 }  // namespace
 
 void ReplicationQueue::add(catalog::FeedEntry offer) {
@@ -27,17 +29,21 @@ void ReplicationQueue::add(catalog::FeedPosition since, catalog::FeedEntry offer
   if (!item->second.is_active) enqueue(item, {});
 }
 
-const ReplicationQueue::Lane* ReplicationQueue::next_lane(MonoTime now) const {
-  const bool is_full = active() >= limits_.workers;
-  if (is_full || now < pause_until_) return nullptr;
-  if (small_.is_due(now)) return &small_;
-  return large_.is_due(now) && large_.active < kMaxLargeCopies ? &large_ : nullptr;
+/// Returns the position of the item to start next, or nullopt if no item may start.
+std::optional<catalog::FeedPosition> ReplicationQueue::next_due(MonoTime now) const {
+  if (active() >= limits_.workers) return std::nullopt;
+  // Otherwise deletes keep their place, so that the new name of a moved object is copied first.
+  if (is_store_full_ && deletes_.is_due(now)) return deletes_.waiting.begin()->second;
+  if (now < pause_until_) return std::nullopt;
+  if (small_.is_due(now)) return small_.waiting.begin()->second;
+  if (!large_.is_due(now) || large_.active >= kMaxLargeCopies) return std::nullopt;
+  return large_.waiting.begin()->second;
 }
 
 std::optional<ReplicationQueue::Attempt> ReplicationQueue::start(MonoTime now) {
-  const Lane* const lane = next_lane(now);
-  if (lane == nullptr) return std::nullopt;
-  const auto item = items_.find(lane->waiting.begin()->second);
+  const std::optional<catalog::FeedPosition> next = next_due(now);
+  if (!next) return std::nullopt;
+  const auto item = items_.find(*next);
   dequeue(item);
   item->second.is_active = true;
   item->second.next = 0;
@@ -51,6 +57,7 @@ void ReplicationQueue::finish(const Attempt& attempt) {
   --lane_of(attempt.offer).active;
   consecutive_failures_ = 0;
   if (attempt.generation != generation_) return;
+  if (!is_delete(attempt.offer)) is_store_full_ = false;
   const auto indexed = positions_.find(attempt.offer.key);
   const auto item = items_.find(indexed->second);
   dequeue(item);
@@ -68,6 +75,10 @@ void ReplicationQueue::finish(const Attempt& attempt) {
 
 void ReplicationQueue::fail(const Attempt& attempt, const Error& error, Fault fault, MonoTime now) {
   --lane_of(attempt.offer).active;
+  // A delete that fails for another reason shows that the store is not merely full.
+  if (error.code() == Code::no_space || is_delete(attempt.offer)) {
+    is_store_full_ = error.code() == Code::no_space;
+  }
   // If every key fails, the store is unreachable, so pause the whole queue.
   if (fault != Fault::key && ++consecutive_failures_ >= kMaxConsecutiveFailures)
     pause_until_ = now + kUnreachablePause;
@@ -143,6 +154,7 @@ void ReplicationQueue::clear() {
   positions_.clear();
   small_.waiting.clear();
   large_.waiting.clear();
+  deletes_.waiting.clear();
   failing_ = dead_ = 0;
 }
 
@@ -153,10 +165,12 @@ std::optional<catalog::FeedPosition> ReplicationQueue::oldest() const {
 void ReplicationQueue::enqueue(Items::iterator item, MonoTime due) {
   item->second.due = due;
   lane_of(item->second.offer).waiting.emplace(due, item->first);
+  if (is_delete(item->second.offer)) deletes_.waiting.emplace(due, item->first);
 }
 
 void ReplicationQueue::dequeue(Items::iterator item) {
   lane_of(item->second.offer).waiting.erase({item->second.due, item->first});
+  deletes_.waiting.erase({item->second.due, item->first});
 }
 
 }  // namespace godwit::group

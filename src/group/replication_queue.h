@@ -33,8 +33,8 @@ enum class Fault : std::uint8_t {
 /// is queued, in flight, or waiting for a retry.
 ///
 /// The follower keeps reading new changes, so one slow key blocks no others. Only a few large
-/// objects are copied concurrently, and small objects overtake them.
-/// Thread safety: use from a single executor. No call blocks.
+/// objects are copied concurrently, and small objects overtake them. While the store is full,
+/// deletes overtake all other changes. Thread safety: use from a single executor. No call blocks.
 class ReplicationQueue {
  public:
   /// Maximum number of keys. The follower stops reading the feed when the queue is full.
@@ -46,9 +46,10 @@ class ReplicationQueue {
   ReplicationQueue(Bytes large, const CopyLimits& limits)
       : large_threshold_(large), limits_(limits) {}
 
-  /// Returns true if the queue has room and no small object is ready to start.
+  /// Returns true if the queue has room, and either no small object is ready to start or keys are
+  /// failing. Failing keys may never leave the queue, and must not hide the later changes.
   [[nodiscard]] bool wants_more(MonoTime now) const {
-    return items_.size() < kMaxEntries && !small_.is_due(now);
+    return items_.size() < kMaxEntries && (has_failures() || !small_.is_due(now));
   }
   /// Adds a peer's change. If the key is already in the queue, the new change replaces the old one.
   void add(catalog::FeedEntry offer);
@@ -59,7 +60,7 @@ class ReplicationQueue {
     bool has_failed = false;       ///< this is a retry, so the peer may have a newer version by now
     std::uint64_t generation = 0;  ///< how often the queue had been cleared at the start
   };
-  [[nodiscard]] bool may_start(MonoTime now) const { return next_lane(now) != nullptr; }
+  [[nodiscard]] bool may_start(MonoTime now) const { return next_due(now).has_value(); }
   /// Starts an attempt for the oldest key that is due, or returns nullopt if none may start. Every
   /// attempt must end with `finish` or `fail`, even after `clear`.
   [[nodiscard]] std::optional<Attempt> start(MonoTime now);
@@ -123,7 +124,7 @@ class ReplicationQueue {
     }
   };
   void add(catalog::FeedPosition since, catalog::FeedEntry offer);
-  [[nodiscard]] const Lane* next_lane(MonoTime now) const;
+  [[nodiscard]] std::optional<catalog::FeedPosition> next_due(MonoTime now) const;
   [[nodiscard]] Lane& lane_of(const catalog::FeedEntry& offer) {
     return offer.stored.size > large_threshold_ ? large_ : small_;
   }
@@ -138,9 +139,11 @@ class ReplicationQueue {
   std::unordered_map<std::string, catalog::FeedPosition> positions_;  ///< index into `items_`
   Lane small_;
   Lane large_;
-  std::uint64_t generation_ = 0;          ///< the number of calls of `clear`
-  std::size_t failing_ = 0;               ///< keys whose last attempt failed
-  std::size_t dead_ = 0;                  ///< failing keys that have used up all their attempts
+  std::uint64_t generation_ = 0;  ///< the number of calls of `clear`
+  Lane deletes_;                  ///< a second index of the waiting deletes; `active` is unused
+  bool is_store_full_ = false;    ///< no copy has succeeded since the last `no_space`
+  std::size_t failing_ = 0;       ///< keys whose last attempt failed
+  std::size_t dead_ = 0;          ///< failing keys that have used up all their attempts
   std::size_t consecutive_failures_ = 0;  ///< failures since the last success
   MonoTime pause_until_{};
 };

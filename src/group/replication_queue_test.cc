@@ -65,6 +65,18 @@ TEST_F(ReplicationQueueTest, the_oldest_change_stays_until_it_is_applied) {
   EXPECT_EQ(queue_.oldest(), std::nullopt);
 }
 
+TEST_F(ReplicationQueueTest, deletes_go_first_only_while_the_store_is_full) {
+  limits_.workers = 1;
+  const catalog::Record put{.versions = {catalog::Version()}};
+  queue_.add({.key = "a", .record = put, .position = 1, .stored = {}});
+  queue_.add({.key = "b", .record = put, .position = 2, .stored = {}});
+  add("delete", 3);
+  EXPECT_EQ(begin(), Keys{"a"});
+  queue_.fail(attempts_.at("a"), Error(Code::no_space, "full"), Fault::store, now_);
+  EXPECT_TRUE(queue_.wants_more(now_)) << "a delete may follow in the feed";
+  EXPECT_EQ(begin(), Keys{"delete"});
+}
+
 TEST_F(ReplicationQueueTest, small_objects_overtake_large_ones_however_many_there_are) {
   for (catalog::FeedPosition i = 1; i <= 100; ++i) add("large" + std::to_string(i), i, kLarge + 1);
   EXPECT_EQ(begin().size(), ReplicationQueue::kMaxLargeCopies);

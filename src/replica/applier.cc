@@ -212,8 +212,11 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
     if (!own_copy.record.versions.empty()) co_return Result<void>();
     GODWIT_CO_TRY(const FeedEntry peer_copy, co_await peer.read_key(context, copy_key));
     if (!peer_copy.record.versions.empty()) {
-      GODWIT_CO_CHECK(co_await apply(context, peer, peer_copy));
-      co_return Result<void>();
+      const Result<Applied> fetched = co_await apply(context, peer, peer_copy);
+      if (fetched) co_return Result<void>();
+      // A delete must reach a full store, which may still be able to link its own object.
+      const bool is_full = fetched.error().code() == Code::no_space;
+      if (!is_full || effect.after) co_return std::unexpected(fetched.error());
     }
   }
   if (version_keeper_.has_expired(replaced)) co_return Result<void>();
