@@ -72,6 +72,9 @@ struct ReplicaTarget {
   StoreSecrets secrets;
   std::shared_ptr<ItemStore> store;  ///< see `StoreConfig::store`
   std::string node = {};             ///< see `StoreConfig::node`
+  /// Maximum bytes per second that are copied to this target: "10MiB", "off", or a timetable in UTC
+  /// such as "08:00,1MiB 19:00,off".
+  std::string bandwidth = "off";
 };
 
 /// The configuration of one group, passed to `ReplicatedStore::open`.

@@ -557,7 +557,10 @@ Keys<TargetDraft> target_keys() {
           key("longest_retry_delay", GODWIT_FIELD(target.longest_retry_delay),
               "maximum delay between attempts"),
           key("workers", GODWIT_FIELD(target.workers),
-              "maximum concurrent copies, 1 to 128; can be reloaded")};
+              "maximum concurrent copies, 1 to 128; can be reloaded"),
+          key("bandwidth", GODWIT_FIELD(target.bandwidth),
+              "maximum bytes per second copied to this target: `10MiB`, `off`, or a timetable in "
+              "UTC such as `08:00,1MiB 19:00,off`; can be reloaded")};
 }
 
 Keys<ReplicaDraft> replica_keys() {

@@ -252,7 +252,7 @@ asio::awaitable<void> Reload::apply_target(ServedGroup& group, const ReplicaTarg
     const auto added = co_await running_.groups.add_target(group, wanted);
     mark_result(path, added);
   } else if (was_configured(path)) {
-    co_await apply_workers(group, wanted);
+    co_await apply_limits(group, wanted);
   } else if (wanted.url != served->url) {
     mark_refused(path, "a target of that name was added with another store");
   } else {
@@ -260,8 +260,12 @@ asio::awaitable<void> Reload::apply_target(ServedGroup& group, const ReplicaTarg
   }
 }
 
-asio::awaitable<void> Reload::apply_workers(ServedGroup& group, const ReplicaTarget& wanted) {
+asio::awaitable<void> Reload::apply_limits(ServedGroup& group, const ReplicaTarget& wanted) {
   const std::string path = path_of(group.config->name, wanted.name);
+  if (has_changed(path + "bandwidth")) {
+    const auto set = co_await group.host->call(node::set_bandwidth, wanted.name, wanted.bandwidth);
+    mark_result(path + "bandwidth", set);
+  }
   if (!has_changed(path + "workers")) co_return;
   const auto set = co_await group.host->call(node::set_workers, wanted.name, wanted.workers);
   mark_result(path + "workers", set);

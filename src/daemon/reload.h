@@ -63,8 +63,7 @@ class Reload {
   [[nodiscard]] asio::awaitable<void> apply_targets(ServedGroup& group,
                                                     const ReplicationConfig& wanted);
   [[nodiscard]] asio::awaitable<void> apply_target(ServedGroup& group, const ReplicaTarget& wanted);
-  [[nodiscard]] asio::awaitable<void> apply_workers(ServedGroup& group,
-                                                    const ReplicaTarget& wanted);
+  [[nodiscard]] asio::awaitable<void> apply_limits(ServedGroup& group, const ReplicaTarget& wanted);
 
   [[nodiscard]] bool has_changed(const std::string& prefix) const;
   [[nodiscard]] bool was_configured(const std::string& prefix) const;

@@ -58,7 +58,7 @@ asio::awaitable<void> Follower::run(Context context) {
     }
     if (feed_id_ != peer_.self().id) begin_feed();
     // Each worker dequeues a key before `spawn` returns, so this loop terminates.
-    while (queue_.may_start(world_.mono_now())) tasks_.spawn(work(context));
+    while (may_start()) tasks_.spawn(work(context));
     Result<void> done;
     if (should_save()) {
       done = co_await save(context);
@@ -98,7 +98,7 @@ asio::awaitable<void> Follower::wake_for_retry(Context context) {
 /// One of several concurrent workers. Replicates queued keys until no key is ready to start.
 asio::awaitable<void> Follower::work(Context context) {
   copy_time_.begin(world_.mono_now());
-  while (context.check() && !is_paused()) {
+  while (context.check() && !is_paused() && may_start()) {
     const std::optional<ReplicationQueue::Attempt> attempt = queue_.start(world_.mono_now());
     if (!attempt) break;
     const Result<void> applied = co_await apply(context, *attempt);
@@ -210,6 +210,16 @@ void Follower::clear() {
 
 bool Follower::covers_peer_clock() const {
   return member_.replica->self().clock.covers(peer_.self().clock);
+}
+
+/// Returns true if a queued key may start. A bandwidth limit also limits the concurrent copies, so
+/// that each copy is fast enough for its timeout.
+bool Follower::may_start() const {
+  constexpr Bytes kMinCopies = 2;
+  const std::optional<Bytes> limit = member_.replica->applier().bandwidth().limit();
+  const bool is_saturated = limit && member_.replica->is_target() &&
+                            queue_.active() >= std::max(kMinCopies, *limit / kMinBytesPerSecond);
+  return !is_saturated && queue_.may_start(world_.mono_now());
 }
 
 /// Returns true if the peer's change feed has unread entries and a page should be read now.

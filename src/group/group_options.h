@@ -25,6 +25,7 @@ struct TargetRole {
   bool is_read_replica = false;  ///< never promoted; does not count for Mode::semi_sync
   Duration sync_timeout{};       ///< maximum wait for this store's ack; 0: the write's timeout
   CopyLimits limits = {};
+  transfer::BandwidthTimetable bandwidth = {};
 };
 
 struct GroupOptions {

@@ -83,6 +83,7 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
   auto replica =
       co_await replica::Replica::open(world_, shared, std::move(store.store), std::move(options));
   if (!replica) co_return fail(std::move(replica).error().with_context(store.name));
+  (*replica)->applier().bandwidth().set(role_of(store.name).bandwidth);
   all_members_.push_back({.replica = *std::move(replica),
                           .part_size = options_.part_size,
                           .limits = role_of(store.name).limits,
@@ -138,6 +139,7 @@ Task<Member*> ReplicaSet::add(const Context& context, ReplicaStore store, Target
   GODWIT_CO_CHECK(co_await member->replica->trust().forget_contents());
   options_.roles[name] = role;
   member->limits = role.limits;
+  member->replica->applier().bandwidth().set(role.bandwidth);
   member->health = {};
   member->is_removed = false;
   member->replica->report_failure();

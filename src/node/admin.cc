@@ -43,6 +43,14 @@ Result<void> set_workers(Session& session, const std::string& target, std::size_
   return session.stores().set_workers(target, workers);
 }
 
+Result<void> set_bandwidth(Session& session, const std::string& target,
+                           const std::string& bandwidth) {
+  GODWIT_TRY(auto timetable, transfer::BandwidthTimetable::parse(bandwidth));
+  const auto member = session.stores().replicas().find(target);
+  if (member) (*member)->replica->applier().bandwidth().set(std::move(timetable));
+  return {};
+}
+
 Result<void> set_alerts(Session& session, const AlertLimits& alerts) {
   if (alerts.lag.value_or(Duration::zero()) < Duration::zero()) {
     return fail(Code::invalid_argument, "lag_alert is negative");

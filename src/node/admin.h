@@ -19,6 +19,9 @@ namespace godwit::node {
 [[nodiscard]] Task<void> resume(Session& session, const std::string& target);
 [[nodiscard]] Result<void> set_workers(Session& session, const std::string& target,
                                        std::size_t workers);
+/// Sets a target's bandwidth limit. Does nothing for a target that another node serves.
+[[nodiscard]] Result<void> set_bandwidth(Session& session, const std::string& target,
+                                         const std::string& bandwidth);
 [[nodiscard]] Result<void> set_alerts(Session& session, const AlertLimits& alerts);
 [[nodiscard]] Result<void> renew_nodes(Session& session, const NodeLink& nodes);
 [[nodiscard]] Task<std::vector<StoreProbe>> probe(Session& session);

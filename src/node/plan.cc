@@ -12,6 +12,7 @@
 #include "coordination/coordinator.h"
 #include "http/url.h"
 #include "store/schemes/schemes.h"
+#include "transfer/bandwidth.h"
 
 namespace godwit {
 namespace node {
@@ -215,6 +216,8 @@ Result<void> check_target(const ReplicaTarget& target) {
   if (target.longest_retry_delay < target.retry_delay) {
     return bad("longest_retry_delay is shorter than retry_delay");
   }
+  GODWIT_CHECK(in_field("targets." + target.name + ".bandwidth",
+                        transfer::BandwidthTimetable::parse(target.bandwidth)));
   return check_workers(target.name, target.workers);
 }
 

@@ -41,6 +41,9 @@ class Applier {
   /// REQUIRES: all current peers have reported their IDs.
   [[nodiscard]] Task<void> forget_former_peers();
 
+  /// Returns the limit on the bytes per second that are copied to this replica as a target.
+  [[nodiscard]] transfer::BandwidthLimiter& bandwidth() { return fetcher_.bandwidth(); }
+
  private:
   struct Effect;
 

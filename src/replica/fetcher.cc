@@ -227,13 +227,16 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
               {.dot = request.version.dot, .version = version, .context = {}});
   };
   const transfer::StorePair stores{from, core_.store};
-  auto copier = copies_.between(stores, &annotate);
+  const bool is_metered = source.replica != &self_ && core_.is_target();
+  auto copier = copies_.between(stores, &annotate, is_metered ? &bandwidth_ : nullptr);
+  // The data of a server-side copy bypasses the limit.
+  const bool must_stream = is_metered && !bandwidth_.unlimited();
   const bool is_small = row.size <= std::min(kMaxStreamedSize, core_.options.part_size);
   const bool is_local_retention = is_retained_version && source.replica == &self_;
   const bool is_rewritten =
       source.replica != &self_ && rewritten_.contains(row.key, core_.world.mono_now());
-  const bool is_in_service =
-      (!is_small || is_local_retention) && !is_rewritten && transfer::same_service(stores);
+  const bool is_in_service = (!is_small || is_local_retention) && !is_rewritten && !must_stream &&
+                             transfer::same_service(stores);
   // Without a source ETag to preserve, the copier uses parts, so a failure loses only one part.
   if (row.size > core_.options.part_size && !is_in_service && source.part_sizes.empty())
     row.etag.clear();

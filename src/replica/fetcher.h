@@ -23,6 +23,9 @@ class Fetcher {
   /// `self` is this replica. All arguments must outlive this object.
   Fetcher(const ReplicaCore& core, Peer& self, const StoreTrust& trust);
 
+  /// Returns the limit on copies from other stores, which applies while this replica is a target.
+  [[nodiscard]] transfer::BandwidthLimiter& bandwidth() { return bandwidth_; }
+
   /// Returns every peer's versions of `key`. Errors: unavailable if any peer does not respond.
   [[nodiscard]] Task<std::vector<catalog::Record>> peer_records(const Context& context,
                                                                 const std::string& key) const;
@@ -102,6 +105,7 @@ class Fetcher {
   Peer& self_;
   const StoreTrust& trust_;
   transfer::Copies copies_;
+  transfer::BandwidthLimiter bandwidth_{core_.world, {}};
   RewrittenKeys rewritten_;
   std::uint64_t archived_ = 0;
 };

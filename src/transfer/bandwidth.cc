@@ -75,6 +75,12 @@ std::optional<Bytes> BandwidthTimetable::at(WallTime now) const {
 BandwidthLimiter::BandwidthLimiter(World& world, BandwidthTimetable timetable)
     : world_(world), timetable_(std::move(timetable)) {}
 
+void BandwidthLimiter::set(BandwidthTimetable timetable) {
+  timetable_ = std::move(timetable);
+  free_at_ = {};
+  ++changes_;
+}
+
 Task<void> BandwidthLimiter::take(const Context& context, Bytes bytes) {
   const std::optional<Bytes> limit = timetable_.at(world_.wall_now());
   if (!limit) co_return Result<void>();
@@ -82,9 +88,10 @@ Task<void> BandwidthLimiter::take(const Context& context, Bytes bytes) {
   const auto cost = std::chrono::duration_cast<Duration>(std::chrono::duration<double>(seconds));
   free_at_ = std::max(free_at_, world_.mono_now() - kBurst) + cost;
   const MonoTime mine = free_at_;
+  const std::uint64_t changes = changes_;
   while (world_.mono_now() < mine) {
     GODWIT_CO_CHECK(co_await context.sleep(std::min(mine - world_.mono_now(), kMaxSleep)));
-    if (!timetable_.at(world_.wall_now())) break;
+    if (changes != changes_ || !timetable_.at(world_.wall_now())) break;
   }
   co_return Result<void>();
 }

@@ -28,19 +28,24 @@ class BandwidthTimetable {
   std::vector<Entry> entries_;  // sorted; the last entry continues past midnight
 };
 
-/// A token bucket shared by all transfers of a sync run. Allows bursts of 100 ms at the set rate.
-/// Use only on the event loop thread.
+/// A token bucket shared by all transfers of a sync run or to a target. Allows bursts of 100 ms at
+/// the set rate. Use only on the event loop thread.
 class BandwidthLimiter {
  public:
   BandwidthLimiter(World& world, BandwidthTimetable timetable);
   [[nodiscard]] bool unlimited() const { return timetable_.unlimited(); }
+  /// Returns the current limit, or nullopt if there is none.
+  [[nodiscard]] std::optional<Bytes> limit() const { return timetable_.at(world_.wall_now()); }
+  /// Replaces the timetable. Transfers in flight follow the new limit within a second.
+  void set(BandwidthTimetable timetable);
   /// Waits until `bytes` more bytes may be transferred. Waiters are served in FIFO order.
   [[nodiscard]] Task<void> take(const Context& context, Bytes bytes);
 
  private:
   World& world_;
   BandwidthTimetable timetable_;
-  MonoTime free_at_{};  // when the bytes granted so far will have been sent at the limit
+  std::uint64_t changes_ = 0;  // calls of `set`
+  MonoTime free_at_{};         // when the bytes granted so far will have been sent at the limit
 };
 
 }  // namespace godwit::transfer

@@ -14,9 +14,11 @@ class Copies {
       : world_(world), slots_(world, Slots::kMaxSlots), options_(std::move(options)) {}
   Copies(Copies&&) = delete;
 
-  /// Returns a copier, which must not outlive this object, the stores or `annotate`.
-  [[nodiscard]] Copier between(const StorePair& stores, const Annotate* annotate = nullptr) {
-    return {stores, options_, {world_, slots_, progress_, observer_, annotate}};
+  /// Returns a copier, which must not outlive this object, the stores, `annotate` or
+  /// `bandwidth`.
+  [[nodiscard]] Copier between(const StorePair& stores, const Annotate* annotate = nullptr,
+                               BandwidthLimiter* bandwidth = nullptr) {
+    return {stores, options_, {world_, slots_, progress_, observer_, annotate, bandwidth}};
   }
   /// Returns the bytes transferred so far.
   [[nodiscard]] Bytes bytes() const { return progress_.bytes; }

@@ -77,7 +77,8 @@ struct Copier::Impl {
       : stores(pair),
         options(chosen),
         resources(shared),
-        bandwidth(shared.world, chosen.bandwidth) {}
+        own_bandwidth(shared.world, chosen.bandwidth),
+        bandwidth(shared.bandwidth != nullptr ? *shared.bandwidth : own_bandwidth) {}
 
   /// Copies an object server-side. `info` identifies the source version to copy; null copies the
   /// source's current version and metadata.
@@ -179,7 +180,8 @@ struct Copier::Impl {
   StorePair stores;
   const TransferOptions& options;
   CopyResources resources;
-  BandwidthLimiter bandwidth;
+  BandwidthLimiter own_bandwidth;
+  BandwidthLimiter& bandwidth;
   bool keeps_etag = false;
   bool uses_single_get = false;
   std::vector<Bytes> part_sizes;

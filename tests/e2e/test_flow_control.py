@@ -1,0 +1,204 @@
+"""A store that is hung, slow, full or throttling stalls neither other stores nor other keys."""
+import concurrent.futures
+import json
+import shutil
+import signal
+import subprocess
+import threading
+import time
+
+import pytest
+
+from support.daemon import GROUP
+from support.fake_s3 import FakeS3, refuse
+from support.wait import eventually
+
+CREDENTIALS = {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret",
+               "AWS_REGION": "us-east-1"}
+
+# Below the directory $SICK, fsync hangs while the file `hang` exists, and takes 200 ms while the
+# file `slow` exists. Both files are in the daemon's working directory.
+SICK_DISK = r"""
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+int fsync(int fd) {
+  char link[40], path[4096] = "";
+  const char *sick = getenv("SICK");
+  sprintf(link, "/proc/self/fd/%d", fd);
+  if (readlink(link, path, sizeof path - 1) > 0 && !strncmp(path, sick, strlen(sick))) {
+    while (!access("hang", F_OK)) usleep(20000);
+    if (!access("slow", F_OK)) usleep(200000);
+  }
+  return syscall(SYS_fsync, fd);
+}
+"""
+
+
+@pytest.fixture
+def sick_disk(daemon, tmp_path):
+    """Returns the environment of a daemon with one sick store: `sick_disk("c")`."""
+    compiler = shutil.which("cc") or shutil.which("clang-19")
+    if not compiler:
+        pytest.skip("needs a C compiler")
+    library = tmp_path / "sick_disk.so"
+    subprocess.run([compiler, "-shared", "-fPIC", "-o", library, "-x", "c", "-"], input=SICK_DISK,
+                   text=True, check=True)
+    return lambda store: {"LD_PRELOAD": library, "SICK": (daemon.home / store).resolve()}
+
+
+@pytest.fixture
+def target(daemon):
+    """The S3 service of the only target, b, of a running daemon."""
+    with FakeS3() as server:
+        daemon.configure(stores={"a": f"file://{daemon.home}/a?fsync=never", "b": server.url()})
+        daemon.start(env=CREDENTIALS).wait_settled()
+        yield server
+
+
+def keys_of(server):
+    return {key for key in list(server.memory.buckets["bucket"].objects)
+            if not key.startswith(".godwit/")}
+
+
+def request(daemon, method, key, body=None):
+    return daemon.request(method, f"{GROUP}/objects/{key}", body)
+
+
+def test_a_hung_target_stalls_neither_clients_nor_the_other_target(daemon, sick_disk):
+    daemon.configure().start(env=sick_disk("c")).wait_settled()
+    daemon.put("old")
+    (daemon.home / "hang").touch()
+    for number in range(100):
+        daemon.put(f"key{number}")
+    assert request(daemon, "GET", "old") == (200, b"x")
+    eventually(lambda: len(list((daemon.home / "b").glob("key*"))) == 100)
+
+    (daemon.home / "hang").unlink()
+    eventually(lambda: len(list((daemon.home / "c").glob("key*"))) == 100)
+    assert daemon.stop() == 0
+
+
+def test_a_write_to_a_hung_disk_times_out_and_never_replaces_a_later_write(daemon, sick_disk):
+    daemon.configure().start(env=sick_disk("a")).wait_settled()
+    (daemon.home / "hang").touch()
+    assert request(daemon, "PUT", "key?timeout=1s", b"abandoned")[0] in (503, 504)
+
+    (daemon.home / "hang").unlink()
+    eventually(lambda: request(daemon, "PUT", "key", b"later")[0] == 200)
+    daemon.wait_settled()
+    assert daemon.stop() == 0
+    assert [(daemon.home / store / "key").read_bytes() for store in "abc"] == [b"later"] * 3
+
+
+def test_excess_writes_to_a_slow_disk_are_refused_while_reads_succeed(daemon, sick_disk):
+    def write(writer):
+        while not done.is_set():
+            status, body = request(daemon, "PUT", f"key{writer}", b"x")
+            if status != 200:
+                refusals.append((status, json.loads(body)["error"]))
+
+    def is_shed(status, error):
+        return (status, error["code"], error["outcome"]) == (503, "throttled", "not_applied")
+
+    daemon.configure().start(env=sick_disk("a")).wait_settled()
+    daemon.put("old")
+    (daemon.home / "slow").touch()
+    done, refusals = threading.Event(), []
+    with concurrent.futures.ThreadPoolExecutor(250) as writers:
+        try:
+            writers.map(write, range(250))
+            eventually(lambda: any(is_shed(*refusal) for refusal in list(refusals)))
+            assert request(daemon, "GET", "old") == (200, b"x")
+        finally:
+            done.set()
+            (daemon.home / "slow").unlink()
+
+
+def test_copies_slow_down_for_a_throttling_target(daemon, target):
+    def limit_to_40_per_second(_request):
+        nonlocal tokens, refilled, refused
+        with lock:
+            now = time.monotonic()
+            tokens, refilled = min(40, tokens + 40 * (now - refilled)), now
+            if tokens >= 1:
+                tokens -= 1
+                return None
+            refused += 1
+            return refuse(503, "SlowDown")
+
+    daemon.cli("targets", "pause", "b")
+    for number in range(400):
+        daemon.put(f"key{number}")
+    lock, tokens, refilled, refused = threading.Lock(), 0, time.monotonic(), 0
+    target.rules.append(limit_to_40_per_second)
+    daemon.cli("targets", "resume", "b")
+    eventually(lambda: len(keys_of(target)) == 400)
+    assert refused < 200
+
+
+def test_a_delete_reaches_a_full_target_behind_failing_writes(daemon, target):
+    def refusals():
+        return sum(each.method == "PUT" and each.key.startswith("new/")
+                   for each in list(target.requests))
+
+    daemon.put("old")
+    eventually(lambda: "old" in keys_of(target))
+    target.rules.append(lambda each: each.method == "PUT" and "old" in keys_of(target)
+                        and refuse(403, "QuotaExceeded"))
+    for number in range(200):
+        daemon.put(f"new/{number}")
+    eventually(lambda: refusals() >= 400)
+    assert request(daemon, "DELETE", "old")[0] == 200
+    eventually(lambda: keys_of(target) == {f"new/{number}" for number in range(200)})
+
+
+@pytest.mark.parametrize("full", ["a", "b"])
+def test_a_delete_keeps_the_older_version_without_room_for_a_copy(mount_small_disk, daemon, full):
+    def versions(store):
+        return list(directories[store].glob(".godwit/versions/backup/*"))
+
+    directories = {name: daemon.home / name for name in "ab"}
+    directories[full] = mount_small_disk("disk", "3m") / full
+    daemon.configure(stores={name: f"file://{path}" for name, path in directories.items()},
+                     group='keep_versions = "30d"\n').start()
+    body = b"x" * 2_000_000
+    daemon.put("backup?mode=sync", body)
+    assert request(daemon, "DELETE", "backup")[0] == 200
+    eventually(lambda: not (directories["b"] / "backup").exists())
+    daemon.wait_settled()
+    for store in "ab":
+        assert [version.read_bytes() == body for version in versions(store)] == [True], store
+
+
+@pytest.mark.databases
+def test_writes_share_the_few_connections_that_postgresql_allows(postgres_servers, daemon):
+    with postgres_servers("a", segment_mb=16) as servers:
+        servers["a"].sql("create role few login connection limit 3")
+        servers["a"].sql("create database few owner few")
+        daemon.configure(stores={"a": f"postgres://few@127.0.0.1:{servers['a'].port}/few",
+                                 "b": f"file://{daemon.home}/b"}).start().wait_settled()
+        with concurrent.futures.ThreadPoolExecutor(16) as writers:
+            list(writers.map(daemon.put, (f"key{number}" for number in range(200))))
+
+
+def test_a_reload_changes_the_bandwidth_limit_of_one_target(daemon):
+    def configure(limit):
+        text = daemon.configure().config_path.read_text()
+        return daemon.write_config(
+            text.replace('{ store = "c" }', f'{{ store = "c", bandwidth = "{limit}" }}'))
+
+    configure("1KiB").start().wait_settled()
+    body = b"x" * 4_000_000  # More than an hour at the limit.
+    daemon.put("large", body)
+    eventually((daemon.home / "b/large").exists)
+    daemon.put("empty", b"")
+    eventually((daemon.home / "c/empty").exists)
+    assert not (daemon.home / "c/large").exists()
+
+    configure("1GiB").send_signal(signal.SIGHUP)
+    eventually((daemon.home / "c/large").exists)
+    assert (daemon.home / "c/large").read_bytes() == body
+    assert "not reloaded" not in daemon.log()
