@@ -130,7 +130,10 @@ struct ReplicationConfig {
   Duration call_timeout = std::chrono::minutes(5);  ///< default per-call timeout; 0: unlimited
   std::size_t max_pending_calls = 10'000;           ///< further concurrent calls are rejected
   Duration slow_call{};  ///< log store calls that take longer than this; 0: disabled
-  std::string ca_file;   ///< PEM file with additional CAs for HTTPS
+  /// Makes an overloaded directory store refuse excess writes as `throttled`, instead of letting
+  /// them wait. The daemon sets this, because its clients retry.
+  bool sheds_overload = false;
+  std::string ca_file;                    ///< PEM file with additional CAs for HTTPS
   std::shared_ptr<EventLoop> event_loop;  ///< null: ReplicatedStore starts its own loop thread
   std::shared_ptr<LogSink> log;           ///< null: log lines are discarded
 

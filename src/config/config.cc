@@ -326,6 +326,7 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
   group.data_dir = fmt::format("{}/{}", config_.node.data_dir, name);
   group.ca_file = config_.node.ca_file;
   group.slow_call = config_.log.slow;
+  group.sheds_overload = true;
   GODWIT_CHECK(read_stores(
       table, kTargets, [&](const toml::node& target) { return read_target(target, name, group); }));
   GODWIT_CHECK(read_stores(table, kReplicas, [&](const toml::node& replica) {

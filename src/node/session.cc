@@ -55,7 +55,8 @@ Task<void> Session::open(const ReplicationConfig& config) {
       std::max(config.health_check_timeout, kMinNodeTimeout);
   node_client_ = http::make_client(world(), client);
   opener_.emplace(world(), *client_, databases_, plan.data_dir,
-                  SlowCalls{log_.get(), config.slow_call});
+                  SlowCalls{log_.get(), config.slow_call},
+                  config.sheds_overload ? OnOverload::shed : OnOverload::wait);
   Result<void> opened = co_await open_group(context({}), config, plan);
   if (opened) opened = listen_to_nodes(config.nodes);
   if (!opened) {

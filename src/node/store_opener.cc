@@ -11,8 +11,8 @@
 namespace godwit::node {
 
 StoreOpener::StoreOpener(World& world, http::Transport& transport, kv::RocksEngine& databases,
-                         std::string data_dir, const SlowCalls& slow)
-    : world_(world), data_dir_(std::move(data_dir)), slow_(slow) {
+                         std::string data_dir, const SlowCalls& slow, OnOverload overload)
+    : world_(world), data_dir_(std::move(data_dir)), slow_(slow), overload_(overload) {
   add_schemes(registry_, transport, databases);
 }
 
@@ -27,6 +27,9 @@ Result<std::unique_ptr<Store>> StoreOpener::open(const Member& member) {
   StoreSpec spec = member.spec;
   if (spec.on_disk()) spec.options.try_emplace("missing", "empty");
   if (spec.scheme == "file") spec.options.try_emplace("odd_names", "skip");
+  if (spec.scheme == "file" && overload_ == OnOverload::shed) {
+    spec.options.try_emplace("overload", "shed");
+  }
   GODWIT_TRY(const auto coding, in_field(member.name, coding::take_coding(spec)));
   GODWIT_TRY(auto store, in_field(member.name, registry_.open(world_, spec)));
   // A local disk refuses no requests. The threads of its store limit the load instead.

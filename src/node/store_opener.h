@@ -8,6 +8,7 @@
 #include "node/plan.h"
 #include "store/layers/slow_calls.h"
 #include "store/registry.h"
+#include "world/admission_queue.h"
 
 namespace godwit::node {
 
@@ -16,7 +17,7 @@ class StoreOpener {
  public:
   /// `transport` and `databases` must outlive the opened stores.
   StoreOpener(World& world, http::Transport& transport, kv::RocksEngine& databases,
-              std::string data_dir, const SlowCalls& slow);
+              std::string data_dir, const SlowCalls& slow, OnOverload overload);
 
   /// Checks on a blocking-I/O thread that the store's directory and `data_dir` do not overlap.
   [[nodiscard]] Task<void> check_location(const Member& member);
@@ -31,6 +32,7 @@ class StoreOpener {
   World& world_;
   std::string data_dir_;
   SlowCalls slow_;
+  OnOverload overload_;
   StoreRegistry registry_;
 };
 

@@ -169,9 +169,10 @@ class FileBody final : public Body {
 class FileStore final : public Driver, public MountPoint {
  public:
   /// `url` is the path as the user wrote it. The tree's root has symbolic links resolved.
-  FileStore(World& world, const TreeOptions& options, const std::string& url)
+  FileStore(World& world, const TreeOptions& options, const std::string& url, OnOverload overload)
       : world_(world),
         threads_(world),
+        overload_(overload),
         tree_(std::make_shared<const Tree>(world.disk(), options)),
         identity_{.scheme = "file",
                   .url = url,
@@ -353,7 +354,7 @@ class FileStore final : public Driver, public MountPoint {
       return tree->commit(staged, key, options);
     };
     BlockingCall call = change_of(key);
-    call.overload = OnOverload::shed;
+    call.overload = overload_;
     co_return co_await threads_.run(context, std::move(call), std::move(work));
   }
 
@@ -363,7 +364,7 @@ class FileStore final : public Driver, public MountPoint {
       GODWIT_TRY(StagingFile file, tree->stage(key, random));
       return Staged{tree, std::move(file)};
     };
-    const BlockingCall first{.traffic = Traffic::writes, .overload = OnOverload::shed};
+    const BlockingCall first{.traffic = Traffic::writes, .overload = overload_};
     GODWIT_CO_TRY(Staged created, co_await threads_.run(context, first, std::move(stage)));
     auto staged = std::make_shared<Staged>(std::move(created));
     const BlockingCall next{.traffic = Traffic::writes};
@@ -378,6 +379,7 @@ class FileStore final : public Driver, public MountPoint {
 
   World& world_;
   Bulkhead threads_;
+  OnOverload overload_;  ///< applies to the first job of a put
   /// The threads that transfer the data of copies, by source store. A hung source must block
   /// neither this store's own writes nor copies from other stores.
   std::map<std::string, Bulkhead> copy_threads_;
@@ -405,7 +407,11 @@ const std::vector<OptionInfo> kOptions = {
     {.name = "missing",
      .help = "`empty` treats a missing directory as an empty store",
      .fallback = "error (empty for a target)",
-     .choices = {"error", "empty"}}};
+     .choices = {"error", "empty"}},
+    {.name = "overload",
+     .help = "whether excess writes to an overloaded disk `wait`, or are refused (`shed`)",
+     .fallback = "wait (shed in the daemon)",
+     .choices = {"wait", "shed"}}};
 
 Result<std::unique_ptr<Store>> open(World& world, const StoreSpec& spec) {
   const OptionReader options(spec, kOptions);
@@ -416,13 +422,15 @@ Result<std::unique_ptr<Store>> open(World& world, const StoreSpec& spec) {
   GODWIT_TRY(const std::string links, options.choice("symlinks"));
   GODWIT_TRY(const std::string odd_names, options.choice("odd_names"));
   GODWIT_TRY(const std::string missing, options.choice("missing"));
+  GODWIT_TRY(const std::string overload, options.choice("overload"));
   tree.fsync = fsync == "always" ? Fsync::always : fsync == "batch" ? Fsync::batch : Fsync::never;
   tree.symlinks = links == "skip"     ? SymlinkPolicy::skip
                   : links == "follow" ? SymlinkPolicy::follow
                                       : SymlinkPolicy::error;
   tree.odd_names = odd_names == "skip" ? OddNames::skip : OddNames::error;
   tree.missing = missing == "empty" ? MissingRoot::empty : MissingRoot::error;
-  return std::make_unique<FileStore>(world, tree, "file://" + spec.prefix);
+  return std::make_unique<FileStore>(world, tree, "file://" + spec.prefix,
+                                     overload == "shed" ? OnOverload::shed : OnOverload::wait);
 }
 
 }  // namespace
