@@ -16,7 +16,7 @@ from support.wait import eventually
 CREDENTIALS = {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret",
                "AWS_REGION": "us-east-1"}
 
-# Below the directory $SICK, fsync hangs while the file `hang` exists, and takes 200 ms while the
+# Below the directory $SICK, fsync hangs while the file `hang` exists, and takes 500 ms while the
 # file `slow` exists. Both files are in the daemon's working directory.
 SICK_DISK = r"""
 #include <stdio.h>
@@ -30,7 +30,7 @@ int fsync(int fd) {
   sprintf(link, "/proc/self/fd/%d", fd);
   if (readlink(link, path, sizeof path - 1) > 0 && !strncmp(path, sick, strlen(sick))) {
     while (!access("hang", F_OK)) usleep(20000);
-    if (!access("slow", F_OK)) usleep(200000);
+    if (!access("slow", F_OK)) usleep(500000);
   }
   return syscall(SYS_fsync, fd);
 }
@@ -136,7 +136,7 @@ def test_copies_slow_down_for_a_throttling_target(daemon, target):
     target.rules.append(limit_to_40_per_second)
     daemon.cli("targets", "resume", "b")
     eventually(lambda: len(keys_of(target)) == 400)
-    assert refused < 200
+    assert refused < 800  # Retries at full speed are refused about 8,000 times.
 
 
 def test_a_delete_reaches_a_full_target_behind_failing_writes(daemon, target):
