@@ -320,9 +320,12 @@ void add_failover_keys(Keys<GroupDraft>& keys) {
                      "interval between health checks of the primary; checks run four times as "
                      "often during writes or after a failure"));
   keys.push_back(key("failover_check_timeout", GODWIT_FIELD(config.failover.check_timeout),
-                     "timeout of a health check of the primary; must exceed one round trip"));
-  keys.push_back(key("failover_detection_window", GODWIT_FIELD(config.failover.detection_window),
-                     "how long the primary must be unreachable before an automatic failover"));
+                     "a slower primary is degraded; also the timeout of a heartbeat, and if above "
+                     "5s, the silence before a failover; must exceed one round trip"));
+  keys.push_back(
+      key("failover_detection_window", GODWIT_FIELD(config.failover.detection_window),
+          "how long the primary must return errors before an automatic failover; a silent "
+          "store gets at least 5s"));
   keys.push_back(key("failover_cooldown", GODWIT_FIELD(config.failover.cooldown),
                      "minimum time between automatic failovers"));
   keys.push_back(key("failover_most_per_day", GODWIT_FIELD(config.failover.most_per_day),

@@ -31,6 +31,10 @@ struct GroupState {
   bool failover_is_paused = false;  ///< an operator has disabled automatic failover
   LeaseId lease = 0;                ///< held by the primary's node, if each store has a node
   std::uint64_t changes = 0;        ///< change counter; orders states within one epoch
+  /// Targets that an operator has paused through another node than the target's own.
+  std::set<std::string> paused = {};
+  /// A target that offers to replace the primary, because the primary's node has become silent.
+  std::string successor = {};
   bool operator==(const GroupState&) const = default;
 };
 
@@ -40,7 +44,7 @@ struct GroupSnapshot {
   bool operator==(const GroupSnapshot&) const = default;
 };
 
-inline constexpr std::size_t kMaxTargets = 64;  ///< maximum size of `fenced`
+inline constexpr std::size_t kMaxTargets = 64;  ///< maximum size of `fenced` and of `paused`
 
 /// The service through which the nodes of a group agree on the primary, the epoch and the fenced
 /// stores. Which node may write is decided by a lease (primary/primary_lease.h), or, if one node
@@ -87,7 +91,8 @@ class Coordinator {
 // Helpers for implementations.
 
 /// Validates a state transition: the epoch never decreases, a new primary needs a higher epoch, all
-/// names are valid, and at most kMaxTargets stores are fenced. Errors: invalid_argument.
+/// names are valid, and at most kMaxTargets stores are fenced or paused.
+/// Errors: invalid_argument.
 [[nodiscard]] Result<void> check_succession(const GroupState& before, const GroupState& after);
 /// Validates a name. `what`, such as "a group", is used in the message. Errors: invalid_argument.
 [[nodiscard]] Result<void> check_name(std::string_view what, std::string_view name);

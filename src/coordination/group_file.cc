@@ -25,7 +25,9 @@ Json to_json(const GroupState& state) {
             {"that_day", state.failovers.that_day}}},
           {"failover_is_paused", state.failover_is_paused},
           {"lease", state.lease},
-          {"changes", state.changes}};
+          {"changes", state.changes},
+          {"paused", state.paused},
+          {"successor", state.successor}};
 }
 
 GroupState to_state(const Json& json) {
@@ -41,6 +43,8 @@ GroupState to_state(const Json& json) {
   state.failover_is_paused = json.value("failover_is_paused", false);
   state.lease = json.value("lease", LeaseId{0});
   state.changes = json.value("changes", std::uint64_t{0});
+  state.paused = json.value("paused", std::set<std::string>());
+  state.successor = json.value("successor", std::string());
   return state;
 }
 

@@ -17,7 +17,9 @@ GroupRecord full_record() {
       .failovers = {.last = WallTime(123ns), .day = WallTime(-24h), .that_day = 2},
       .failover_is_paused = true,
       .lease = 5,
-      .changes = 9};
+      .changes = 9,
+      .paused = {"ams3"},
+      .successor = "fra1"};
   return record;
 }
 

@@ -1,5 +1,8 @@
 #pragma once
 
+#include <array>
+#include <deque>
+#include <memory>
 #include <optional>
 
 #include "godwit/types.h"
@@ -9,42 +12,99 @@
 
 namespace godwit::group {
 
-/// A fast failure detector for one store. The store is declared down after at least three
-/// consecutive failed checks that span the detection window. Checks overlap, so a hung store is
-/// detected as quickly as one that refuses connections. A check that fails long after its timeout
-/// is ignored, because it indicates that this process stalled.
+/// Decides whether one replica has failed (decision 0039). The detector sends three kinds of probe:
+/// a HEAD at all times, and a store write and a catalog commit while client writes fail or make no
+/// progress. A kind of probe has failed after either of these:
+///
+/// - Errors: at least three consecutive errors that span the detection window.
+/// - Silence: no success for five seconds, or for ten times the recent 99th percentile of the
+///   probes' latency if that is longer. Timeouts, throttling and calls that never return are
+///   silence. A successful client write ends the silence.
+///
+/// Time during which this process was stalled does not count.
 /// Thread safety: engine executor only. Await `join` before destruction.
 class FailureDetector {
  public:
-  /// Notifies `checked`, which must outlive this object, after each health check of the store.
+  /// Notifies `checked`, which must outlive this object, after each probe.
   FailureDetector(World& world, const FailoverConfig& config, ConditionVariable& checked)
-      : world_(world), config_(config), checked_(checked), checks_(world.executor()) {}
+      : world_(world), config_(config), checked_(checked), tasks_(world.executor()) {}
 
-  /// Call several times per `check_interval`. Starts a health check on every call while the store
-  /// is in use or failing, and otherwise once per interval. A different `store` resets the state.
+  /// Starts the probes that are due. Call four times per `check_interval`. Sends a HEAD on every
+  /// call while the store is in use or failing, and otherwise once per interval. A different
+  /// `store` resets the state.
   void tick(const Context& context, Member& store);
+  /// Records that clients use the store.
   void record_use() { is_used_ = true; }
-  /// Returns the result of the last health check, or nullopt if none has finished.
-  [[nodiscard]] const std::optional<Result<void>>& last_result() const { return last_result_; }
-  /// Returns the start time of the last successful health check.
+  /// Records that a client write is in flight. Call before each `tick` for which that is true.
+  void record_pending_write() { is_used_ = has_pending_write_ = true; }
+  /// Records the result of a client write to `store`.
+  void record_write(const Member& store, const Result<Receipt>& result);
+
+  /// Returns the error of a store whose last two probes failed, or that has been silent for too
+  /// long. Returns nullopt until the first HEAD has succeeded or failed.
+  [[nodiscard]] std::optional<Result<void>> last_result() const;
+  /// Returns the start time of the last successful HEAD.
   [[nodiscard]] MonoTime last_success() const { return last_success_; }
-  /// Returns true if the store is declared down.
-  [[nodiscard]] bool is_lost() const;
-  [[nodiscard]] asio::awaitable<void> join() { return checks_.join(); }
+  /// Returns true if the store's reads or writes have failed.
+  [[nodiscard]] bool is_lost() const { return has_failed(kRead) || has_failed(kWrite); }
+  /// Returns true if the store takes longer than `check_timeout` to respond.
+  [[nodiscard]] bool is_slow() const;
+  /// Returns the error of a catalog whose commits have failed.
+  [[nodiscard]] std::optional<Error> catalog_failure() const;
+  /// Returns true if the catalog's last commit failed or has been pending for `check_timeout`.
+  [[nodiscard]] bool is_catalog_suspect() const;
+  [[nodiscard]] asio::awaitable<void> join() { return tasks_.join(); }
 
  private:
-  [[nodiscard]] asio::awaitable<void> check(Context context, Member& store);
+  enum Kind : std::uint8_t { kRead, kWrite, kCommit };
+  /// The state of one kind of probe. Times are readings of `observed_time`.
+  struct Probes {
+    std::size_t in_flight = 0;
+    std::uint64_t started = 0;  ///< the number of the latest probe
+    bool is_latest_pending = false;
+    Duration latest_start{};
+    std::uint64_t succeeded = 0;           ///< the highest number of a successful probe
+    std::optional<Duration> silent_since;  ///< absent: no probe has started since the last success
+    std::optional<Error> error;            ///< the last error since the last success
+    int errors = 0;                        ///< consecutive errors, excluding silence
+    Duration first_error{};                ///< the start of the first of these probes
+  };
+  struct Sample {
+    Duration time{};
+    Duration latency{};
+  };
+
+  /// Returns the time on a clock that stops while `tick` is overdue.
+  [[nodiscard]] Duration observed_time() const;
+  [[nodiscard]] Duration silence_limit() const;
+  [[nodiscard]] Duration silence(Kind kind) const;
+  [[nodiscard]] bool has_failed(Kind kind) const;
+  [[nodiscard]] std::optional<Error> error_of(Kind kind) const;
+  void start(const Context& context, Kind kind);
+  [[nodiscard]] asio::awaitable<void> probe(Context context, Member& store, Kind kind,
+                                            std::uint64_t number, Duration begun);
+  void record_probe(Kind kind, std::uint64_t number, Duration begun, Result<void> result);
+  void record_latency(Duration latency);
 
   World& world_;
   FailoverConfig config_;
   ConditionVariable& checked_;
+  const std::shared_ptr<RetryBudget> no_retries_ = std::make_shared<RetryBudget>(0);
   Member* store_ = nullptr;
-  bool is_used_ = false;
-  std::optional<Result<void>> last_result_;
+  MonoTime last_tick_ = world_.mono_now();
+  Duration observed_{};  ///< `observed_time` at `last_tick_`
+  std::array<Probes, 3> probes_;
+  std::uint64_t last_number_ = 0;   ///< probes are numbered in the order of their start
+  std::uint64_t reset_number_ = 0;  ///< probes up to this number belong to a previous store
+  std::deque<Sample> samples_;      ///< recent successful probes
+  Duration p99_{};                  ///< of `samples_`
+  Duration read_latency_{};         ///< of the last successful HEAD
   MonoTime last_success_{};
-  MonoTime first_failure_{};
-  int failures_ = 0;  ///< consecutive failed health checks
-  TaskGroup checks_;
+  Duration write_progress_{};  ///< when a write last succeeded, or none was in flight
+  bool is_used_ = false;
+  bool has_pending_write_ = false;
+  bool has_failed_write_ = false;  ///< a client write has failed since the last write probe began
+  TaskGroup tasks_;
 };
 
 }  // namespace godwit::group

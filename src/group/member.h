@@ -18,8 +18,9 @@ struct Member {
   std::unique_ptr<replica::Replica> replica;
   Bytes part_size = 0;  ///< see replica::ReplicaOptions
   CopyLimits limits = {};
-  bool is_stopping = false;  ///< no new copies to this replica may start
-  bool is_removed = false;   ///< removed from the group; in-flight calls may still use it
+  bool is_stopping = false;         ///< no new copies to this replica may start
+  bool is_removed = false;          ///< removed from the group; in-flight calls may still use it
+  bool is_paused_by_group = false;  ///< see GroupState::paused
   /// True while a key that this replica lacks may exist elsewhere. Set by InitialSync.
   bool lacks_keys = true;
   /// Until this time, `lacks_keys` may be true only because another store has yet to pass or fail
@@ -40,7 +41,7 @@ struct Member {
 
   [[nodiscard]] const std::string& name() const { return replica->name(); }
   /// Returns true if replication to and from this replica is paused. It still accepts writes.
-  [[nodiscard]] bool is_paused() const { return replica->self().is_paused; }
+  [[nodiscard]] bool is_paused() const { return is_paused_by_group || replica->self().is_paused; }
 };
 
 /// Returns true if the archive entry `name` is an object that the member's store rejected, rather

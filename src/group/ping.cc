@@ -1,11 +1,14 @@
 #include "group/ping.h"
 
+#include <tuple>
+
 #include "store/objects.h"
 
 namespace godwit::group {
 namespace {
 
 const std::string kChallengeKey = std::string(kOwnKeys) + "candidate";
+const std::string kProbeKey = std::string(kOwnKeys) + "probes/write";
 
 /// Writes a challenge object to `store` and waits. A process that is serving the store deletes the
 /// object, and this function then cancels `deleted`. Never leaves the object behind.
@@ -41,6 +44,26 @@ Task<void> ping(const Context& context, Member& member, Duration timeout) {
   member.round_trip.add(context.world().mono_now() - begun);
   if (*candidate) (void)co_await remove_one(bounded, store, kChallengeKey);
   co_return Result<void>();
+}
+
+bool may_probe_writes(const Member& member) {
+  const replica::StoreTrust& trust = member.replica->trust();
+  return (trust.is_known() || trust.has_checked_marker()) && !trust.refusal();
+}
+
+Task<void> write_probe_object(const Context& context, Member& member, Duration timeout) {
+  const Context bounded = context.with_timeout(timeout);
+  ViewBody body(as_bytes(kProbeKey));
+  const Upload upload{.body = &body, .size = kProbeKey.size()};
+  const PutOptions defaults;
+  GODWIT_CO_CHECK(co_await member.replica->store().put(bounded, kProbeKey, upload, defaults));
+  co_return Result<void>();
+}
+
+asio::awaitable<void> remove_probe_object(const Context& context, Member& member,
+                                          Duration timeout) {
+  const Context bounded = context.with_timeout(timeout);
+  std::ignore = co_await remove_one(bounded, member.replica->store(), kProbeKey);
 }
 
 Task<bool> is_served(const Context& context, const std::vector<Store*>& stores, Duration timeout) {

@@ -10,6 +10,15 @@ namespace godwit::group {
 /// a challenge object there, deletes the object to show that the store is in use (`is_served`).
 [[nodiscard]] Task<void> ping(const Context& context, Member& member, Duration timeout);
 
+/// Returns true if the store is known to belong to this group, so that a probe may write to it.
+[[nodiscard]] bool may_probe_writes(const Member& member);
+/// Writes a small object below `.godwit/`, to check that the store accepts writes.
+[[nodiscard]] Task<void> write_probe_object(const Context& context, Member& member,
+                                            Duration timeout);
+/// Deletes that object. After a failure, the next probe replaces and deletes the object.
+[[nodiscard]] asio::awaitable<void> remove_probe_object(const Context& context, Member& member,
+                                                        Duration timeout);
+
 /// Returns true if a running process pings any of `stores`. Writes `.godwit/candidate` to each
 /// store and waits up to `timeout` for a ping to delete it. Stores that fail are ignored.
 /// Errors: cancelled, timed_out.

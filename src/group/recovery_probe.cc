@@ -1,5 +1,6 @@
 #include "group/recovery_probe.h"
 
+#include "group/ping.h"
 #include "group/probe.h"
 
 namespace godwit::group {
@@ -25,6 +26,7 @@ asio::awaitable<void> probe_until_healthy(const Context& context, Member& member
     co_await probe_store(context, timeout, member.replica->store(), probe);
     if (verified.cancelled()) co_return;
     member.health.record(probe.error ? std::unexpected(*probe.error) : Result<void>());
+    if (!probe.error) member.health.record_write({});
   }
 }
 
@@ -38,6 +40,11 @@ asio::awaitable<void> verify_and_probe(const Context& context, Member& member, D
   member.health.record(result);
   verified.cancel();
   if (probes.running() > 0) co_await probes.join();
+  // The check of an unchanged store only reads.
+  if (!result || !member.health.fails_writes()) co_return;
+  const Result<void> written = co_await write_probe_object(context, member, timeout);
+  if (written || written.error().code() == Code::no_space) member.health.record_write({});
+  if (written) co_await remove_probe_object(context, member, timeout);
 }
 
 }  // namespace godwit::group

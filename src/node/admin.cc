@@ -28,14 +28,14 @@ Task<void> remove_target(Session& session, const std::string& target) {
 
 Task<void> pause(Session& session, const std::string& target) {
   const auto group = session.with_primary();
-  // The primary cannot be paused. Call `pair_of` only for its error, which explains that.
-  if (group && target == (*group)->primary())
-    GODWIT_CO_CHECK(session.stores().replicas().pair_of(target));
+  if (group) co_return co_await (*group)->pause_target(session.context({}), target);
   co_return co_await session.stores().pause(target);
 }
 
 Task<void> resume(Session& session, const std::string& target) {
-  return session.stores().resume(target);
+  const auto group = session.with_primary();
+  if (group) co_return co_await (*group)->resume_target(session.context({}), target);
+  co_return co_await session.stores().resume(target);
 }
 
 Result<void> set_workers(Session& session, const std::string& target, std::size_t workers) {

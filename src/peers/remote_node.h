@@ -28,6 +28,7 @@ class RemoteNode final : public primary::OtherNode {
 
   [[nodiscard]] replica::RemoteReplica& replica() override { return peer_; }
   [[nodiscard]] bool refuses_connections() const override { return refuses_; }
+  void set_paused_by_group(bool is_paused) override { peer_.set_paused_by_group(is_paused); }
   [[nodiscard]] Task<primary::Heartbeat> exchange(const Context& context,
                                                   const primary::Heartbeat& own) override;
   [[nodiscard]] Task<primary::WriteAttempt> write(const Context& context, const GroupState& state,

@@ -36,6 +36,11 @@ class RemotePeer final : public replica::RemoteReplica {
   [[nodiscard]] asio::awaitable<void> run(Context context);
 
   void set_token(const std::string& token) { client_.set_token(token); }
+  /// See primary::OtherNode::set_paused_by_group.
+  void set_paused_by_group(bool is_paused) {
+    is_paused_by_group_ = is_paused;
+    self_.is_paused = is_paused || last_report_.is_paused;
+  }
 
   [[nodiscard]] const std::string& name() const override { return options_.name; }
   [[nodiscard]] const std::string& region() const override { return options_.region; }
@@ -96,6 +101,7 @@ class RemotePeer final : public replica::RemoteReplica {
   World& world_;
   ReplicaReport last_report_;
   catalog::ReplicaState self_;
+  bool is_paused_by_group_ = false;
   std::string last_error_ = "the node has not responded yet";
   std::optional<Error> refusal_;
   std::string process_;  ///< the ID of the process at the node's URL

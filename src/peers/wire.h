@@ -57,7 +57,7 @@
 namespace godwit::peers {
 
 /// The protocol version. Nodes with a different version are rejected.
-inline constexpr std::uint64_t kProtocol = 8;
+inline constexpr std::uint64_t kProtocol = 9;
 /// Maximum size of a call's arguments, excluding object data.
 inline constexpr Bytes kMaxArgumentsSize = 64 * kKiB;
 /// Maximum size of the arguments of `take`, which include small objects.
@@ -251,7 +251,8 @@ BOOST_DESCRIBE_STRUCT(TargetAck, (), (target, ack))
 BOOST_DESCRIBE_STRUCT(Receipt, (), (version, etag, superseded, targets))
 BOOST_DESCRIBE_STRUCT(FailoverCount, (), (last, day, that_day))
 BOOST_DESCRIBE_STRUCT(GroupState, (),
-                      (epoch, primary, fenced, failovers, failover_is_paused, lease, changes))
+                      (epoch, primary, fenced, failovers, failover_is_paused, lease, changes,
+                       paused, successor))
 BOOST_DESCRIBE_STRUCT(MoveOptions, (), (kind, to, dry_run, patience))
 BOOST_DESCRIBE_STRUCT(WriteAtRisk, (), (key, version, removal))
 BOOST_DESCRIBE_STRUCT(SyncProgress, (),

@@ -58,16 +58,31 @@ Task<void> CommitGate::admit_write(const Context& context, const Member& primary
   }
 }
 
-/// Checks that enough targets appear to work. A store that has not been checked yet counts.
-Result<void> CommitGate::check_reachable(const Member& primary, Mode mode) const {
+std::optional<Refusal> CommitGate::refusal(const Member& primary) const {
+  if (!is_enabled()) return std::nullopt;
+  const Mode mode = node_.group.options().mode;
+  const auto unavailable = unavailable_of(group::voters_of(node_.group.replicas(), primary, mode));
+  const Result<void> reachable = check_reachable(primary, mode);
+  if (reachable || unavailable.empty()) return std::nullopt;
+  return Refusal{.store = unavailable.front(), .why = reachable.error().message()};
+}
+
+/// Returns the `voters` that do not appear to work. A store that has not been checked yet works.
+std::vector<std::string> CommitGate::unavailable_of(const group::Voters& voters) const {
   const ReplicaSet& replicas = node_.group.replicas();
-  const group::Voters voters = group::voters_of(replicas, primary, mode);
   std::vector<std::string> unreachable;
   for (const replica::Peer* const target : voters.targets) {
     if (replicas.is_unavailable(*target) || !lease_.node_of(target->name()).is_reachable) {
       unreachable.push_back(target->name());
     }
   }
+  return unreachable;
+}
+
+/// Checks that enough targets appear to work.
+Result<void> CommitGate::check_reachable(const Member& primary, Mode mode) const {
+  const group::Voters voters = group::voters_of(node_.group.replicas(), primary, mode);
+  const std::vector<std::string> unreachable = unavailable_of(voters);
   const std::size_t reachable = voters.targets.size() - unreachable.size();
   if (reachable >= voters.needed) return {};
   std::string message = fmt::format("write refused: {} of {} required targets are available",

@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "primary/primary_lease.h"
 
@@ -36,6 +37,10 @@ class CommitGate {
   [[nodiscard]] Task<void> admit_write(const Context& context, const Member& primary,
                                        Mode mode) const;
 
+  /// Returns why `admit_write` would make a write in the group's mode wait, if it would. The
+  /// result names an unavailable target, and its time is not set.
+  [[nodiscard]] std::optional<Refusal> refusal(const Member& primary) const;
+
   /// Waits until the state of `key` that a read has `observed` is committed. If no writer is still
   /// waiting for that commit, sends the key to the targets.
   /// Errors: catalog errors; cancelled; unavailable if the commit fails or the primary changes. All
@@ -48,6 +53,7 @@ class CommitGate {
                                            const std::string& key,
                                            catalog::FeedPosition position) const;
   [[nodiscard]] Result<void> check_reachable(const Member& primary, Mode mode) const;
+  [[nodiscard]] std::vector<std::string> unavailable_of(const group::Voters& voters) const;
 
   const LocalNode& node_;
   const PrimaryLease& lease_;

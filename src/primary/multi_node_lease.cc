@@ -19,6 +19,9 @@ constexpr int kRefusalsUntilDead = 2;
 constexpr Duration kSilenceUntilDead = 3 * kHeartbeatInterval;
 /// How long a failover waits for other nodes to report which keys they hold.
 constexpr Duration kQueryTimeout = std::chrono::milliseconds(500);
+/// Limits of the interval between two offers to replace the same silent primary.
+constexpr Duration kMinOfferInterval = std::chrono::seconds(1);
+constexpr Duration kMaxOfferInterval = std::chrono::minutes(1);
 
 /// Returns true if no primary of the group has ever acquired a lease.
 bool is_first_start(const GroupState& state) { return state.epoch <= 1 && state.lease == 0; }
@@ -162,11 +165,14 @@ class MultiNodeLease final : public PrimaryLease {
   // Failure detection. The primary's node watches its store, and the other nodes watch that node.
 
   std::optional<Result<void>> assess_primary() override {
-    const std::optional<Result<void>>& checked = node_.detector.last_result();
+    const std::optional<Result<void>> checked = node_.detector.last_result();
     const Health health = own_.health.health();
     // The first health check includes the store's first scan, during which a primary serves.
     const bool is_usable = health == Health::unknown ? is_primary() : health != Health::unhealthy;
-    store_is_reachable_ = checked && *checked && is_usable;
+    // A slow store remains the primary, but is not promoted.
+    const bool is_too_slow = !is_primary() && node_.detector.is_slow();
+    store_is_reachable_ =
+        checked && *checked && is_usable && !is_too_slow && !node_.detector.catalog_failure();
     std::optional<Result<void>> result = check_primary();
     // Ignore failures at first, because nodes need a moment to connect.
     const bool is_early = world_.mono_now() < role_.since() + node_.failover.check_timeout;
@@ -177,8 +183,8 @@ class MultiNodeLease final : public PrimaryLease {
   Health provisional_health() const override { return Health::unknown; }
 
   bool is_primary_lost() const override {
-    if (find(role_.primary()) == nullptr) return node_.detector.is_lost();
-    return is_primary_dead() || silence() >= ttl_;
+    if (find(role_.primary()) != nullptr) return is_primary_dead() || silence() >= ttl_;
+    return node_.detector.is_lost() || node_.detector.catalog_failure();
   }
 
   // Changing the primary.
@@ -216,9 +222,7 @@ class MultiNodeLease final : public PrimaryLease {
   Task<void> promote(const Context& context, const std::string& to,
                      const MoveOptions& options) override {
     if (find(role_.primary()) != nullptr) return replace_remote_primary(context, to, options);
-    // Stop serving first, because the change may take effect even if its response is lost.
-    replaced_ = role_.state();
-    return role_.move(context, role_.state(), to, options.kind);
+    return end_epoch(context, role_.state(), to, options.kind);
   }
 
   Result<void> check_targets_may_change() const override {
@@ -331,6 +335,10 @@ class MultiNodeLease final : public PrimaryLease {
     GODWIT_CO_CHECK(co_await role_.sync(limited));
     // Do not renew the lease if the other nodes reject this node, so that they can replace it.
     if (!is_primary() || !replicas_.check_membership()) co_return Result<void>();
+    if (has_lease() && !role_.state().successor.empty()) {
+      GODWIT_CO_CHECK(co_await consider_offer(limited));
+      if (!is_primary()) co_return Result<void>();
+    }
     if (has_lease()) {
       const MonoTime requested = world_.mono_now();
       const Result<void> renewed = co_await coordinator_.renew_lease(limited, lease_);
@@ -355,13 +363,87 @@ class MultiNodeLease final : public PrimaryLease {
     GODWIT_CO_TRY(const LeaseId lease, co_await coordinator_.grant_lease(limited, ttl_));
     const PrimaryRole::Edit record_lease = [&](GroupState& state) -> Result<void> {
       if (has_etcd_ && is_first_start(state)) node_.group.replicas().set_new_group();
-      if (is_wanted()) state.lease = lease;
+      if (!is_wanted()) return {};
+      state.lease = lease;
+      state.successor.clear();
       return {};
     };
     GODWIT_CO_CHECK(co_await role_.change(limited, record_lease));
     lease_ = lease;
     lease_until_ = end_of_lease(requested);
     co_return Result<void>();
+  }
+
+  /// Makes `to` the primary. This node neither serves nor follows the primary of `from` from now
+  /// on, because the change may take effect even if its response is lost. A change that certainly
+  /// had no effect leaves this node as it was.
+  Task<void> end_epoch(const Context& context, GroupState from, const std::string& to,
+                       MoveKind kind) {
+    const std::optional<GroupState> before = std::exchange(replaced_, from);
+    Result<void> moved = co_await role_.move(context, from, to, kind);
+    if (!moved && moved.error().outcome() == Outcome::not_applied) replaced_ = before;
+    co_return moved;
+  }
+
+  // Replacing a primary that holds its lease but is cut off from its targets.
+
+  /// Returns true if this node reaches enough nodes for writes to commit with the primary
+  /// `primary`. The store `former` would be a former primary, for which `sync` writes do not wait.
+  bool could_commit(const std::string& primary, const std::string& former = {}) const {
+    const group::GroupOptions& options = replicas_.options();
+    if (options.mode == Mode::async) return true;
+    if (options.on_insufficient_acks == OnInsufficientAcks::degrade) return true;
+    std::size_t voters = 0;
+    std::size_t reachable = 0;
+    for (const replica::Peer* const peer : replicas_.peers()) {
+      const std::string& name = peer->name();
+      const bool is_fenced = former.empty() ? replicas_.is_fenced(name) : name == former;
+      const bool is_omitted =
+          options.mode == Mode::sync ? is_fenced : replicas_.role_of(name).is_read_replica;
+      if (name == primary || is_omitted || peer->self().is_paused) continue;
+      ++voters;
+      if (name != former && node_of(name).is_reachable) ++reachable;
+    }
+    return reachable >= (options.mode == Mode::sync ? voters : options.min_sync_replicas);
+  }
+
+  /// Offers `to` as the successor of the silent primary of `from`, if writes could commit there.
+  Task<void> offer_successor(const Context& context, const GroupState& from,
+                             const std::string& to) {
+    const group::GroupOptions& options = replicas_.options();
+    const bool needs_targets =
+        options.mode != Mode::async && options.on_insufficient_acks == OnInsufficientAcks::fail;
+    const MonoTime now = world_.mono_now();
+    // A primary that can still commit declines every offer, so repeat the offer ever more rarely.
+    const Duration interval = std::clamp(silence() / 4, kMinOfferInterval, kMaxOfferInterval);
+    if (!needs_targets || now < offered_ + interval || !could_commit(to, from.primary)) {
+      co_return Result<void>();
+    }
+    offered_ = now;
+    const PrimaryRole::Edit offer = [&](GroupState& state) -> Result<void> {
+      if (state.epoch == from.epoch && state.lease == from.lease) state.successor = to;
+      return {};
+    };
+    co_return co_await role_.change(context, offer);
+  }
+
+  /// Promotes the offered successor if this primary cannot commit, and otherwise clears the offer.
+  Task<void> consider_offer(const Context& context) {
+    const GroupState from = role_.state();
+    const bool is_eligible = find(from.successor) != nullptr && !from.failover_is_paused &&
+                             !from.paused.contains(from.successor);
+    if (is_eligible && !could_commit(own_.name()) && !role_.is_reconfiguring()) {
+      role_.begin_reconfiguration();
+      Result<void> moved = co_await end_epoch(context, from, from.successor, MoveKind::failover);
+      role_.end_reconfiguration();
+      if (moved) world_.mark("a primary that cannot commit steps down");
+      co_return moved;
+    }
+    const PrimaryRole::Edit decline = [&from](GroupState& state) -> Result<void> {
+      if (state.epoch == from.epoch) state.successor.clear();
+      return {};
+    };
+    co_return co_await role_.change(context, decline);
   }
 
   // The targets' side: replacing a silent primary (rule 2 in primary_lease.h).
@@ -372,7 +454,12 @@ class MultiNodeLease final : public PrimaryLease {
     if (serving) serving = check_serving();
     if (!serving) return serving;
     const Neighbour* const primary = find(role_.primary());
-    if (primary == nullptr) return node_.assess(own_);
+    if (primary == nullptr) {
+      if (const auto error = node_.detector.catalog_failure()) {
+        return Result<void>(std::unexpected(*error));
+      }
+      return node_.assess(own_);
+    }
     const Heartbeat& reported = primary->response;
     if (reported.is_serving && reported.store_is_reachable) return Result<void>();
     return Result<void>(fail(Code::unavailable, reported.is_serving
@@ -422,6 +509,7 @@ class MultiNodeLease final : public PrimaryLease {
       if (!is_certain) held = co_await coordinator_.check_lease(limited, from.lease);
       if (!held && held.error().code() != Code::not_found) co_return held;
       if (held && !is_certain) {
+        if (silence() >= ttl_) GODWIT_CO_CHECK(co_await offer_successor(limited, from, to));
         co_return fail(
             Error(Code::precondition_failed,
                   "the primary still holds its lease: this node is partitioned from the primary")
@@ -434,8 +522,7 @@ class MultiNodeLease final : public PrimaryLease {
       co_return fail(
           Error(Code::precondition_failed, "the primary is reachable again").with(Retry::later));
     }
-    replaced_ = from;
-    co_return co_await role_.move(limited, from, to, MoveKind::failover);
+    co_return co_await end_epoch(limited, from, to, MoveKind::failover);
   }
 
   World& world_;
@@ -453,6 +540,7 @@ class MultiNodeLease final : public PrimaryLease {
   bool is_confirming_ = false;
   const std::uint64_t process_ = world_.random();  ///< see ClockReading
   MonoTime last_primary_heartbeat_{};
+  MonoTime offered_ = MonoTime::min();  ///< when this node last offered a successor
   /// The state whose primary this node has tried to replace, or from which it has stepped down.
   std::optional<GroupState> replaced_;
   std::optional<Error> coordinator_error_;  ///< the error of the last `renew`, if it failed

@@ -164,6 +164,11 @@ struct Cluster {
 /// refuses connections from a majority of the other nodes. A firewall can fake that evidence, so a
 /// primary whose heartbeats go unacknowledged checks its lease before each call (decision 0032).
 ///
+/// A primary that keeps its lease but cannot commit steps down (decision 0039). If its store or its
+/// catalog has failed, the primary's node chooses a target. If the node reaches too few targets, a
+/// target that could commit offers itself through etcd, and the primary's node promotes that
+/// target. In both cases the primary stops serving before the group state changes.
+///
 /// Without etcd, each node has a local coordinator that always grants the lease. A primary that was
 /// stopped or frozen still contacts the other nodes before it serves again.
 ///

@@ -13,6 +13,8 @@ namespace {
 
 /// Iterations of the monitor's loop per `check_interval`.
 constexpr int kTicksPerInterval = 4;
+/// Writes wait this long for missing targets, so a shorter absence is not reported as a refusal.
+constexpr Duration kTargetGracePeriod = std::chrono::seconds(5);
 
 /// Describes a role change for operators, including the writes that may be lost.
 std::string describe_move(const MoveReport& move) {
@@ -95,7 +97,17 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
     status.failover_hold = hold_;
   }
   if (status.primary_health == Health::unknown) status.primary_health = lease_.provisional_health();
+  const bool is_local = is_current() && lease_.locate_primary().local != nullptr;
+  if (is_local && status.primary_health == Health::healthy && node_.detector.is_slow()) {
+    status.primary_health = Health::degraded;
+    status.primary_error = "the store responds slowly";
+  }
   status.refusal = refusal_;
+  const Duration blocked_for = node_.world.mono_now() - blocked_since_;
+  if (!refusal_ && blockage_ && (blockage_->store.empty() || blocked_for >= kTargetGracePeriod)) {
+    status.refusal = blockage_;
+    status.refusal->since = status.at - blocked_for;
+  }
   const WallTime last_failover = role_.state().failovers.last;
   if (last_failover != WallTime()) status.last_failover = last_failover;
   status.failover_is_paused = role_.state().failover_is_paused;
@@ -105,18 +117,30 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
 /// Updates the health of the primary and of etcd, and decides whether the primary is lost.
 void PrimaryMonitor::check_primary(const Context& context) {
   Member* const local = lease_.locate_primary().local;
-  if (role_.has_writes()) node_.detector.record_use();  // check more often during writes
+  if (role_.has_writes()) node_.detector.record_pending_write();
   node_.detector.tick(context,
                       local != nullptr ? *local : *node_.group.replicas().members().front());
   if (const auto result = lease_.assess_primary()) health_.record(*result);
   check_etcd();
-  // A full or read-only disk passes the detector's HEADs, but fails the periodic health check PUT.
+  check_blockage(local);
+  // A full store passes the detector's probes. It is replaced once its health checks fail too.
   const bool rejects_writes =
       local != nullptr && refusal_ && local->health.health() == Health::unhealthy;
   const bool is_lost = lease_.is_primary_lost() || rejects_writes;
   if (std::exchange(is_lost_, is_lost) == is_lost) return;
   emit(is_lost ? EventType::primary_unhealthy : EventType::primary_healthy, role_.primary(),
        is_lost ? health_.last_error() : "");
+}
+
+/// Records why no write can commit although the primary's store may work.
+void PrimaryMonitor::check_blockage(const Member* local_primary) {
+  if (!blockage_) blocked_since_ = node_.world.mono_now();
+  blockage_.reset();
+  if (local_primary == nullptr) return;
+  blockage_ = gate_.refusal(*local_primary);
+  if (const std::optional<Error> catalog = node_.detector.catalog_failure()) {
+    blockage_ = {.store = "", .why = catalog->to_string()};
+  }
 }
 
 void PrimaryMonitor::check_etcd() {

@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 
+#include "primary/commit_gate.h"
 #include "primary/primary_mover.h"
 
 namespace godwit::primary {
@@ -12,8 +13,8 @@ namespace godwit::primary {
 class PrimaryMonitor {
  public:
   /// All arguments must outlive this object.
-  PrimaryMonitor(const LocalNode& node, PrimaryLease& lease)
-      : node_(node), role_(node.role), lease_(lease) {}
+  PrimaryMonitor(const LocalNode& node, PrimaryLease& lease, const CommitGate& gate)
+      : node_(node), role_(node.role), lease_(lease), gate_(gate) {}
 
   /// Checks the primary, and has `mover` replace it when it is lost, until `context` ends.
   [[nodiscard]] asio::awaitable<void> run(Context context, PrimaryMover& mover);
@@ -33,6 +34,7 @@ class PrimaryMonitor {
   /// Returns false between a change of the primary and the following `record_move`.
   [[nodiscard]] bool is_current() const { return monitored_.epoch == role_.epoch(); }
   void check_primary(const Context& context);
+  void check_blockage(const Member* local_primary);
   void check_etcd();
   [[nodiscard]] Result<void> check_failover_policy() const;
   [[nodiscard]] asio::awaitable<void> fail_over(const Context& context, PrimaryMover& mover);
@@ -41,11 +43,14 @@ class PrimaryMonitor {
   const LocalNode& node_;
   PrimaryRole& role_;
   PrimaryLease& lease_;
+  const CommitGate& gate_;
   GroupState monitored_;  ///< the next four fields describe `monitored_.primary`
   group::HealthTracker health_;
   bool is_lost_ = false;
   std::optional<FailoverHold> hold_;  ///< why a lost primary is not being replaced
   std::optional<Refusal> refusal_;    ///< set if the last put was rejected
+  std::optional<Refusal> blockage_;   ///< see `check_blockage`
+  MonoTime blocked_since_{};
   group::HealthTracker etcd_health_;
   std::uint64_t failovers_ = 0;
 };

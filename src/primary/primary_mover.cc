@@ -192,7 +192,7 @@ std::string PrimaryMover::objection_to(const replica::Peer& target, const MoveOp
                                        const StoreNames& unreachable) const {
   if (target.name() == role_.primary()) return "is the primary already";
   if (replicas_.role_of(target.name()).is_read_replica) return "is a read replica";
-  if (target.self().is_paused) return "is paused";
+  if (target.self().is_paused || role_.state().paused.contains(target.name())) return "is paused";
   if (unreachable.contains(target.name())) return "is unreachable";
   const auto member = replicas_.find(target.name());
   if (member && (*member)->health.health() == Health::unhealthy) return "is not healthy";
@@ -254,8 +254,11 @@ Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
   report.sync = group::sync_progress_of(replicas_, to);
   const std::uint64_t uncopied =
       report.sync ? report.sync->total_objects - report.sync->objects : 0;
-  if (location.remote != nullptr || uncopied > kMaxUncopiedToList) {
-    // Only the failed node knows which keys `to` lacks, or they are too many, so just count them.
+  // A single daemon keeps all catalogs in one data_dir, so it gains nothing by not waiting.
+  const bool is_catalog_lost =
+      !replicas_.options().remote.empty() && detector_.is_catalog_suspect();
+  if (location.remote != nullptr || is_catalog_lost || uncopied > kMaxUncopiedToList) {
+    // Only the failed catalog lists the keys that `to` lacks, or they are too many, so count them.
     report.lacking = std::max(uncopied, to.self().clock.lacks_of(location.peer().self().clock));
     report.exact = false;
     co_return Result<void>();

@@ -13,13 +13,13 @@ class PrimaryMover {
  public:
   /// Runs after this node has promoted a store, before writes are unblocked.
   using OnMoved = std::function<void(const MoveReport&)>;
-  /// `max_lag` is FailoverConfig::max_lag. All references must outlive this object.
-  PrimaryMover(ReplicaSet& replicas, PrimaryRole& role, PrimaryLease& lease, Duration max_lag,
-               OnMoved on_moved)
-      : replicas_(replicas),
-        role_(role),
+  /// All references must outlive this object.
+  PrimaryMover(const LocalNode& node, PrimaryLease& lease, OnMoved on_moved)
+      : replicas_(node.group.replicas()),
+        role_(node.role),
+        detector_(node.detector),
         lease_(lease),
-        max_lag_(max_lag),
+        max_lag_(node.failover.max_lag),
         on_moved_(std::move(on_moved)) {}
 
   /// Performs a switchover or failover. Forwards a manual request to a reachable remote primary.
@@ -40,6 +40,7 @@ class PrimaryMover {
 
   ReplicaSet& replicas_;
   PrimaryRole& role_;
+  const group::FailureDetector& detector_;
   PrimaryLease& lease_;
   const Duration max_lag_;
   OnMoved on_moved_;

@@ -9,11 +9,28 @@
 namespace godwit::primary {
 namespace {
 
+/// Makes the replicas of all nodes count as paused if `state` lists them.
+void apply_pauses(const GroupState& state, ReplicaSet& replicas,
+                  const std::vector<OtherNode*>& nodes) {
+  bool has_changed = false;
+  for (Member* const member : replicas.members()) {
+    const bool is_paused = state.paused.contains(member->name());
+    has_changed |= std::exchange(member->is_paused_by_group, is_paused) != is_paused;
+  }
+  for (OtherNode* const node : nodes) {
+    const bool was_paused = node->replica().self().is_paused;
+    node->set_paused_by_group(state.paused.contains(node->replica().name()));
+    has_changed |= node->replica().self().is_paused != was_paused;
+  }
+  if (has_changed) replicas.wake_followers();
+}
+
 PrimaryRole::Options role_options(const PrimaryReplicaOptions& options, ReplicaSet& replicas) {
   PrimaryRole::Options role{.group = replicas.options().group, .initial_primary = options.first};
-  role.on_change = [&replicas](const GroupState& state) {
+  role.on_change = [&replicas, nodes = options.nodes](const GroupState& state) {
     replicas.set_primary(state.primary, state.epoch);
     replicas.set_fenced(state.fenced);
+    apply_pauses(state, replicas, nodes);
     for (const std::string& former : state.fenced) {
       if (const auto member = replicas.find(former))
         (*member)->replica->importer().record_demotion();
@@ -38,9 +55,8 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
                  : make_multi_node_lease(node_, {options_.nodes, coordinator, options_.has_etcd})),
       takeover_(world, group_->replicas(), role_, *lease_),
       gate_(node_, *lease_),
-      monitor_(node_, *lease_),
-      mover_(group_->replicas(), role_, *lease_, options_.failover.max_lag,
-             [this](const MoveReport& move) { monitor_.record_move(move); }),
+      monitor_(node_, *lease_, gate_),
+      mover_(node_, *lease_, [this](const MoveReport& move) { monitor_.record_move(move); }),
       locator_(node_, *lease_, monitor_),
       writes_(node_, *lease_, locator_, takeover_, gate_, monitor_),
       reads_(node_, *lease_, locator_, takeover_, gate_, options_.read_preference),
@@ -170,6 +186,40 @@ Task<void> PrimaryReplica::pause_failover(const Context& context, bool is_paused
   auto changed = co_await role_.change(context, pause);
   if (changed || !options_.has_etcd) co_return changed;
   co_return fail(std::move(changed).error().with_context("etcd"));
+}
+
+Task<void> PrimaryReplica::pause_target(const Context& context, const std::string& target) {
+  const auto check_is_target = [&target](const GroupState& state) -> Result<void> {
+    if (target != state.primary) return {};
+    return fail(Code::not_found, fmt::format("'{}' is the primary, not a target", target));
+  };
+  GODWIT_CO_CHECK(check_is_target(role_.state()));
+  if (lease_->node_of(target).remote == nullptr) co_return co_await group_->pause(target);
+  const PrimaryRole::Edit pause = [&](GroupState& state) -> Result<void> {
+    GODWIT_CHECK(check_is_target(state));
+    state.paused.insert(target);
+    return {};
+  };
+  GODWIT_CO_CHECK(co_await role_.change(context, pause));
+  co_await lease_->refresh(context, role_.primary());
+  co_return Result<void>();
+}
+
+Task<void> PrimaryReplica::resume_target(const Context& context, const std::string& target) {
+  const bool is_remote = lease_->node_of(target).remote != nullptr;
+  if (role_.state().paused.contains(target)) {
+    const PrimaryRole::Edit resume = [&target](GroupState& state) -> Result<void> {
+      state.paused.erase(target);
+      return {};
+    };
+    GODWIT_CO_CHECK(co_await role_.change(context, resume));
+    co_await lease_->refresh(context, role_.primary());
+  }
+  if (is_remote && !lease_->node_of(target).remote->replica().self().is_paused) {
+    co_return Result<void>();
+  }
+  // A pause at the target's own node is stored there. For a remote target, the error says so.
+  co_return co_await group_->resume(target);
 }
 
 Result<void> PrimaryReplica::check_targets_may_change() const {

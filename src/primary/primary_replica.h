@@ -76,6 +76,12 @@ class PrimaryReplica final : public group::GroupInterface {
   }
   /// Pauses or resumes automatic failover on all nodes. Errors: coordinator errors.
   [[nodiscard]] Task<void> pause_failover(const Context& context, bool is_paused);
+  /// Pauses a target. A target of another node is paused in the group state, so that node need not
+  /// be reachable. Errors: not_found for the primary or an unknown store; coordinator errors.
+  [[nodiscard]] Task<void> pause_target(const Context& context, const std::string& target);
+  /// Ends a pause. Errors: not_found for an unknown store, or if the target was paused at its own
+  /// node and that is another node; coordinator errors.
+  [[nodiscard]] Task<void> resume_target(const Context& context, const std::string& target);
   /// See ReplicatedStore::add_target and `remove_target`.
   [[nodiscard]] Task<void> add_target(const Context& context, group::ReplicaStore store,
                                       const group::TargetRole& role);

@@ -67,7 +67,7 @@ TEST_F(PrimaryReplicaTest, a_lost_primary_is_replaced_and_writes_wait_for_the_ne
     const MonoTime lost = world_.mono_now();
     const auto written = put("k", "2");
     ASSERT_TRUE(written) << written.error().to_string();
-    EXPECT_LT(world_.mono_now() - lost, 5s);
+    EXPECT_LT(world_.mono_now() - lost, outage == Outage::refuses ? 2500ms : 8s);
     EXPECT_NE(written->version.region, primary);
     EXPECT_EQ(get("k"), "2");
     EXPECT_EQ(group_->metrics().failovers, 1U);

@@ -19,7 +19,7 @@ void count_failover(FailoverCount& failovers, WallTime now) {
 /// Orders states totally, so that nodes without etcd agree on the winner of concurrent changes.
 auto rank_of(const GroupState& state) {
   return std::tie(state.epoch, state.changes, state.failover_is_paused, state.primary, state.lease,
-                  state.fenced, state.failovers.last);
+                  state.fenced, state.failovers.last, state.paused, state.successor);
 }
 
 }  // namespace
@@ -59,12 +59,15 @@ Task<void> PrimaryRole::sync(const Context& context) {
 
 Task<void> PrimaryRole::change(const Context& context, const Edit& edit) {
   constexpr int kMaxAttempts = 5;
+  Outcome outcome = Outcome::not_applied;  // of all attempts so far
   for (int attempt = 1;; ++attempt) {
-    GODWIT_CO_TRY(const GroupSnapshot stored, co_await coordinator_.read(context, options_.group));
-    GODWIT_CO_CHECK(learn(stored.state));
-    GroupSnapshot next{.state = state_, .revision = stored.revision};
-    GODWIT_CO_CHECK(edit(next.state));
-    if (next.state == stored.state) co_return Result<void>();
+    const Result<GroupSnapshot> stored = co_await coordinator_.read(context, options_.group);
+    if (!stored) co_return fail(Error(stored.error()).with(outcome));
+    Result<void> edited = learn(stored->state);
+    GroupSnapshot next{.state = state_, .revision = stored->revision};
+    if (edited) edited = edit(next.state);
+    if (!edited) co_return fail(std::move(edited).error().with(outcome));
+    if (next.state == stored->state) co_return Result<void>();
     if (next.state != state_) ++next.state.changes;
     auto swapped = co_await coordinator_.compare_and_swap(context, options_.group, next);
     if (swapped) co_return learn(next.state);
@@ -72,7 +75,8 @@ Task<void> PrimaryRole::change(const Context& context, const Edit& edit) {
     const Error& error = swapped.error();
     const bool is_retryable =
         error.code() == Code::precondition_failed || error.outcome() == Outcome::unknown;
-    if (!is_retryable || attempt == kMaxAttempts) co_return std::unexpected(error);
+    if (error.outcome() != Outcome::not_applied) outcome = Outcome::unknown;
+    if (!is_retryable || attempt == kMaxAttempts) co_return fail(Error(error).with(outcome));
   }
 }
 
@@ -83,6 +87,9 @@ Task<void> PrimaryRole::move(const Context& context, GroupState from, const std:
     if (state.epoch != from.epoch || state.lease != from.lease) {
       return already_promoted(state.primary);
     }
+    if (state.paused.contains(to)) {
+      return fail(Code::precondition_failed, fmt::format("'{}' is paused", to));
+    }
     if (kind == MoveKind::failover) {
       count_failover(state.failovers, world_.wall_now());
       state.fenced = {state.primary};
@@ -91,6 +98,7 @@ Task<void> PrimaryRole::move(const Context& context, GroupState from, const std:
     ++state.epoch;
     state.primary = to;
     state.lease = 0;
+    state.successor.clear();
     return {};
   };
   co_return co_await change(context, move);

@@ -44,10 +44,12 @@ class PrimaryRole {
   [[nodiscard]] Task<void> sync(const Context& context);
   using Edit = std::function<Result<void>(GroupState&)>;
   /// Calls `sync`, then applies `edit` to the group state with compare-and-swap, retrying after a
-  /// concurrent change. Additional errors: the error of `edit`.
+  /// concurrent change. Additional errors: the error of `edit`. An error has
+  /// Outcome::not_applied only if the change can never take effect.
   [[nodiscard]] Task<void> change(const Context& context, const Edit& edit);
   /// Makes `to` the primary in the next epoch.
-  /// Additional errors: precondition_failed if the epoch or the lease differs from that in `from`.
+  /// Additional errors: precondition_failed if the epoch or the lease differs from that in `from`,
+  /// or if `to` is paused.
   [[nodiscard]] Task<void> move(const Context& context, GroupState from, const std::string& to,
                                 MoveKind kind);
 

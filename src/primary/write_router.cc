@@ -115,6 +115,7 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
   }
   const std::vector<Member*> order{&primary};
   auto written = co_await node_.group.writes().write_to(context, order, write);
+  node_.detector.record_write(primary, written);
   if (write.body != nullptr) monitor_.record_put(primary, written);
   // A failed condition reveals the key's state, like a read.
   if (!written && write.options.expected && written.error().code() == Code::precondition_failed) {

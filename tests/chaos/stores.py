@@ -108,13 +108,14 @@ class BucketStore:
     """A bucket in a FakeS3. set_fault() selects one of FAULTS:
 
     hang   no response until the fault ends; then the request is executed and the connection closed
+    stall  like `hang`, but only for writes, as on a stalled disk
     lost   half of the writes are executed, but their responses are dropped
     late   half of the writes are executed up to `max_delay` seconds after the connection closes
     error  half of the requests get SlowDown (no effect) or InternalError (may have an effect)
     slow   each connection transfers SLOW_BYTES_PER_SECOND
     """
 
-    FAULTS = ("hang", "lost", "late", "error", "slow")
+    FAULTS = ("hang", "stall", "lost", "late", "error", "slow")
 
     def __init__(self, name, seed, max_delay, round_trip=None):
         """With a `round_trip`, in seconds, the daemon reaches the bucket through `relay`."""
@@ -135,7 +136,7 @@ class BucketStore:
         self.s3.close()
 
     def set_fault(self, name):
-        if name == "hang":
+        if name in ("hang", "stall"):
             self.not_hanging.clear()
         else:
             self.not_hanging.set()
@@ -145,7 +146,7 @@ class BucketStore:
     def choose_fault(self, request):
         self.s3.requests.clear()  # The log is unused here, and would grow without limit.
         fault, is_write = self.fault, request.method in ("PUT", "DELETE", "POST")
-        if fault == "hang":
+        if fault == "hang" or (fault == "stall" and is_write):
             return fake_s3.hold_until(self.not_hanging, then=fake_s3.drop_response)
         if self.rng.random() >= 0.5:
             return None

@@ -143,6 +143,7 @@ std::unique_ptr<Store> Cluster::reach(const std::string& store) {
     return up_to(world_, options_.timeouts.late_write_window / 2);
   };
   Border border{.away = &away_[store],
+                .stalls = &stalled_[store],
                 .lateness = lateness,
                 .land = [this](asio::awaitable<void> late) { landings_.spawn(std::move(late)); },
                 .region = stores_.at(store).get()};

@@ -80,6 +80,8 @@ class Cluster {
   /// Restarts etcd with no data.
   [[nodiscard]] asio::awaitable<void> empty_etcd();
   void set_away(const std::string& store, bool is_away) { away_[store] = is_away; }
+  /// Makes the writes of `store` hang, while its reads work.
+  void set_stalled(const std::string& store, bool is_stalled) { stalled_[store] = is_stalled; }
   /// Sets the fraction of lost requests and responses, between nodes and to etcd.
   void lose(double share);
 
@@ -113,6 +115,7 @@ class Cluster {
   std::vector<std::unique_ptr<LocalCoordinator>> etcd_;  ///< one per restart; the last is live
   std::map<std::string, std::unique_ptr<Store>> stores_;
   std::map<std::string, bool> away_;
+  std::map<std::string, bool> stalled_;
   std::vector<Node> nodes_;
   std::multimap<MonoTime, std::string> moves_;
 };

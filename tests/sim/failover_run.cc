@@ -175,6 +175,8 @@ class FailoverRun {
       cluster_.freeze(node, duration);
     } else if (kind == "store_away") {
       cluster_.set_away(store, true);
+    } else if (kind == "store_stalls") {
+      cluster_.set_stalled(store, true);
     } else {
       violate("there is no fault '" + kind + "'");
     }
@@ -187,6 +189,7 @@ class FailoverRun {
     if (!node.is_up) co_await cluster_.start(node);
     cluster_.network().cut(node.name, false);
     cluster_.set_away(store, false);
+    cluster_.set_stalled(store, false);
     for (Node& each : cluster_.nodes()) each.reaches_etcd = true;
   }
 

@@ -15,8 +15,8 @@ struct FailoverScenario {
   std::uint64_t keys = 8;
   std::uint64_t faults = 5;  ///< number of faults, injected in sequence
   /// Each fault is drawn at random from this list. Valid names: switchover, stop, kill, power_loss,
-  /// cut_off, cut_from_nodes, cut_from_etcd, etcd_away, etcd_emptied, store_away, forced_failover,
-  /// freeze.
+  /// cut_off, cut_from_nodes, cut_from_etcd, etcd_away, etcd_emptied, store_away, store_stalls,
+  /// forced_failover, freeze.
   std::vector<std::string> kinds;
   Duration calm = std::chrono::seconds(4);  ///< minimum time before, between and after the faults
   /// Maximum pause of a client between two requests. Few keys and a short pause make hot keys.

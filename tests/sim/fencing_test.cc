@@ -32,7 +32,7 @@ class DelayedBody final : public Body {
 
 class FencingTest : public testing::Test {
  protected:
-  FencingTest() {
+  explicit FencingTest(Mode mode = Mode::semi_sync) : cluster_(world_, {.mode = mode}) {
     run(cluster_.open());
     wait(3s);
   }
@@ -92,7 +92,7 @@ class FencingTest : public testing::Test {
 
   SimWorld world_{1};
   Context context_{world_};
-  Cluster cluster_{world_, {}};
+  Cluster cluster_;
   TaskGroup background_{world_.executor()};
   const std::string key_ = "k";
   const WriteOptions options_{};
@@ -189,6 +189,98 @@ TEST_F(FencingTest, a_primary_that_has_lost_both_targets_serves_while_etcd_confi
   }
   wait(5s);
   EXPECT_EQ(get("a"), "1");
+}
+
+TEST_F(FencingTest, a_primary_that_reaches_only_etcd_steps_down) {
+  ASSERT_TRUE(result_of(put("b", "old")));
+  cluster_.network().cut("a", true);
+  const MonoTime cut = world_.mono_now();
+  while (node("b").primary() == "a" && world_.mono_now() < cut + 1min) {
+    ASSERT_LE(cluster_.serving(), 1U);
+    wait(10ms);
+  }
+  EXPECT_FALSE(node("a").receive({}).is_serving);
+  EXPECT_EQ(get("c"), "old");
+  ASSERT_TRUE(result_of(put("b", "new")));
+  EXPECT_LT(world_.mono_now() - cut, 8s) << "simulated time";
+  EXPECT_EQ(get("a"), "failed");
+}
+
+TEST_F(FencingTest, a_target_that_reaches_only_etcd_does_not_replace_the_primary) {
+  cluster_.network().cut("b", true);
+  wait(1min);
+  EXPECT_EQ(node("a").status().epoch, 1U);
+  EXPECT_TRUE(result_of(put("c", "1")));
+}
+
+TEST_F(FencingTest, a_primary_that_can_commit_declines_a_successor) {
+  GroupState offer = node("a").receive({}).state;
+  offer.successor = "b";
+  ++offer.changes;
+  ASSERT_TRUE(node("a").learn(offer));
+  wait(5s);
+  EXPECT_EQ(node("a").status().epoch, 1U);
+  EXPECT_EQ(node("a").receive({}).state.successor, "");
+}
+
+TEST_F(FencingTest, a_primary_whose_writes_hang_is_replaced_and_is_no_candidate) {
+  cluster_.set_stalled("a", true);
+  const MonoTime stalled = world_.mono_now();
+  ASSERT_TRUE(result_of(put("b", "1")));
+  EXPECT_LT(world_.mono_now() - stalled, 8s) << "simulated time";
+  EXPECT_NE(cluster_.primary(), "a");
+  wait(5s);
+  const MoveOptions back{.to = "a", .dry_run = true};
+  EXPECT_FALSE(result_of(node("b").move_primary(context_, back)));
+  cluster_.set_stalled("a", false);
+  wait(10s);
+  switch_over("a");
+}
+
+TEST_F(FencingTest, a_primary_whose_catalog_fails_is_replaced) {
+  cluster_.node_of("a").engine.faults().write_error = 1;
+  std::ignore = result_of(put("b", "1"));
+  wait(5s);
+  EXPECT_NE(cluster_.primary(), "a");
+  EXPECT_TRUE(result_of(put("b", "2")));
+  cluster_.node_of("a").engine.faults().write_error = 0;
+}
+
+TEST_F(FencingTest, a_switchover_that_cannot_reach_etcd_leaves_the_primary_serving) {
+  for (Cluster::Node& each : cluster_.nodes()) each.reaches_etcd = false;
+  const MoveOptions options{.to = "b"};
+  ASSERT_FALSE(result_of(node("a").move_primary(context_, options)));
+  wait(10s);
+  EXPECT_TRUE(result_of(put("b", "1")));
+}
+
+class SyncFencingTest : public FencingTest {
+ protected:
+  SyncFencingTest() : FencingTest(Mode::sync) {}
+};
+
+TEST_F(SyncFencingTest, a_dead_target_is_paused_and_resumed_through_any_node) {
+  const std::string dead = "c";
+  run(cluster_.kill(cluster_.node_of(dead), Crash::power));
+  wait(10s);
+  ASSERT_FALSE(result_of(put("b", "refused")));
+  ASSERT_TRUE(node("a").status().refusal);
+  EXPECT_EQ(node("a").status().refusal->store, dead);
+  ASSERT_TRUE(result_of(node("b").pause_target(context_, dead)));
+  ASSERT_TRUE(result_of(put("b", "1")));
+  EXPECT_EQ(get("b"), "1");
+
+  run(cluster_.start(cluster_.node_of(dead)));
+  wait(10s);
+  EXPECT_FALSE(node("a").status().refusal);
+  const MoveOptions to_paused{.kind = MoveKind::failover, .to = dead};
+  EXPECT_EQ(result_of(node(dead).move_primary(context_, to_paused)).error().message(),
+            "'c' is paused");
+  ASSERT_TRUE(result_of(node("a").resume_target(context_, dead)));
+  wait(5s);
+  const auto receipt = result_of(put("b", "2"));
+  ASSERT_TRUE(receipt);
+  for (const TargetAck& target : receipt->targets) EXPECT_EQ(target.ack, Ack::acknowledged);
 }
 
 }  // namespace

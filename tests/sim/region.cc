@@ -60,6 +60,7 @@ class Guarded final : public ForwardingStore {
   }
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
+    GODWIT_CO_CHECK(co_await until_writable(context));
     GODWIT_CO_CHECK(reach());
     const bool fits = co_await condition_holds(context, key, options);
     const auto late = border_.lateness();
@@ -90,6 +91,7 @@ class Guarded final : public ForwardingStore {
   }
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
                                          const RemoveOptions& options) override {
+    GODWIT_CO_CHECK(co_await until_writable(context));
     GODWIT_CO_CHECK(reach());
     const auto late = border_.lateness();
     if (!late) co_return co_await inner().remove(context, keys, options);
@@ -133,6 +135,12 @@ class Guarded final : public ForwardingStore {
   }
 
  private:
+  Task<void> until_writable(const Context& context) const {
+    while (border_.stalls != nullptr && *border_.stalls) {
+      GODWIT_CO_CHECK(co_await context.sleep(std::chrono::milliseconds(50)));
+    }
+    co_return Result<void>();
+  }
   [[nodiscard]] Result<void> reach() const {
     border_.on_call();
     if (*border_.away) return fail(Code::unavailable, "the region is gone");

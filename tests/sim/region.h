@@ -14,6 +14,8 @@ namespace godwit::sim {
 /// Callbacks and fault settings of the wrapper through which a process accesses a region's store.
 struct Border {
   const bool* away = nullptr;
+  /// While true, puts and deletes wait, as on a stalled disk. Null: never.
+  const bool* stalls = nullptr;
   /// Called on every request to the store.
   std::function<void()> on_call = [] {};
   /// Called when an object is written, or when a write is scheduled to take effect after a delay.

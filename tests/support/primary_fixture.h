@@ -30,11 +30,17 @@ enum class Outage : std::uint8_t {
   refuses,
   hangs,
   denies_bad,  ///< puts of keys that start with "bad" are denied
-  fails_bad    ///< the same puts fail with a transient error
+  fails_bad,   ///< the same puts fail with a transient error
+  is_busy,     ///< every request takes kBusyLatency
+  hangs_puts,  ///< reads and deletes work
+  fails_puts,  ///< puts fail with an I/O error
+  is_full      ///< puts fail with no_space
 };
 
 /// The time after which a transport abandons a stalled request.
 inline constexpr Duration kStalledRequestTimeout = std::chrono::minutes(1);
+
+inline constexpr Duration kBusyLatency = std::chrono::seconds(3);
 
 /// Counts the requests to a store.
 struct Requests {
@@ -62,6 +68,11 @@ class FailingStore final : public ForwardingStore {
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
     GODWIT_CO_CHECK(co_await answer(context));
+    if (outage_ == Outage::hangs_puts) GODWIT_CO_CHECK(co_await hang(context));
+    if (outage_ == Outage::fails_puts || outage_ == Outage::is_full) {
+      const Code code = outage_ == Outage::is_full ? Code::no_space : Code::unavailable;
+      co_return fail(Error(code, "cannot write").at(location_of(*this, "put", key)));
+    }
     const bool is_choosy = outage_ == Outage::denies_bad || outage_ == Outage::fails_bad;
     if (is_choosy && key.starts_with("bad")) {
       const Code code = outage_ == Outage::denies_bad ? Code::permission_denied : Code::unavailable;
@@ -79,13 +90,15 @@ class FailingStore final : public ForwardingStore {
   }
 
  private:
+  static Task<void> hang(const Context& context) {
+    const MonoTime end =
+        std::min(context.deadline(), context.world().mono_now() + kStalledRequestTimeout);
+    (void)co_await context.world().sleep_until(end, context.cancel());
+    co_return fail(Error(Code::timed_out, "no answer").with(Outcome::not_applied));
+  }
   Task<void> answer(const Context& context) const {
-    if (outage_ == Outage::hangs) {
-      const MonoTime end =
-          std::min(context.deadline(), context.world().mono_now() + kStalledRequestTimeout);
-      (void)co_await context.world().sleep_until(end, context.cancel());
-      co_return fail(Error(Code::timed_out, "no answer").with(Outcome::not_applied));
-    }
+    if (outage_ == Outage::hangs) co_return co_await hang(context);
+    if (outage_ == Outage::is_busy) co_return co_await context.sleep(kBusyLatency);
     if (outage_ == Outage::is_slow) co_return co_await context.sleep(200ms);
     if (outage_ != Outage::refuses) co_return Result<void>();
     co_return fail(Error(Code::unavailable, "refused").with(Outcome::not_applied));

@@ -1,0 +1,97 @@
+#include "support/primary_fixture.h"
+
+namespace godwit::primary {
+namespace {
+
+using namespace group;  // the fixture
+
+/// A primary that is slow, full or unable to write, while its reads work. Times are simulated.
+class PartialFailureTest : public PrimaryReplicaTest {
+ protected:
+  PartialFailureTest() { check_interval_ = 30s; }
+
+  /// Starts `outage` at the primary, and returns the time until a write succeeds.
+  Duration time_until_write(Outage outage) {
+    outages_["sgp1"] = outage;
+    const MonoTime begun = world_.mono_now();
+    while (!put("k", "2") && world_.mono_now() < begun + 5min) wait(50ms);
+    return world_.mono_now() - begun;
+  }
+};
+
+TEST_F(PartialFailureTest, a_slow_primary_is_degraded_and_is_not_replaced) {
+  open();
+  outages_["sgp1"] = Outage::is_busy;
+  wait(4s);
+  EXPECT_EQ(group_->status().primary_health, Health::degraded);
+  for (int i = 0; i < 20; ++i) ASSERT_TRUE(put("k", "1"));
+  EXPECT_EQ(group_->status().epoch, 1U);
+}
+
+TEST_F(PartialFailureTest, a_slow_primary_may_be_silent_for_ten_times_its_latency) {
+  open();
+  outages_["sgp1"] = Outage::is_busy;
+  wait(10s);
+  outages_["sgp1"] = Outage::hangs;
+  wait(9 * kBusyLatency);
+  EXPECT_EQ(group_->status().epoch, 1U);
+  wait(3 * kBusyLatency);
+  EXPECT_EQ(group_->status().epoch, 2U);
+}
+
+TEST_F(PartialFailureTest, three_seconds_of_silence_cause_no_failover) {
+  open();
+  outages_["sgp1"] = Outage::hangs;
+  wait(3s);
+  outages_["sgp1"] = Outage::none;
+  wait(1min);
+  EXPECT_EQ(group_->status().epoch, 1U);
+}
+
+TEST_F(PartialFailureTest, a_primary_whose_writes_all_fail_is_replaced_quickly) {
+  open();
+  EXPECT_LT(time_until_write(Outage::fails_puts), 2500ms);
+  EXPECT_NE(group_->primary(), "sgp1");
+}
+
+TEST_F(PartialFailureTest, a_primary_whose_writes_hang_rejoins_only_when_it_can_write) {
+  mode_ = Mode::sync;
+  open();
+  EXPECT_LT(time_until_write(Outage::hangs_puts), 8s);
+  wait(2min);
+  EXPECT_EQ(status("sgp1").health, Health::unhealthy);
+  EXPECT_TRUE(put("k", "3"));
+  outages_["sgp1"] = Outage::none;
+  wait(2min);
+  EXPECT_EQ(status("sgp1").health, Health::healthy);
+  EXPECT_EQ(held("k"), "3|3|3");
+  EXPECT_EQ(held("sgp1", ".godwit/probes/write"), "-");
+}
+
+TEST_F(PartialFailureTest, the_status_reports_failing_writes_until_the_store_recovers) {
+  options_.failover.automatic = false;
+  open();
+  outages_["sgp1"] = Outage::fails_puts;
+  ASSERT_FALSE(put("k", "1"));
+  wait(3s);
+  EXPECT_EQ(group_->status().primary_health, Health::unhealthy);
+  EXPECT_THAT(group_->status().primary_error, HasSubstr("cannot write"));
+  outages_["sgp1"] = Outage::none;
+  wait(10s);
+  EXPECT_EQ(group_->status().primary_health, Health::healthy);
+}
+
+TEST_F(PartialFailureTest, one_failing_key_or_a_briefly_full_store_causes_no_failover) {
+  open();
+  for (const Outage outage : {Outage::fails_bad, Outage::is_full}) {
+    outages_["sgp1"] = outage;
+    for (int i = 0; i < 30; ++i) {
+      ASSERT_FALSE(put("bad", "1"));
+      wait(100ms);
+    }
+  }
+  EXPECT_EQ(group_->status().epoch, 1U);
+}
+
+}  // namespace
+}  // namespace godwit::primary
