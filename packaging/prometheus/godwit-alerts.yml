@@ -28,7 +28,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.group }}: writes are refused"
-          action: "`godwit status` shows which disk is full or not writable."
+          action: "`godwit status` shows which disk is full or not writable, or which required target is missing."
       - alert: GodwitEtcdFailing
         expr: godwit_etcd_failing == 1
         for: 2m

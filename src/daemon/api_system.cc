@@ -31,9 +31,9 @@ Task<Reply> readyz(Call& call) {
     groups[name] = group.failure ? "not_served" : "opening";
     if (!group.host) continue;
     const Result<GroupStatus> status = co_await group.host->status();
-    const bool usable = status && has_store(*status);
-    groups[name] = usable ? "open" : "no_store";
-    ready = ready && usable;
+    const std::string_view readiness = status ? readiness_of(*status, *group.config) : "no_store";
+    groups[name] = readiness;
+    ready = ready && readiness == "open";
   }
   co_return Reply{.status = ready ? 200U : 503U,
                   .body = {{"ready", ready}, {"groups", std::move(groups)}}};
@@ -48,18 +48,19 @@ Task<Reply> metrics(Call& call) {
   Service& service = call.service;
   service.record_scrape();
   std::vector<GroupMetricsInput> groups;
+  bool can_serve = true;
   for (const auto& [name, group] : service.groups().all()) {
     if (!group.host) continue;
     GODWIT_CO_TRY(GroupStatus status, co_await group.host->status());
     GODWIT_CO_TRY(ReplicationMetrics counts, co_await group.host->metrics());
+    can_serve = can_serve && readiness_of(status, *group.config) == "open";
     groups.push_back({.status = std::move(status),
                       .metrics = std::move(counts),
                       .scan_failing = !group.last_scan_error().empty(),
                       .last_drill = group.drills->last()});
   }
-  const auto usable = [](const GroupMetricsInput& group) { return has_store(group.status); };
   const bool ready = service.is_ready() && service.groups().all_open();
-  const ProcessMetricsInput process{.ready = ready && std::ranges::all_of(groups, usable),
+  const ProcessMetricsInput process{.ready = ready && can_serve,
                                     .connections = service.connections(),
                                     .jobs_running = service.jobs().running()};
   std::vector<PostgresMetricsInput> clusters;
@@ -128,7 +129,7 @@ std::vector<Route> system_routes() {
            .path = "/readyz",
            .access = Access::open,
            .handler = readyz,
-           .summary = "Returns 200 if each servable group has a reachable store, otherwise 503",
+           .summary = "Returns 200 if this node can serve each configured group, otherwise 503",
            .response = "Readiness",
            .error_status_with_body = 503},
           {.method = "GET",

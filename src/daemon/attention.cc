@@ -149,7 +149,7 @@ std::vector<Attention> group_problems(const GroupStatus& status,
     add("primary_away", fmt::format("primary {} {}", status.primary, cause));
   } else if (const auto& refusal = status.refusal) {
     const std::string subject =
-        refusal->store.empty() ? "the daemon's data_dir" : "primary " + refusal->store;
+        refusal->store.empty() ? "the daemon's data_dir" : "primary " + status.primary;
     add("writes_refused", fmt::format("{} has refused writes for {}: {}", subject,
                                       time_between(refusal->since, status.at), refusal->why));
   }
@@ -265,6 +265,13 @@ std::string group_remedy(const std::string& kind, const GroupStatus& status,
     return "automatic failover should follow within seconds; otherwise run: " + failover;
   }
   if (kind == "writes_refused") {
+    const std::string& store = status.refusal->store;
+    if (!store.empty() && store != status.primary) {
+      if (config.mode != Mode::sync) return "make the targets listed below available again";
+      return fmt::format(
+          "make {0} available again, or write without it: godwit targets pause {0}{1}", store,
+          group);
+    }
     std::string remedy = fmt::format(
         "free disk space or grant godwit write access; godwit drill {} tests the fix", config.name);
     if (status.refusal->store.empty()) return remedy;
@@ -342,12 +349,25 @@ std::vector<Attention> attention_of(const GroupStatus& status, const Replication
   return problems;
 }
 
-bool has_store(const GroupStatus& status) {
-  const bool has_primary = !status.primary.empty() && status.primary_health != Health::unhealthy;
-  return has_primary || std::ranges::any_of(status.targets, [](const TargetStatus& store) {
-           return !store.is_remote &&
-                  (store.health == Health::healthy || store.health == Health::degraded);
-         });
+std::string_view readiness_of(const GroupStatus& status, const ReplicationConfig& config) {
+  const auto works = [](Health health) {
+    return health == Health::healthy || health == Health::degraded;
+  };
+  const bool has_store = std::ranges::any_of(status.targets, [&](const TargetStatus& store) {
+    return !store.is_remote && works(store.health);
+  });
+  if (status.primary.empty()) {
+    if (!has_store) return "no_store";
+    const auto available = std::ranges::count_if(status.targets, works, &TargetStatus::health);
+    return std::cmp_less(available, status.read_quorum) ? "no_quorum" : "open";
+  }
+  // With a daemon per region, even a read from the local store needs the primary's node.
+  const bool is_single_daemon = config.nodes.listen.empty();
+  const bool is_starting = is_single_daemon && status.primary_health == Health::unknown;
+  if (works(status.primary_health) || is_starting) return "open";
+  if (!has_store) return "no_store";
+  const bool reads_targets = is_single_daemon && config.read_preference != ReadPreference::primary;
+  return reads_targets ? "open" : "no_primary";
 }
 
 std::string role_of(const GroupStatus& status, const std::string& store) {

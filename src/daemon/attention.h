@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "godwit/config.h"
@@ -27,8 +28,10 @@ struct Attention {
                                                   const ReplicationConfig& config,
                                                   const std::string& last_scan_error = {});
 
-/// Returns true if the primary or at least one locally served store is reachable.
-[[nodiscard]] bool has_store(const GroupStatus& status);
+/// Returns "open" if this node can serve the group's reads. Otherwise returns what is missing:
+/// "no_store", "no_primary" or "no_quorum".
+[[nodiscard]] std::string_view readiness_of(const GroupStatus& status,
+                                            const ReplicationConfig& config);
 
 /// Returns "primary" if `store` accepts writes, "away" if it should but is unreachable, "target" if
 /// it follows a primary, and "" if it is not in the group.

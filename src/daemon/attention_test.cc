@@ -165,9 +165,23 @@ TEST(Attention, reports_the_queue_of_a_remote_target_and_refers_to_its_daemon) {
             "has every known write; later writes to nyc3 are unknown");
   away.is_known = false;
   EXPECT_EQ(summary_of(away), "fails: connection refused; the number of pending writes is unknown");
-  EXPECT_TRUE(has_store(status));
+  EXPECT_EQ(readiness_of(status, {}), "open");
+  status.read_quorum = 2;
+  EXPECT_EQ(readiness_of(status, {}), "no_quorum");
   status.targets.front().health = Health::unhealthy;
-  EXPECT_FALSE(has_store(status));
+  EXPECT_EQ(readiness_of(status, {}), "no_store");
+}
+
+TEST(Attention, a_node_is_ready_without_a_primary_only_if_its_reads_need_none) {
+  GroupStatus status{.primary = "a", .primary_health = Health::degraded, .targets = {target("b")}};
+  ReplicationConfig config;
+  EXPECT_EQ(readiness_of(status, config), "open");
+  status.primary_health = Health::unhealthy;
+  EXPECT_EQ(readiness_of(status, config), "no_primary");
+  config.read_preference = ReadPreference::nearest;
+  EXPECT_EQ(readiness_of(status, config), "open");
+  config.nodes.listen = "127.0.0.1:7071";
+  EXPECT_EQ(readiness_of(status, config), "no_primary");
 }
 
 TEST(Attention, reports_store_roles_for_load_balancers) {

@@ -161,7 +161,7 @@ const std::vector<GroupMetric>& group_metrics() {
        "Objects being written externally to the primary and not yet imported.",
        [](G g) { return double(g.status.being_written); }},
       {"godwit_writes_refused", Kind::gauge,
-       "1 if writes are refused because a disk is full or not writable.",
+       "1 if writes are refused because of a disk, or for lack of targets.",
        [](G g) { return double(g.status.refusal.has_value()); }},
       {"godwit_primary_syncing", Kind::gauge, "1 while the primary itself lacks objects.",
        [](G g) { return double(g.status.primary_sync.has_value()); }},

@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from chaos.older_versions import OlderVersions
 from chaos.stores import BucketStore, DirectoryStore, read_tree
-from support.daemon import CONNECTION_ERRORS, GROUP
+from support.daemon import CONNECTION_ERRORS, GROUP, is_started
 from support.daemon import Daemon as Node
 from support.etcd import Etcd
 from support.ports import reserve_port
@@ -342,7 +342,8 @@ class Daemon:
 
     def is_ready(self):
         try:
-            return self.request("GET", "/readyz", timeout=2)[0] == 200
+            status, _, body = self.request("GET", "/readyz", timeout=2)
+            return is_started(status, body)
         except CONNECTION_ERRORS:
             return False
 

@@ -40,6 +40,14 @@ NO_SPURIOUS_FAILOVER = "enable_failover = false\n" + SLOW_PRIMARY_TOLERANCE
 _SANITIZER_REPORT = re.compile(r"(ERROR|WARNING|SUMMARY): \w+Sanitizer|:\d+:\d+: runtime error: ")
 
 
+def is_started(status, body):
+    """Returns True if a response of /readyz means ready, or waiting only for other daemons."""
+    if status != 503:
+        return status == 200
+    states = set(json.loads(body).get("groups", {}).values()) - {"open"}
+    return bool(states) and states <= {"no_primary", "no_quorum"}
+
+
 def has_sanitizer_report(text):
     return _SANITIZER_REPORT.search(text) is not None
 
@@ -203,12 +211,12 @@ class Daemon:
         return self.launch(*arguments, **options).wait_ready()
 
     def wait_ready(self, path="/readyz"):
-        """Waits until a GET of `path` returns 200. Fails immediately if the process exits."""
+        """Waits until a GET of `path` satisfies is_started(). Fails if the process exits."""
         def is_ready():
             if not self.is_running():
                 raise RuntimeError(
                     f"{self.name} exited with {self.process.returncode}:\n{self.log()}")
-            return self.request("GET", path)[0] == 200
+            return is_started(*self.request("GET", path))
 
         eventually(is_ready, ignoring=CONNECTION_ERRORS)
         return self

@@ -33,12 +33,20 @@ class Regions:
     def __getitem__(self, region):
         return self.daemons[region]
 
-    def start(self, etcd=None, group="", more_etcd_endpoints=()):
-        """Starts all daemons and waits until they are healthy. `group` has lines for the group."""
+    def region_at(self, port):
+        """Returns the region whose daemon listens for other nodes on `port`."""
+        return next(region for region in REGIONS if self._node_ports[region] == port)
+
+    def start(self, etcd=None, group="", more_etcd_endpoints=(),
+              edit=lambda region: lambda config: config):
+        """Starts all daemons and waits until they are healthy.
+
+        `group` has lines for the group. `edit(region)` returns the `edit` argument of launch().
+        """
         self._etcd_endpoints = [etcd.url, *more_etcd_endpoints] if etcd else []
         self._group = group
         for region in reversed(REGIONS):
-            self.launch(region)
+            self.launch(region, edit(region))
         self.wait_healthy()
         return self
 

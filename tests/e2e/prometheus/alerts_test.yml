@@ -186,7 +186,7 @@ tests:
           - exp_labels: {severity: page, group: g}
             exp_annotations:
               summary: "g: writes are refused"
-              action: "`godwit status` shows which disk is full or not writable."
+              action: "`godwit status` shows which disk is full or not writable, or which required target is missing."
       - {eval_time: 12m, alertname: GodwitWritesRefused, exp_alerts: []}
   - name: a failover, which rings for a quarter of an hour
     interval: 1m
