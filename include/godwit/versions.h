@@ -55,4 +55,22 @@ struct RestoreReport {
   std::string next;                ///< empty when done; otherwise pass as `start_after`
 };
 
+/// Selects older versions to delete before they expire, for `godwit purge`.
+struct PurgeOptions {
+  std::string prefix;  ///< only versions of keys with this prefix; empty: all keys
+  WallTime before{};   ///< only versions that were overwritten or deleted by this time
+  bool dry_run = false;
+  /// `PurgeReport::next` from the previous call; empty for the first call.
+  std::string start_after = {};
+};
+
+/// The result of one step of a purge, which covers up to 1000 older versions.
+struct PurgeReport {
+  std::uint64_t versions = 0;  ///< versions that were deleted, or would be in a dry run
+  Bytes bytes = 0;             ///< their total size, which each store frees
+  std::uint64_t failed = 0;    ///< versions that the store refused to delete
+  std::optional<Error> error;  ///< the first such refusal
+  std::string next;            ///< empty when done; otherwise pass as `start_after`
+};
+
 }  // namespace godwit

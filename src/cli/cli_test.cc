@@ -581,6 +581,7 @@ TEST(App, review_and_restore_validate_arguments_locally) {
       {{"restore", "--at", "2h"}, "either a key or --prefix"},
       {{"restore", "k", "--prefix", "d/", "--at", "2h"}, "either a key or --prefix"},
       {{"restore", "--prefix", "", "--at", "2h"}, "the prefix is empty"},
+      {{"purge", "--before", "0s", "--prefix", ""}, "the prefix is empty"},
       {{"restore", "k"}, "either --at TIME or --version ID"},
       {{"restore", "--prefix", "d/", "--version", "v"}, "--prefix needs --at"}};
   for (const auto& [arguments, message] : wrong) expect_error(arguments, kUsage, message);

@@ -3,6 +3,7 @@
 #include <memory>
 #include <optional>
 
+#include "base/bytes.h"
 #include "cli/json_fields.h"
 #include "cli/review_view.h"
 #include "cli/service_command.h"
@@ -20,6 +21,14 @@ struct VersionArguments {
   std::string at;
   std::string version;
   bool remove_newer = false;
+  bool yes = false;
+  bool dry_run = false;
+};
+
+struct PurgeArguments {
+  ServiceOptions service;
+  std::optional<std::string> prefix;
+  std::string before;
   bool yes = false;
   bool dry_run = false;
 };
@@ -197,6 +206,93 @@ Examples:
   godwit restore --prefix backups:reports/ --at 2026-11-21T05:30:00Z --delete --yes)");
 }
 
+std::string purge_view(const ServiceJson& total) {
+  const std::uint64_t versions = total["versions"];
+  return fmt::format("{} {} older version{} ({} per store) replaced by {}",
+                     total["dry_run"] ? "would delete" : "deleted", versions,
+                     versions == 1 ? "" : "s", format_bytes(total["bytes"].get<Bytes>()),
+                     total["before"].get<std::string>());
+}
+
+/// Requests pages until the purge is complete, and adds them to `total`.
+Task<void> purge_all(Session& session, ServiceClient& client, ServiceCall call,
+                     ServiceJson& total) {
+  StatusLine line(session);
+  for (;;) {
+    GODWIT_CO_TRY(const ServiceJson page, co_await client.call(call));
+    // Pin a relative time such as "7d", so that all pages use the same point in time.
+    total["before"] = call.body["before"] = page.value("before", "");
+    for (const char* const count : {"versions", "bytes", "failed"}) {
+      total[count] = total[count].get<std::uint64_t>() + page.value(count, std::uint64_t{0});
+    }
+    if (page.contains("first_error") && !total.contains("first_error")) {
+      total["first_error"] = page["first_error"];
+    }
+    const std::string next = page.value("next", "");
+    if (next.empty()) co_return Result<void>();
+    call.body["start_after"] = next;
+    line.draw(purge_view(total) + " ...");
+  }
+}
+
+Task<int> run_purge(Session& session, const PurgeArguments& a) {
+  // An empty prefix matches every key, and usually comes from an unset shell variable.
+  if (a.prefix == "")
+    co_return usage_error("the prefix is empty", "omit --prefix to purge all keys");
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
+  const std::string prefix = a.prefix.value_or("");
+  GODWIT_CO_TRY(const GroupKey named, co_await split_group(client, prefix));
+  const bool dry_run = a.dry_run || !a.yes;
+  const ServiceCall call{
+      .method = "POST",
+      .path = group_path(named.group, "/purge"),
+      .body = {{"prefix", named.key}, {"before", a.before}, {"dry_run", dry_run}}};
+  ServiceJson total{{"dry_run", dry_run}, {"versions", 0}, {"bytes", 0}, {"failed", 0}};
+  const Result<void> ended = co_await purge_all(session, client, call, total);
+  if (!ended && !total.contains("before")) co_return std::unexpected(ended.error());
+  print(session, (wants_json(session) ? total.dump() : purge_view(total)) + "\n");
+  if (!ended) {
+    session.output().error(Error(ended.error()).with_hint("repeat the command to resume"));
+    co_return ended.error().code() == Code::cancelled ? kInterrupted : kPartial;
+  }
+  if (total["failed"] != 0) {
+    session.output().error(
+        Error(Code::permission_denied,
+              fmt::format("the store refused to delete {} of the versions: {}",
+                          total["failed"].get<std::uint64_t>(), total.value("first_error", ""))));
+    co_return kPartial;
+  }
+  if (!a.yes && !a.dry_run && total["versions"] != 0) {
+    print_text(session, "Nothing was deleted; add --yes to proceed.\n");
+  }
+  co_return kDone;
+}
+
+void add_purge(CLI::App& app, ChosenCommand& chosen) {
+  const auto a = std::make_shared<PurgeArguments>();
+  CLI::App& command =
+      add_service_command(app, chosen, a, "purge",
+                          "delete older versions before they expire, to free space", &run_purge);
+  command
+      .add_option("--before", a->before,
+                  "delete versions replaced by this time: ISO 8601, or an age such as 7d")
+      ->required();
+  command.add_option("--prefix", a->prefix, "only versions of keys that start with [GROUP:]PREFIX");
+  command.add_option("--group", a->service.group, "group name (default: the only group)");
+  command.add_flag("--yes", a->yes, "delete the versions (default: only count them)");
+  command.add_flag("-n,--dry-run", a->dry_run, "only count the versions, even with --yes");
+  command.footer(R"(
+The versions are deleted from all stores and cannot be restored. Current versions are never deleted.
+With a daemon per region, call the primary's daemon.
+
+Exit codes: 0 success or the versions were only counted, 2 usage error, 3 some versions were not
+deleted, 4 the request failed.
+
+Examples:
+  godwit purge --before 7d
+  godwit purge --before 0s --prefix backups:tmp/ --yes)");
+}
+
 }  // namespace
 
 void add_version_commands(CLI::App& app, ChosenCommand& chosen) {
@@ -215,6 +311,7 @@ Examples:
   godwit versions reports/may.csv
   godwit versions backups:reports/may.csv --json)");
   add_restore(app, chosen);
+  add_purge(app, chosen);
 }
 
 }  // namespace godwit::cli

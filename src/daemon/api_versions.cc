@@ -49,6 +49,40 @@ Task<Reply> restore_versions(Call& call) {
   co_return Reply{.body = shape_of(report, options).json()};
 }
 
+Task<Reply> purge_versions(Call& call) {
+  PurgeOptions options{.prefix = field(call, "prefix"),
+                       .dry_run = call.body.value("dry_run", true),
+                       .start_after = field(call, "start_after")};
+  GODWIT_CO_TRY(options.before,
+                parse_past_time(field(call, "before"), call.service.world().wall_now()));
+  GODWIT_CO_TRY(const PurgeReport report, co_await call_group(call, node::purge, options));
+  if (!options.dry_run && report.versions > 0) {
+    call.service.log().line(
+        LogLevel::warning, "an operator purged older versions", call.path["group"],
+        {{"prefix", options.prefix}, {"versions", report.versions}, {"request_id", call.id}});
+  }
+  co_return Reply{.body = shape_of(report, options).json()};
+}
+
+Route purge_route(const std::string& group) {
+  return {
+      .method = "POST",
+      .path = group + "/purge",
+      .access = Access::operate,
+      .handler = purge_versions,
+      .summary = "Permanently deletes older versions; repeat until `next` is empty",
+      .response = "Purged",
+      .input = Input::json,
+      .fields = {{.name = "before",
+                  .required = true,
+                  .help = "delete versions replaced by this time: ISO 8601, or an age such as 7d"},
+                 {.name = "prefix", .help = "only versions of keys with this prefix"},
+                 {.name = "dry_run",
+                  .type = Type::boolean,
+                  .help = "true (default): count the versions without deleting them"},
+                 {.name = "start_after", .help = "`next` from the previous response"}}};
+}
+
 }  // namespace
 
 std::vector<Route> version_routes() {
@@ -67,24 +101,25 @@ std::vector<Route> version_routes() {
        .summary = "Restores older versions as new writes; repeat until `next` is empty",
        .response = "Restored",
        .input = Input::json,
-       .fields = {
-           {.name = "key", .help = "the key to restore"},
-           {.name = "prefix",
-            .help = "instead of `key`: all keys with this prefix; \"\" for all keys"},
-           {.name = "at",
-            .help =
-                "time to restore to: ISO 8601 (UTC unless a zone is given), or an age such as 2h"},
-           {.name = "version", .help = "instead of `at`, for one key: the version id"},
-           {.name = "remove_newer",
-            .type = Type::boolean,
-            .help = "true: remove keys that did not exist at that time"},
-           {.name = "dry_run",
-            .type = Type::boolean,
-            .help = "true (default): report the plan without changing anything"},
-           {.name = "start_after", .help = "`next` from the previous response"},
-           {.name = "limit",
-            .type = Type::count,
-            .help = "maximum steps per request, 1 to 1000 (default: 1000)"}}}};
+       .fields =
+           {{.name = "key", .help = "the key to restore"},
+            {.name = "prefix",
+             .help = "instead of `key`: all keys with this prefix; \"\" for all keys"},
+            {.name = "at",
+             .help =
+                 "time to restore to: ISO 8601 (UTC unless a zone is given), or an age such as 2h"},
+            {.name = "version", .help = "instead of `at`, for one key: the version id"},
+            {.name = "remove_newer",
+             .type = Type::boolean,
+             .help = "true: remove keys that did not exist at that time"},
+            {.name = "dry_run",
+             .type = Type::boolean,
+             .help = "true (default): report the plan without changing anything"},
+            {.name = "start_after", .help = "`next` from the previous response"},
+            {.name = "limit",
+             .type = Type::count,
+             .help = "maximum steps per request, 1 to 1000 (default: 1000)"}}},
+      purge_route(group)};
 }
 
 }  // namespace godwit::daemon

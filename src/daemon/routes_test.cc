@@ -20,6 +20,7 @@ const std::map<std::string, InvalidValue> kInvalid = {{"after", {"x", 400}},
                                                       {"action", {"x", 400}},
                                                       {"at", {"x", 400}},
                                                       {"at_least", {"x", 400}},
+                                                      {"before", {"x", 400}},
                                                       {"cluster", {"nobody", 404}},
                                                       {"dry_run", {"x", 400}},
                                                       {"expected", {"x", 400}},
@@ -54,7 +55,7 @@ const std::set<std::string> kFree = {"name",   "prefix",      "region",
 const Json kValid = {{"cluster", "p"}, {"file", "index.html"}, {"group", "g"},
                      {"job", "1"},     {"action", "retry"},    {"id", "dead_letter/b/k"},
                      {"key", "k"},     {"kind", "sync"},       {"workers", 1},
-                     {"store", "c"},   {"target", "b"}};
+                     {"store", "c"},   {"target", "b"},        {"before", "1h"}};
 
 const char* code_of(unsigned status) {
   switch (status) {
@@ -287,6 +288,7 @@ TEST_F(ResponsesTest, every_response_matches_the_openapi_document) {
   succeed("POST", kGroup + "/review/resolve", body.dump());
   succeed("GET", kGroup + "/versions?key=k");
   succeed("POST", kGroup + "/restore", R"({"prefix": "", "at": "1m", "remove_newer": true})");
+  succeed("POST", kGroup + "/purge", R"({"before": "1m"})");
   succeed("POST", kGroup + "/replicate", R"({"key": "k"})");
   succeed("POST", kGroup + "/hooks/s3", R"({"Event": "s3:TestEvent"})");
   succeed("DELETE", kGroup + "/objects/k");

@@ -122,6 +122,7 @@ std::vector<Schema> group_schemas() {
           derive(ObjectVersion()),
           derive(RestoreReport(), RestoreOptions()),
           derive(RestoreStep()),
+          derive(PurgeReport(), PurgeOptions()),
           {"Jobs", {{"jobs", "[Job]"}}},
           derive(Jobs::shape()),
           derive(Finding()),

@@ -116,4 +116,10 @@ Task<RestoreReport> restore(Session& session, const RestoreOptions& options) {
   co_return co_await repair::restore(context, session.group(), session.stores(), options);
 }
 
+Task<PurgeReport> purge(Session& session, const PurgeOptions& options) {
+  const Context context = session.streaming_context({}, "purge");
+  replica::Replica& home = *session.stores().replicas().home().replica;
+  co_return co_await home.version_keeper().purge(context, options);
+}
+
 }  // namespace godwit::node

@@ -391,6 +391,18 @@ Shape shape_of(const RestoreReport& report, const RestoreOptions& options) {
             "pass as `start_after` in the next call; \"\": the restore is complete"}}};
 }
 
+Shape shape_of(const PurgeReport& report, const PurgeOptions& options) {
+  return {"Purged",
+          {{"dry_run", options.dry_run},
+           {"before", options.before, "the resolved time; pass as `before` in the next call"},
+           {"versions", report.versions, "versions that were deleted, or would be in a dry run"},
+           {"bytes", report.bytes, "their total size, which each store frees"},
+           {"failed", report.failed, "versions that the store refused to delete"},
+           {"first_error", if_any(report.error ? report.error->to_string() : "")},
+           {"next", report.next,
+            "pass as `start_after` in the next call; \"\": the purge is complete"}}};
+}
+
 std::string to_json(const Event& event) { return shape_of(event).text(); }
 std::string to_json(const GroupStatus& status) { return shape_of(status).text(); }
 std::string to_json(const ReplicationMetrics& metrics) { return shape_of(metrics).text(); }

@@ -39,5 +39,6 @@ namespace godwit {
 [[nodiscard]] Shape shape_of(const RestoreStep& step);
 [[nodiscard]] Shape shape_of(const MoveReport& report, const MoveOptions& options);
 [[nodiscard]] Shape shape_of(const RestoreReport& report, const RestoreOptions& options);
+[[nodiscard]] Shape shape_of(const PurgeReport& report, const PurgeOptions& options);
 
 }  // namespace godwit

@@ -3,6 +3,15 @@
 #include <utility>
 
 namespace godwit::replica {
+namespace {
+
+/// Returns true if `entry` holds a retained version that was replaced at `time` or earlier.
+bool was_replaced_by(const catalog::Entry& entry, WallTime time) {
+  const auto* const last = chosen(ConflictPolicy::last_write_wins, entry.record.versions);
+  return last != nullptr && last->time.wall() <= time;
+}
+
+}  // namespace
 
 Task<void> VersionKeeper::retain_current(const Context& context, const Held& held,
                                          HybridTime time) {
@@ -37,30 +46,56 @@ Task<void> VersionKeeper::retain(const Context& context, const Held& held,
 }
 
 Task<void> VersionKeeper::expire_versions(const Context& context) {
-  const auto is_due = [this](const catalog::Entry& entry) {
-    const auto* const last = chosen(ConflictPolicy::last_write_wins, entry.record.versions);
-    return last != nullptr && has_expired(last->time);
-  };
-  GODWIT_CO_CHECK(co_await trust_.until_known(context));
-  const std::string prefix(kVersionKeys);
-  const LocalWrite removal;
-  std::string after;
+  PurgeOptions options{.prefix = {},
+                       .before = core_.world.wall_now() - core_.options.keep_versions};
   Result<void> result;  // the first error that concerns a single version
-  while (true) {
-    GODWIT_CO_TRY(const auto rows, co_await core_.catalog.rows(prefix, after));
-    if (rows.empty() || core_.is_target()) co_return result;
-    after = rows.back().key;
-    for (const catalog::CatalogRow& row : rows) {
-      if (!is_due(row.entry) || intents_.is_in_doubt(row.key)) continue;
-      GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, row.key));
-      GODWIT_CO_TRY(const catalog::Entry latest, co_await core_.catalog.find_latest(row.key));
-      if (!is_due(latest)) continue;
-      const auto removed = co_await intents_.remove(context, held, removal);
-      if (removed) continue;
+  while (!core_.is_target()) {
+    GODWIT_CO_TRY(PurgeReport report, co_await purge(context, options));
+    if (result && report.error) result = std::unexpected(*report.error);
+    if (report.next.empty()) break;
+    options.start_after = std::move(report.next);
+  }
+  co_return result;
+}
+
+Task<PurgeReport> VersionKeeper::purge(const Context& context, const PurgeOptions& options) {
+  GODWIT_CO_CHECK(co_await trust_.until_known(context));
+  const std::string prefix = std::string(kVersionKeys) + options.prefix;
+  GODWIT_CO_TRY(const auto rows, co_await core_.catalog.rows(prefix, options.start_after));
+  if (core_.is_target()) {
+    co_return fail(Error(Code::precondition_failed, "only the primary deletes older versions")
+                       .with_hint("send the request to the primary's daemon"));
+  }
+  PurgeReport report{.error = {}, .next = rows.empty() ? "" : rows.back().key};
+  for (const catalog::CatalogRow& row : rows) {
+    // The prefix "a/" also matches the names of the versions of the key "a".
+    const auto name = parse_version_key(row.key);
+    if (!name || !name->key.starts_with(options.prefix)) continue;
+    if (!was_replaced_by(row.entry, options.before)) continue;
+    Result<bool> removed = true;
+    if (!options.dry_run)
+      removed = co_await remove_if_replaced_by(context, row.key, options.before);
+    if (!removed) {
       if (!affects_only_one_key(removed.error().code())) co_return std::unexpected(removed.error());
-      if (result) result = std::unexpected(removed.error());
+      ++report.failed;
+      if (!report.error) report.error = removed.error();
+    } else if (*removed) {
+      ++report.versions;
+      report.bytes += row.entry.stored.size;
     }
   }
+  co_return report;
+}
+
+/// Deletes the retained version `key`. Returns false if the version is gone or was retained again.
+Task<bool> VersionKeeper::remove_if_replaced_by(const Context& context, const std::string& key,
+                                                WallTime time) {
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+  GODWIT_CO_TRY(const catalog::Entry latest, co_await core_.catalog.find_latest(key));
+  if (!was_replaced_by(latest, time)) co_return false;
+  const LocalWrite removal;
+  GODWIT_CO_CHECK(co_await intents_.remove(context, held, removal));
+  co_return true;
 }
 
 }  // namespace godwit::replica

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "godwit/versions.h"
 #include "replica/fetcher.h"
 #include "replica/intent_log.h"
 
@@ -26,8 +27,14 @@ class VersionKeeper {
   /// primary's deletes instead. A version that cannot be deleted does not keep the others from
   /// expiring, but its error is returned. Cost: a catalog scan of the retained versions.
   [[nodiscard]] Task<void> expire_versions(const Context& context);
+  /// Deletes the selected versions among the next 1000, even if `keep_versions` is now off.
+  /// Errors: also precondition_failed at a target.
+  [[nodiscard]] Task<PurgeReport> purge(const Context& context, const PurgeOptions& options);
 
  private:
+  [[nodiscard]] Task<bool> remove_if_replaced_by(const Context& context, const std::string& key,
+                                                 WallTime time);
+
   ReplicaCore& core_;
   StoreTrust& trust_;
   IntentLog& intents_;

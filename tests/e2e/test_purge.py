@@ -1,0 +1,36 @@
+"""`godwit purge`, which deletes older versions before they expire."""
+import json
+
+from support.wait import eventually
+
+
+def older_versions(daemon, store):
+    """Returns the keys that have an older version in a directory store."""
+    folder = daemon.home / store / ".godwit/versions"
+    return sorted(str(path.parent.relative_to(folder)) for path in folder.rglob("~*"))
+
+
+def test_purge_deletes_only_the_selected_older_versions_from_all_stores(daemon):
+    daemon.configure(group='keep_versions = "30d"\n').start()
+    for key in ("logs/1", "logs/2", "report"):
+        daemon.put(key, b"old")
+        daemon.put(key, b"current")
+    daemon.wait_settled()
+
+    plan = daemon.cli("purge", "--before", "0s", "--prefix", "logs/").stdout
+    assert "would delete 2 older versions (6 B per store)" in plan and "add --yes" in plan
+    assert "deleted 0 older versions" in daemon.cli("purge", "--before", "1h", "--yes").stdout
+    assert "deleted 0" in daemon.cli("purge", "--before=0s", "--prefix=report/", "--yes").stdout
+    assert older_versions(daemon, "a") == ["logs/1", "logs/2", "report"]
+
+    done = daemon.cli("purge", "--before", "0s", "--prefix", "g:logs/", "--yes", "--json")
+    assert json.loads(done.stdout)["versions"] == 2
+    daemon.wait_settled()
+    for store in "abc":
+        eventually(lambda: older_versions(daemon, store) == ["report"], ignoring=(OSError,))
+        assert (daemon.home / store / "logs/1").read_bytes() == b"current"
+
+    assert daemon.stop() == 0
+    daemon.configure().start()  # Without keep_versions, no version expires any more.
+    assert "deleted 1 older version " in daemon.cli("purge", "--before", "0s", "--yes").stdout
+    assert older_versions(daemon, "a") == []
