@@ -138,7 +138,7 @@ struct GroupStatus {
   /// and the number that must respond to a read.
   std::size_t write_quorum = 0;
   std::size_t read_quorum = 0;
-  /// Writes whose response was lost and whose outcome is not yet known.
+  /// Keys that a write whose response was lost can still change, summed over this node's stores.
   std::uint64_t in_doubt = 0;
   // Counts of items that await an operator's review. Dead letters are counted per target.
   std::uint64_t conflicts = 0;  ///< archived losers of conflicts; counts up to 1000 per store

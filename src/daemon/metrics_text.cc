@@ -155,7 +155,7 @@ const std::vector<GroupMetric>& group_metrics() {
        "External removals above most_removals that await review.",
        [](G g) { return double(g.status.removals_held); }},
       {"godwit_in_doubt_writes", Kind::gauge,
-       "Writes with an unknown outcome because the response was lost.",
+       "Keys that a write whose response was lost can still change.",
        [](G g) { return double(g.status.in_doubt); }},
       {"godwit_external_writes_under_way", Kind::gauge,
        "Objects being written externally to the primary and not yet imported.",

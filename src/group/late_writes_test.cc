@@ -13,6 +13,9 @@ struct HeldWrites {
   };
   int to_hold = 0;  ///< how many of the next writes get no response
   std::vector<Write> writes;
+  bool rejects_safety_copies = false;
+  bool executes_held_put = false;  ///< the store executes a held put, and later fails one HEAD
+  int heads_until_failure = -1;
 };
 
 class HoldingStore final : public ForwardingStore {
@@ -22,10 +25,22 @@ class HoldingStore final : public ForwardingStore {
 
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
+    if (held_.rejects_safety_copies && key.starts_with(replica::ExposedKeys::kFolder)) {
+      co_return fail(Code::no_space, "the quota is exhausted");
+    }
     if (!holds(key)) co_return co_await inner().put(context, key, upload, options);
+    if (held_.executes_held_put) {
+      GODWIT_CO_CHECK(co_await inner().put(context, key, upload, options));
+      held_.heads_until_failure = 1;
+      co_return no_response();
+    }
     GODWIT_CO_TRY(std::string body, co_await read_all(*upload.body, kMiB));
     held_.writes.push_back({std::move(body), options.metadata});
     co_return no_response();
+  }
+  Task<ObjectInfo> head(const Context& context, const std::string& key) override {
+    if (key == "k" && held_.heads_until_failure-- == 0) co_return fail(Code::unavailable, "reset");
+    co_return co_await inner().head(context, key);
   }
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
                                          const RemoveOptions& options) override {
@@ -127,6 +142,45 @@ TEST_F(LateWritesTest, the_old_version_survives_if_every_attempt_fails_and_arriv
   EXPECT_EQ(written.error().outcome(), Outcome::unknown);
   execute_held_writes();
   EXPECT_EQ(get("k"), "1");
+}
+
+TEST_F(LateWritesTest, an_external_write_is_protected_from_a_late_write_too) {
+  open({"sgp1"});
+  held_["sgp1"].to_hold = 1;
+  put("sgp1", "k", "1");
+  MemoryBody body("external");
+  ASSERT_TRUE(run(store("sgp1").put(context_, "k", {.body = &body, .size = 8}, {})));
+  EXPECT_EQ(get("k"), "external");
+  execute_held_writes();
+  EXPECT_EQ(get("k"), "external");
+}
+
+TEST_F(LateWritesTest, a_put_that_took_effect_is_not_repeated_at_another_store) {
+  open({"sgp1", "nyc3"});
+  held_["sgp1"] = {.to_hold = 1, .executes_held_put = true};
+  const auto written = run(write("k", "1", {.region = "sgp1"}));
+  ASSERT_TRUE(written);
+  EXPECT_EQ(written->version.region, "sgp1");
+}
+
+TEST_F(LateWritesTest, a_key_recovers_after_more_failed_writes_than_it_can_list) {
+  open({"sgp1"});
+  held_["sgp1"].to_hold = replica::ExposedKeys::kMaxWritesPerKey + 1;
+  while (held_["sgp1"].to_hold > 0) ASSERT_FALSE(run(write("k", "1", {})));
+  wait(70s);
+  EXPECT_EQ(group_->status().in_doubt, 0U);
+}
+
+TEST_F(LateWritesTest,
+       retries_do_not_prolong_the_window_at_a_store_without_room_for_safety_copies) {
+  open({"sgp1"});
+  held_["sgp1"] = {.to_hold = 1, .rejects_safety_copies = true};
+  for (int attempt = 0; attempt < 6; ++attempt) {
+    EXPECT_FALSE(run(write("k", "1", {})));
+    wait(10s);
+  }
+  wait(10s);
+  put("sgp1", "k", "2");
 }
 
 TEST_F(LateWritesTest, a_copy_without_a_response_does_not_block_the_key_at_a_target) {

@@ -64,7 +64,7 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
     const Duration check_interval = is_healthy ? options_.health_check_interval : Duration();
     if (is_due) next_check = world_.mono_now() + check_interval;
     failures_.record({"forget former peers", ""}, co_await replicas_.forget_former_peers());
-    failures_.record({"clean up the catalog", member.name()},
+    failures_.record({"check late writes and drop tombstones", member.name()},
                      co_await replica.run_maintenance(context_));
     if (is_healthy && (world_.mono_now() >= next_scan || replica.importer().needs_scan())) {
       const Result<ScanReport> scanned = co_await replica.scanner().scan(context_);

@@ -116,7 +116,7 @@ Shape shape_of(const GroupStatus& status) {
         "stores that must hold a write; 0: the group has a primary"},
        {"read_quorum", status.read_quorum,
         "stores that must respond to a read; 0: the group has a primary"},
-       {"in_doubt", status.in_doubt, "writes whose outcome is not yet known"},
+       {"in_doubt", status.in_doubt, "keys that a write without a response can still change"},
        {"conflicts", status.conflicts, "archived losers of conflicts that await review"},
        {"removals_held", status.removals_held,
         "external deletes beyond `most_removals`, awaiting review"},

@@ -26,6 +26,12 @@ bool ExposedKeys::is_abandoned(const std::string& key, const catalog::Dot& write
   return found != keys_.end() && found->second.writes.contains(write);
 }
 
+bool ExposedKeys::can_change(const std::string& key, MonoTime now) const {
+  const auto found = keys_.find(key);
+  const auto can_arrive = [now](const auto& write) { return write.second >= now; };
+  return found != keys_.end() && std::ranges::any_of(found->second.writes, can_arrive);
+}
+
 bool ExposedKeys::has_room(const std::string& key) const {
   const auto found = keys_.find(key);
   if (found == keys_.end()) return keys_.size() < kMaxKeys;

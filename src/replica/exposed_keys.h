@@ -27,9 +27,9 @@ namespace godwit::replica {
 /// Thread safety: engine executor only.
 class ExposedKeys {
  public:
-  /// Beyond these limits, no write is abandoned, and the next write of the key waits.
+  /// Beyond these limits, no write is abandoned, and the key's next write waits for its window.
   static constexpr std::size_t kMaxKeys = 1000;
-  static constexpr std::size_t kMaxWritesPerKey = 100;
+  static constexpr std::size_t kMaxWritesPerKey = 1000;
   /// The key prefix of all safety copies.
   static constexpr std::string_view kFolder = ".godwit/safety/";
 
@@ -38,6 +38,8 @@ class ExposedKeys {
   [[nodiscard]] std::set<std::string> keys() const;
   /// Returns true if `write` (kNoObject: a delete) is an abandoned write of `key`.
   [[nodiscard]] bool is_abandoned(const std::string& key, const catalog::Dot& write) const;
+  /// Returns true if an abandoned write of `key` can still arrive at `now`.
+  [[nodiscard]] bool can_change(const std::string& key, MonoTime now) const;
   [[nodiscard]] bool has_room(const std::string& key) const;
 
   /// Exposes `key`. `token` is a random number that keeps the names of this exposure's safety

@@ -211,7 +211,10 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   };
   bool is_other = false;
   const transfer::SourcePredicate fits = [&](const ObjectInfo& info) {
-    is_other = !is_stamped(info) && info.etag != source.row.etag;
+    // A late write with the same content has the same ETag, but may have other metadata.
+    const auto stamp = source.replica == &self_ ? core_.stamp(info, request.key) : std::nullopt;
+    const bool is_late = stamp && core_.exposed.is_abandoned(request.key, stamp->dot);
+    is_other = !is_stamped(info) && (info.etag != source.row.etag || is_late);
     return !is_other;
   };
   const bool is_retained_version = is_version_key(request.target_key);

@@ -20,6 +20,9 @@ constexpr Duration kPollInterval = std::chrono::milliseconds(500);
 constexpr Duration kAbandonedRetention = std::chrono::minutes(10);
 /// Maximum number of times that a write is sent while the store gives no definite response.
 constexpr int kMaxSends = 3;
+/// Limits of one `resolve_all`: the wait for each key's lock, and the number of keys that may fail.
+constexpr Duration kLockTimeout = std::chrono::seconds(1);
+constexpr int kMaxFailedChecks = 4;
 
 /// Returns `time`, raised above the times of the key's versions, which may come from a fast clock.
 Result<HybridTime> after_known_versions(const RowBatch& changes, const std::string& key,
@@ -48,6 +51,8 @@ IntentLog::IntentLog(ReplicaCore& core, SafetyCopies& safety_copies, Reconcile r
   for (const auto& [key, write] : core_.catalog.pending()) {
     mark_in_doubt(key, has_late_writes ? core_.options.late_write_window : Duration::zero());
     uncommitted_.insert(key);
+    // The previous process may have been abandoning this write.
+    if (has_late_writes) safety_copies_.expect_unused();
   }
 }
 
@@ -78,15 +83,18 @@ Task<IntentLog::Executed> IntentLog::execute(const Context& context, const Held&
     Error error = std::move(stored).error();
     const bool may_resend =
         max_sends > sends && error.outcome() == Outcome::unknown && error.retry() == Retry::later;
-    // After a crash, an abandoned attempt could still count, so the outcome remains unknown.
+    // An abandoned attempt can still reach the store, so the outcome remains unknown.
     if (sends > 1) error = std::move(error).with(Outcome::unknown);
-    if (!may_resend || !co_await resolve(context, held)) co_return fail(std::move(error));
+    if (!may_resend) co_return fail(std::move(error));
+    // Even a `resolve` that fails may have found that the write took effect.
+    const bool is_resolved = (co_await resolve(context, held)).has_value();
     auto entry = co_await core_.catalog.find_latest(held.key());
     if (!entry) co_return fail(std::move(error));
     // A delete that took effect is simply repeated, because it leaves no version to look for.
     if (holds(entry->record.versions, *intent.own)) {
       co_return Executed{std::move(intent), std::move(entry->stored)};
     }
+    if (!is_resolved) co_return fail(std::move(error));
     auto next = co_await begin_write(context, held, write);
     if (!next) co_return fail(std::move(error));
     core_.world.mark("an in-doubt write is sent again");
@@ -150,13 +158,14 @@ Task<void> IntentLog::begin_copy(const Held& held, const catalog::Record& offer,
 Task<StoredObject> IntentLog::end(const Context& context, const Held& held,
                                   Result<StoredObject> response) {
   if (response && core_.exposed.contains(held.key())) {
-    auto committed = co_await commit_exposed(context, held, *response);
+    const Result<void> committed = co_await commit_exposed(context, held, *response);
     if (committed) co_return response;
+    mark_in_doubt(held.key(), Duration::zero());  // the store has responded, so nothing is late
     // Hide not_found and precondition_failed, which mean that a late write replaced the object.
-    response = fail(Error(Code::unavailable, committed.error().message())
-                        .with_context("safety copy")
-                        .at(location_of(core_.store, "put", held.key()))
-                        .with(Outcome::unknown));
+    co_return fail(Error(Code::unavailable, committed.error().message())
+                       .with_context("safety copy")
+                       .at(location_of(core_.store, "put", held.key()))
+                       .with(Outcome::unknown));
   }
   record(held, response);
   co_return response;
@@ -249,6 +258,12 @@ Stamp IntentLog::stamp(const Intent& intent, HybridTime removal_time) const {
           .context = intent.change.context};
 }
 
+Task<void> IntentLog::protect_current(const Context& context, const Held& held) {
+  if (!core_.exposed.can_change(held.key(), core_.world.mono_now())) co_return Result<void>();
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(held.key()));
+  co_return co_await safety_copies_.save_current(context, held, entry.record, entry.stored);
+}
+
 std::size_t IntentLog::unsettled_count() const {
   std::size_t count = core_.exposed.size();
   for (const auto& write : in_doubt_) count += core_.exposed.contains(write.first) ? 0 : 1;
@@ -279,11 +294,15 @@ Task<void> IntentLog::resolve_all(const Context& context) {
   std::set<std::string> keys = core_.exposed.keys();
   for (const auto& write : in_doubt_) keys.insert(write.first);
   Result<void> result;
+  int failures = 0;
   for (const std::string& key : keys) {
-    auto checked = co_await check_late_writes(context, key);
+    // Leave a key to the next round if a slow upload holds its lock.
+    const auto held = co_await core_.locks.acquire(context.with_timeout(kLockTimeout), key);
+    if (!held) continue;
+    auto checked = co_await check_late_writes(context, *held);
     if (checked) continue;
-    if (!affects_only_one_key(checked.error().code())) co_return checked;
     if (result) result = std::move(checked);
+    if (++failures == kMaxFailedChecks) co_return result;
   }
   GODWIT_CO_CHECK(co_await safety_copies_.remove_unused(context));
   co_return result;
@@ -291,8 +310,8 @@ Task<void> IntentLog::resolve_all(const Context& context) {
 
 /// Checks the key's in-doubt write and its abandoned writes. Forgets the abandoned writes that
 /// could no longer arrive when the check began.
-Task<void> IntentLog::check_late_writes(const Context& context, const std::string& key) {
-  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+Task<void> IntentLog::check_late_writes(const Context& context, const Held& held) {
+  const std::string& key = held.key();
   const MonoTime begun = core_.world.mono_now();
   GODWIT_CO_TRY(const bool is_resolved, co_await try_resolve(context, held, IfUnknown::wait));
   if (!is_resolved || !core_.exposed.contains(key)) co_return Result<void>();
@@ -344,6 +363,7 @@ Task<bool> IntentLog::finish_if_known(const Context& context, const Held& held,
                                       const catalog::KeyState& state) {
   const std::string& key = held.key();
   const bool is_over = core_.world.mono_now() > in_doubt_.at(key);
+  const bool is_exposed = core_.exposed.can_change(key, core_.world.mono_now());
   GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
   const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
   const Dot& intended = *state.pending;
@@ -360,7 +380,7 @@ Task<bool> IntentLog::finish_if_known(const Context& context, const Held& held,
   std::optional<StoredObject> stored;
   if (is_applied) stored = object ? StoredObject{object->size, object->etag} : StoredObject();
   if (stored) stored->part_sizes = state.expected_object.part_sizes;
-  if (stored && core_.exposed.contains(key)) {
+  if (stored && is_exposed) {
     GODWIT_CO_CHECK(co_await commit_exposed(context, held, *stored));
     co_return true;
   }
@@ -376,7 +396,8 @@ Task<bool> IntentLog::finish_if_known(const Context& context, const Held& held,
 Task<bool> IntentLog::abandon(const Context& context, const Held& held,
                               const catalog::KeyState& state) {
   const std::string& key = held.key();
-  if (may_lack_stamp(state) || !core_.exposed.has_room(key)) co_return false;
+  const bool can_arrive = core_.world.mono_now() < in_doubt_.at(key);
+  if (may_lack_stamp(state) || (can_arrive && !core_.exposed.has_room(key))) co_return false;
   if (core_.exposed.contains(key)) co_return co_await log_abandoned(held, state, std::nullopt);
   core_.exposed.expose(key, core_.world.random());
   auto is_abandoned = co_await abandon_first(context, held, state);
@@ -392,12 +413,9 @@ Task<bool> IntentLog::abandon(const Context& context, const Held& held,
 Task<bool> IntentLog::abandon_first(const Context& context, const Held& held,
                                     const catalog::KeyState& state) {
   const std::string& key = held.key();
-  const auto current = core_.winner(state.record.versions);
-  Result<void> saved;
-  if (current && state.stored.gap == catalog::Gap::none) {
-    const Context until_window_end = context.with_deadline(in_doubt_.at(key));
-    saved = co_await safety_copies_.save(until_window_end, held, *current, state.stored.etag);
-  }
+  const Context until_window_end = context.with_deadline(in_doubt_.at(key));
+  const Result<void> saved =
+      co_await safety_copies_.save_current(until_window_end, held, state.record, state.stored);
   GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
   // A missing object does not prove that a delete has arrived, so the delete stays abandoned too.
   const bool is_deleted = !object && state.pending == kNoObject;
@@ -410,7 +428,6 @@ Task<bool> IntentLog::abandon_first(const Context& context, const Held& held,
 }
 
 /// Adds the pending write to the key's abandoned writes, and finishes it with the result `stored`.
-/// Needs no fsync: the intent of the key's next write is durable before that write is sent.
 Task<bool> IntentLog::log_abandoned(const Held& held, const catalog::KeyState& state,
                                     std::optional<StoredObject> stored) {
   const std::string& key = held.key();
@@ -419,7 +436,7 @@ Task<bool> IntentLog::log_abandoned(const Held& held, const catalog::KeyState& s
     changes.put(catalog::exposure_key(key), row);
     return tables.finish(changes, key, stored);
   };
-  GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::later));
+  GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::now));
   core_.world.mark("an in-doubt write is abandoned");
   co_return true;
 }

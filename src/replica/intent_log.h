@@ -78,9 +78,12 @@ class IntentLog {
   [[nodiscard]] Task<void> resolve(const Context& context, const Held& held);
   /// Like `resolve`, but polls the store until `context` ends.
   [[nodiscard]] Task<void> until_resolved(const Context& context, const Held& held);
-  /// Checks each in-doubt write without abandoning it, and undoes late writes of exposed keys.
-  /// Continues after an error that concerns one key, and returns the first. Call this periodically.
+  /// Checks each in-doubt write, undoes late writes of exposed keys, and ends expired exposures.
+  /// Exposes no further key. Returns the first error. Call this periodically.
   [[nodiscard]] Task<void> resolve_all(const Context& context);
+  /// If the key is exposed, makes a safety copy of its current version. Call this after recording a
+  /// version that was not written through this log, such as an external write.
+  [[nodiscard]] Task<void> protect_current(const Context& context, const Held& held);
   /// Makes the store and the catalog agree on the key, using the constructor's callback.
   [[nodiscard]] Task<ExternalChange> reconcile(const Context& context, const Held& held) const {
     return reconcile_(context, held);
@@ -115,7 +118,7 @@ class IntentLog {
                                          const catalog::KeyState& state);
   [[nodiscard]] Task<bool> log_abandoned(const Held& held, const catalog::KeyState& state,
                                          std::optional<catalog::StoredObject> stored);
-  [[nodiscard]] Task<void> check_late_writes(const Context& context, const std::string& key);
+  [[nodiscard]] Task<void> check_late_writes(const Context& context, const Held& held);
 
   ReplicaCore& core_;
   SafetyCopies& safety_copies_;

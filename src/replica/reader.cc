@@ -15,7 +15,12 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
     auto response = co_await core_.store.get(context, key, merges ? without_range : options);
     if (!response && !can_hold(core_.store, key)) response = no_such_object();
-    if (!response && !is_not_found(response)) co_return std::unexpected(response.error());
+    if (!response && !is_not_found(response)) {
+      // The store may have checked the range or the ETag against a late write.
+      if (attempt > 0 || !core_.exposed.contains(key)) co_return std::unexpected(response.error());
+      GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, key));
+      continue;
+    }
     const ObjectInfo* const object = response ? &response->info : nullptr;
     GODWIT_CO_TRY(auto version, co_await reconciler_.match(key, object));
     if (!version) {

@@ -90,6 +90,7 @@ Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& h
   } else {
     change = co_await reconcile_absence(context, held, record, options);
   }
+  if (change) core_.report("make a safety copy", co_await intents_.protect_current(context, held));
   // Do not pass on not_found from a failed repair: callers would conclude that the key is absent.
   if (is_not_found(change)) co_return core_.in_doubt_error(key);
   co_return change;

@@ -64,7 +64,8 @@ Task<void> Replica::set_sync_stage(SyncStage stage) {
 Task<void> Replica::run_maintenance(const Context& context) {
   const Result<void> collected = co_await tombstones_.collect(context);
   (void)co_await trust_.begin_to_vote();  // join quorums if caught up; else `status` says why not
-  GODWIT_CO_CHECK(co_await intents_.resolve_all(context));
+  // A store that another process has taken over must not be changed any more.
+  if (!trust_.refusal()) GODWIT_CO_CHECK(co_await intents_.resolve_all(context));
   co_return collected;
 }
 

@@ -15,6 +15,14 @@ Task<void> SafetyCopies::save(const Context& context, const Held& held,
   co_return Result<void>();
 }
 
+Task<void> SafetyCopies::save_current(const Context& context, const Held& held,
+                                      const catalog::Record& record,
+                                      const catalog::StoredObject& stored) {
+  const auto current = core_.winner(record.versions);
+  if (!current || stored.gap != catalog::Gap::none) co_return Result<void>();
+  co_return co_await save(context, held, *current, stored.etag);
+}
+
 asio::awaitable<void> SafetyCopies::discard(const Context& context, const Held& held,
                                             const catalog::Dot& replaced) {
   const std::string copy_key = *core_.exposed.safety_key(held.key(), replaced);

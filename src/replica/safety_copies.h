@@ -14,13 +14,17 @@ class SafetyCopies {
   /// REQUIRES: the key is exposed. Errors: as for Fetcher::copy_own.
   [[nodiscard]] Task<void> save(const Context& context, const Held& held,
                                 const catalog::Version& version, const std::string& etag);
+  /// Like `save`, for the current version of `record`. Does nothing if the key has no object.
+  [[nodiscard]] Task<void> save_current(const Context& context, const Held& held,
+                                        const catalog::Record& record,
+                                        const catalog::StoredObject& stored);
   /// Deletes the copy of a version that has been replaced. Logs errors instead of returning them,
   /// because `remove_unused` deletes the copy later. REQUIRES: the key is exposed.
   [[nodiscard]] asio::awaitable<void> discard(const Context& context, const Held& held,
                                               const catalog::Dot& replaced);
   /// Makes the next `remove_unused` list the store. Call this when a key is no longer exposed.
   void expect_unused() { may_have_unused_ = true; }
-  /// Deletes the copies of all keys that are no longer exposed, even those of an earlier process.
+  /// Deletes the copies of all keys that are no longer exposed.
   /// Cost: a listing after `expect_unused`, and otherwise nothing.
   [[nodiscard]] Task<void> remove_unused(const Context& context);
 
