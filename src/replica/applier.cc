@@ -209,7 +209,8 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
     if (is_from_writer) replaced = core_.clock.tick(core_.world.wall_now());
   } else {
     GODWIT_CO_TRY(const catalog::Entry own_copy, co_await core_.catalog.find_latest(copy_key));
-    if (!own_copy.record.versions.empty()) co_return Result<void>();
+    // A copy that has a row but no version has been purged, and must not return.
+    if (own_copy.position != 0) co_return Result<void>();
     GODWIT_CO_TRY(const FeedEntry peer_copy, co_await peer.read_key(context, copy_key));
     if (!peer_copy.record.versions.empty()) {
       const Result<Applied> fetched = co_await apply(context, peer, peer_copy);
@@ -217,6 +218,8 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
       // A delete must reach a full store, which may still be able to link its own object.
       const bool is_full = fetched.error().code() == Code::no_space;
       if (!is_full || effect.after) co_return std::unexpected(fetched.error());
+    } else if (peer_copy.position != 0) {
+      co_return Result<void>();
     }
   }
   if (version_keeper_.has_expired(replaced)) co_return Result<void>();

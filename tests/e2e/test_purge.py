@@ -34,3 +34,15 @@ def test_purge_deletes_only_the_selected_older_versions_from_all_stores(daemon):
     daemon.configure().start()  # Without keep_versions, no version expires any more.
     assert "deleted 1 older version " in daemon.cli("purge", "--before", "0s", "--yes").stdout
     assert older_versions(daemon, "a") == []
+
+
+def test_a_target_that_missed_the_purge_does_not_bring_the_versions_back(daemon):
+    daemon.configure(group='keep_versions = "30d"\n').start()
+    daemon.put("k", b"old")
+    daemon.wait_settled()
+    daemon.cli("targets", "pause", "b")
+    daemon.put("k", b"current")
+    assert "deleted 1 older version " in daemon.cli("purge", "--before", "0s", "--yes").stdout
+    daemon.cli("targets", "resume", "b")
+    daemon.wait_settled()
+    assert older_versions(daemon, "b") == []
