@@ -86,8 +86,10 @@ Task<IntentLog::Executed> IntentLog::execute(const Context& context, const Held&
     // An abandoned attempt can still reach the store, so the outcome remains unknown.
     if (sends > 1) error = std::move(error).with(Outcome::unknown);
     if (!may_resend) co_return fail(std::move(error));
-    // Even a `resolve` that fails may have found that the write took effect.
-    const bool is_resolved = (co_await resolve(context, held)).has_value();
+    // The store can fail the safety copy too, so try twice. Even a `resolve` that fails may have
+    // found that the write took effect.
+    bool is_resolved = (co_await resolve(context, held)).has_value();
+    if (!is_resolved) is_resolved = (co_await resolve(context, held)).has_value();
     auto entry = co_await core_.catalog.find_latest(held.key());
     if (!entry) co_return fail(std::move(error));
     // A delete that took effect is simply repeated, because it leaves no version to look for.
