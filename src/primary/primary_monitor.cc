@@ -102,6 +102,8 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
     status.primary_health = Health::degraded;
     status.primary_error = "the store responds slowly";
   }
+  // Silence makes a store lost without the series of errors that `health_` waits for.
+  if (is_local && is_lost_) status.primary_health = Health::unhealthy;
   status.refusal = refusal_;
   const Duration blocked_for = node_.world.mono_now() - blocked_since_;
   if (!refusal_ && blockage_ && (blockage_->store.empty() || blocked_for >= kTargetGracePeriod)) {
