@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "primary/write_fence.h"
+#include "store/etag.h"
 
 namespace godwit::primary {
 namespace {
@@ -17,6 +18,17 @@ bool is_rival(const catalog::Record& theirs, const catalog::Record& ours) {
   const bool is_successor =
       !ours.versions.empty() && std::ranges::all_of(ours.versions, is_replaced);
   return !is_successor && predates(ours, epoch_of(theirs));
+}
+
+/// Returns the part sizes that give a rewrite the multipart ETag of `object`, or an empty list.
+std::vector<Bytes> parts_to_keep(const ObjectInfo& object, const catalog::StoredObject& stored) {
+  constexpr Bytes kMaxBufferedPart = 64 * kMiB;
+  const auto etag = ContentEtag::parse(object.etag);
+  if (!etag || etag->parts == 0 || object.size == 0 || stored.etag != object.etag) return {};
+  std::vector<Bytes> sizes = stored.part_sizes;
+  if (etag->parts == 1) sizes = {object.size};
+  const auto is_usable = [](Bytes size) { return size > 0 && size <= kMaxBufferedPart; };
+  return std::ranges::all_of(sizes, is_usable) ? sizes : std::vector<Bytes>();
 }
 
 }  // namespace
@@ -87,8 +99,11 @@ Task<Receipt> InheritedVersions::rewrite(const Context& context, Member& primary
     const ObjectInfo& info = current->object.info;
     options.expected->version = current->version;
     options.metadata = replica::without_stamp(info.metadata);
-    const transfer::Incoming incoming{
-        .body = current->object.body.get(), .size = info.size, .s3_etag = true};
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await primary.replica->catalog().find(key));
+    const transfer::Incoming incoming{.body = current->object.body.get(),
+                                      .size = info.size,
+                                      .s3_etag = true,
+                                      .part_sizes = parts_to_keep(info, state.stored)};
     GODWIT_CO_TRY(body, co_await transfer::prefetch_body(incoming));
     write.body = &body;
   }

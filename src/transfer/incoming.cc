@@ -63,16 +63,19 @@ class PartUpload {
 
  private:
   Task<void> send_all(PrefetchedBody& body, Bytes first) {
+    const std::vector<Bytes>& given = body.rest.part_sizes;
     Bytes size = 0;
     for (std::uint32_t number = 1;; ++number) {
-      const Bytes part_size =
+      Bytes part_size =
           body.rest.size ? first : part_of_unknown_body(first, number, store_.capabilities());
+      if (!given.empty()) part_size = given[std::min<std::size_t>(number, given.size()) - 1];
       GODWIT_CO_TRY(std::string bytes,
                     co_await read_up_to(*body.rest.body, std::move(body.begun), part_size));
       body.begun.clear();
       if (bytes.empty()) break;
       const bool is_last = bytes.size() < part_size;
-      const PartPosition position{.number = number, .offset = size};
+      const PartPosition position{.number = number,
+                                  .offset = given.empty() ? size : PartPosition::kAnyOffset};
       size += bytes.size();
       GODWIT_CO_CHECK(co_await wait_for_parts(kMaxPartsInFlight - 1));
       ++in_flight_;
@@ -160,6 +163,7 @@ Bytes Uploaded::size() const {
 
 std::vector<Bytes> part_sizes_of(const PrefetchedBody& body) {
   const Incoming& incoming = body.rest;
+  if (!incoming.part_sizes.empty()) return incoming.part_sizes;
   if (incoming.uploaded == nullptr) {
     // No part sizes are needed for a small buffered body: its copies use a single PUT anyway.
     if (body.is_whole || !incoming.size || !incoming.s3_etag) return {};
@@ -174,7 +178,7 @@ Task<PrefetchedBody> prefetch_body(const Incoming& incoming) {
   PrefetchedBody body{.rest = incoming};
   const bool streams = incoming.s3_etag && incoming.size &&
                        (*incoming.size >= kMaxBufferedBody || !incoming.may_buffer);
-  if (streams || incoming.uploaded != nullptr) co_return body;
+  if (streams || incoming.uploaded != nullptr || !incoming.part_sizes.empty()) co_return body;
   // Read one extra byte to detect a body that is longer than declared.
   const Bytes limit = std::min(incoming.size.value_or(kMaxBufferedBody) + 1, kMaxBufferedBody);
   GODWIT_CO_TRY(body.begun, co_await read_up_to(*incoming.body, {}, limit));
@@ -201,6 +205,9 @@ Task<PutResult> put_body(const Context& context, Store& store, const std::string
     ViewBody bytes(as_bytes(body.begun));
     const Upload upload{.body = &bytes, .size = body.begun.size()};
     co_return co_await store.put(context, key, upload, options);
+  }
+  if (store.multipart() != nullptr && !body.rest.part_sizes.empty()) {
+    co_return co_await put_parts(context, store, key, body, options);
   }
   const bool is_one_put =
       options.s3_etag && body.rest.size && *body.rest.size <= store.capabilities().max_put_size;

@@ -29,6 +29,9 @@ struct Incoming {
   /// second store.
   bool may_buffer = true;
   const Uploaded* uploaded = nullptr;  ///< if set, the data comes from here, not from `body`
+  /// If not empty, `body` is sent in parts of these sizes (see `part_sizes_of`), so that the object
+  /// gets the ETag of a multipart upload with the same parts. Requires `size` and `s3_etag`.
+  std::vector<Bytes> part_sizes = {};
 };
 
 /// An incoming body whose first bytes have been read into memory.
