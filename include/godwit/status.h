@@ -97,10 +97,11 @@ struct TargetStatus {
   [[nodiscard]] std::optional<WallTime> last_sync_time() const;
 };
 
-/// Describes why the group rejects writes: a disk is full or not writable.
+/// Describes why the group rejects writes: a disk is full or not writable, or a required target is
+/// unavailable.
 struct Refusal {
   WallTime since{};
-  std::string store;  ///< the primary's name, or empty for the disk of `data_dir`
+  std::string store;  ///< the primary or the target; empty for the disk of `data_dir`
   std::string why;    ///< the error of the last rejected write
 };
 

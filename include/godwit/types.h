@@ -52,7 +52,7 @@ enum class ReadPreference : std::uint8_t {
 enum class Health : std::uint8_t {
   unknown,   ///< not checked yet
   healthy,   ///< the store responds
-  degraded,  ///< the last one or two requests failed
+  degraded,  ///< the last one or two requests failed, or the primary is slow
   /// The store has never responded, or has failed three times in a row. Two consecutive successes
   /// end this state.
   unhealthy
@@ -118,9 +118,10 @@ struct FailoverConfig {
   /// Interval between health checks of the primary. A quarter of this interval is used while the
   /// primary is receiving writes, and after a failed check.
   Duration check_interval = std::chrono::seconds(1);
-  /// Timeout of one health check, which takes one round trip.
+  /// A primary that takes longer than this to respond is degraded, but is not replaced.
   Duration check_timeout = std::chrono::seconds(1);
-  /// The primary is declared down after this long without a response, and at least three checks.
+  /// The primary is declared down after at least three errors that span this time. A silent store
+  /// gets at least 5 seconds; see docs/concepts/failover.md.
   Duration detection_window = std::chrono::milliseconds(1500);
   // Rate limits for automatic failover. Manual failovers count toward them but are never blocked.
   Duration cooldown = std::chrono::minutes(5);  ///< minimum time between failovers
