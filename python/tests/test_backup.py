@@ -268,6 +268,8 @@ async def test_failover_and_failback(manager, primary, secondary, sgp1, nyc3):
     nyc3.link.cut()
     await manager.replicate_backup(await primary.upload(b"2", "two"))
     sgp1.link.cut()
+    # A copy that has already read "two" keeps retrying its PUT, and would deliver the object.
+    eventually(lambda: target_status(manager)["active"] == 0)
     nyc3.link.heal()
     eventually(lambda: target_status(manager)["health"] == "healthy")
     found = await manager.verify_replication()
