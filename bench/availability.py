@@ -16,10 +16,9 @@ from dataclasses import dataclass
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "tests"))
 from support.daemon import GROUP, Daemon  # noqa: E402
-from support.fake_s3 import FakeS3, hold_until, refuse  # noqa: E402
+from support.fake_s3 import CREDENTIALS, FakeS3, hold_until, refuse  # noqa: E402
 from support.relay import Relay  # noqa: E402
 
-CREDENTIALS = {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret"}
 BODY = bytes(4096)
 
 

@@ -5,20 +5,18 @@ import threading
 import pytest
 
 from support.daemon import CONNECTION_ERRORS, GROUP
-from support.fake_s3 import FakeS3, drop_response, fail_after_executing, hold_until, refuse
+from support.fake_s3 import (CREDENTIALS, FakeS3, drop_response, fail_after_executing, hold_until,
+                             refuse)
 from support.wait import DEFAULT_TIMEOUT, eventually
 
 
 @pytest.fixture
-def s3(daemon, monkeypatch):
+def s3(daemon):
     """Starts the daemon with a FakeS3 as its only store, so that no peer can repair an object."""
-    monkeypatch.setenv("AWS_ACCESS_KEY_ID", "any")
-    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "any")
-    monkeypatch.delenv("AWS_CA_BUNDLE", raising=False)
     with FakeS3() as store:
         # A write that waited for the end of the window would time out.
-        daemon.configure(stores={"a": store.url()}, group='late_write_window = "1h"\n').start()
-        daemon.put("k", b"first")
+        daemon.configure(stores={"a": store.url()}, group='late_write_window = "1h"\n')
+        daemon.start(env=CREDENTIALS).put("k", b"first")
         yield store
 
 
@@ -81,9 +79,9 @@ def test_a_put_that_outlives_a_killed_daemon_neither_blocks_nor_replaces_the_nex
             assert received.wait(DEFAULT_TIMEOUT)
         daemon.kill()
         client.join()
-        daemon.start().put("k", b"acknowledged")
+        daemon.start(env=CREDENTIALS).put("k", b"acknowledged")
         daemon.kill()
     finally:
         released.set()
     eventually(executed.is_set)
-    assert read(daemon.start()) == b"acknowledged"
+    assert read(daemon.start(env=CREDENTIALS)) == b"acknowledged"

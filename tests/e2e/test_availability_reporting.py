@@ -1,7 +1,7 @@
 """Faults that no client request reveals: failing background work, and a lost etcd member."""
 import pytest
 
-from support.fake_s3 import FakeS3, refuse
+from support.fake_s3 import CREDENTIALS, FakeS3, refuse
 from support.regions import Regions
 from support.relay import Relay
 from support.wait import eventually
@@ -11,15 +11,12 @@ def attention_kinds(status):
     return {problem["kind"] for problem in status["attention"]}
 
 
-def test_a_version_that_cannot_expire_appears_in_status_log_and_metrics(daemon, monkeypatch):
-    monkeypatch.setenv("AWS_ACCESS_KEY_ID", "any")
-    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "any")
-    monkeypatch.delenv("AWS_CA_BUNDLE", raising=False)
+def test_a_version_that_cannot_expire_appears_in_status_log_and_metrics(daemon):
     with FakeS3() as s3:
         s3.rules.append(lambda request: "delete" in request.query and b"/versions/" in request.body
                         and refuse(403, "AccessDenied"))
         daemon.configure(stores={"a": s3.url(), "b": f"file://{daemon.home}/b"},
-                         group='keep_versions = "10s"\n').start().wait_settled()
+                         group='keep_versions = "10s"\n').start(env=CREDENTIALS).wait_settled()
         daemon.put("k", b"1")
         daemon.put("k", b"2")
         eventually(lambda: "background" in attention_kinds(daemon.status()))

@@ -10,11 +10,8 @@ import time
 import pytest
 
 from support.daemon import GROUP
-from support.fake_s3 import FakeS3, refuse
+from support.fake_s3 import CREDENTIALS, FakeS3, refuse
 from support.wait import eventually
-
-CREDENTIALS = {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret",
-               "AWS_REGION": "us-east-1"}
 
 # Below the directory $SICK, fsync hangs while the file `hang` exists, and takes 500 ms while the
 # file `slow` exists. Both files are in the daemon's working directory.

@@ -9,7 +9,7 @@ import time
 import pytest
 
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE
-from support.fake_s3 import FakeS3, hold_until, refuse
+from support.fake_s3 import CREDENTIALS, FakeS3, hold_until, refuse
 from support.regions import REGIONS, Regions
 from support.relay import Relay
 from support.wait import eventually
@@ -25,7 +25,7 @@ def bucket(daemon):
     """The primary of a running daemon with automatic failover and the default timeouts."""
     with FakeS3() as s3:
         daemon.configure(stores={"a": s3.url(), "b": f"file://{daemon.home}/b"}, failover=True)
-        daemon.start(env={"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret"})
+        daemon.start(env=CREDENTIALS)
         daemon.put("before")
         daemon.wait_settled()
         yield s3

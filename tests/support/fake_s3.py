@@ -23,6 +23,10 @@ from support.memory_s3 import MemoryS3, Request, Response, error
 
 CHUNK_SIZE = 50_000
 
+# The environment for a daemon whose S3 stores are all in-memory FakeS3 servers.
+CREDENTIALS = {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret",
+               "AWS_REGION": "us-east-1", "AWS_CA_BUNDLE": None}
+
 
 def refuse(status, code, *, clock_offset=0):
     """Returns a fault that responds with an S3 error and does not execute the request.
