@@ -609,6 +609,9 @@ class PrimariesRun {
     // The delete's outcome is unknown. Record which versions it removes if it takes effect.
     const auto record = co_await region.replica().record_of(key, replica::Pending::left_out);
     if (record) doubted_.emplace(key, record->context);
+    // If the process has crashed since, its catalog is unreadable, but the delete is still pending.
+    const auto& pending = region.replica().status().pending;
+    if (!record && pending.contains(key)) doubted_.emplace(key, pending.at(key).change.context);
   }
 
   /// Records the result of a write. `md5_hex` is the body's digest, or "" for a delete.
