@@ -72,6 +72,11 @@ bool Identity::was_ever_marked() const {
   return latest && latest->confirmed > 0;
 }
 
+bool Identity::is_confirmed() const {
+  const auto latest = markers_.of(name_);
+  return latest && latest->confirmed == latest->sent;
+}
+
 Task<MarkerState> Identity::marker_state(const Context& context) const {
   const auto latest = markers_.of(name_);
   const GetOptions options;

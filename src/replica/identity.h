@@ -41,6 +41,9 @@ class Identity {
   [[nodiscard]] bool has_marker() const { return number_ > 0; }
   /// Returns true if `data_dir` records that a marker object was written to the store.
   [[nodiscard]] bool was_ever_marked() const;
+  /// Returns true if a rollback to any earlier marker object would be detected. That is not so if
+  /// the last marker was written while an earlier marker's write could still arrive.
+  [[nodiscard]] bool is_confirmed() const;
   /// Returns the details of an emptied or restored store, or nullopt once the store is intact.
   [[nodiscard]] const std::optional<RestoredStore>& copy() const { return copy_; }
   /// Writes the next marker object. Pass `copy` for a restored store, and nullopt once the catalog

@@ -94,7 +94,8 @@ Task<void> StoreTrust::verify(const Context& context) {
   }
   const bool is_same = continuity == Continuity::same && core_.catalog.self().is_complete;
   const bool is_unchanged = is_same && !copy_ && incomplete_.empty();
-  if (is_unchanged && is_known_ && last == marked_) co_return Result<void>();
+  const bool is_marked = last == marked_ && identity_.is_confirmed();
+  if (is_unchanged && is_known_ && is_marked) co_return Result<void>();
   // A restored store can serve requests, because each response is checked against the catalog.
   is_known_ = is_known_ || is_same || continuity == Continuity::rolled_back;
   is_open_ = core_.roles.has_primary;
