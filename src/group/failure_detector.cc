@@ -47,8 +47,10 @@ void FailureDetector::tick(const Context& context, Member& store) {
     has_failed_write_ = false;
   }
   const auto is_unconfirmed = [this](Kind kind) { return probes_[kind].silent_since.has_value(); };
-  const bool is_read_due = probes_[kRead].succeeded == 0 || is_unconfirmed(kRead) ||
-                           last_tick_ >= last_success_ + config_.check_interval;
+  if (is_used_) store.idle.record_use(last_tick_);
+  const bool is_read_due =
+      probes_[kRead].succeeded == 0 || is_unconfirmed(kRead) ||
+      (last_tick_ >= last_success_ + config_.check_interval && !may_skip_ping(store, last_tick_));
   if (std::exchange(is_used_, false) || is_read_due) start(context, kRead);
 
   if (!std::exchange(has_pending_write_, false)) write_progress_ = observed_;

@@ -30,8 +30,8 @@ class FailureDetector {
       : world_(world), config_(config), checked_(checked), tasks_(world.executor()) {}
 
   /// Starts the probes that are due. Call four times per `check_interval`. Sends a HEAD on every
-  /// call while the store is in use or failing, and otherwise once per interval. A different
-  /// `store` resets the state.
+  /// call while the store is written to or failing, rarely while the store is idle, and otherwise
+  /// once per interval. A different `store` resets the state.
   void tick(const Context& context, Member& store);
   /// Records that clients use the store.
   void record_use() { is_used_ = true; }

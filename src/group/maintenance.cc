@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "group/ping.h"
 #include "group/recovery_probe.h"
 #include "replica/archive.h"
 
@@ -60,6 +61,7 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
   while (context_.check() && !member.is_removed) {
     const bool is_due = world_.mono_now() >= next_check || trust.has_failed().cancelled();
     if (is_due) co_await check_health(member);
+    co_await probe_if_idle(member);
     const bool is_healthy = member.health.health() == Health::healthy;
     const Duration check_interval = is_healthy ? options_.health_check_interval : Duration();
     if (is_due) next_check = world_.mono_now() + check_interval;
@@ -102,6 +104,26 @@ asio::awaitable<void> Maintenance::check_health(Member& member) {
   // A new replica ID means that this catalog was outdated. All catalogs share data_dir: renew all.
   if (id != member.replica->self().id)
     co_await replicas_.renew_ids(replica::Outdated::yes, &member);
+}
+
+/// Checks that an idle store accepts writes, which the periodic health check does not show.
+asio::awaitable<void> Maintenance::probe_if_idle(Member& member) {
+  member.idle.record_feed_end(world_.mono_now(), member.replica->self().last);
+  const bool may_probe = member.health.health() == Health::healthy && may_probe_writes(member);
+  if (!may_probe || !member.idle.is_write_probe_due(world_.mono_now())) co_return;
+  const Duration timeout = options_.health_check_timeout;
+  Result<void> written = co_await announce_idle(context_, member, timeout);
+  // One sporadic error must not make the store unhealthy.
+  if (!written) written = co_await announce_idle(context_, member, timeout);
+  // A client request that arrived during the probe has ended the idle period.
+  if (member.idle.is_write_probe_due(world_.mono_now())) {
+    member.idle.record_write_probe(world_.mono_now(), written);
+  }
+  failures_.report({"write to the idle store", member.name()}, written);
+  // A full store still serves reads and deletes.
+  if (written || written.error().code() == Code::no_space || !context_.check()) co_return;
+  member.health.record_write(written);
+  member.replica->report_failure();
 }
 
 asio::awaitable<void> Maintenance::watch_status() {

@@ -31,6 +31,7 @@ class Maintenance {
   [[nodiscard]] asio::awaitable<void> verify_then_maintain(StartupCheck& startup);
   [[nodiscard]] asio::awaitable<void> maintain(Member& member);
   [[nodiscard]] asio::awaitable<void> check_health(Member& member);
+  [[nodiscard]] asio::awaitable<void> probe_if_idle(Member& member);
   [[nodiscard]] asio::awaitable<void> watch_status();
   [[nodiscard]] asio::awaitable<void> expire_conflicts();
   [[nodiscard]] asio::awaitable<void> count_conflicts();

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "group/health.h"
+#include "group/idle_tracker.h"
 #include "group/metrics.h"
 #include "group/replication_queue.h"
 #include "replica/replica.h"
@@ -28,6 +29,7 @@ struct Member {
   MonoTime first_checks_end{};
   SyncProgress sync_progress = {};  ///< read this through `sync_progress_of`
   HealthTracker health = {};
+  IdleTracker idle = {};
   TargetCounts counts = {};  ///< writes replicated to this replica
   WallTime counted_since{};
   /// The keys whose copy to this replica, from at least one peer, has failed all its attempts.

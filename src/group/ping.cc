@@ -9,25 +9,46 @@ namespace {
 
 const std::string kChallengeKey = std::string(kOwnKeys) + "candidate";
 const std::string kProbeKey = std::string(kOwnKeys) + "probes/write";
+const std::string kIdleKey = std::string(kOwnKeys) + "probes/idle";
+
+Task<void> put_text(const Context& context, Store& store, const std::string& key,
+                    std::string_view text) {
+  ViewBody body(as_bytes(text));
+  const Upload upload{.body = &body, .size = text.size()};
+  const PutOptions defaults;
+  GODWIT_CO_CHECK(co_await store.put(context, key, upload, defaults));
+  co_return Result<void>();
+}
+
+/// Polls until `context` ends, and cancels `deleted` if the challenge object disappears.
+asio::awaitable<void> watch_challenge(const Context& context, Store& store, CancelSource& deleted) {
+  constexpr Duration kPollInterval = std::chrono::milliseconds(100);
+  do {
+    const auto found = co_await head_if_exists(context, store, kChallengeKey);
+    if (found && !*found) deleted.cancel();
+  } while (co_await context.sleep(kPollInterval));
+}
 
 /// Writes a challenge object to `store` and waits. A process that is serving the store deletes the
 /// object, and this function then cancels `deleted`. Never leaves the object behind.
 asio::awaitable<void> challenge(const Context& context, Store& store, Duration timeout,
                                 CancelSource& deleted) {
-  constexpr Duration kPollInterval = std::chrono::milliseconds(100);
-  const CancelScope until_deleted(context.with_timeout(timeout), deleted.token());
-  const Context& bounded = until_deleted.context();
-  MemoryBody empty("");
-  const Upload upload{.body = &empty, .size = 0};
-  const PutOptions defaults;
-  const auto put = co_await store.put(bounded, kChallengeKey, upload, defaults);
-  while (put) {
-    const auto found = co_await head_if_exists(bounded, store, kChallengeKey);
-    if (found && !*found) deleted.cancel();
-    if (!co_await bounded.sleep(kPollInterval)) break;
+  const CancelScope until_deleted(context, deleted.token());
+  const Context brief = until_deleted.context().with_timeout(timeout);
+  bool was_idle = false;
+  if (co_await put_text(brief, store, kChallengeKey, "")) {
+    co_await watch_challenge(brief, store, deleted);
+    // Check only now, because the other process may have become idle during the wait.
+    const Context check = until_deleted.context().with_timeout(timeout);
+    const auto notice = co_await head_if_exists(check, store, kIdleKey);
+    was_idle = notice && *notice;
+  }
+  if (was_idle) {
+    const Context extended = until_deleted.context().with_timeout(IdleTracker::kPingInterval);
+    co_await watch_challenge(extended, store, deleted);
   }
   const Context cleanup = context.with_timeout(timeout);
-  (void)co_await remove_one(cleanup, store, kChallengeKey);
+  std::ignore = co_await remove_one(cleanup, store, kChallengeKey);
 }
 
 }  // namespace
@@ -36,6 +57,7 @@ Task<void> ping(const Context& context, Member& member, Duration timeout) {
   Store& store = member.replica->store();
   const Context bounded = context.with_timeout(timeout);
   const MonoTime begun = context.world().mono_now();
+  member.idle.record_ping(begun);
   const auto candidate = co_await head_if_exists(bounded, store, kChallengeKey);
   if (!candidate) {
     member.replica->report_failure();
@@ -46,6 +68,10 @@ Task<void> ping(const Context& context, Member& member, Duration timeout) {
   co_return Result<void>();
 }
 
+bool may_skip_ping(const Member& member, MonoTime now) {
+  return member.idle.may_skip_ping(now) && member.health.health() == Health::healthy;
+}
+
 bool may_probe_writes(const Member& member) {
   const replica::StoreTrust& trust = member.replica->trust();
   return (trust.is_known() || trust.has_checked_marker()) && !trust.refusal();
@@ -53,11 +79,12 @@ bool may_probe_writes(const Member& member) {
 
 Task<void> write_probe_object(const Context& context, Member& member, Duration timeout) {
   const Context bounded = context.with_timeout(timeout);
-  ViewBody body(as_bytes(kProbeKey));
-  const Upload upload{.body = &body, .size = kProbeKey.size()};
-  const PutOptions defaults;
-  GODWIT_CO_CHECK(co_await member.replica->store().put(bounded, kProbeKey, upload, defaults));
-  co_return Result<void>();
+  co_return co_await put_text(bounded, member.replica->store(), kProbeKey, kProbeKey);
+}
+
+Task<void> announce_idle(const Context& context, Member& member, Duration timeout) {
+  const Context bounded = context.with_timeout(timeout);
+  co_return co_await put_text(bounded, member.replica->store(), kIdleKey, kIdleKey);
 }
 
 asio::awaitable<void> remove_probe_object(const Context& context, Member& member,

@@ -10,6 +10,9 @@ namespace godwit::group {
 /// a challenge object there, deletes the object to show that the store is in use (`is_served`).
 [[nodiscard]] Task<void> ping(const Context& context, Member& member, Duration timeout);
 
+/// Returns true if the store is idle, appears to work, and was pinged recently.
+[[nodiscard]] bool may_skip_ping(const Member& member, MonoTime now);
+
 /// Returns true if the store is known to belong to this group, so that a probe may write to it.
 [[nodiscard]] bool may_probe_writes(const Member& member);
 /// Writes a small object below `.godwit/`, to check that the store accepts writes.
@@ -18,9 +21,13 @@ namespace godwit::group {
 /// Deletes that object. After a failure, the next probe replaces and deletes the object.
 [[nodiscard]] asio::awaitable<void> remove_probe_object(const Context& context, Member& member,
                                                         Duration timeout);
+/// Writes `.godwit/probes/idle`, which checks that an idle store accepts writes, and tells a
+/// starting process that pings may be rare. The object is never deleted.
+[[nodiscard]] Task<void> announce_idle(const Context& context, Member& member, Duration timeout);
 
 /// Returns true if a running process pings any of `stores`. Writes `.godwit/candidate` to each
-/// store and waits up to `timeout` for a ping to delete it. Stores that fail are ignored.
+/// store and waits up to `timeout` for a ping to delete it, and `IdleTracker::kPingInterval` longer
+/// after an `announce_idle`. Stores that fail are ignored.
 /// Errors: cancelled, timed_out.
 [[nodiscard]] Task<bool> is_served(const Context& context, const std::vector<Store*>& stores,
                                    Duration timeout);

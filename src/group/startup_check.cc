@@ -29,7 +29,7 @@ Task<void> StartupCheck::claim_stores(const Context& context) {
   if (timeout <= Duration::zero()) co_return Result<void>();
   co_await read_markers(context);
   if (outdated_->empty()) co_return Result<void>();
-  if (options.on_wait) options.on_wait(timeout);
+  if (options.on_wait) options.on_wait(timeout + IdleTracker::kPingInterval);
   std::vector<Store*> stores;
   for (const Member* const member : *outdated_) stores.push_back(&member->replica->store());
   GODWIT_CO_TRY(const bool is_taken, co_await is_served(context, stores, timeout));

@@ -93,5 +93,51 @@ TEST_F(PartialFailureTest, one_failing_key_or_a_briefly_full_store_causes_no_fai
   EXPECT_EQ(group_->status().epoch, 1U);
 }
 
+TEST_F(PartialFailureTest, an_idle_store_receives_at_most_six_requests_a_minute) {
+  open();
+  ASSERT_TRUE(put("k", "1"));
+  wait(2min);
+  for (const std::string& store : kStores) requests_[store] = {};
+  wait(10min);
+  for (const std::string& store : kStores) EXPECT_LE(requests_[store].all, 60U) << store;
+}
+
+TEST_F(PartialFailureTest, an_idle_store_that_rejects_writes_is_unhealthy_until_it_recovers) {
+  open();
+  wait(2min);
+  outages_["nyc3"] = Outage::fails_puts;
+  wait(6min);
+  EXPECT_EQ(status("nyc3").health, Health::unhealthy);
+  outages_["nyc3"] = Outage::none;
+  wait(10s);
+  EXPECT_EQ(status("nyc3").health, Health::healthy);
+}
+
+TEST_F(PartialFailureTest, a_primary_that_hung_while_idle_is_replaced_as_quickly_as_a_busy_one) {
+  open();
+  wait(5min);
+  EXPECT_LT(time_until_write(Outage::hangs), 8s);
+}
+
+TEST_F(PartialFailureTest, a_read_ends_the_idle_period) {
+  open();
+  ASSERT_TRUE(put("k", "1"));
+  wait(5min);
+  outages_["sgp1"] = Outage::hangs;
+  const MonoTime begun = world_.mono_now();
+  EXPECT_EQ(get("k"), "1");
+  EXPECT_LT(world_.mono_now() - begun, 8s);
+}
+
+TEST_F(PartialFailureTest, a_second_process_never_takes_over_from_an_idle_process) {
+  open();
+  for (int i = 0; i < 12; ++i) {
+    wait(7s);  // covers the start of the idle period, and several phases of the pings
+    const auto second = open_stores("/second" + std::to_string(i));
+    ASSERT_FALSE(second) << i;
+    EXPECT_THAT(second.error().message(), HasSubstr("served by another node"));
+  }
+}
+
 }  // namespace
 }  // namespace godwit::primary

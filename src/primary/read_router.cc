@@ -90,6 +90,7 @@ Task<T> ReadRouter::at_primary(const Context& context, const Local& local, const
   for (bool is_ready = lease_.may_read_primary();; is_ready = false) {
     if (!is_ready) GODWIT_CO_CHECK(co_await locator_.until_serving(context));
     const PrimaryLocation primary = lease_.locate_primary();
+    if (primary.local != nullptr) primary.local->idle.record_use(node_.world.mono_now());
     const std::uint32_t epoch = node_.role.epoch();
     CancelSource cancel(context.cancel());
     const CancelRegistration on_failover =

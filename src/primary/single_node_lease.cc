@@ -1,3 +1,6 @@
+#include <tuple>
+
+#include "group/ping.h"
 #include "primary/primary_lease.h"
 
 namespace godwit::primary {
@@ -13,7 +16,12 @@ class SingleNodeLease final : public PrimaryLease {
   asio::awaitable<void> run(Context context) override {
     while (context.check()) {
       const MonoTime next = node_.world.mono_now() + 2 * node_.failover.check_interval;
-      co_await node_.ping_targets(context);
+      TaskGroup pings(node_.world.executor());
+      for (Member* const member : node_.group.replicas().members()) {
+        if (member == &primary() || group::may_skip_ping(*member, node_.world.mono_now())) continue;
+        pings.spawn(ping(context, *member));
+      }
+      co_await pings.join();
       if (!co_await node_.world.sleep_until(next, context.cancel())) break;
     }
   }
@@ -65,6 +73,11 @@ class SingleNodeLease final : public PrimaryLease {
 
  private:
   Member& primary() const { return **node_.group.replicas().find(node_.role.primary()); }
+
+  /// Ignores the result, because a failed ping triggers the store's health check.
+  asio::awaitable<void> ping(Context context, Member& member) const {
+    std::ignore = co_await group::ping(context, member, node_.failover.check_timeout);
+  }
 
   /// Waits until a store that responds again is marked healthy, which takes two health checks.
   static asio::awaitable<void> until_recovered(const Context& context, const Member& store) {

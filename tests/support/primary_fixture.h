@@ -44,6 +44,7 @@ inline constexpr Duration kBusyLatency = std::chrono::seconds(3);
 
 /// Counts the requests to a store.
 struct Requests {
+  std::size_t all = 0;  ///< HEADs, GETs, PUTs and deletes of any key
   std::size_t heads = 0;
   std::size_t gets = 0;  ///< GETs, except for godwit's own `.godwit/group`
   std::size_t puts = 0;  ///< PUTs, except for godwit's own `.godwit/group`
@@ -97,6 +98,7 @@ class FailingStore final : public ForwardingStore {
     co_return fail(Error(Code::timed_out, "no answer").with(Outcome::not_applied));
   }
   Task<void> answer(const Context& context) const {
+    ++requests_.all;
     if (outage_ == Outage::hangs) co_return co_await hang(context);
     if (outage_ == Outage::is_busy) co_return co_await context.sleep(kBusyLatency);
     if (outage_ == Outage::is_slow) co_return co_await context.sleep(200ms);
