@@ -1,6 +1,7 @@
 #include "store/layers/adaptive_limit.h"
 
 #include <algorithm>
+#include <deque>
 
 #include "store/layers/around.h"
 #include "store/traffic.h"
@@ -18,9 +19,14 @@ constexpr Duration kLimitLifetime = std::chrono::seconds(10);
 /// Factors for the interval after a refusal: near the service's limit, and far above that limit.
 constexpr double kGentleBackOff = 1.2;
 constexpr double kSteepBackOff = 2;
-/// The nth success after a back-off shortens the interval by n times this share. About 27 successes
-/// undo a gentle back-off, and about 155 lift the strictest limit.
-constexpr double kRecoveryStep = 0.0005;
+/// A back-off keeps this share of the rate that the service has accepted during the last
+/// `kQuotaPeriod`. A service that counts requests per period refuses many calls in a row, although
+/// the limit is only slightly too high.
+constexpr double kKeptShare = 0.9;
+constexpr Duration kQuotaPeriod = std::chrono::seconds(1);
+/// The nth success after a back-off shortens the interval by n times this share. About 35 successes
+/// undo a gentle back-off, and about 200 lift the strictest limit.
+constexpr double kRecoveryStep = 0.0003;
 
 bool is_read(Operation operation) {
   return operation == Operation::head || operation == Operation::get ||
@@ -44,7 +50,9 @@ class AdaptiveLimitStore final : public Around {
   }
 
   void after(const Context& context, const StoreCall& call, const Ended& ended) override {
-    if (ended.error == nullptr || ended.error->code() == Code::not_found) return recover();
+    if (ended.error == nullptr || ended.error->code() == Code::not_found) {
+      return recover(context.world().mono_now());
+    }
     // Health checks have short timeouts, which a store exceeds if it is merely distant or slow.
     const bool is_late = ended.error->code() == Code::timed_out && !is_health_check_key(call.key);
     if (is_late || ended.error->code() == Code::throttled) {
@@ -74,12 +82,22 @@ class AdaptiveLimitStore final : public Around {
     // A call that started before the last back-off says nothing about the current limit.
     if (sent < last_back_off_) return;
     const double factor = refusals_ > successes_ ? kSteepBackOff : kGentleBackOff;
-    interval_ = std::clamp(scaled(factor), kFirstInterval, kMaxInterval);
+    interval_ = std::clamp(std::min(scaled(factor), accepted_interval(now)), kFirstInterval,
+                           kMaxInterval);
     last_back_off_ = now;
     refusals_ = successes_ = 0;
   }
 
-  void recover() {
+  /// Returns the interval that corresponds to `kKeptShare` of the recently accepted rate.
+  [[nodiscard]] Duration accepted_interval(MonoTime now) const {
+    const auto count = accepted_.end() - std::ranges::lower_bound(accepted_, now - kQuotaPeriod);
+    if (count == 0) return kMaxInterval;
+    return std::chrono::duration_cast<Duration>(kQuotaPeriod / kKeptShare) / count;
+  }
+
+  void recover(MonoTime now) {
+    accepted_.push_back(now);
+    if (std::ssize(accepted_) > kQuotaPeriod / kMinInterval) accepted_.pop_front();
     if (interval_ == Duration::zero()) return;
     interval_ = scaled(1 - kRecoveryStep * ++successes_);
     if (interval_ < kMinInterval) interval_ = {};
@@ -95,6 +113,7 @@ class AdaptiveLimitStore final : public Around {
   MonoTime last_back_off_{};
   std::uint32_t refusals_ = 0;   ///< since the last back-off
   std::uint32_t successes_ = 0;  ///< since the last back-off
+  std::deque<MonoTime> accepted_;  ///< when the latest successful calls ended
   AdmissionQueue reads_{1};
   AdmissionQueue writes_{1};
 };

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <deque>
 
 #include "store/layers/around.h"
 #include "store/memory/memory_store.h"
@@ -14,12 +15,13 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// A service that accepts `rate` requests per second, in bursts of up to a second's worth.
+/// A service that accepts `rate` requests per second, with a token bucket or a sliding window.
 class RateLimitedService final : public Around {
  public:
   using Around::Around;
 
   double rate = 40;
+  bool has_sliding_window = false;
   Duration latency{};
   std::size_t accepted = 0;
   std::size_t refused = 0;
@@ -29,8 +31,11 @@ class RateLimitedService final : public Around {
     const MonoTime now = context.world().mono_now();
     const std::chrono::duration<double> idle = now - std::exchange(last_, now);
     tokens_ = std::min(rate, tokens_ + rate * idle.count());
-    const bool is_accepted = tokens_ >= 1;
+    while (!window_.empty() && now - window_.front() >= 1s) window_.pop_front();
+    const bool is_accepted =
+        has_sliding_window ? static_cast<double>(window_.size()) < rate : tokens_ >= 1;
     if (is_accepted) tokens_ -= 1;
+    if (is_accepted) window_.push_back(now);
     ++(is_accepted ? accepted : refused);
     GODWIT_CO_CHECK(co_await context.sleep(latency));
     if (!is_accepted) co_return fail(Code::throttled, "SlowDown");
@@ -39,6 +44,7 @@ class RateLimitedService final : public Around {
 
  private:
   double tokens_ = 0;
+  std::deque<MonoTime> window_;
   MonoTime last_{};
 };
 
@@ -77,6 +83,13 @@ class AdaptiveLimitTest : public testing::TestWithParam<int> {
 
 TEST_P(AdaptiveLimitTest, uses_most_of_the_permitted_rate_with_few_refusals) {
   EXPECT_GT(accepted_rate(10s), 0) << "the limit settles";
+  EXPECT_GT(accepted_rate(120s), 0.8 * service_->rate);
+  EXPECT_LT(service_->refused, service_->accepted / 10);
+}
+
+TEST_P(AdaptiveLimitTest, a_series_of_refusals_does_not_waste_the_permitted_rate) {
+  service_->has_sliding_window = true;
+  EXPECT_GT(accepted_rate(10s), 0.8 * service_->rate);
   EXPECT_GT(accepted_rate(120s), 0.8 * service_->rate);
   EXPECT_LT(service_->refused, service_->accepted / 10);
 }
