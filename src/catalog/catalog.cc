@@ -1,5 +1,7 @@
 #include "catalog/catalog.h"
 
+#include <tuple>
+
 #include "base/packing.h"
 #include "world/bulkhead.h"
 
@@ -7,6 +9,9 @@ namespace godwit::catalog {
 namespace {
 
 constexpr unsigned kIdBits = 48;
+/// Interval at which a waiting call checks its context. A working disk responds sooner, so that the
+/// caller gets a definite result.
+constexpr Duration kContextCheckInterval = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -14,7 +19,6 @@ ReplicaId random_id(World& world) { return 1 + (world.random() >> (64 - kIdBits)
 
 /// The queued updates (steps) and reads that share one database commit and fsync.
 struct Catalog::Batch {
-  explicit Batch(const asio::any_io_executor& executor) : done(executor) {}
   std::vector<Step> steps;
   std::vector<OnCommit> on_commit;
   std::vector<Read> reads;  ///< run after the steps are on stable storage
@@ -24,7 +28,7 @@ struct Catalog::Batch {
   bool is_loaded = false;  ///< tables were reloaded, so `pending` has all unfinished writes
   std::vector<PendingWrite> pending;
   bool is_done = false;
-  Signal done;
+  ConditionVariable done;
 };
 
 Catalog::Catalog(World& world, std::unique_ptr<kv::Database> database)
@@ -32,7 +36,7 @@ Catalog::Catalog(World& world, std::unique_ptr<kv::Database> database)
       threads_(std::make_unique<Bulkhead>(world)),
       database_(std::move(database)),
       fresh_id_(random_id(world)),
-      next_(std::make_shared<Batch>(world.executor())),
+      next_(std::make_shared<Batch>()),
       wake_(world.executor()),
       changed_(world.executor()),
       tasks_(world.executor()) {}
@@ -50,7 +54,7 @@ Task<std::unique_ptr<Catalog>> Catalog::open(World& world, kv::Engine& engine,
   Step nothing = [](CatalogTables& /*tables*/, RowBatch& /*changes*/) -> Result<void> {
     return {};
   };
-  auto opened = co_await catalog->commit(std::move(nothing), kv::Durability::now);
+  auto opened = co_await catalog->commit(catalog->endless_, std::move(nothing), kv::Durability::now);
   if (!opened) {
     (void)co_await catalog->close();
     co_return std::unexpected(std::move(opened).error());
@@ -58,11 +62,11 @@ Task<std::unique_ptr<Catalog>> Catalog::open(World& world, kv::Engine& engine,
   co_return catalog;
 }
 
-Task<void> Catalog::commit(Step step, kv::Durability durability) {
+Task<void> Catalog::commit(const Context& context, Step step, kv::Durability durability) {
   next_->steps.push_back(std::move(step));
   if (durability == kv::Durability::now) next_->durability = durability;
   const std::shared_ptr<Batch> batch = next_;
-  co_return co_await wait_for(*batch);
+  co_return co_await wait_for(context, *batch);
 }
 
 Task<void> Catalog::set(CatalogTables::Flag flag, bool value, kv::Durability durability) {
@@ -70,7 +74,7 @@ Task<void> Catalog::set(CatalogTables::Flag flag, bool value, kv::Durability dur
     tables.set(flag, value);
     return Result<void>();
   };
-  return commit(std::move(step), durability);
+  return commit(endless_, std::move(step), durability);
 }
 
 void Catalog::write_behind(Step step, OnCommit on_commit) {
@@ -79,16 +83,20 @@ void Catalog::write_behind(Step step, OnCommit on_commit) {
   wake_.notify_one();
 }
 
-Task<void> Catalog::wait_for(Batch& batch) {
+Task<void> Catalog::wait_for(const Context& context, Batch& batch) {
   wake_.notify_one();
-  while (!batch.is_done) co_await batch.done.wait();
+  while (!batch.is_done) {
+    std::ignore = co_await batch.done.wait(endless_, world_.mono_now() + kContextCheckInterval);
+    const Result<void> waiting = batch.is_done ? Result<void>() : context.check();
+    if (!waiting) co_return fail(waiting.error().code(), "the disk of data_dir does not respond");
+  }
   co_return batch.result;
 }
 
-Task<void> Catalog::commit(Read read) {
+Task<void> Catalog::commit(const Context& context, Read read) {
   const std::shared_ptr<Batch> batch = next_;
   batch->reads.push_back(std::move(read));
-  co_return co_await wait_for(*batch);
+  co_return co_await wait_for(context, *batch);
 }
 
 Task<FeedPage> Catalog::read_feed(FeedPosition after, std::size_t limit) {
@@ -97,20 +105,20 @@ Task<FeedPage> Catalog::read_feed(FeedPosition after, std::size_t limit) {
     GODWIT_TRY(page, tables.page(after, limit));
     return {};
   };
-  GODWIT_CO_CHECK(co_await commit(std::move(read)));
+  GODWIT_CO_CHECK(co_await commit(endless_, std::move(read)));
   co_return page;
 }
 
-Task<FeedEntry> Catalog::read_key(const std::string& key) {
-  FeedEntry offer;
-  Read read = [this, &offer, &key](const CatalogTables& tables) -> Result<void> {
+Task<FeedEntry> Catalog::read_key(const Context& context, const std::string& key) {
+  const auto offer = std::make_shared<FeedEntry>();
+  Read read = [this, offer, key](const CatalogTables& tables) -> Result<void> {
     GODWIT_TRY(Entry entry, CatalogTables::find(RowBatch(*database_), key));
     entry.record.context.join(tables.self().clock);
-    offer = {key, std::move(entry.record), entry.position, std::move(entry.stored)};
+    *offer = {key, std::move(entry.record), entry.position, std::move(entry.stored)};
     return {};
   };
-  GODWIT_CO_CHECK(co_await commit(std::move(read)));
-  co_return offer;
+  GODWIT_CO_CHECK(co_await commit(context, std::move(read)));
+  co_return std::move(*offer);
 }
 
 Task<KeyState> Catalog::find(const std::string& key) const {
@@ -139,11 +147,11 @@ Task<KeyState> Catalog::find(const std::string& key) const {
   co_return state;
 }
 
-Task<Entry> Catalog::find_latest(const std::string& key) {
-  auto step = [&key](CatalogTables& /*tables*/, RowBatch& changes) {
+Task<Entry> Catalog::find_latest(const Context& context, const std::string& key) {
+  auto step = [key](CatalogTables& /*tables*/, RowBatch& changes) {
     return CatalogTables::find(changes, key);
   };
-  co_return co_await write(step, kv::Durability::later);
+  co_return co_await write(context, std::move(step), kv::Durability::later);
 }
 
 Task<std::optional<LastComparison>> Catalog::last_comparison() const {
@@ -161,7 +169,7 @@ Task<std::vector<kv::Row>> Catalog::exposures(const std::string& after) const {
     for (kv::Row& row : rows) row.key.erase(0, 1);
     return rows;
   };
-  co_return co_await run_blocking(world_, std::move(work));
+  co_return co_await threads_->run_to_end(Traffic::reads, std::move(work));
 }
 
 Task<std::vector<CatalogRow>> Catalog::rows(const std::string& prefix,
@@ -201,7 +209,7 @@ asio::awaitable<void> Catalog::work() {
   while (true) {
     while (next_->steps.empty() && next_->reads.empty() && !is_closing_) co_await wake_.wait();
     if (next_->steps.empty() && next_->reads.empty()) co_return;
-    const auto batch = std::exchange(next_, std::make_shared<Batch>(world_.executor()));
+    const auto batch = std::exchange(next_, std::make_shared<Batch>());
     auto work = [this, batch] { return execute(*batch); };
     batch->result = co_await threads_->run_to_end(Traffic::writes, std::move(work));
     if (batch->result) publish(*batch);

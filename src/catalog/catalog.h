@@ -58,15 +58,24 @@ class Catalog {
   using Step = std::move_only_function<Result<void>(CatalogTables&, RowBatch&)>;
   template <class F, class R = std::invoke_result_t<F&, CatalogTables&, RowBatch&>>
   [[nodiscard]] asio::awaitable<R> write(F step, kv::Durability durability) {
-    std::optional<R> result;
-    Step run = [&](CatalogTables& tables, RowBatch& changes) -> Result<void> {
-      result.emplace(step(tables, changes));
-      if (!*result) return std::unexpected(result->error());
+    return write(endless_, std::move(step), durability);
+  }
+  /// Like `write`, but stops waiting for a hung disk: fails with cancelled or timed_out if
+  /// `context` has ended and the call has waited for a second. `step` still runs later, in its
+  /// place in the queue. REQUIRES: `step` owns all data that it uses.
+  template <class F, class R = std::invoke_result_t<F&, CatalogTables&, RowBatch&>>
+  [[nodiscard]] asio::awaitable<R> write(const Context& context, F step,
+                                         kv::Durability durability) {
+    const auto result = std::make_shared<std::optional<R>>();
+    Step run = [result, step = std::move(step)](CatalogTables& tables,
+                                                RowBatch& changes) mutable -> Result<void> {
+      const R& returned = result->emplace(step(tables, changes));
+      if (!returned) return std::unexpected(returned.error());
       return {};
     };
-    auto committed = co_await commit(std::move(run), durability);
+    auto committed = co_await commit(context, std::move(run), durability);
     if (!committed) co_return std::unexpected(std::move(committed).error());
-    co_return *std::move(result);
+    co_return *std::move(*result);
   }
   /// Sets a boolean field of ReplicaState, such as `is_paused`.
   [[nodiscard]] Task<void> set(CatalogTables::Flag flag, bool value, kv::Durability durability);
@@ -76,12 +85,18 @@ class Catalog {
   /// Returns up to `limit` changes after position `after`. Fsyncs first: peers see durable state.
   [[nodiscard]] Task<FeedPage> read_feed(FeedPosition after, std::size_t limit);
   /// Returns the current versions of one key, for a peer. Fsyncs first, so the result is durable.
-  [[nodiscard]] Task<FeedEntry> read_key(const std::string& key);
+  /// With a `context`, stops waiting for a hung disk as `write` does.
+  [[nodiscard]] Task<FeedEntry> read_key(const Context& context, const std::string& key);
+  [[nodiscard]] Task<FeedEntry> read_key(const std::string& key) { return read_key(endless_, key); }
   /// Returns the committed state of `key` without waiting for queued writes.
   [[nodiscard]] Task<KeyState> find(const std::string& key) const;
 
   /// Returns the entry of `key` after all queued writes, including those from `write_behind`.
-  [[nodiscard]] Task<Entry> find_latest(const std::string& key);
+  /// With a `context`, stops waiting for a hung disk as `write` does.
+  [[nodiscard]] Task<Entry> find_latest(const Context& context, const std::string& key);
+  [[nodiscard]] Task<Entry> find_latest(const std::string& key) {
+    return find_latest(endless_, key);
+  }
 
   /// Returns the next batch of rows whose keys start with `prefix` and sort after `after`, in key
   /// order. An empty result marks the end.
@@ -117,14 +132,15 @@ class Catalog {
   struct Batch;
 
   Catalog(World& world, std::unique_ptr<kv::Database> database);
-  [[nodiscard]] Task<void> commit(Step step, kv::Durability durability);
-  [[nodiscard]] Task<void> wait_for(Batch& batch);
-  [[nodiscard]] Task<void> commit(Read read);
+  [[nodiscard]] Task<void> commit(const Context& context, Step step, kv::Durability durability);
+  [[nodiscard]] Task<void> commit(const Context& context, Read read);
+  [[nodiscard]] Task<void> wait_for(const Context& context, Batch& batch);
   [[nodiscard]] asio::awaitable<void> work();
   [[nodiscard]] Result<void> execute(Batch& batch);
   void publish(Batch& batch);
 
   World& world_;
+  const Context endless_{world_};
   std::unique_ptr<Bulkhead> threads_;
   std::unique_ptr<kv::Database> database_;
   ReplicaId fresh_id_;

@@ -11,9 +11,9 @@ namespace {
 constexpr std::size_t kMinRecentKeys = 1024;
 constexpr std::size_t kMaxRecentKeys = 100'000;
 
-asio::awaitable<void> find_row(const Member& primary, const std::string& key,
+asio::awaitable<void> find_row(const Context& context, const Member& primary, const std::string& key,
                                Result<catalog::Entry>& row) {
-  row = co_await primary.replica->catalog().find_latest(key);
+  row = co_await primary.replica->catalog().find_latest(context, key);
 }
 
 }  // namespace
@@ -52,7 +52,7 @@ bool CommitTracker::is_enabled() const {
          options.on_insufficient_acks == OnInsufficientAcks::fail;
 }
 
-Task<Receipt> CommitTracker::track(const Member& primary, const std::string& key,
+Task<Receipt> CommitTracker::track(const Context& context, const Member& primary, const std::string& key,
                                    Task<Receipt> acks) {
   if (!is_enabled()) co_return co_await std::move(acks);
   Feed& feed = feeds_[&primary];
@@ -63,7 +63,7 @@ Task<Receipt> CommitTracker::track(const Member& primary, const std::string& key
   // finds.
   Result<catalog::Entry> row;
   TaskGroup lookup(world_.executor());
-  lookup.spawn(find_row(primary, key, row));
+  lookup.spawn(find_row(context, primary, key, row));
   Result<Receipt> receipt = co_await std::move(acks);
   co_await lookup.join();
   // If the lookup failed, the change counts as uncommitted until the next read commits it.

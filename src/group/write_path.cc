@@ -125,7 +125,7 @@ Task<Receipt> WritePath::write_to(const Context& context, const std::vector<Memb
     if (written) {
       lock.release();
       auto acks = await_acks(context, *order[i], key, *std::move(written), options);
-      auto receipt = co_await commits_.track(*order[i], key, std::move(acks));
+      auto receipt = co_await commits_.track(context, *order[i], key, std::move(acks));
       if (is_put) counts_.write_time.add(world_.mono_now() - begun);
       co_return receipt;
     }
@@ -145,7 +145,7 @@ Task<Receipt> WritePath::write_to(const Context& context, const std::vector<Memb
 
 Task<void> WritePath::commit_key(const Context& context, const Member& primary,
                                  const std::string& key) {
-  GODWIT_CO_CHECK(co_await commits_.track(primary, key, resend(context, primary, key)));
+  GODWIT_CO_CHECK(co_await commits_.track(context, primary, key, resend(context, primary, key)));
   co_return Result<void>();
 }
 
@@ -328,7 +328,10 @@ Task<std::vector<AckCollector::Request>> WritePath::ack_requests(
     const Context& context, const Member& writer, const std::string& key, Mode mode,
     const replica::Written& written) const {
   // `read_key` syncs the catalog: a target must never hold a write that its writer could forget.
-  GODWIT_CO_TRY(catalog::FeedEntry entry, co_await writer.replica->read_key(context, key));
+  auto synced = co_await writer.replica->read_key(context, key);
+  // The writer's store has the write already, and the write survives if the catalog recovers.
+  if (!synced) co_return fail(std::move(synced).error().with(Outcome::unknown));
+  catalog::FeedEntry entry = *std::move(synced);
   const catalog::Version* const current = chosen(options_.policy, entry.record.versions);
   const bool has_id = written.stamp.dot.counter != 0;
   const catalog::Dot write = has_id || current == nullptr ? written.stamp.dot : current->dot;

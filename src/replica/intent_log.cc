@@ -34,6 +34,22 @@ Result<HybridTime> after_known_versions(const RowBatch& changes, const std::stri
   return time;
 }
 
+/// Adds the intent of `write` to the catalog. REQUIRES: the key has no pending write.
+Result<Intent> begin_local(CatalogTables& tables, RowBatch& changes, const std::string& key,
+                           const LocalWrite& write, std::uint32_t epoch) {
+  std::optional<HybridTime> time = write.time;
+  if (time) {
+    GODWIT_TRY(time, after_known_versions(changes, key, *time));
+  }
+  std::optional<catalog::VersionVector> replaced = write.merged;
+  if (!write.replaced.empty()) {
+    GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
+    replaced = seen(old.record, tables.self().clock);
+    replaced->join(write.replaced);
+  }
+  return tables.begin(changes, key, time, std::move(replaced), epoch, write.expected_object);
+}
+
 Task<StoredObject> send_removal(const Context& context, Store& store, const std::string& key) {
   if (can_hold(store, key)) GODWIT_CO_CHECK(co_await remove_one(context, store, key));
   co_return StoredObject();
@@ -86,6 +102,7 @@ Task<IntentLog::Executed> IntentLog::execute(const Context& context, const Held&
     // An abandoned attempt can still reach the store, so the outcome remains unknown.
     if (sends > 1) error = std::move(error).with(Outcome::unknown);
     if (!may_resend) co_return fail(std::move(error));
+    core_.report("confirm a write, which is therefore retried", Result<void>(fail(Error(error))));
     // The store can fail the safety copy too, so try twice. Even a `resolve` that fails may have
     // found that the write took effect.
     bool is_resolved = (co_await resolve(context, held)).has_value();
@@ -116,23 +133,9 @@ Task<Intent> IntentLog::begin_write(const Context& context, const Held& held,
                                     const LocalWrite& write) {
   const std::string& key = held.key();
   const std::uint32_t epoch = core_.write_epoch();
-  auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<std::optional<Intent>> {
-    if (tables.intents().contains(key)) return std::nullopt;
-    std::optional<HybridTime> time = write.time;
-    if (time) {
-      GODWIT_TRY(time, after_known_versions(changes, key, *time));
-    }
-    std::optional<catalog::VersionVector> replaced = write.merged;
-    if (!write.replaced.empty()) {
-      GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
-      replaced = seen(old.record, tables.self().clock);
-      replaced->join(write.replaced);
-    }
-    return tables.begin(changes, key, time, std::move(replaced), epoch, write.expected_object);
-  };
   while (true) {
     GODWIT_CO_CHECK(co_await until_resolved(context, held));
-    auto begun = co_await core_.catalog.write(step, kv::Durability::now);
+    auto begun = co_await log_intent(context, held, write, epoch);
     // Report not_applied, because nothing has been sent to the store yet.
     if (!begun) co_return fail(std::move(begun).error().with(Outcome::not_applied));
     if (!*begun) {
@@ -146,6 +149,35 @@ Task<Intent> IntentLog::begin_write(const Context& context, const Held& held,
     if (admitted) co_return **std::move(begun);
     co_return end_unsent(held, std::move(admitted).error());
   }
+}
+
+/// Durably logs the intent of `write`. Returns nullopt if the key still has a pending write.
+Task<std::optional<Intent>> IntentLog::log_intent(const Context& context, const Held& held,
+                                                  const LocalWrite& write, std::uint32_t epoch) {
+  const std::string& key = held.key();
+  const auto own = std::make_shared<std::optional<Dot>>();
+  auto begin = [key, write, epoch, own](CatalogTables& tables,
+                                        RowBatch& changes) -> Result<std::optional<Intent>> {
+    if (tables.intents().contains(key)) return std::nullopt;
+    GODWIT_TRY(Intent intent, begin_local(tables, changes, key, write, epoch));
+    *own = intent.own;
+    return intent;
+  };
+  auto begun = co_await core_.catalog.write(context, std::move(begin), kv::Durability::now);
+  if (begun || context.check()) co_return begun;
+  // The step may still be queued behind a hung disk. Withdraw its intent before any later step.
+  auto withdraw = [key, own](CatalogTables& tables, RowBatch& changes) -> Result<void> {
+    const auto pending = tables.intents().find(key);
+    const bool is_own = *own && pending != tables.intents().end() && pending->second.own == *own;
+    return is_own ? tables.finish(changes, key, std::nullopt) : Result<void>();
+  };
+  auto on_commit = [this, key, own](const Result<void>& committed) {
+    if (committed || !*own || !core_.catalog.pending().contains(key)) return;
+    mark_in_doubt(key, Duration::zero());
+    uncommitted_.insert(key);
+  };
+  core_.catalog.write_behind(std::move(withdraw), std::move(on_commit));
+  co_return begun;
 }
 
 Task<void> IntentLog::begin_copy(const Held& held, const catalog::Record& offer,

@@ -89,7 +89,6 @@ class IntentLog {
     return reconcile_(context, held);
   }
 
-  [[nodiscard]] bool is_in_doubt(const std::string& key) const { return in_doubt_.contains(key); }
   [[nodiscard]] std::size_t in_doubt_count() const { return in_doubt_.size(); }
   /// Returns the number of keys that have an in-doubt write or are exposed.
   [[nodiscard]] std::size_t unsettled_count() const;
@@ -106,6 +105,10 @@ class IntentLog {
 
   /// Marks the key's write as in doubt. The store may still apply the write during `window`.
   void mark_in_doubt(const std::string& key, Duration window);
+  [[nodiscard]] Task<std::optional<catalog::Intent>> log_intent(const Context& context,
+                                                                const Held& held,
+                                                                const LocalWrite& write,
+                                                                std::uint32_t epoch);
   void record(const Held& held, const Result<catalog::StoredObject>& response);
   [[nodiscard]] Task<void> commit_exposed(const Context& context, const Held& held,
                                           const catalog::StoredObject& stored);

@@ -113,9 +113,9 @@ class Replica final : public Peer {
                                                   std::size_t limit) override {
     return catalog_->read_feed(after, limit);
   }
-  [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& /*context*/,
+  [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,
                                                   const std::string& key) override {
-    return catalog_->read_key(key);
+    return catalog_->read_key(context, key);
   }
   [[nodiscard]] Task<Vote> state_of(const Context& context, const std::string& key) override {
     return reader_.vote(context, key);
