@@ -60,7 +60,8 @@ struct ReplicaTarget {
   std::string region;            ///< see `StoreConfig::region`
   int priority = 1;              ///< failover order: the lowest value is preferred
   bool is_read_replica = false;  ///< never promoted; excluded from `min_sync_replicas`
-  Duration sync_timeout = std::chrono::seconds(30);  ///< maximum wait for this target's ack
+  /// Maximum wait for this target's acknowledgement while the target receives no data.
+  Duration sync_timeout = std::chrono::seconds(30);
   /// After this many failed attempts a write becomes a dead letter (godwit/review.h) and is retried
   /// every `longest_retry_delay`. Attempts while the target is unreachable do not count.
   std::uint32_t max_retry_attempts = 8;

@@ -551,7 +551,7 @@ Keys<TargetDraft> target_keys() {
           key("is_read_replica", GODWIT_FIELD(target.is_read_replica),
               "never promoted, and not counted for `min_sync_replicas`"),
           unit_key("sync_timeout_seconds", seconds(1), GODWIT_FIELD(target.sync_timeout),
-                   "how long a write waits for this target's acknowledgement"),
+                   "how long a write waits for this target while no data arrives there"),
           key("max_retry_attempts", GODWIT_FIELD(target.max_retry_attempts),
               "failed attempts to copy a write to this target before the write is reported as a "
               "dead letter; retries then continue every `longest_retry_delay`"),

@@ -23,7 +23,7 @@ struct ReplicaStore {
 struct TargetRole {
   int priority = 1;              ///< failover order: the lowest value is preferred
   bool is_read_replica = false;  ///< never promoted; does not count for Mode::semi_sync
-  Duration sync_timeout{};       ///< maximum wait for this store's ack; 0: the write's timeout
+  Duration sync_timeout{};       ///< see ReplicaTarget; 0: only the write's timeout applies
   CopyLimits limits = {};
   transfer::BandwidthTimetable bandwidth = {};
 };

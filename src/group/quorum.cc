@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/duration.h"
+
 namespace godwit::group {
 namespace {
 
@@ -114,9 +116,7 @@ asio::awaitable<void> AckCollector::hedge(std::shared_ptr<AckCollector> acks, Ta
 asio::awaitable<void> AckCollector::send_next(std::shared_ptr<AckCollector> acks, Context context) {
   while (acks->should_send_another()) {
     const Request& request = acks->requests_[acks->next_++];
-    const Context bounded =
-        request.timeout > Duration() ? context.with_timeout(request.timeout) : context;
-    const auto sent = co_await request.send(bounded);
+    const auto sent = co_await acks->send(context, request);
     if (sent) {
       acks->acknowledged_.push_back(request.store);
       break;
@@ -125,6 +125,45 @@ asio::awaitable<void> AckCollector::send_next(std::shared_ptr<AckCollector> acks
   }
   --acks->in_flight_;
   if (acks->has_quorum() || acks->in_flight_ == 0) acks->finished_.notify_all();
+}
+
+Task<void> AckCollector::send(const Context& context, const Request& request) const {
+  if (request.timeout == Duration::zero()) co_return co_await request.send(context);
+  if (!request.progress) {
+    const Context bounded = context.with_timeout(request.timeout);
+    co_return co_await request.send(bounded);
+  }
+  CancelSource ended(context.cancel());
+  const Context until_ended = context.with_cancel(ended.token());
+  TaskGroup watch(context.world().executor());
+  watch.spawn(cancel_if_stalled(until_ended, request, ended));
+  Result<void> sent = co_await request.send(until_ended);
+  if (!sent && ended.token().cancelled() && context.check()) {
+    sent = fail(Code::timed_out, "no data was copied for " + format_duration(request.timeout));
+  }
+  ended.cancel();
+  co_await watch.join();
+  co_return sent;
+}
+
+/// Cancels `ended` once `request` has made no progress for its timeout.
+asio::awaitable<void> AckCollector::cancel_if_stalled(const Context& context,
+                                                      const Request& request,
+                                                      CancelSource& ended) const {
+  constexpr int kChecksPerTimeout = 4;
+  World& world = context.world();
+  MonoTime deadline = world.mono_now() + request.timeout;
+  std::optional<Bytes> last;
+  while (true) {
+    const MonoTime next = std::min(world.mono_now() + request.timeout / kChecksPerTimeout, deadline);
+    if (!co_await world.sleep_until(next, context.cancel()) || next == deadline) break;
+    const Context bounded = context.with_deadline(deadline);
+    const Result<Bytes> progress = co_await request.progress(bounded);
+    if (!progress) continue;
+    if (last && *last != *progress && !has_quorum()) deadline = world.mono_now() + request.timeout;
+    last = *progress;
+  }
+  ended.cancel();
 }
 
 Task<void> AckCollector::wait(const Context& context) {

@@ -27,6 +27,9 @@ class AckCollector {
     bool seems_unreachable = false;
     std::function<Task<void>(const Context&)> send;
     Duration timeout{};  ///< 0: none. On timeout, background replication takes over
+    /// If set, returns a counter that grows while the store receives data. `timeout` then limits
+    /// the time without progress, for as long as the write needs acknowledgements.
+    std::function<Task<Bytes>(const Context&)> progress = {};
   };
 
   /// `needed` is the number of acknowledgements required from `requests`.
@@ -51,6 +54,10 @@ class AckCollector {
                                                        Context context);
   [[nodiscard]] static asio::awaitable<void> hedge(std::shared_ptr<AckCollector> acks,
                                                    TaskGroup& tasks, Context context);
+  [[nodiscard]] Task<void> send(const Context& context, const Request& request) const;
+  [[nodiscard]] asio::awaitable<void> cancel_if_stalled(const Context& context,
+                                                        const Request& request,
+                                                        CancelSource& ended) const;
   [[nodiscard]] bool should_send_another() const {
     return next_ < requests_.size() && !has_quorum();
   }

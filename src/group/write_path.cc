@@ -45,6 +45,10 @@ Task<void> acknowledgement(Task<replica::Holding> response, const Member& writer
   co_return check_not_repaired(holding, write, writer.replica->status().lost, writer.name());
 }
 
+Task<Bytes> copied_bytes(const Member& member) {
+  co_return member.replica->applier().copied_bytes();
+}
+
 }  // namespace
 
 Task<Receipt> WritePath::put(const Context& context, const std::string& key,
@@ -339,11 +343,12 @@ Task<std::vector<AckCollector::Request>> WritePath::ack_requests(
   const auto change = std::make_shared<const replica::Push>(replica::Push{
       writer.name(), replicas_.roles().epoch, write, std::move(entry), std::move(object)});
   std::vector<AckCollector::Request> requests;
-  const auto add = [&](const std::string& store, bool seems_unreachable, auto send) {
+  const auto add = [&](const std::string& store, bool seems_unreachable, auto send, auto progress) {
     const TargetRole role = replicas_.role_of(store);
     if (mode == Mode::semi_sync && role.is_read_replica) return;
     if (mode == Mode::sync && replicas_.is_fenced(store)) return;
     requests.push_back({store, seems_unreachable, std::move(send), role.sync_timeout});
+    if (!change->is_self_contained()) requests.back().progress = std::move(progress);
   };
   for (Follower* const follower : replicas_.followers()) {
     const Member& to = follower->member();
@@ -351,7 +356,8 @@ Task<std::vector<AckCollector::Request>> WritePath::ack_requests(
     add(to.name(), to.health.health() == Health::unhealthy,
         [follower, &writer, change](const Context& call) {
           return acknowledgement(follower->accept(call, *change), writer, change->write);
-        });
+        },
+        [&to](const Context& /*call*/) { return copied_bytes(to); });
   }
   for (replica::RemoteReplica* const remote : options_.remote) {
     if (remote->self().is_paused) continue;
@@ -359,7 +365,8 @@ Task<std::vector<AckCollector::Request>> WritePath::ack_requests(
     add(remote->name(), !remote->last_error().empty(),
         [remote, &writer, change](const Context& call) {
           return acknowledgement(remote->take(call, *change), writer, change->write);
-        });
+        },
+        [remote](const Context& call) { return remote->copied_bytes(call); });
   }
   co_return requests;
 }

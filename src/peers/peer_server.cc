@@ -174,6 +174,7 @@ Task<std::string> PeerServer::execute(const Context& context, replica::Replica& 
     co_return packed(co_await replica.read_feed(context, first, max_rows));
   }
   if (call == "take") co_return packed(co_await apply_pushes(context, replica.name(), arguments));
+  if (call == "copied") co_return pack(replica.applier().copied_bytes());
   if (call == "refused") co_return packed(co_await replica.applier().refused_keys());
   if (call == "last") {
     GODWIT_CO_TRY(const auto writer, decode<catalog::ReplicaId>(arguments));

@@ -145,6 +145,10 @@ Task<replica::Vote> RemotePeer::state_of(const Context& context, const std::stri
   return call<replica::Vote>(context, "state", pack(key));
 }
 
+Task<Bytes> RemotePeer::copied_bytes(const Context& context) {
+  return call<Bytes>(context, "copied", "");
+}
+
 Task<std::vector<catalog::FeedEntry>> RemotePeer::refused_keys(const Context& context) {
   return call<std::vector<catalog::FeedEntry>>(context, "refused", "");
 }

@@ -63,6 +63,7 @@ class RemotePeer final : public replica::RemoteReplica {
                                             const replica::Push& push) override {
     return pushes_.send(context, push);
   }
+  [[nodiscard]] Task<Bytes> copied_bytes(const Context& context) override;
   [[nodiscard]] Task<std::vector<catalog::FeedEntry>> refused_keys(const Context& context) override;
   [[nodiscard]] Task<std::uint64_t> last_of(const Context& context,
                                             catalog::ReplicaId replica) override;

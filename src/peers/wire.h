@@ -23,6 +23,7 @@
 ///   key      a key                              -> FeedEntry
 ///   state    a key                              -> Vote: `Peer::state_of`
 ///   take     a list of Push                     -> a PushResult for each: `RemoteReplica::take`
+///   copied   nothing                            -> a counter: `Applier::copied_bytes`
 ///   refused  nothing                            -> FeedEntry list: `Applier::refused_keys`
 ///   last     a replica ID                       -> a counter: `RemoteReplica::last_of`
 ///   read     the reader's ID and a position     -> nothing: `Peer::acknowledge_feed`

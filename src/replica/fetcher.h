@@ -25,6 +25,8 @@ class Fetcher {
 
   /// Returns the limit on copies from other stores, which applies while this replica is a target.
   [[nodiscard]] transfer::BandwidthLimiter& bandwidth() { return bandwidth_; }
+  /// Returns the bytes that all copies to this replica have transferred, including unfinished ones.
+  [[nodiscard]] Bytes copied_bytes() const { return copies_.bytes(); }
 
   /// Returns every peer's versions of `key`. Errors: unavailable if any peer does not respond.
   [[nodiscard]] Task<std::vector<catalog::Record>> peer_records(const Context& context,

@@ -83,6 +83,8 @@ class RemoteReplica : public Peer {
   [[nodiscard]] virtual const SelfReport& report() const = 0;
   /// Makes the remote replica apply `push` now, and returns what that replica then durably holds.
   [[nodiscard]] virtual Task<Holding> take(const Context& context, const Push& push) = 0;
+  /// Returns the remote replica's `Applier::copied_bytes`.
+  [[nodiscard]] virtual Task<Bytes> copied_bytes(const Context& context) = 0;
   /// Returns the remote replica's `Applier::refused_keys`.
   [[nodiscard]] virtual Task<std::vector<catalog::FeedEntry>> refused_keys(
       const Context& context) = 0;

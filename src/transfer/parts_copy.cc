@@ -317,15 +317,13 @@ class PartsCopy {
 
   Task<PartInfo> upload_part(std::uint32_t number, Body& body) {
     const Bytes size = plan_.layout.part(number);
-    Bytes sent = 0;
-    MeteredBody metered(body, context_, params_.bandwidth, sent);
+    MeteredBody metered(body, context_, params_.bandwidth, params_.resources.progress.bytes);
     HashingBody hashing(metered, std::nullopt, {});
     const Upload part{plan_.hash_parts ? static_cast<Body*>(&hashing) : &metered, size};
     const PartPosition position{number, plan_.layout.offset(number)};
     Result<PartInfo> put = co_await multipart_.put_part(context_, upload_, position, part);
-    moved_ += sent;
-    params_.resources.progress.bytes += sent;
     if (!put) co_return put;
+    moved_ += size;
     if (plan_.hash_parts) GODWIT_CO_CHECK(co_await verify_part(*put, hashing.etag()));
     const std::vector<std::string> notes = std::exchange(put->notes, {});
     GODWIT_CO_CHECK(co_await checkpoint_.add_notes(notes));
