@@ -54,7 +54,8 @@ Task<std::unique_ptr<Catalog>> Catalog::open(World& world, kv::Engine& engine,
   Step nothing = [](CatalogTables& /*tables*/, RowBatch& /*changes*/) -> Result<void> {
     return {};
   };
-  auto opened = co_await catalog->commit(catalog->endless_, std::move(nothing), kv::Durability::now);
+  auto opened =
+      co_await catalog->commit(catalog->endless_, std::move(nothing), kv::Durability::now);
   if (!opened) {
     (void)co_await catalog->close();
     co_return std::unexpected(std::move(opened).error());

@@ -11,8 +11,8 @@ namespace {
 constexpr std::size_t kMinRecentKeys = 1024;
 constexpr std::size_t kMaxRecentKeys = 100'000;
 
-asio::awaitable<void> find_row(const Context& context, const Member& primary, const std::string& key,
-                               Result<catalog::Entry>& row) {
+asio::awaitable<void> find_row(const Context& context, const Member& primary,
+                               const std::string& key, Result<catalog::Entry>& row) {
   row = co_await primary.replica->catalog().find_latest(context, key);
 }
 
@@ -52,8 +52,8 @@ bool CommitTracker::is_enabled() const {
          options.on_insufficient_acks == OnInsufficientAcks::fail;
 }
 
-Task<Receipt> CommitTracker::track(const Context& context, const Member& primary, const std::string& key,
-                                   Task<Receipt> acks) {
+Task<Receipt> CommitTracker::track(const Context& context, const Member& primary,
+                                   const std::string& key, Task<Receipt> acks) {
   if (!is_enabled()) co_return co_await std::move(acks);
   Feed& feed = feeds_[&primary];
   if (feed.recent.size() >= feed.next_eviction) evict(updated_feed(primary));

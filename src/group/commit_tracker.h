@@ -45,8 +45,8 @@ class CommitTracker {
   [[nodiscard]] bool is_enabled() const;
   /// Runs `acks`, which waits for the acknowledgements of the current state of `key`, and returns
   /// its result. After a success, that state counts as committed.
-  [[nodiscard]] Task<Receipt> track(const Context& context, const Member& primary, const std::string& key,
-                                    Task<Receipt> acks);
+  [[nodiscard]] Task<Receipt> track(const Context& context, const Member& primary,
+                                    const std::string& key, Task<Receipt> acks);
   /// Returns true if the change of `key` at `position`, or a later change of `key`, is committed.
   [[nodiscard]] bool is_committed(const Member& primary, const std::string& key,
                                   catalog::FeedPosition position);

@@ -36,14 +36,64 @@ Duration age_of(catalog::FeedPosition position, WallTime now) {
   return std::max(now - HybridTime{position}.wall(), Duration::zero());
 }
 
+/// Decides whether the key or a store is to blame for a failed copy from `peer` to `member`.
+asio::awaitable<Fault> classify(const Context& context, const Member& member,
+                                const replica::Peer& peer, const ReplicationQueue::Attempt& attempt,
+                                const Error& error) {
+  // Errors that do not count against the key. not_found means that the peer is overwriting the key.
+  constexpr std::array kStoreFaults{Code::not_found, Code::cancelled, Code::throttled,
+                                    Code::no_space};
+  if (std::ranges::find(kStoreFaults, error.code()) != kStoreFaults.end()) co_return Fault::store;
+  if (member.health.health() != Health::healthy) co_return Fault::store;
+  const bool is_transient = error.retry() == Retry::later;
+  Store& store = member.replica->store();
+  if (error.where().store != store.identity().url) {
+    co_return is_transient ? Fault::store : Fault::permanent;
+  }
+  if (!attempt.has_failed) member.replica->report_failure();
+  if (is_transient && member.replica->status().in_doubt > 0) co_return Fault::store;
+  // If the store responds to a HEAD of the key, the failure is specific to the key.
+  const Context bounded = context.with_timeout(kFailurePause);
+  const auto head = co_await head_if_exists(bounded, store, attempt.offer.key);
+  if (!head) member.replica->report_failure();
+  if (!head || !peer.last_error().empty()) co_return Fault::store;
+  co_return is_transient ? Fault::key : Fault::permanent;
+}
+
+/// Updates the statistics of `member` and emits the events for an applied change.
+void count_applied(Member& member, Events& events, WallTime now, const catalog::FeedEntry& offer,
+                   const replica::Applied& applied) {
+  if (applied.has_lost) {
+    ++member.counts.conflicts;
+    events.emit({.type = EventType::conflict_detected,
+                 .target = member.name(),
+                 .key = offer.key,
+                 .message = "this store's write lost a conflict; see `godwit review`"});
+  }
+  if (!applied.refusal.empty()) {
+    ++member.counts.failed;
+    events.emit({.type = EventType::write_failed,
+                 .target = member.name(),
+                 .key = offer.key,
+                 .message = "the store cannot hold the object: " + applied.refusal});
+  }
+  if (!applied.has_changed_store) return;
+  member.counts.bytes += applied.bytes;
+  ++member.counts.replicated;
+  const Duration age = now - HybridTime{offer.position}.wall();
+  member.counts.replication_time.add(std::max(age, Duration::zero()));
+  events.emit({.type = EventType::write_replicated, .target = member.name(), .key = offer.key});
+}
+
 }  // namespace
 
 Follower::Follower(World& world, Member& member, replica::Peer& peer, Events& events,
-                   BusyTime& copy_time)
+                   FailureLog& failures, BusyTime& copy_time)
     : world_(world),
       member_(member),
       peer_(peer),
       events_(events),
+      failures_(failures),
       copy_time_(copy_time),
       queue_(member.part_size, member.limits),
       wakeup_(world.executor()),
@@ -59,6 +109,7 @@ asio::awaitable<void> Follower::run(Context context) {
     if (feed_id_ != peer_.self().id) begin_feed();
     // Each worker dequeues a key before `spawn` returns, so this loop terminates.
     while (may_start()) tasks_.spawn(work(context));
+    if (!is_freeing_space_ && should_free_space()) tasks_.spawn(free_space(context));
     Result<void> done;
     if (should_save()) {
       done = co_await save(context);
@@ -69,7 +120,9 @@ asio::awaitable<void> Follower::run(Context context) {
       if (is_due_later) tasks_.spawn(wake_for_retry(context));
       co_await wakeup_.wait();
     }
-    if (!done) (void)co_await context.sleep(kFailurePause);
+    if (done) continue;
+    failures_.report({"follow the changes of " + peer_.name(), member_.name()}, done);
+    (void)co_await context.sleep(kFailurePause);
   }
   co_await tasks_.join();
 }
@@ -106,7 +159,7 @@ asio::awaitable<void> Follower::work(Context context) {
       queue_.finish(*attempt);
       if (!queue_.has_failures()) last_error_.reset();
     } else {
-      const Fault fault = co_await classify(context, *attempt, applied.error());
+      const Fault fault = co_await classify(context, member_, peer_, *attempt, applied.error());
       record_failure(*attempt, applied.error(), fault);
     }
     wake();
@@ -125,33 +178,13 @@ Task<void> Follower::apply(const Context& context, const ReplicationQueue::Attem
   co_return co_await apply(context, entry);
 }
 
-asio::awaitable<Fault> Follower::classify(const Context& context,
-                                          const ReplicationQueue::Attempt& attempt,
-                                          const Error& error) const {
-  // Errors that do not count against the key. not_found means that the peer is overwriting the key.
-  constexpr std::array kStoreFaults{Code::not_found, Code::cancelled, Code::throttled,
-                                    Code::no_space};
-  if (std::ranges::find(kStoreFaults, error.code()) != kStoreFaults.end()) co_return Fault::store;
-  if (member_.health.health() != Health::healthy) co_return Fault::store;
-  const bool is_transient = error.retry() == Retry::later;
-  Store& store = member_.replica->store();
-  if (error.where().store != store.identity().url) {
-    co_return is_transient ? Fault::store : Fault::permanent;
-  }
-  if (!attempt.has_failed) member_.replica->report_failure();
-  if (is_transient && member_.replica->status().in_doubt > 0) co_return Fault::store;
-  // If the store responds to a HEAD of the key, the failure is specific to the key.
-  const Context bounded = context.with_timeout(kFailurePause);
-  const auto head = co_await head_if_exists(bounded, store, attempt.offer.key);
-  if (!head) member_.replica->report_failure();
-  if (!head || !peer_.last_error().empty()) co_return Fault::store;
-  co_return is_transient ? Fault::key : Fault::permanent;
-}
-
 void Follower::record_failure(const ReplicationQueue::Attempt& attempt, const Error& error,
                               Fault fault) {
   queue_.fail(attempt, error, fault, world_.mono_now());
-  if (error.code() != Code::not_found || attempt.has_failed) last_error_ = error;
+  if (error.code() != Code::not_found || attempt.has_failed) {
+    last_error_ = error;
+    failures_.report({"replicate a write yet", member_.name()}, Result<void>(fail(Error(error))));
+  }
   const ReplicationQueue::Failure* const failure = queue_.failure_of(attempt.offer.key);
   const bool is_dead = failure != nullptr && failure->dead_since;
   if (!is_dead || !member_.dead_letters.insert(attempt.offer.key).second) return;
@@ -228,6 +261,12 @@ bool Follower::should_read() const {
   return queue_.empty() && !covers_peer_clock();
 }
 
+/// Returns true if only deletes that the queue has no room for can make the queue advance.
+bool Follower::should_free_space() const {
+  return !is_paused() && queue_.is_blocked_by_full_store() &&
+         std::max(deletes_end_, read_position_) < peer_.self().last;
+}
+
 /// Returns true if there is progress that should now be saved or reported to the peer.
 bool Follower::should_save() const {
   const bool is_end = pending_end_ && position() >= pending_end_->position;
@@ -266,7 +305,7 @@ catalog::FeedPosition Follower::position() const {
 /// Starts reading the peer's change feed, from the beginning if the peer has a new replica ID.
 void Follower::begin_feed() {
   feed_id_ = peer_.self().id;
-  read_position_ = last_end_ = applied_end_ = saved_position();
+  read_position_ = last_end_ = applied_end_ = deletes_end_ = saved_position();
   clear();
   pending_end_.reset();
   // Resend our change feed position to the peer: the last report before a restart may be lost.
@@ -298,6 +337,37 @@ Task<void> Follower::read_page(const Context& context) {
     pending_end_ = {.position = page.end, .clock = std::move(page.clock)};
   progressed_.notify_all();
   co_return Result<void>();
+}
+
+asio::awaitable<void> Follower::free_space(Context context) {
+  is_freeing_space_ = true;
+  while (should_free_space()) {
+    const Result<void> applied = co_await apply_later_deletes(context);
+    failures_.report({"replicate a delete yet", member_.name()}, applied);
+    if (!co_await context.sleep(applied ? kMinPageInterval : kFailurePause)) break;
+  }
+  is_freeing_space_ = false;
+}
+
+/// Applies the deletes in the next page of the feed beyond the queue. The queue receives the same
+/// deletes later, which then have no effect, and retries those that failed here.
+Task<void> Follower::apply_later_deletes(const Context& context) {
+  const catalog::ReplicaId peer = feed_id_;
+  const catalog::FeedPosition after = std::max(deletes_end_, read_position_);
+  GODWIT_CO_TRY(catalog::FeedPage page, co_await peer_.read_feed(context, after, kFeedPageSize));
+  Result<void> last_failure;
+  bool has_freed_space = false;
+  for (catalog::FeedEntry& offer : page.offers) {
+    if (!is_delete(offer)) continue;
+    if (peer != peer_.self().id || !should_free_space()) co_return last_failure;
+    offer.record.context = seen(offer.record, page.clock);
+    Result<void> applied = co_await apply(context, offer);
+    has_freed_space = has_freed_space || applied;
+    if (!applied) last_failure = std::move(applied);
+  }
+  // If every delete has failed, the store is probably unreachable, so read the page again.
+  if (peer == feed_id_ && (has_freed_space || last_failure)) deletes_end_ = page.end;
+  co_return last_failure;
 }
 
 /// Saves the position in the peer's change feed and reports it to the peer. Saving comes first,
@@ -364,31 +434,8 @@ Task<void> Follower::apply(const Context& context, const catalog::FeedEntry& off
   if (is_client_key && was_tried) ++member_.counts.attempts;
   if (!applied) co_return std::unexpected(applied.error());
   member_.dead_letters.erase(offer.key);
-  if (is_client_key) count_applied(offer, *applied);
+  if (is_client_key) count_applied(member_, events_, world_.wall_now(), offer, *applied);
   co_return Result<void>();
-}
-
-void Follower::count_applied(const catalog::FeedEntry& offer, const replica::Applied& applied) {
-  if (applied.has_lost) {
-    ++member_.counts.conflicts;
-    events_.emit({.type = EventType::conflict_detected,
-                  .target = member_.name(),
-                  .key = offer.key,
-                  .message = "this store's write lost a conflict; see `godwit review`"});
-  }
-  if (!applied.refusal.empty()) {
-    ++member_.counts.failed;
-    events_.emit({.type = EventType::write_failed,
-                  .target = member_.name(),
-                  .key = offer.key,
-                  .message = "the store cannot hold the object: " + applied.refusal});
-  }
-  if (!applied.has_changed_store) return;
-  member_.counts.bytes += applied.bytes;
-  ++member_.counts.replicated;
-  const Duration age = world_.wall_now() - HybridTime{offer.position}.wall();
-  member_.counts.replication_time.add(std::max(age, Duration::zero()));
-  events_.emit({.type = EventType::write_replicated, .target = member_.name(), .key = offer.key});
 }
 
 }  // namespace godwit::group

@@ -6,6 +6,7 @@
 #include "group/events.h"
 #include "group/member.h"
 #include "world/condition.h"
+#include "world/failure_log.h"
 
 namespace godwit::group {
 
@@ -18,7 +19,8 @@ namespace godwit::group {
 /// position. Thread safety: engine executor only.
 class Follower {
  public:
-  Follower(World& world, Member& member, replica::Peer& peer, Events& events, BusyTime& copy_time);
+  Follower(World& world, Member& member, replica::Peer& peer, Events& events, FailureLog& failures,
+           BusyTime& copy_time);
 
   /// Replicates until `context` is cancelled. After cancelling, call the peer's `wake`.
   [[nodiscard]] asio::awaitable<void> run(Context context);
@@ -75,14 +77,12 @@ class Follower {
   [[nodiscard]] asio::awaitable<void> work(Context context);
   [[nodiscard]] Task<void> apply(const Context& context, const ReplicationQueue::Attempt& attempt);
   [[nodiscard]] Task<void> apply(const Context& context, const catalog::FeedEntry& offer);
-  [[nodiscard]] asio::awaitable<Fault> classify(const Context& context,
-                                                const ReplicationQueue::Attempt& attempt,
-                                                const Error& error) const;
   void record_failure(const ReplicationQueue::Attempt& attempt, const Error& error, Fault fault);
-  void count_applied(const catalog::FeedEntry& offer, const replica::Applied& applied);
   void begin_feed();
   void clear();
   [[nodiscard]] Task<void> read_page(const Context& context);
+  [[nodiscard]] asio::awaitable<void> free_space(Context context);
+  [[nodiscard]] Task<void> apply_later_deletes(const Context& context);
   [[nodiscard]] Task<void> save(const Context& context);
 
   [[nodiscard]] bool is_paused() const {
@@ -91,6 +91,7 @@ class Follower {
   [[nodiscard]] bool covers_peer_clock() const;
   [[nodiscard]] bool may_start() const;
   [[nodiscard]] bool should_read() const;
+  [[nodiscard]] bool should_free_space() const;
   [[nodiscard]] bool should_save() const;
   [[nodiscard]] catalog::FeedPosition saved_position() const;
   [[nodiscard]] catalog::FeedPosition position() const;
@@ -99,6 +100,7 @@ class Follower {
   Member& member_;
   replica::Peer& peer_;
   Events& events_;
+  FailureLog& failures_;
   BusyTime& copy_time_;
   ReplicationQueue queue_;
   catalog::ReplicaId feed_id_ = 0;           ///< the peer's replica ID when reading began
@@ -107,11 +109,13 @@ class Follower {
   catalog::FeedPosition last_end_ = 0;       ///< the latest end of the feed that was read
   catalog::FeedPosition applied_end_ = 0;    ///< all changes up to this end of the feed are applied
   ReaderPosition acknowledged_position_;     ///< the position last reported to the peer
+  catalog::FeedPosition deletes_end_ = 0;    ///< how far `apply_later_deletes` has read the feed
   MonoTime next_save_{};
   MonoTime next_page_{};
   std::optional<Error> last_error_;
   std::size_t urgent_calls_ = 0;  ///< `replicate_now` calls in flight
   bool has_retry_timer_ = false;
+  bool is_freeing_space_ = false;
   bool is_retired_ = false;
   Signal wakeup_;  ///< wakes `run`
   ConditionVariable progressed_;

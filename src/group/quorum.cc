@@ -155,7 +155,8 @@ asio::awaitable<void> AckCollector::cancel_if_stalled(const Context& context,
   MonoTime deadline = world.mono_now() + request.timeout;
   std::optional<Bytes> last;
   while (true) {
-    const MonoTime next = std::min(world.mono_now() + request.timeout / kChecksPerTimeout, deadline);
+    const MonoTime next =
+        std::min(world.mono_now() + request.timeout / kChecksPerTimeout, deadline);
     if (!co_await world.sleep_until(next, context.cancel()) || next == deadline) break;
     const Context bounded = context.with_deadline(deadline);
     const Result<Bytes> progress = co_await request.progress(bounded);

@@ -170,7 +170,7 @@ void ReplicaSet::connect_members() {
     std::erase(others, member->replica.get());
     for (replica::Peer* const peer : others) {
       if (std::ranges::none_of(all_followers_, is_follower_of(*member, *peer))) {
-        all_followers_.emplace_back(world_, *member, *peer, events_, copy_time_);
+        all_followers_.emplace_back(world_, *member, *peer, events_, failures_, copy_time_);
       }
       followers_.push_back(&follower(*member, *peer));
     }

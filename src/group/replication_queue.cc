@@ -10,8 +10,6 @@ constexpr Duration kUnreachablePause = std::chrono::seconds(1);
 /// Number of consecutive failures after which the store is assumed to be unreachable.
 constexpr std::size_t kMaxConsecutiveFailures = 64;
 
-bool is_delete(const catalog::FeedEntry& offer) { return offer.record.versions.empty(); }
-
 }  // namespace
 
 void ReplicationQueue::add(catalog::FeedEntry offer) {

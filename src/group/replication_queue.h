@@ -20,6 +20,8 @@ struct CopyLimits {
   std::uint32_t attempts = 8;
   Duration retry_delay = std::chrono::seconds(1);
   Duration longest_retry_delay = std::chrono::minutes(1);
+  /// The follower stops reading the feed while this many keys are queued.
+  std::size_t max_queued = 10'000;
 };
 
 /// Why copying a key from a peer to the local store failed, which determines how it is retried.
@@ -29,6 +31,10 @@ enum class Fault : std::uint8_t {
   permanent  ///< a permanent error: list the key for review (a dead letter) immediately
 };
 
+[[nodiscard]] inline bool is_delete(const catalog::FeedEntry& offer) {
+  return offer.record.versions.empty();
+}
+
 /// The work queue of a Follower: the keys that a peer has changed and whose copy to the local store
 /// is queued, in flight, or waiting for a retry.
 ///
@@ -37,8 +43,6 @@ enum class Fault : std::uint8_t {
 /// deletes overtake all other changes. Thread safety: use from a single executor. No call blocks.
 class ReplicationQueue {
  public:
-  /// Maximum number of keys. The follower stops reading the feed when the queue is full.
-  static constexpr std::size_t kMaxEntries = 10'000;
   /// Maximum number of large objects in flight.
   static constexpr std::size_t kMaxLargeCopies = 16;
 
@@ -49,7 +53,11 @@ class ReplicationQueue {
   /// Returns true if the queue has room, and either no small object is ready to start or keys are
   /// failing. Failing keys may never leave the queue, and must not hide the later changes.
   [[nodiscard]] bool wants_more(MonoTime now) const {
-    return items_.size() < kMaxEntries && (has_failures() || !small_.is_due(now));
+    return items_.size() < limits_.max_queued && (has_failures() || !small_.is_due(now));
+  }
+  /// Returns true if the queue has no room, and its keys are waiting for space in the store.
+  [[nodiscard]] bool is_blocked_by_full_store() const {
+    return is_store_full_ && items_.size() >= limits_.max_queued;
   }
   /// Adds a peer's change. If the key is already in the queue, the new change replaces the old one.
   void add(catalog::FeedEntry offer);

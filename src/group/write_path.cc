@@ -353,7 +353,8 @@ Task<std::vector<AckCollector::Request>> WritePath::ack_requests(
   for (Follower* const follower : replicas_.followers()) {
     const Member& to = follower->member();
     if (&follower->peer() != writer.replica.get() || to.is_paused()) continue;
-    add(to.name(), to.health.health() == Health::unhealthy,
+    add(
+        to.name(), to.health.health() == Health::unhealthy,
         [follower, &writer, change](const Context& call) {
           return acknowledgement(follower->accept(call, *change), writer, change->write);
         },
@@ -362,7 +363,8 @@ Task<std::vector<AckCollector::Request>> WritePath::ack_requests(
   for (replica::RemoteReplica* const remote : options_.remote) {
     if (remote->self().is_paused) continue;
     writer.replica->applier().pushes().record_traffic(world_.mono_now());
-    add(remote->name(), !remote->last_error().empty(),
+    add(
+        remote->name(), !remote->last_error().empty(),
         [remote, &writer, change](const Context& call) {
           return acknowledgement(remote->take(call, *change), writer, change->write);
         },

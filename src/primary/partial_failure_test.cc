@@ -93,6 +93,23 @@ TEST_F(PartialFailureTest, one_failing_key_or_a_briefly_full_store_causes_no_fai
   EXPECT_EQ(group_->status().epoch, 1U);
 }
 
+TEST_F(PartialFailureTest, a_delete_reaches_a_full_target_whose_queue_is_full_too) {
+  roles_["nyc3"].limits.max_queued = 4;
+  open();
+  ASSERT_TRUE(put("old", "1"));
+  wait(1s);
+  outages_["nyc3"] = Outage::is_full;
+  for (int i = 0; i < 10; ++i) ASSERT_TRUE(put("new" + std::to_string(i), "1"));
+  wait(5s);
+  ASSERT_TRUE(remove("old"));
+  wait(5s);
+  EXPECT_EQ(held("old"), "-|-|-");
+  outages_["nyc3"] = Outage::none;
+  wait(1min);
+  EXPECT_EQ(held("new9"), "1|1|1");
+  EXPECT_TRUE(status("nyc3").caught_up);
+}
+
 TEST_F(PartialFailureTest, an_idle_store_receives_at_most_six_requests_a_minute) {
   open();
   ASSERT_TRUE(put("k", "1"));

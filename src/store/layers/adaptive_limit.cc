@@ -82,8 +82,8 @@ class AdaptiveLimitStore final : public Around {
     // A call that started before the last back-off says nothing about the current limit.
     if (sent < last_back_off_) return;
     const double factor = refusals_ > successes_ ? kSteepBackOff : kGentleBackOff;
-    interval_ = std::clamp(std::min(scaled(factor), accepted_interval(now)), kFirstInterval,
-                           kMaxInterval);
+    interval_ =
+        std::clamp(std::min(scaled(factor), accepted_interval(now)), kFirstInterval, kMaxInterval);
     last_back_off_ = now;
     refusals_ = successes_ = 0;
   }
@@ -111,8 +111,8 @@ class AdaptiveLimitStore final : public Around {
   MonoTime next_turn_{};
   MonoTime last_refusal_{};
   MonoTime last_back_off_{};
-  std::uint32_t refusals_ = 0;   ///< since the last back-off
-  std::uint32_t successes_ = 0;  ///< since the last back-off
+  std::uint32_t refusals_ = 0;     ///< since the last back-off
+  std::uint32_t successes_ = 0;    ///< since the last back-off
   std::deque<MonoTime> accepted_;  ///< when the latest successful calls ended
   AdmissionQueue reads_{1};
   AdmissionQueue writes_{1};
