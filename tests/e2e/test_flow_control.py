@@ -1,49 +1,20 @@
 """A store that is hung, slow, full or throttling stalls neither other stores nor other keys."""
 import concurrent.futures
 import json
-import shutil
 import signal
-import subprocess
 import threading
-import time
 
 import pytest
 
 from support.daemon import GROUP
-from support.fake_s3 import CREDENTIALS, FakeS3, refuse
+from support.fake_s3 import CREDENTIALS, FakeS3, RateLimit, refuse
+from support.sick_disk import SickDisk
 from support.wait import eventually
-
-# Below the directory $SICK, fsync hangs while the file `hang` exists, and takes 500 ms while the
-# file `slow` exists. Both files are in the daemon's working directory.
-SICK_DISK = r"""
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/syscall.h>
-#include <unistd.h>
-int fsync(int fd) {
-  char link[40], path[4096] = "";
-  const char *sick = getenv("SICK");
-  sprintf(link, "/proc/self/fd/%d", fd);
-  if (readlink(link, path, sizeof path - 1) > 0 && !strncmp(path, sick, strlen(sick))) {
-    while (!access("hang", F_OK)) usleep(20000);
-    if (!access("slow", F_OK)) usleep(500000);
-  }
-  return syscall(SYS_fsync, fd);
-}
-"""
 
 
 @pytest.fixture
-def sick_disk(daemon, tmp_path):
-    """Returns the environment of a daemon with one sick store: `sick_disk("c")`."""
-    compiler = shutil.which("cc") or shutil.which("clang-19")
-    if not compiler:
-        pytest.skip("needs a C compiler")
-    library = tmp_path / "sick_disk.so"
-    subprocess.run([compiler, "-shared", "-fPIC", "-o", library, "-x", "c", "-"], input=SICK_DISK,
-                   text=True, check=True)
-    return lambda store: {"LD_PRELOAD": library, "SICK": (daemon.home / store).resolve()}
+def disk(tmp_path):
+    return SickDisk(tmp_path, slow_sync=0.5)
 
 
 @pytest.fixture
@@ -64,33 +35,46 @@ def request(daemon, method, key, body=None):
     return daemon.request(method, f"{GROUP}/objects/{key}", body)
 
 
-def test_a_hung_target_stalls_neither_clients_nor_the_other_target(daemon, sick_disk):
-    daemon.configure().start(env=sick_disk("c")).wait_settled()
+def test_a_hung_target_stalls_neither_clients_nor_the_other_target(daemon, disk):
+    daemon.configure().start(env=disk.environment).wait_settled()
     daemon.put("old")
-    (daemon.home / "hang").touch()
-    for number in range(100):
-        daemon.put(f"key{number}")
-    assert request(daemon, "GET", "old") == (200, b"x")
-    eventually(lambda: len(list((daemon.home / "b").glob("key*"))) == 100)
+    with disk.fault("hung", daemon.home / "c"):
+        for number in range(100):
+            daemon.put(f"key{number}")
+        assert request(daemon, "GET", "old") == (200, b"x")
+        eventually(lambda: len(list((daemon.home / "b").glob("key*"))) == 100)
 
-    (daemon.home / "hang").unlink()
     eventually(lambda: len(list((daemon.home / "c").glob("key*"))) == 100)
     assert daemon.stop() == 0
 
 
-def test_a_write_to_a_hung_disk_times_out_and_never_replaces_a_later_write(daemon, sick_disk):
-    daemon.configure().start(env=sick_disk("a")).wait_settled()
-    (daemon.home / "hang").touch()
-    assert request(daemon, "PUT", "key?timeout=1s", b"abandoned")[0] in (503, 504)
+@pytest.mark.parametrize("hung", ["a", "data"])
+def test_a_write_to_a_hung_disk_times_out_and_never_replaces_a_later_write(daemon, disk, hung):
+    daemon.configure().start(env=disk.environment).wait_settled()
+    daemon.put("first")
+    with disk.fault("hung", daemon.home / hung):
+        assert request(daemon, "PUT", "key?timeout=1s", b"abandoned")[0] in (503, 504)
 
-    (daemon.home / "hang").unlink()
     eventually(lambda: request(daemon, "PUT", "key", b"later")[0] == 200)
+    eventually(lambda: all((daemon.home / store / "key").exists() for store in "abc"))
     daemon.wait_settled()
     assert daemon.stop() == 0
     assert [(daemon.home / store / "key").read_bytes() for store in "abc"] == [b"later"] * 3
 
 
-def test_excess_writes_to_a_slow_disk_are_refused_while_reads_succeed(daemon, sick_disk):
+def test_a_delete_that_timed_out_at_a_hung_data_dir_has_no_effect(daemon, disk):
+    daemon.configure().start(env=disk.environment).wait_settled()
+    daemon.put("key?mode=sync")
+    with disk.fault("hung", daemon.data_dir):
+        status, body = request(daemon, "DELETE", "key?timeout=1s")
+        assert (status, json.loads(body)["error"]["outcome"]) == (504, "not_applied")
+
+    daemon.put("barrier?mode=sync")
+    assert daemon.status()["in_doubt"] == 0
+    assert request(daemon, "GET", "key") == (200, b"x")
+
+
+def test_excess_writes_to_a_slow_disk_are_refused_while_reads_succeed(daemon, disk):
     def write(writer):
         while not done.is_set():
             status, body = request(daemon, "PUT", f"key{writer}", b"x")
@@ -100,40 +84,28 @@ def test_excess_writes_to_a_slow_disk_are_refused_while_reads_succeed(daemon, si
     def is_shed(status, error):
         return (status, error["code"], error["outcome"]) == (503, "throttled", "not_applied")
 
-    daemon.configure().start(env=sick_disk("a")).wait_settled()
+    daemon.configure(api="max_connections = 512\n").start(env=disk.environment).wait_settled()
     daemon.put("old")
-    (daemon.home / "slow").touch()
     done, refusals = threading.Event(), []
-    with concurrent.futures.ThreadPoolExecutor(250) as writers:
+    with concurrent.futures.ThreadPoolExecutor(250) as writers, disk.fault("slow", daemon.home / "a"):
         try:
             writers.map(write, range(250))
             eventually(lambda: any(is_shed(*refusal) for refusal in list(refusals)))
             assert request(daemon, "GET", "old") == (200, b"x")
+            eventually(lambda: "the primary is overloaded" in str(daemon.status()["attention"]))
         finally:
             done.set()
-            (daemon.home / "slow").unlink()
 
 
 def test_copies_slow_down_for_a_throttling_target(daemon, target):
-    def limit_to_40_per_second(_request):
-        nonlocal tokens, refilled, refused
-        with lock:
-            now = time.monotonic()
-            tokens, refilled = min(40, tokens + 40 * (now - refilled)), now
-            if tokens >= 1:
-                tokens -= 1
-                return None
-            refused += 1
-            return refuse(503, "SlowDown")
-
     daemon.cli("targets", "pause", "b")
     for number in range(400):
         daemon.put(f"key{number}")
-    lock, tokens, refilled, refused = threading.Lock(), 0, time.monotonic(), 0
-    target.rules.append(limit_to_40_per_second)
+    limit = RateLimit(40)
+    target.rules.append(limit)
     daemon.cli("targets", "resume", "b")
     eventually(lambda: len(keys_of(target)) == 400)
-    assert refused < 800  # Retries at full speed are refused about 8,000 times.
+    assert limit.refused < 800  # Retries at full speed are refused about 8,000 times.
 
 
 def test_a_delete_reaches_a_full_target_behind_failing_writes(daemon, target):
@@ -148,6 +120,7 @@ def test_a_delete_reaches_a_full_target_behind_failing_writes(daemon, target):
     for number in range(200):
         daemon.put(f"new/{number}")
     eventually(lambda: refusals() >= 400)
+    assert "cannot replicate a write yet" in daemon.log()
     assert request(daemon, "DELETE", "old")[0] == 200
     eventually(lambda: keys_of(target) == {f"new/{number}" for number in range(200)})
 

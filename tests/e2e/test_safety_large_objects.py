@@ -1,9 +1,11 @@
-"""A large object reaches its target even if the object is replaced during every copy."""
+"""A large object reaches its target over a slow link, and while it is being replaced."""
 import re
+import threading
 
 import pytest
 
-from support.fake_s3 import FakeS3
+from support.daemon import GROUP
+from support.fake_s3 import FakeS3, hold_until
 from support.regions import REGIONS, Regions
 from support.wait import eventually
 
@@ -18,6 +20,11 @@ def target(monkeypatch):
         monkeypatch.setenv(name, value)
     with FakeS3() as server:
         yield server
+
+
+def with_sync_timeout(config, target, seconds):
+    assert target in config
+    return config.replace(target, f"{target}, sync_timeout_seconds = {seconds}")
 
 
 def assert_a_replaced_version_arrives(target, put):
@@ -61,3 +68,28 @@ def test_copy_from_another_node_finishes_its_version(make_daemon, target):
         assert regions.put(primary, "snapshot?mode=async", body) == 200
 
     assert_a_replaced_version_arrives(target, put)
+
+
+def test_a_sync_write_fails_when_its_target_receives_no_data(daemon, target):
+    released = threading.Event()
+    daemon.configure(stores={"a": f"file://{daemon.home}/a", "b": target.url()})
+    daemon.write_config(with_sync_timeout(daemon.config_path.read_text(), 'store = "b"', 1))
+    daemon.start().wait_settled()
+    target.rules.append(lambda request: request.key == "k" and hold_until(released))
+    try:
+        status, body = daemon.request("PUT", f"{GROUP}/objects/k?mode=sync", bytes(1 << 20))
+    finally:
+        released.set()
+    assert status == 504 and b"no data was copied for" in body, body
+
+
+@pytest.mark.slow
+def test_a_sync_write_waits_while_another_node_receives_data(make_daemon, target):
+    regions = Regions(make_daemon)
+    primary, remote, other = REGIONS
+    regions.launch(remote, lambda config: re.sub('file://[^"]*', target.url(), config))
+    regions.launch(other)
+    regions.launch(primary, lambda config: with_sync_timeout(config, f'name = "{remote}"', 8))
+    regions.wait_healthy()
+    target.bytes_per_second = 4 << 20
+    assert regions.put(primary, "k?mode=sync", bytes(48 << 20)) == 200

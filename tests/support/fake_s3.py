@@ -8,6 +8,7 @@ A *rule* takes a Request and returns a fault, or a false value to leave the requ
 rule that returns a fault wins. A *fault* takes a function that executes the request, and returns
 the Response to send, or None to close the connection. This module defines the common faults.
 """
+import collections
 import contextlib
 import dataclasses
 import email.utils
@@ -92,6 +93,24 @@ def malformed_xml(execute):
     response = execute()
     response.body = response.body[:len(response.body) // 2]
     return response
+
+
+class RateLimit:
+    """A rule that accepts `rate` requests in any second, and refuses the rest with SlowDown."""
+
+    def __init__(self, rate):
+        self.accepted = self.refused = 0
+        self._latest, self._lock = collections.deque(maxlen=rate), threading.Lock()
+
+    def __call__(self, _request):
+        with self._lock:
+            now = time.monotonic()
+            if len(self._latest) == self._latest.maxlen and now - self._latest[0] < 1:
+                self.refused += 1
+                return refuse(503, "SlowDown")
+            self.accepted += 1
+            self._latest.append(now)
+            return None
 
 
 class FakeS3:
