@@ -20,6 +20,7 @@ from support.daemon import Daemon as Node
 from support.etcd import Etcd
 from support.ports import reserve_port
 from support.relay import Relay
+from support.sick_disk import SickDisk
 from support.wait import DEFAULT_TIMEOUT, eventually
 
 NAMES = ("a", "b", "c")
@@ -86,6 +87,7 @@ class Cluster:
     def __init__(self, options):
         self.options, self.home, self.began = options, options.home, time.monotonic()
         self.events, self.violations = [], []
+        self.disk = SickDisk(self.home) if options.sick_disks else None
         self.volumes = {name: self.make_volume(name) for name in (*NAMES, "data")}
         self.stores = {name: self.make_store(name, kind)
                        for name, kind in zip(NAMES, KINDS[options.stores])}
@@ -135,7 +137,7 @@ class Cluster:
     def url(self, daemon, other=None):
         """Returns the URL at which `daemon` reaches `other`, or etcd if `other` is None."""
         port = other.peer_port if other else self.etcd.port
-        if self.may_inject("cut_off") or self.options.round_trip:
+        if self.may_inject("cut_off") or self.may_inject("one_way") or self.options.round_trip:
             if (daemon, other) not in self.relays:
                 self.relays[daemon, other] = Relay(port, round_trip=self.options.round_trip / 1000)
             port = self.relays[daemon, other].port
@@ -175,7 +177,7 @@ class Cluster:
             round_trip = self.options.round_trip / 1000 if is_remote else 0
             return BucketStore(name, f"{self.options.seed} {name}", self.options.window / 2,
                                round_trip if round_trip or self.options.guarantees else None)
-        return DirectoryStore(kind, name, self.volumes[name])
+        return DirectoryStore(kind, name, self.volumes[name], self.disk)
 
     def make_daemon(self, stores):
         name = "".join(store.name for store in stores)
@@ -259,7 +261,8 @@ class Daemon:
         self.peer_port, self.s3_port = reserve_port(), reserve_port()
         self.mode = tomllib.loads(cluster.options.group).get("mode", gateway_mode(cluster.options))
         self.clock = Clock(self.home) if cluster.may_inject("clock") else None
-        self.environment = self.clock and self.clock.environment
+        preloaded = self.clock or cluster.disk
+        self.environment = preloaded and preloaded.environment
         self.lock = threading.Lock()
         self.stop_times = []  # When the test stopped the process.
         self.cut_from = set()  # See Cluster.disconnect.
@@ -346,6 +349,13 @@ class Daemon:
             return is_started(status, body)
         except CONNECTION_ERRORS:
             return False
+
+    def memory(self):
+        """Returns the resident memory in bytes, or 0 if the daemon is not running."""
+        if not self.node.is_running():
+            return 0
+        with open(f"/proc/{self.node.process.pid}/statm", encoding="ascii") as pages:
+            return int(pages.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
     # Process control.
 

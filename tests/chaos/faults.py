@@ -25,6 +25,7 @@ from chaos.cluster import KINDS, NAMES, SMALL_DISK, Clock, Daemon, gateway_mode
 from chaos.load import COLD, make_body
 from chaos.stores import BucketStore, DirectoryStore
 from support.daemon import GROUP
+from support.sick_disk import SickDisk
 from support.wait import eventually
 
 LARGE = 40_000_000  # Bytes. Large enough for a multipart upload.
@@ -62,6 +63,10 @@ def with_etcd(options):
 
 def with_small_disks(options):
     return options.small_disks
+
+
+def with_sick_disks(options):
+    return options.sick_disks
 
 
 def fault(applies=always):
@@ -268,6 +273,21 @@ def cut_off(round_, seconds, rng):
     round_.cluster.log(f"{daemon} is cut off from {sorted(peers)} for {seconds:.1f} s")
     time.sleep(seconds)
     round_.cluster.disconnect(daemon, set())
+
+
+@fault(with_etcd)
+def one_way(round_, seconds, rng):
+    """Silently stops the connections from other daemons to a daemon, or those that it opens."""
+    cluster, daemon = round_.cluster, choose_daemon(round_, rng)
+    direction = rng.choice(["from", "to"])
+    relays = [relay for (source, other), relay in list(cluster.relays.items())
+              if other and daemon is (source if direction == "from" else other)]
+    cluster.log(f"connections {direction} {daemon} hang for {seconds:.1f} s")
+    for relay in relays:
+        relay.hang()
+    time.sleep(seconds)
+    for relay in relays:
+        relay.resume()
 
 
 @fault(with_etcd)
@@ -543,6 +563,28 @@ def filled(volume):
                 ballast.write(bytes(65536))
     yield
     os.unlink(path)
+
+
+def disk_fault(name):
+    @contextlib.contextmanager
+    def inject(store):
+        with store.disk.fault(name, store.path):
+            yield
+    inject.__name__ = f"disk_{name}"
+    store_fault(("file",), applies=with_sick_disks)(inject)
+
+
+for each in SickDisk.FAULTS:
+    disk_fault(each)
+
+
+@fault(with_sick_disks)
+def data_hung(round_, seconds, rng):
+    """Makes the syncs of a daemon's data_dir hang."""
+    cluster, daemon = round_.cluster, choose_daemon(round_, rng)
+    cluster.log(f"the data_dir of {daemon} hangs for {seconds:.1f} s")
+    with cluster.disk.fault("hung", daemon.data_dir):
+        time.sleep(seconds)
 
 
 # Faults of S3 services.

@@ -9,6 +9,7 @@ cover one daemon and three daemons, with no latency (half of the rounds), 70 ms 
 
 examples:
   python3 tests/chaos guarantees GODWIT --rounds 150 --jobs 4
+  python3 tests/chaos guarantees GODWIT --rounds 100 --jobs 4 --partial
   python3 tests/chaos guarantees GODWIT --rounds 1 --seed 17 -v
   python3 tests/chaos guarantees GODWIT --daemons 3 --mode sync --plan 2:stop:7
 
@@ -29,6 +30,7 @@ from chaos import runner
 from chaos.cluster import NAMES, Clock, Cluster
 from chaos.guarantees import GuaranteesRound, prefill
 from support.linearizability import Outcome
+from support.sick_disk import SickDisk
 
 LOAD_SECONDS = 13
 RECOVERY_SECONDS = 100  # Longer than the default late_write_window plus a health check interval.
@@ -39,6 +41,13 @@ NODE_FAULTS = ("down", "down", "stop", "stop", "stop", "cut_off", "cut_off")
 SINGLE_DAEMON_FAULTS = ("kill", "stop")
 STORE_FAULTS = {"file": ("primary_gone", "primary_unmounted", "primary_wiped", "target_gone"),
                 "s3": ("primary_s3_down", "primary_s3_down", "primary_s3_hang", "target_s3_down")}
+# The faults of --partial.
+PARTIAL_NODE_FAULTS = ("data_hung", "one_way", "one_way")
+PARTIAL_STORE_FAULTS = {
+    "file": ("data_hung", *(f"{side}_disk_{name}" for side in ("primary", "target")
+                            for name in SickDisk.FAULTS)),
+    "s3": tuple(f"{side}_s3_{name}" for side in ("primary", "target")
+                for name in ("stall", "lost", "error", "limit", "quota"))}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -54,6 +63,7 @@ class Scenario:
     skews: tuple = ()  # How many seconds each daemon's clock is ahead.
     is_prefilled: bool = False
     has_direct_writer: bool = False
+    has_sick_disks: bool = False
 
     def __str__(self):
         words = [f"seed {self.seed:<3}", "1 daemon " if self.daemons == 1 else "3 daemons",
@@ -81,15 +91,19 @@ def choose_scenario(seed, options):
         round_trip = ROUND_TRIPS[seed // 2 % len(ROUND_TRIPS)]
     stores = "s3" if daemons == 1 and round_trip else "file"  # A directory cannot be remote.
     faults = [*(NODE_FAULTS if daemons == 3 else SINGLE_DAEMON_FAULTS), *STORE_FAULTS[stores]]
+    if options.partial:
+        faults = [*(PARTIAL_NODE_FAULTS if daemons == 3 else ()), *PARTIAL_STORE_FAULTS[stores]]
     plan = options.plan or choose_plan(rng, faults)
-    has_skew = daemons == 3 and rng.random() < 0.5 and Clock.is_installed()
+    # A daemon preloads either the library that skews its clock or the one for disk faults.
+    has_skew = daemons == 3 and rng.random() < 0.5 and Clock.is_installed() and not options.partial
     # A prefilled object has only one copy at first, and with detect_changes an emptied store may be
     # the work of a direct writer.
     is_emptied = any(name in ("primary_wiped", "primary_unmounted") for _, name, _ in plan)
     return Scenario(seed, daemons, options.mode or rng.choice(["sync", "semi_sync"]), plan,
                     round_trip, stores, tuple(rng.sample(SKEWS, 3)) if has_skew else (),
                     is_prefilled=rng.random() < 0.3 and not is_emptied,
-                    has_direct_writer=rng.random() < 0.3 and stores == "file" and not is_emptied)
+                    has_direct_writer=rng.random() < 0.3 and stores == "file" and not is_emptied,
+                    has_sick_disks=options.partial)
 
 
 def choose_plan(rng, faults):
@@ -112,7 +126,7 @@ def make_cluster(scenario, godwit, home, is_verbose):
          f"--load={LOAD_SECONDS}", f"--recovery={RECOVERY_SECONDS}",
          *["--nodes"] * (scenario.daemons == 3), *["--verbose"] * is_verbose])
     options.guarantees, options.direct_writer = True, scenario.has_direct_writer
-    options.plan, options.home = scenario.plan, home
+    options.plan, options.home, options.sick_disks = scenario.plan, home, scenario.has_sick_disks
     cluster = Cluster(options)
     for daemon, skew in zip(cluster.daemons, scenario.skews):
         daemon.environment = Clock.skewed(skew)
@@ -193,6 +207,8 @@ def parse_options(arguments):
     add("--rounds", type=int, default=8, metavar="N")
     add("--jobs", type=int, default=1, metavar="N", help="number of concurrent rounds")
     add("--seed", type=int, default=1, metavar="N", help="first seed; each round adds 1")
+    add("--partial", action="store_true",
+        help="inject hung, slow, failing, full and throttling stores, and one-way partitions")
     add("--daemons", type=int, choices=(1, 3), help="three daemons also run etcd")
     add("--mode", choices=("sync", "semi_sync"))
     add("--round-trip", type=int, metavar="MS", help="latency between the regions")

@@ -127,7 +127,8 @@ def report(round_, seconds):
     plan = format_plan(round_.plan)
     counts = ", ".join(f"{count} {name}" for name, count in sorted(round_.load.counts.items()))
     verdict = "FAILED" if violations else "passed"
-    print(f"{verdict}  {options.stores} {plan}  in {seconds:.0f} s; {counts}", flush=True)
+    print(f"{verdict}  {options.stores} {plan}  in {seconds:.0f} s; {counts}; "
+          f"{max(daemon.memory() for daemon in round_.cluster.daemons) >> 20} MiB", flush=True)
     if not violations:
         return
     for message, history in violations[:5]:
@@ -204,7 +205,7 @@ def parse_options(arguments):
     add("--port", type=int, help="API port of the first daemon (default: a free port)")
     add("--keep", action="store_true", help="keep the temporary directory even after success")
     add("-v", "--verbose", action="store_true", help="print events as they occur")
-    parser.set_defaults(guarantees=False)  # True in the rounds of guarantees.py.
+    parser.set_defaults(guarantees=False, sick_disks=False)  # Set by guarantees_runner.py.
     options = parser.parse_args(arguments)
     options.stores = options.stores or ("file" if options.topology == "primary_replica" else "each")
     return options

@@ -14,13 +14,15 @@ from support.relay import Relay
 
 MARKER = ".godwit/group"
 SLOW_BYTES_PER_SECOND = 1_000_000
+MAX_REQUESTS_PER_SECOND = 40
 
 
 class DirectoryStore:
     """A `file:` or `rocksdb:` store, whose directory can be moved aside or replaced."""
 
-    def __init__(self, kind, name, volume):
-        self.kind, self.name, self.volume = kind, name, volume
+    def __init__(self, kind, name, volume, disk=None):
+        """`disk` is the SickDisk of the daemons, if they have one."""
+        self.kind, self.name, self.volume, self.disk = kind, name, volume, disk
         self.path = os.path.join(volume, "store")
         self.aside = os.path.join(volume, "aside")
         self.data = self.path  # Current location of the files that the daemon wrote.
@@ -113,16 +115,18 @@ class BucketStore:
     late   half of the writes are executed up to `max_delay` seconds after the connection closes
     error  half of the requests get SlowDown (no effect) or InternalError (may have an effect)
     slow   each connection transfers SLOW_BYTES_PER_SECOND
+    limit  requests beyond MAX_REQUESTS_PER_SECOND get SlowDown
+    quota  puts get QuotaExceeded, while reads and deletes work
     """
 
-    FAULTS = ("hang", "stall", "lost", "late", "error", "slow")
+    FAULTS = ("hang", "stall", "lost", "late", "error", "slow", "limit", "quota")
 
     def __init__(self, name, seed, max_delay, round_trip=None):
         """With a `round_trip`, in seconds, the daemon reaches the bucket through `relay`."""
         self.kind, self.name, self.max_delay = "s3", name, max_delay
         self.rng = random.Random(seed)
         self.fault, self.not_hanging = None, threading.Event()
-        self.s3 = fake_s3.FakeS3()
+        self.s3, self.limit = fake_s3.FakeS3(), fake_s3.RateLimit(MAX_REQUESTS_PER_SECOND)
         self.s3.rules.append(self.choose_fault)
         self.bucket, self.backup = self.s3.memory.buckets["bucket"], {}
         self.relay = None if round_trip is None else Relay(self.s3.port, round_trip=round_trip)
@@ -148,6 +152,10 @@ class BucketStore:
         fault, is_write = self.fault, request.method in ("PUT", "DELETE", "POST")
         if fault == "hang" or (fault == "stall" and is_write):
             return fake_s3.hold_until(self.not_hanging, then=fake_s3.drop_response)
+        if fault == "limit":
+            return self.limit(request)
+        if fault == "quota" and request.method == "PUT":
+            return fake_s3.refuse(403, "QuotaExceeded")
         if self.rng.random() >= 0.5:
             return None
         if fault == "lost" and is_write:

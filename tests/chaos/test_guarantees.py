@@ -35,11 +35,13 @@ def test_consecutive_seeds_cover_both_topologies_and_half_have_latency():
         (1, 0): 2, (1, 70): 1, (1, 230): 1, (3, 0): 2, (3, 70): 1, (3, 230): 1}
 
 
-def test_random_plans_name_only_applicable_faults():
+@pytest.mark.parametrize("arguments", [[], ["--partial"]])
+def test_random_plans_name_only_applicable_faults(arguments):
     for seed in range(200):
-        scenario = choose_scenario(seed, parse_options(["godwit"]))
+        scenario = choose_scenario(seed, parse_options(["godwit", *arguments]))
         options = runner.parse_options(["godwit", "--stores", scenario.stores])
         options.guarantees, options.nodes = True, scenario.daemons > 1
+        options.sick_disks = scenario.has_sick_disks
         assert all(FAULTS[name].applies(options) for _, name, _ in scenario.plan), scenario
 
 
