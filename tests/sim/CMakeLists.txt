@@ -18,20 +18,23 @@ target_compile_definitions(godwit_sim
                            PRIVATE GODWIT_SCENARIOS="${CMAKE_CURRENT_SOURCE_DIR}/scenarios")
 godwit_add_test(simulation_test SOURCES linearizability_test.cc sim_test.cc DEPS simulation)
 
-# Each kind of scenario has two tests. The short test runs every scenario once. The long test needs
-# an optimised build, and runs enough seeds to reach every path listed in coverage_marks_KIND.txt.
+# Each scenario has a short test with one seed. Each kind of scenario has a long test, which needs
+# an optimised build and runs enough seeds to reach every path listed in coverage_marks_KIND.txt.
 file(GLOB mover_scenarios CONFIGURE_DEPENDS scenarios/*.toml)
 file(GLOB primaries_scenarios CONFIGURE_DEPENDS scenarios/primaries_*.toml)
 file(GLOB failover_scenarios CONFIGURE_DEPENDS scenarios/failover_*.toml)
 file(GLOB safety_scenarios CONFIGURE_DEPENDS scenarios/safety_*.toml)
 list(REMOVE_ITEM mover_scenarios ${primaries_scenarios} ${failover_scenarios} ${safety_scenarios})
 foreach(kind mover primaries failover safety)
+  foreach(scenario IN LISTS ${kind}_scenarios)
+    get_filename_component(name ${scenario} NAME_WE)
+    add_test(NAME simulation_${name} COMMAND godwit_sim --seed 1 --scenario ${scenario})
+    # A high COST makes CTest start these slow tests first.
+    set_tests_properties(simulation_${name} PROPERTIES COST 1000)
+  endforeach()
   list(TRANSFORM ${kind}_scenarios PREPEND "--scenario;")
-  add_test(NAME simulation_${kind} COMMAND godwit_sim --seed 1 ${${kind}_scenarios})
   add_test(NAME simulation_${kind}_long
            COMMAND godwit_sim --seeds 1 50 ${${kind}_scenarios}
                    --coverage-marks ${CMAKE_CURRENT_SOURCE_DIR}/coverage_marks_${kind}.txt)
-  # A high COST makes CTest start these slow tests first.
-  set_tests_properties(simulation_${kind} PROPERTIES COST 1000)
   set_tests_properties(simulation_${kind}_long PROPERTIES LABELS long)
 endforeach()
