@@ -26,6 +26,11 @@ TEST_F(PartialFailureTest, a_slow_primary_is_degraded_and_is_not_replaced) {
   EXPECT_EQ(group_->status().primary_health, Health::degraded);
   for (int i = 0; i < 20; ++i) ASSERT_TRUE(put("k", "1"));
   EXPECT_EQ(group_->status().epoch, 1U);
+  EXPECT_THAT(group_->status().background_failures,
+              ElementsAre(testing::Field(&BackgroundFailure::error, HasSubstr("slowly"))));
+  outages_["sgp1"] = Outage::none;
+  wait(10s);
+  EXPECT_THAT(group_->status().background_failures, IsEmpty());
 }
 
 TEST_F(PartialFailureTest, a_slow_primary_may_be_silent_for_ten_times_its_latency) {

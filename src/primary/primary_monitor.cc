@@ -15,6 +15,8 @@ namespace {
 constexpr int kTicksPerInterval = 4;
 /// Writes wait this long for missing targets, so a shorter absence is not reported as a refusal.
 constexpr Duration kTargetGracePeriod = std::chrono::seconds(5);
+/// How long the primary counts as overloaded after a put was throttled.
+constexpr Duration kOverloadMemory = std::chrono::seconds(3);
 
 /// Describes a role change for operators, including the writes that may be lost.
 std::string describe_move(const MoveReport& move) {
@@ -83,6 +85,7 @@ void PrimaryMonitor::record_move(const MoveReport& move) {
 void PrimaryMonitor::record_put(const Member& primary, const Result<Receipt>& result) {
   if (result) return refusal_.reset();
   const Error& error = result.error();
+  if (error.code() == Code::throttled) overloaded_until_ = node_.world.mono_now() + kOverloadMemory;
   if (error.code() != Code::no_space && error.code() != Code::permission_denied) return;
   const bool is_from_store = error.where().store == primary.replica->store().identity().url;
   refusal_ = {.since = refusal_ ? refusal_->since : node_.world.wall_now(),
@@ -98,9 +101,10 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
   }
   if (status.primary_health == Health::unknown) status.primary_health = lease_.provisional_health();
   const bool is_local = is_current() && lease_.locate_primary().local != nullptr;
-  if (is_local && status.primary_health == Health::healthy && node_.detector.is_slow()) {
+  const Result<void> speed = check_speed();
+  if (is_local && status.primary_health == Health::healthy && !speed) {
     status.primary_health = Health::degraded;
-    status.primary_error = "the store responds slowly";
+    status.primary_error = speed.error().message();
   }
   // Silence makes a store lost without the series of errors that `health_` waits for.
   if (is_local && is_lost_) status.primary_health = Health::unhealthy;
@@ -129,6 +133,8 @@ void PrimaryMonitor::check_primary(const Context& context) {
   const bool rejects_writes =
       local != nullptr && refusal_ && local->health.health() == Health::unhealthy;
   const bool is_lost = lease_.is_primary_lost() || rejects_writes;
+  const Result<void> speed = local == nullptr || is_lost ? Result<void>() : check_speed();
+  node_.group.replicas().failures().record({"keep up with the clients", ""}, speed);
   if (std::exchange(is_lost_, is_lost) == is_lost) return;
   emit(is_lost ? EventType::primary_unhealthy : EventType::primary_healthy, role_.primary(),
        is_lost ? health_.last_error() : "");
@@ -143,6 +149,15 @@ void PrimaryMonitor::check_blockage(const Member* local_primary) {
   if (const std::optional<Error> catalog = node_.detector.catalog_failure()) {
     blockage_ = {.store = "", .why = catalog->to_string()};
   }
+}
+
+/// Fails if the local store works but cannot keep up with its clients.
+Result<void> PrimaryMonitor::check_speed() const {
+  if (node_.world.mono_now() < overloaded_until_) {
+    return fail(Code::throttled, "the primary is overloaded, so some writes are refused");
+  }
+  if (node_.detector.is_slow()) return fail(Code::timed_out, "the primary responds slowly");
+  return {};
 }
 
 void PrimaryMonitor::check_etcd() {

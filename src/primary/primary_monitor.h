@@ -36,6 +36,7 @@ class PrimaryMonitor {
   void check_primary(const Context& context);
   void check_blockage(const Member* local_primary);
   void check_etcd();
+  [[nodiscard]] Result<void> check_speed() const;
   [[nodiscard]] Result<void> check_failover_policy() const;
   [[nodiscard]] asio::awaitable<void> fail_over(const Context& context, PrimaryMover& mover);
   void emit(EventType type, const std::string& store, std::string message);
@@ -51,6 +52,7 @@ class PrimaryMonitor {
   std::optional<Refusal> refusal_;    ///< set if the last put was rejected
   std::optional<Refusal> blockage_;   ///< see `check_blockage`
   MonoTime blocked_since_{};
+  MonoTime overloaded_until_ = MonoTime::min();  ///< shortly after the last throttled put
   group::HealthTracker etcd_health_;
   std::uint64_t failovers_ = 0;
 };
