@@ -1,92 +1,187 @@
 #!/usr/bin/env python3
 """Measures what clients see while a store fails partially, and prints one table row per fault.
 
-Each row runs one daemon with default settings and two stores in an in-memory S3 service. Nothing is
-asserted. Usage: availability.py PATH/TO/godwit [FAULT...]
+Each row starts new daemons with default settings. Targets and other daemons are 100 ms away. Besides
+the result, a row shows when `status` first reported a problem, the responses of /readyz, and the
+first warning in the log. Nothing is asserted. Usage: availability.py PATH/TO/godwit [FAULT...]
 """
+import concurrent.futures
 import contextlib
+import functools
 import pathlib
 import random
+import re
 import statistics
 import sys
 import tempfile
 import threading
 import time
-from dataclasses import dataclass
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "tests"))
 from support.daemon import GROUP, Daemon  # noqa: E402
-from support.fake_s3 import CREDENTIALS, FakeS3, hold_until, refuse  # noqa: E402
+from support.etcd import Etcd  # noqa: E402
+from support.fake_s3 import CREDENTIALS, FakeS3, RateLimit, hold_until, refuse  # noqa: E402
+from support.regions import GROUP as REGIONS_GROUP  # noqa: E402
+from support.regions import Regions  # noqa: E402
 from support.relay import Relay  # noqa: E402
+from support.sick_disk import SickDisk  # noqa: E402
 
 BODY = bytes(4096)
+ROUND_TRIP = 0.1  # Seconds.
+OBSERVATION = 10  # Seconds within which a fault must be reported.
 
 
-@dataclass
 class Lab:
-    daemon: Daemon
-    primary: FakeS3
-    link_to_primary: Relay
-    target: FakeS3
-    ended: threading.Event  # Releases the requests that a fault holds.
+    """A running group, and a client of `daemon`. Leaving `stack` ends the group and its faults."""
 
-    def put(self, key):
-        """Returns the latency of one PUT in seconds, and whether the PUT succeeded."""
+    def __init__(self, binary, stack):
+        self.binary, self.stack, self.group = binary, stack, GROUP
+        self.home = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="godwit.")))
+        self.disk = SickDisk(self.home)
+        self.released = threading.Event()  # Releases the requests that a fault holds.
+        self.observed = None  # A future of the result of `observe`.
+
+    def with_buckets(self):
+        """Starts one daemon with two buckets, `primary` and `target`."""
+        self.primary, self.target = (self.stack.enter_context(FakeS3()) for _ in range(2))
+        self.link_to_primary = self.stack.enter_context(Relay(self.primary.port))
+        link_to_target = self.stack.enter_context(Relay(self.target.port, round_trip=ROUND_TRIP))
+        self.stack.callback(self.released.set)
+        return self._start({name: f"s3://bucket?endpoint={link.endpoint}"
+                            for name, link in (("a", self.link_to_primary), ("b", link_to_target))})
+
+    def with_directories(self):
+        """Starts one daemon with the directories a (the primary) and b."""
+        return self._start({name: f"file://{self.home / name}" for name in "ab"})
+
+    def with_regions(self):
+        """Starts three daemons and etcd. The client uses the daemon of the primary, sgp1."""
+        def through_relays(region):
+            def replace(match):
+                relay = self.stack.enter_context(Relay(int(match[1]), round_trip=ROUND_TRIP))
+                if "sgp1" in (region, self.regions.region_at(int(match[1]))):
+                    self.links_of_primary.append(relay)
+                return f'node = "{relay.endpoint}"'
+            return lambda config: re.sub(r'node = "http://127.0.0.1:(\d+)"', replace, config)
+
+        def make_daemon(name):
+            daemon = self.stack.enter_context(Daemon(self.binary, self.home, name))
+            daemon.launch = functools.partial(daemon.launch, env=self.disk.environment)
+            return daemon
+
+        etcd = Etcd(self.home)
+        self.stack.callback(etcd.kill)
+        self.links_of_primary, self.regions = [], Regions(make_daemon)
+        self.regions.start(etcd, edit=through_relays)
+        self.daemon, self.group = self.regions["sgp1"], REGIONS_GROUP
+        self.daemon.put("first", group=self.group)
+        return self
+
+    def _start(self, stores):
+        self.daemon = self.stack.enter_context(Daemon(self.binary, self.home))
+        # Give the API the default connection limit of the S3 endpoint.
+        self.daemon.configure(stores=stores, failover=True, api="max_connections = 2048\n")
+        self.daemon.start(env={**CREDENTIALS, **self.disk.environment}).put("first")
+        self.daemon.wait_settled()
+        return self
+
+    def sicken(self, fault, directory):
+        self.stack.enter_context(self.disk.fault(fault, directory))
+
+    def request(self, method, key, daemon=None):
+        """Returns the latency of one request in seconds, and its HTTP status."""
         begun = time.monotonic()
-        status, _ = self.daemon.request("PUT", f"{GROUP}/objects/{key}", BODY)
-        return time.monotonic() - begun, status == 200
+        status, _ = (daemon or self.daemon).request(method, f"{self.group}/objects/{key}",
+                                                    BODY if method == "PUT" else None)
+        return time.monotonic() - begun, status
 
     def put_for(self, seconds, keys=1000):
         """Sends PUTs one after another. Returns their latencies and the number of failures."""
         results, end = [], time.monotonic() + seconds
         while time.monotonic() < end:
-            results.append(self.put(f"key-{len(results) % keys}"))
-        return [latency for latency, _ in results], sum(not ok for _, ok in results)
+            results.append(self.request("PUT", f"key-{len(results) % keys}"))
+        return [latency for latency, _ in results], sum(status != 200 for _, status in results)
 
-    def time_until_writable(self):
+    def time_until_writable(self, daemon=None):
+        self.begin_fault()
         begun = time.monotonic()
-        while not self.put("key")[1]:
+        while self.request("PUT", "key", daemon)[1] != 200:
             pass
         return f"writes resume after {time.monotonic() - begun:.1f} s"
 
-    def failovers(self):
-        return self.daemon.status()["epoch"] - 1
+    def p99_with_fault_of_target(self, rule):
+        def p99():
+            return statistics.quantiles(self.put_for(OBSERVATION)[0], n=100)[-1] * 1000
 
+        before = p99()
+        self.daemon.wait_settled()
+        self.target.rules.append(rule)
+        self.begin_fault()
+        return f"p99 latency {p99():.1f} ms, and {before:.1f} ms before the fault"
 
-@contextlib.contextmanager
-def open_lab(binary):
-    with contextlib.ExitStack() as stack:
-        home = stack.enter_context(tempfile.TemporaryDirectory(prefix="godwit-bench."))
-        primary, target = stack.enter_context(FakeS3()), stack.enter_context(FakeS3())
-        link = stack.enter_context(Relay(primary.port))
-        daemon = stack.enter_context(Daemon(binary, home))
-        stores = {"a": f"s3://bucket?endpoint={link.endpoint}", "b": target.url()}
-        daemon.configure(stores=stores, failover=True).start(env=CREDENTIALS).put("first")
-        lab = Lab(daemon.wait_settled(), primary, link, target, threading.Event())
-        stack.callback(lab.ended.set)
-        yield lab
+    def begin_fault(self):
+        """Starts to observe the daemon's reports in the background."""
+        pool = self.stack.enter_context(concurrent.futures.ThreadPoolExecutor(1))
+        self.observed = pool.submit(self._observe, time.monotonic(), len(self.daemon.log()))
+
+    def _observe(self, begun, log_size):
+        problem, readiness = None, set()
+        while time.monotonic() < begun + OBSERVATION:
+            readiness.add(self.daemon.request("GET", "/readyz")[0])
+            attention = self.daemon.status(self.group)["attention"]
+            if attention and not problem:
+                problem = f"{attention[0]['kind']} after {time.monotonic() - begun:.1f} s"
+            time.sleep(0.25)
+        warning = re.search(r"(?im)^.*?\b(?:warn\w*|error)\b(.*)", self.daemon.log()[log_size:])
+        return (problem or "no problem", ", ".join(map(str, sorted(readiness))),
+                warning[1].strip()[:200] if warning else "nothing")
 
 
 def refused_primary(lab):
     """The primary refuses connections"""
-    lab.link_to_primary.cut()
+    lab.with_buckets().link_to_primary.cut()
+    return lab.time_until_writable()
+
+
+def failing_primary(lab):
+    """The primary's disk returns EIO"""
+    lab.with_directories().sicken("failing", lab.home / "a")
     return lab.time_until_writable()
 
 
 def hung_primary(lab):
-    """The primary's writes hang"""
-    lab.primary.rules.append(lambda request: request.method == "PUT" and hold_until(lab.ended))
+    """The primary's disk hangs"""
+    lab.with_directories().sicken("hung", lab.home / "a")
     return lab.time_until_writable()
+
+
+def hung_data_dir(lab):
+    """The primary's data_dir hangs"""
+    lab.with_regions().sicken("hung", lab.home / "sgp1-godwit")
+    return lab.time_until_writable()
+
+
+def cut_off_primary(lab):
+    """The primary is cut off from its peers"""
+    for relay in lab.with_regions().links_of_primary:
+        relay.hang()
+    return lab.time_until_writable(lab.regions["nyc3"])
 
 
 def hung_target(lab):
     """A target hangs"""
-    def p99():
-        return statistics.quantiles(lab.put_for(10)[0], n=100)[-1] * 1000
+    return lab.with_buckets().p99_with_fault_of_target(lambda _request: hold_until(lab.released))
 
-    before = p99()
-    lab.target.rules.append(lambda _request: hold_until(lab.ended))
-    return f"p99 latency {p99():.1f} ms, and {before:.1f} ms before the fault"
+
+def full_target(lab):
+    """A target is full"""
+    return lab.with_buckets().p99_with_fault_of_target(
+        lambda request: request.method == "PUT" and refuse(403, "QuotaExceeded"))
+
+
+def throttling_target(lab):
+    """A target throttles"""
+    return lab.with_buckets().p99_with_fault_of_target(RateLimit(40))
 
 
 def slow_primary(lab):
@@ -95,59 +190,86 @@ def slow_primary(lab):
         time.sleep(3)
         return execute()
 
-    lab.primary.rules.append(lambda _request: respond_slowly)
+    lab.with_buckets().primary.rules.append(lambda _request: respond_slowly)
+    lab.begin_fault()
     latencies, failures = lab.put_for(60)
-    return f"{lab.failovers()} failovers; {failures} of {len(latencies)} PUTs fail"
+    return f"{lab.daemon.status()['epoch'] - 1} failovers; {failures} of {len(latencies)} PUTs fail"
 
 
 def sporadic_errors(lab):
     """1 % of both stores' responses are 500, and clients overwrite 100 keys"""
     rng = random.Random(1)
-    for store in (lab.primary, lab.target):
+    for store in (lab.with_buckets().primary, lab.target):
         store.rules.append(lambda _request: rng.random() < 0.01 and refuse(500, "InternalError"))
+    lab.begin_fault()
     latencies, failures = lab.put_for(20, keys=100)
     return f"{failures} of {len(latencies)} PUTs fail; the slowest takes {max(latencies):.1f} s"
 
 
-def throttling_target(lab):
-    """A target allows 40 requests a second"""
-    lock, accepted, refused = threading.Lock(), [], []
-
-    def throttle(_request):
-        with lock:
-            now = time.monotonic()
-            is_full = len(accepted) >= 40 and now - accepted[-40] < 1
-            (refused if is_full else accepted).append(now)
-        return is_full and refuse(503, "SlowDown")
-
-    lab.target.rules.append(throttle)
-    for number in range(800):
-        lab.put(f"key-{number}")
+def limited_target(lab):
+    """A target allows 40 requests in any second, for 3,000 objects"""
+    limit = RateLimit(40)
+    lab.with_buckets().target.rules.append(limit)
+    lab.begin_fault()
+    begun = time.monotonic()
+    for number in range(3000):
+        lab.request("PUT", f"key-{number}")
     lab.daemon.wait_settled()
-    rate = len(accepted) / (accepted[-1] - accepted[0])
-    share = len(refused) / (len(refused) + len(accepted))
+    rate = limit.accepted / (time.monotonic() - begun)
+    share = limit.refused / (limit.refused + limit.accepted)
     return f"{rate:.0f} requests a second; {share * 100:.0f} % are refused"
 
 
+def overload(lab):
+    """1,000 writers use a disk with 100 ms syncs"""
+    def write(number):
+        refusals = []
+        while time.monotonic() < end:
+            latency, status = lab.request("PUT", f"key-{number}")
+            if status == 503:
+                refusals.append(latency)
+        return refusals
+
+    lab.with_directories().sicken("slow", lab.home / "a")
+    lab.begin_fault()
+    end, reads = time.monotonic() + 15, []
+    with concurrent.futures.ThreadPoolExecutor(1000) as writers:
+        results = writers.map(write, range(1000))
+        while time.monotonic() < end:
+            reads.append(lab.request("GET", "first")[0])
+            time.sleep(0.05)
+        refusals = [latency for result in results for latency in result]
+    return (f"{len(refusals)} writes get 503, the slowest after {max(refusals):.1f} s; "
+            f"the slowest read takes {max(reads):.2f} s")
+
+
 def idle(lab):
-    """The group is idle"""
-    stores = (lab.primary, lab.target)
+    """The group has been idle for two minutes"""
+    stores, minutes = (lab.with_buckets().primary, lab.target), 5
+    time.sleep(120)
+    lab.begin_fault()
     before = [len(store.requests) for store in stores]
-    time.sleep(60)
-    primary, target = (len(store.requests) - count for store, count in zip(stores, before))
-    return f"{primary} requests a minute at the primary, and {target} at a target"
+    time.sleep(60 * minutes)
+    primary, target = ((len(store.requests) - count) / minutes
+                       for store, count in zip(stores, before))
+    return f"{primary:.1f} requests a minute at the primary, and {target:.1f} at a target"
 
 
-FAULTS = {fault.__name__: fault for fault in (refused_primary, hung_primary, hung_target,
-                                              slow_primary, sporadic_errors, throttling_target, idle)}
+FAULTS = {fault.__name__: fault for fault in (
+    refused_primary, failing_primary, hung_primary, hung_data_dir, cut_off_primary, hung_target,
+    full_target, throttling_target, slow_primary, sporadic_errors, limited_target, overload, idle)}
 
 
 def main():
     if len(sys.argv) < 2 or not FAULTS.keys() >= set(sys.argv[2:]):
         sys.exit(f"{__doc__}Faults: {', '.join(FAULTS)}")
+    print("| Fault | Result | `status` | `/readyz` | Log |\n|---|---|---|---|---|")
     for name in sys.argv[2:] or FAULTS:
-        with open_lab(sys.argv[1]) as lab:
-            print(f"| {FAULTS[name].__doc__} | {FAULTS[name](lab)} |", flush=True)
+        with contextlib.ExitStack() as stack:
+            lab = Lab(sys.argv[1], stack)
+            result = FAULTS[name](lab)
+            cells = (FAULTS[name].__doc__, result, *lab.observed.result())
+            print("|", " | ".join(cells), "|", flush=True)
 
 
 if __name__ == "__main__":
