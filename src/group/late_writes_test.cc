@@ -1,4 +1,6 @@
 // Tests writes that get no response and reach the store later (replica/exposed_keys.h).
+#include <fmt/format.h>
+
 #include "store/objects.h"
 #include "support/group_fixture.h"
 
@@ -84,6 +86,16 @@ class LateWritesTest : public GroupFixture {
     const auto listing = store("sgp1").list({.prefix = std::string(prefix)});
     return run(listing->next(context_))->size();
   }
+  /// Returns the group's listing, with the size of each object: "k=3 ".
+  std::string listed() {
+    std::string text;
+    const auto listing = group_->list({.page_size = 1}, {});
+    while (true) {
+      const std::vector<ListEntry> page = run(listing->next(context_)).value();
+      if (page.empty()) return text;
+      for (const ListEntry& entry : page) text += fmt::format("{}={} ", entry.key, entry.size);
+    }
+  }
 
   std::map<std::string, HeldWrites> held_;
 };
@@ -105,6 +117,32 @@ TEST_F(LateWritesTest, a_put_is_resent_and_its_late_arrival_does_not_replace_the
   EXPECT_EQ(stored(), "3");
   EXPECT_EQ(count_objects(replica::ExposedKeys::kFolder), 0U);
   EXPECT_EQ(count_objects(".godwit/conflicts/"), 0U);
+}
+
+TEST_F(LateWritesTest, a_listing_does_not_show_a_late_put) {
+  open({"sgp1"});
+  put("sgp1", "a", "1");
+  put("sgp1", "z", "1");
+  held_["sgp1"].to_hold = 1;
+  put("sgp1", "k", "1");
+  put("sgp1", "k", "22");
+  const auto late = held_["sgp1"].writes;
+  execute_held_writes();
+  EXPECT_EQ(listed(), "a=1 k=2 z=1 ");
+  EXPECT_TRUE(run(group_->remove(context_, "k", {})));
+  held_["sgp1"].writes = late;
+  execute_held_writes();
+  EXPECT_EQ(listed(), "a=1 z=1 ");
+}
+
+TEST_F(LateWritesTest, a_listing_includes_a_key_that_a_late_delete_has_removed) {
+  open({"sgp1"});
+  put("sgp1", "k", "1");
+  held_["sgp1"].to_hold = 1;
+  EXPECT_TRUE(run(group_->remove(context_, "k", {})));
+  put("sgp1", "k", "22");
+  execute_held_writes();
+  EXPECT_EQ(listed(), "k=2 ");
 }
 
 TEST_F(LateWritesTest, a_late_delete_is_not_mistaken_for_an_external_delete) {

@@ -103,7 +103,7 @@ class FallbackListing final : public Listing {
     GODWIT_CO_CHECK(co_await until_listable(context, member));
     const std::string folder = range_.prefix.substr(0, range_.prefix.rfind('/') + 1);
     if (!can_hold(replica.store(), folder + "a")) co_return std::vector<ListEntry>();
-    if (!listing_) listing_ = replica.store().list(range_);
+    if (!listing_) listing_ = replica.scanner().list(range_);
     auto page = co_await listing_->next(context);
     if (!replica.trust().lacks_objects()) co_return page;
     co_return fail(Code::unavailable,

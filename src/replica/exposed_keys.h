@@ -20,7 +20,7 @@ namespace godwit::replica {
 /// write of the key need not wait, IntentLog abandons the write: the catalog records that the write
 /// did not happen. Until the window ends, the key is *exposed*, and three rules apply:
 /// 1. The key's current version has a safety copy in the same store (SafetyCopies).
-/// 2. An abandoned write that arrives is undone from that copy. No get or head returns it.
+/// 2. An abandoned write that arrives is undone from that copy. No read or listing shows it.
 /// 3. A new version is visible only once its own safety copy and its catalog entry are durable.
 ///
 /// See docs/decisions/0041-abandoned-writes.md and tests/model/replica.py.

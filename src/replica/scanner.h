@@ -1,5 +1,6 @@
 #pragma once
 
+#include "replica/checked_listing.h"
 #include "replica/differences.h"
 #include "replica/reader.h"
 
@@ -28,6 +29,10 @@ class Scanner {
   /// Returns the last key examined, or an empty string at the end.
   [[nodiscard]] Task<std::string> reconcile_some(const Context& context, const std::string& prefix,
                                                  const std::string& after);
+  /// Lists the store for a client. See `make_checked_listing`.
+  [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& range) {
+    return make_checked_listing(core_, reader_, range);
+  }
 
  private:
   struct Scan;
