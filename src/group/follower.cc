@@ -120,7 +120,7 @@ asio::awaitable<void> Follower::run(Context context) {
       if (is_due_later) tasks_.spawn(wake_for_retry(context));
       co_await wakeup_.wait();
     }
-    if (done) continue;
+    if (done || !context.check()) continue;  // a stop interrupts the work, which is no failure
     failures_.report({"follow the changes of " + peer_.name(), member_.name()}, done);
     (void)co_await context.sleep(kFailurePause);
   }
