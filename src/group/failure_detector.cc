@@ -94,6 +94,7 @@ std::optional<Result<void>> FailureDetector::last_result() const {
 }
 
 bool FailureDetector::is_slow() const {
+  if (probes_[kRead].errors > 0 || probes_[kWrite].errors > 0) return false;
   return std::max({read_latency_, silence(kRead), silence(kWrite)}) > config_.check_timeout;
 }
 

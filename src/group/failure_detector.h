@@ -47,7 +47,8 @@ class FailureDetector {
   [[nodiscard]] MonoTime last_success() const { return last_success_; }
   /// Returns true if the store's reads or writes have failed.
   [[nodiscard]] bool is_lost() const { return has_failed(kRead) || has_failed(kWrite); }
-  /// Returns true if the store takes longer than `check_timeout` to respond.
+  /// Returns true if the store takes longer than `check_timeout` to respond. A store that returns
+  /// errors is failing, not slow.
   [[nodiscard]] bool is_slow() const;
   /// Returns the error of a catalog whose commits have failed.
   [[nodiscard]] std::optional<Error> catalog_failure() const;

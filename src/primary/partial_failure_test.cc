@@ -33,6 +33,16 @@ TEST_F(PartialFailureTest, a_slow_primary_is_degraded_and_is_not_replaced) {
   EXPECT_THAT(group_->status().background_failures, IsEmpty());
 }
 
+TEST_F(PartialFailureTest, a_primary_that_returns_errors_is_not_reported_as_slow) {
+  options_.failover.automatic = false;
+  options_.failover.detection_window = 1min;
+  open();
+  outages_["sgp1"] = Outage::refuses;
+  wait(20s);
+  const auto is_slow = testing::Field(&BackgroundFailure::error, HasSubstr("slowly"));
+  EXPECT_THAT(group_->status().background_failures, testing::Not(testing::Contains(is_slow)));
+}
+
 TEST_F(PartialFailureTest, a_slow_primary_may_be_silent_for_ten_times_its_latency) {
   open();
   outages_["sgp1"] = Outage::is_busy;
