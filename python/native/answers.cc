@@ -19,6 +19,7 @@ CallbackQueue::~CallbackQueue() {
 
 void CallbackQueue::add(Answer answer) {
   const std::scoped_lock lock(mutex_);
+  ++unfinished_;
   waiting_.push_back(std::move(answer));
   if (waiting_.size() == 1) changed_.notify_one();
 }
@@ -33,9 +34,13 @@ void CallbackQueue::work() {
       answers = std::exchange(waiting_, {});
     }
     if (answers.empty()) return;
-    const pybind11::gil_scoped_acquire gil;
-    for (Answer& answer : answers) answer();
-    answers.clear();
+    const std::size_t count = answers.size();
+    {
+      const pybind11::gil_scoped_acquire gil;
+      for (Answer& answer : answers) answer();
+      answers.clear();
+    }
+    unfinished_ -= count;
   }
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <functional>
 #include <mutex>
@@ -21,9 +22,15 @@ class CallbackQueue {
   ~CallbackQueue();
   void add(Answer answer);
 
+  /// Returns true if any queue of this process has a callback that has not finished.
+  [[nodiscard]] static bool has_unfinished() { return unfinished_ > 0; }
+  /// Call in a forked child, which never runs the parent's callbacks.
+  static void forget_unfinished() { unfinished_ = 0; }
+
  private:
   void work();
 
+  static inline std::atomic<std::size_t> unfinished_ = 0;
   std::mutex mutex_;
   std::condition_variable changed_;
   std::vector<Answer> waiting_;

@@ -55,6 +55,7 @@ class OneProcess {
   /// Runs in a forked child, which would otherwise hang at exit joining RocksDB's missing threads.
   static void begin_child() {
     ++forks_;
+    CallbackQueue::forget_unfinished();
     leave_out_end();
   }
 
@@ -269,7 +270,8 @@ class NativeReplicatedStore {
     });
   }
 
-  /// Closes all stores at exit, because their threads must not call Python after shutdown.
+  /// Closes all stores at exit and waits for their callbacks, because their threads must not call
+  /// Python after shutdown.
   static void close_all() {
     for (NativeReplicatedStore* store : std::set(open_stores())) {
       if (store->process_.is_here()) quietly([store] { store->close(0); });
@@ -280,8 +282,10 @@ class NativeReplicatedStore {
     constexpr auto kLook = std::chrono::milliseconds(10);
     constexpr int kMaxPolls = 1000;
     const py::gil_scoped_release released;
-    for (int i = 0; i < kMaxPolls && InFlightCall::count() > 0; ++i)
-      std::this_thread::sleep_for(kLook);
+    const auto is_busy = [] {
+      return InFlightCall::count() > 0 || CallbackQueue::has_unfinished();
+    };
+    for (int i = 0; i < kMaxPolls && is_busy(); ++i) std::this_thread::sleep_for(kLook);
   }
 
   // Objects.

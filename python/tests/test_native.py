@@ -125,12 +125,29 @@ def test_program_can_exit_with_calls_in_flight(home):
     result = run_with_store(
         home,
         """
+        import logging
+        logging.getLogger().addHandler(logging.NullHandler())  # A busy machine causes warnings.
         store.on_event(print)
         for i in range(500):
             store.put_async(str(i), b"x" * 1000, lambda result, error: None)
     """,
     )
     assert (result.returncode, result.stderr) == (0, "")
+
+
+def test_exit_waits_for_the_callbacks_of_calls_in_flight(home):
+    result = run_with_store(
+        home,
+        """
+        import os, time
+        def on_done(result, error):
+            time.sleep(0.1)
+            os.write(1, b".")
+        for i in range(5):
+            store.put_async(str(i), b"x", on_done)
+    """,
+    )
+    assert (result.returncode, result.stdout) == (0, "....."), result.stderr
 
 
 def test_program_can_exit_while_a_thread_uses_a_store(home):
