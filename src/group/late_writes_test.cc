@@ -171,6 +171,44 @@ TEST_F(LateWritesTest, a_late_put_after_a_restart_does_not_bring_a_deleted_key_b
   EXPECT_EQ(stored(), "not_found");
 }
 
+class LostCatalogTest : public LateWritesTest, public testing::WithParamInterface<bool> {
+ protected:
+  /// Restarts with an empty `data_dir`. The held writes arrive before or after the restart.
+  void lose_catalog_and_execute_held_writes() {
+    close();
+    const bool arrives_first = GetParam();
+    if (arrives_first) execute_held_writes();
+    options_.data_dir = "/empty";
+    open({"sgp1"});
+    wait(10s);
+    if (!arrives_first) execute_held_writes();
+  }
+};
+
+TEST_P(LostCatalogTest, a_late_put_is_undone) {
+  open({"sgp1"});
+  held_["sgp1"].to_hold = 1;
+  put("sgp1", "k", "1");
+  put("sgp1", "k", "2");
+  lose_catalog_and_execute_held_writes();
+  EXPECT_EQ(get("k"), "2");
+}
+
+TEST_P(LostCatalogTest, a_late_delete_is_undone) {
+  open({"sgp1"});
+  put("sgp1", "k", "1");
+  held_["sgp1"].to_hold = 1;
+  EXPECT_TRUE(run(group_->remove(context_, "k", {})));
+  put("sgp1", "k", "2");
+  lose_catalog_and_execute_held_writes();
+  EXPECT_EQ(get("k"), "2");
+  wait(80s);
+  EXPECT_EQ(stored(), "2");
+  EXPECT_EQ(count_objects(replica::ExposedKeys::kFolder), 0U);
+}
+
+INSTANTIATE_TEST_SUITE_P(arrives_before_the_restart, LostCatalogTest, testing::Bool());
+
 TEST_F(LateWritesTest, the_old_version_survives_if_every_attempt_fails_and_arrives_late) {
   open({"sgp1"});
   put("sgp1", "k", "1");

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "replica/stamp.h"
@@ -18,14 +19,8 @@ constexpr const char* kKeyMetadata = "godwit-key";
 std::string entry_key(const std::string& name) { return std::string(kFolder) + name; }
 
 bool is_truncated(const std::string& key) {
-  constexpr std::size_t kMaxDotLength = 50;
-  return kFolder.size() + kMaxDotLength + key.size() > kLongestKey;
-}
-
-std::string original_key(const ObjectInfo& object) {
-  const auto full_key = object.metadata.user.find(kKeyMetadata);
-  if (full_key != object.metadata.user.end()) return full_key->second;
-  return object.key.substr(object.key.find('/', kFolder.size()) + 1);
+  constexpr std::size_t kMaxPrefixLength = 80;  // of the folder, the write ID and the suffix
+  return kMaxPrefixLength + key.size() > kLongestKey;
 }
 
 Task<ObjectInfo> find_entry(const Context& context, Store& store, const std::string& name) {
@@ -37,7 +32,7 @@ Task<ObjectInfo> find_entry(const Context& context, Store& store, const std::str
 
 Archived describe(const ObjectInfo& object) {
   Archived entry{.name = object.key.substr(kFolder.size()),
-                 .key = original_key(object),
+                 .key = original_key(object, kFolder),
                  .size = object.size,
                  .kept_since = object.modified};
   const auto version = object.metadata.user.find(kVersionMetadata);
@@ -47,33 +42,39 @@ Archived describe(const ObjectInfo& object) {
   return entry;
 }
 
-std::string entry_key(const catalog::Dot& dot, std::string_view suffix, const std::string& key) {
-  std::string store_key =
-      fmt::format("{}{}.{}{}/{}", kFolder, dot.replica, dot.counter, suffix, key);
-  if (store_key.size() <= kLongestKey) return store_key;
-  store_key.resize(kLongestKey);
-  // Do not end in the middle of a UTF-8 character.
-  while ((static_cast<unsigned char>(store_key.back()) & 0x80U) != 0) store_key.pop_back();
-  return store_key;
-}
-
 }  // namespace
 
 std::string archive_key(const catalog::Dot& dot, const std::string& key) {
-  return entry_key(dot, "", key);
+  return copy_key(kFolder, dot, key);
 }
 
 std::string resolved_key(const catalog::Dot& dot, const std::string& key) {
-  return entry_key(dot, kResolved, key);
+  return copy_key(kFolder, dot, key, kResolved);
 }
 
 bool is_resolved(std::string_view name) {
   return name.substr(0, name.find('/')).ends_with(kResolved);
 }
 
+std::string copy_key(std::string_view folder, const catalog::Dot& dot, const std::string& key,
+                     std::string_view suffix) {
+  std::string name = fmt::format("{}{}.{}{}/{}", folder, dot.replica, dot.counter, suffix, key);
+  std::size_t length = std::min(name.size(), kLongestKey);
+  // Do not end in the middle of a UTF-8 character.
+  while ((static_cast<unsigned char>(name[length]) & 0xC0U) == 0x80U) --length;
+  name.resize(length);
+  return name;
+}
+
 void prepare_archive_copy(const std::string& key, PutOptions& copy) {
   copy.modified.reset();  // so that listings show when the entry was archived
   if (is_truncated(key)) copy.metadata.user[kKeyMetadata] = key;
+}
+
+std::string original_key(const ObjectInfo& copy, std::string_view folder) {
+  const auto full_key = copy.metadata.user.find(kKeyMetadata);
+  if (full_key != copy.metadata.user.end()) return full_key->second;
+  return copy.key.substr(copy.key.find('/', folder.size()) + 1);
 }
 
 Task<std::vector<Archived>> list_archive(const Context& context, Store& store,
@@ -105,7 +106,7 @@ Task<GetResult> open_archived(const Context& context, Store& store, const std::s
   GODWIT_CO_TRY(const ObjectInfo object, co_await find_entry(context, store, name));
   const GetOptions whole;
   GODWIT_CO_TRY(GetResult got, co_await store.get(context, object.key, whole));
-  got.info.key = original_key(object);
+  got.info.key = original_key(object, kFolder);
   got.info.metadata = without_stamp(std::move(got.info.metadata));
   got.info.metadata.user.erase(kKeyMetadata);
   co_return got;

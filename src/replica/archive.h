@@ -25,8 +25,15 @@ struct Archived {
 /// Like `archive_key`, but marks the entry as reviewed, for a version that an operator replaced.
 [[nodiscard]] std::string resolved_key(const catalog::Dot& dot, const std::string& key);
 [[nodiscard]] bool is_resolved(std::string_view name);
-/// Sets the put options for archiving `key`. Saves `key` in the metadata if the name is truncated.
+
+/// Returns the store key "`folder`WRITE_ID`suffix`/`key`" for a copy of version `dot`, truncated to
+/// the maximum key length. Archive entries and safety copies are named in this way.
+[[nodiscard]] std::string copy_key(std::string_view folder, const catalog::Dot& dot,
+                                   const std::string& key, std::string_view suffix = "");
+/// Sets the put options for a copy of `key`. Saves `key` in the metadata if the name is truncated.
 void prepare_archive_copy(const std::string& key, PutOptions& copy);
+/// Returns the key that `copy` was made from. REQUIRES: `copy_key` named `copy`, below `folder`.
+[[nodiscard]] std::string original_key(const ObjectInfo& copy, std::string_view folder);
 
 /// Returns up to `limit` archive entries after the name `start_after`, in name order.
 /// Cost: a listing, and a HEAD per entry.

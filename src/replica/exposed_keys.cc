@@ -3,8 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <charconv>
 
 #include "base/packing.h"
+#include "replica/archive.h"
 
 namespace godwit::replica {
 namespace {
@@ -53,7 +55,16 @@ std::optional<std::string> ExposedKeys::safety_key(const std::string& key,
                                                    const catalog::Dot& dot) const {
   const auto found = keys_.find(key);
   if (found == keys_.end()) return std::nullopt;
-  return fmt::format("{}{}.{}", safety_folder(found->second.token), dot.replica, dot.counter);
+  return copy_key(safety_folder(found->second.token), dot, key);
+}
+
+std::optional<ExposedKeys::Origin> ExposedKeys::origin_of(const ObjectInfo& safety_copy) {
+  std::uint64_t token = 0;
+  const std::string_view name = std::string_view(safety_copy.key).substr(kFolder.size());
+  std::from_chars(name.data(), name.data() + name.size(), token, 16);
+  const std::string folder = safety_folder(token);
+  if (!safety_copy.key.starts_with(folder)) return std::nullopt;
+  return Origin{original_key(safety_copy, folder), token};
 }
 
 bool ExposedKeys::uses(std::string_view safety_key) const {

@@ -10,6 +10,7 @@
 
 #include "base/result.h"
 #include "catalog/rules.h"
+#include "godwit/object.h"
 #include "world/time.h"
 
 namespace godwit::replica {
@@ -55,6 +56,13 @@ class ExposedKeys {
   /// exposed.
   [[nodiscard]] std::optional<std::string> safety_key(const std::string& key,
                                                       const catalog::Dot& dot) const;
+  /// The exposure that a safety copy was made for.
+  struct Origin {
+    std::string key;
+    std::uint64_t token = 0;
+  };
+  /// Parses the name of an object below kFolder. Returns nullopt unless `safety_key` produced it.
+  [[nodiscard]] static std::optional<Origin> origin_of(const ObjectInfo& safety_copy);
   /// Returns true if `safety_key` belongs to a key that is still exposed.
   [[nodiscard]] bool uses(std::string_view safety_key) const;
 

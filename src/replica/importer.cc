@@ -58,29 +58,56 @@ Task<void> Importer::import_removal(const Held& held) {
   co_return Result<void>();
 }
 
-Task<void> Importer::import_version(const Context& context, const Held& held,
-                                    const ObjectInfo& object, const Stamp& stamp) {
+/// Merges the version in `stamp` into the key's record. Returns true if the version is now current.
+Task<bool> Importer::take_version(const Held& held, const ObjectInfo& object, const Stamp& stamp,
+                                  IfLosing action) {
   const std::string& key = held.key();
   const catalog::Version version{stamp.dot, stamp.version.time, stamp.version.epoch};
   catalog::Record offer{.versions = {version}, .context = stamp.context};
   offer.context.raise(stamp.dot);
-  bool is_archived = false;
   auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<bool> {
     GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
     const auto merged = merge(old.record, seen(old.record, tables.self().clock), offer);
     const bool wins = core_.winner(merged.versions) == version;
-    if (!wins && !is_archived) return false;
+    const bool is_known = wins && core_.winner(old.record.versions) == version;
+    if (is_known || (!wins && action == IfLosing::skip)) return wins;
     GODWIT_CHECK(tables.take(changes, key, offer));
     if (wins) GODWIT_CHECK(tables.set_stored(changes, key, {object.size, object.etag}));
-    return true;
+    return wins;
   };
-  GODWIT_CO_TRY(const bool is_recorded, co_await core_.catalog.write(step, kv::Durability::later));
-  if (is_recorded) co_return Result<void>();
+  co_return co_await core_.catalog.write(step, kv::Durability::later);
+}
+
+Task<void> Importer::import_version(const Context& context, const Held& held,
+                                    const ObjectInfo& object, const Stamp& stamp) {
+  GODWIT_CO_TRY(const bool wins, co_await take_version(held, object, stamp, IfLosing::skip));
+  if (wins) co_return Result<void>();
   // The version loses a conflict and will be overwritten, so archive it first.
-  GODWIT_CO_CHECK(co_await fetcher_.archive_object(context, object, archive_key(stamp.dot, key)));
-  is_archived = true;
-  GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::later));
+  const std::string archived = archive_key(stamp.dot, held.key());
+  GODWIT_CO_CHECK(co_await fetcher_.archive_object(context, object, archived));
+  GODWIT_CO_CHECK(co_await take_version(held, object, stamp, IfLosing::record));
   co_return Result<void>();
+}
+
+Task<void> Importer::import_safety_copies(const Context& context, SafetyCopies& copies) {
+  GODWIT_CO_CHECK(co_await intents_.confirm_pending(context));
+  GODWIT_CO_TRY(const std::vector<std::string> names, co_await copies.list(context));
+  for (const std::string& name : names) {
+    GODWIT_CO_TRY(const auto copy, co_await head_if_exists(context, core_.store, name));
+    if (copy) GODWIT_CO_CHECK(co_await import_safety_copy(context, *copy));
+    copies.expect_unused();
+  }
+  co_return Result<void>();
+}
+
+Task<void> Importer::import_safety_copy(const Context& context, const ObjectInfo& copy) {
+  const auto origin = ExposedKeys::origin_of(copy);
+  const auto stamp = origin ? core_.stamp(copy, origin->key) : std::nullopt;
+  if (!stamp) co_return Result<void>();
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, origin->key));
+  GODWIT_CO_TRY(const bool wins, co_await take_version(held, copy, *stamp, IfLosing::skip));
+  if (!wins) co_return Result<void>();
+  co_return co_await intents_.expose_again(held, origin->token);
 }
 
 Task<void> Importer::record_stored(const Held& held, StoredObject stored) {

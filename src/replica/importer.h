@@ -29,6 +29,10 @@ class Importer {
   /// Records a group write that the catalog lacks, using the write ID in the object's metadata.
   [[nodiscard]] Task<void> import_version(const Context& context, const Held& held,
                                           const ObjectInfo& object, const Stamp& stamp);
+  /// Adds the versions in the store's safety copies to an outdated catalog, and exposes their keys
+  /// again. A late write may have replaced such a version, or may still do so. Cost: a listing of
+  /// the safety copies, and a HEAD for each.
+  [[nodiscard]] Task<void> import_safety_copies(const Context& context, SafetyCopies& copies);
   /// Records the object's size and ETag, or the reason for its absence. Changes no versions.
   [[nodiscard]] Task<void> record_stored(const Held& held, catalog::StoredObject stored);
   /// Counts an object that another program wrote to this target and that was not imported.
@@ -69,6 +73,10 @@ class Importer {
  private:
   /// Returns the epoch for another program's write or delete.
   [[nodiscard]] std::uint32_t epoch() const;
+  enum class IfLosing : std::uint8_t { skip, record };
+  [[nodiscard]] Task<bool> take_version(const Held& held, const ObjectInfo& object,
+                                        const Stamp& stamp, IfLosing action);
+  [[nodiscard]] Task<void> import_safety_copy(const Context& context, const ObjectInfo& copy);
 
   ReplicaCore& core_;
   IntentLog& intents_;

@@ -298,6 +298,27 @@ Task<void> IntentLog::protect_current(const Context& context, const Held& held) 
   co_return co_await safety_copies_.save_current(context, held, entry.record, entry.stored);
 }
 
+Task<void> IntentLog::confirm_pending(const Context& context) {
+  for (const auto& [key, window_end] : std::map(in_doubt_)) {
+    GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+    if (!state.pending || !in_doubt_.contains(key)) continue;
+    GODWIT_CO_CHECK(co_await finish_if_known(context, held, state));
+  }
+  co_return Result<void>();
+}
+
+Task<void> IntentLog::expose_again(const Held& held, std::uint64_t token) {
+  const std::string& key = held.key();
+  core_.exposed.expose(key, token);
+  core_.exposed.add(key, kNoObject, core_.world.mono_now() + core_.options.late_write_window);
+  auto step = [&, row = core_.exposed.encode(key)](CatalogTables& /*tables*/, RowBatch& changes) {
+    changes.put(catalog::exposure_key(key), row);
+    return Result<void>();
+  };
+  co_return co_await core_.catalog.write(step, kv::Durability::now);
+}
+
 std::size_t IntentLog::unsettled_count() const {
   std::size_t count = core_.exposed.size();
   for (const auto& write : in_doubt_) count += core_.exposed.contains(write.first) ? 0 : 1;

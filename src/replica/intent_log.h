@@ -84,6 +84,12 @@ class IntentLog {
   /// If the key is exposed, makes a safety copy of its current version. Call this after recording a
   /// version that was not written through this log, such as an external write.
   [[nodiscard]] Task<void> protect_current(const Context& context, const Held& held);
+  /// Records each in-doubt write that the store shows. An outdated catalog needs this call, because
+  /// its pending writes may have been acknowledged since, and must then not be abandoned.
+  [[nodiscard]] Task<void> confirm_pending(const Context& context);
+  /// Exposes a key for a whole window, under the `token` of a safety copy that the catalog has no
+  /// record of. The key's abandoned writes are unknown, so they are presumed to include a delete.
+  [[nodiscard]] Task<void> expose_again(const Held& held, std::uint64_t token);
   /// Makes the store and the catalog agree on the key, using the constructor's callback.
   [[nodiscard]] Task<ExternalChange> reconcile(const Context& context, const Held& held) const {
     return reconcile_(context, held);

@@ -10,10 +10,14 @@ Replica::Replica(World& world, const NodeResources& shared, std::unique_ptr<Stor
       catalog_(std::move(catalog)),
       core_{world,        *store_,         *catalog_,         shared.roles,
             shared.clock, shared.failures, std::move(options)},
-      trust_(core_, shared.markers,
-             [this](const Context& context, Remedy remedy) {
-               return scanner_.compare(context, remedy);
-             }),
+      trust_(
+          core_, shared.markers,
+          [this](const Context& context, Remedy remedy) {
+            return scanner_.compare(context, remedy);
+          },
+          [this](const Context& context) {
+            return importer_.import_safety_copies(context, safety_copies_);
+          }),
       intents_(core_, safety_copies_, [this](const Context& context, const Held& held) {
         return reconciler_.reconcile(context, held);
       }) {
@@ -64,8 +68,8 @@ Task<void> Replica::set_sync_stage(SyncStage stage) {
 Task<void> Replica::run_maintenance(const Context& context) {
   const Result<void> collected = co_await tombstones_.collect(context);
   (void)co_await trust_.begin_to_vote();  // join quorums if caught up; else `status` says why not
-  // A store that another process has taken over must not be changed any more.
-  if (!trust_.refusal()) GODWIT_CO_CHECK(co_await intents_.resolve_all(context));
+  // Change nothing while the catalog may be outdated, or after another process has taken over.
+  if (trust_.is_open()) GODWIT_CO_CHECK(co_await intents_.resolve_all(context));
   co_return collected;
 }
 

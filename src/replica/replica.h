@@ -135,7 +135,7 @@ class Replica final : public Peer {
   transfer::StagedUploads staged_{*store_};
   std::unique_ptr<catalog::Catalog> catalog_;
   ReplicaCore core_;
-  // Each component depends only on earlier members, apart from two callbacks (see the constructor).
+  // Each component depends only on earlier members, apart from the constructor's callbacks.
   StoreTrust trust_;
   Fetcher fetcher_{core_, *this, trust_};
   VersionMerger merger_{core_, fetcher_};

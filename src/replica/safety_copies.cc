@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "store/objects.h"
+
 namespace godwit::replica {
 
 Task<void> SafetyCopies::save(const Context& context, const Held& held,
@@ -36,16 +38,24 @@ Task<void> SafetyCopies::remove_unused(const Context& context) {
   co_return swept;
 }
 
-Task<void> SafetyCopies::sweep(const Context& context) {
-  const auto listing = core_.store.list({.prefix = std::string(ExposedKeys::kFolder)});
+Task<std::vector<std::string>> SafetyCopies::list(const Context& context) const {
+  const std::string folder(ExposedKeys::kFolder);
+  std::vector<std::string> names;
+  if (!can_hold(core_.store, folder + "copy")) co_return names;
+  const auto listing = core_.store.list({.prefix = folder});
   while (true) {
-    GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
-    if (page.empty()) co_return Result<void>();
-    for (const ListEntry& copy : page) {
-      if (core_.exposed.uses(copy.key)) continue;
-      GODWIT_CO_CHECK(co_await remove_one(context, core_.store, copy.key));
-    }
+    GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing->next(context));
+    if (page.empty()) co_return names;
+    for (ListEntry& copy : page) names.push_back(std::move(copy.key));
   }
+}
+
+Task<void> SafetyCopies::sweep(const Context& context) {
+  GODWIT_CO_TRY(const std::vector<std::string> names, co_await list(context));
+  for (const std::string& name : names) {
+    if (!core_.exposed.uses(name)) GODWIT_CO_CHECK(co_await remove_one(context, core_.store, name));
+  }
+  co_return Result<void>();
 }
 
 }  // namespace godwit::replica

@@ -22,6 +22,8 @@ class SafetyCopies {
   /// because `remove_unused` deletes the copy later. REQUIRES: the key is exposed.
   [[nodiscard]] asio::awaitable<void> discard(const Context& context, const Held& held,
                                               const catalog::Dot& replaced);
+  /// Returns the store keys of all safety copies.
+  [[nodiscard]] Task<std::vector<std::string>> list(const Context& context) const;
   /// Makes the next `remove_unused` list the store. Call this when a key is no longer exposed.
   void expect_unused() { may_have_unused_ = true; }
   /// Deletes the copies of all keys that are no longer exposed.

@@ -19,9 +19,11 @@ constexpr Duration kSurveyTimeout = std::chrono::seconds(30);
 
 }  // namespace
 
-StoreTrust::StoreTrust(const ReplicaCore& core, LastMarkers& markers, Compare compare)
+StoreTrust::StoreTrust(const ReplicaCore& core, LastMarkers& markers, Compare compare,
+                       Recover recover)
     : core_(core),
       compare_(std::move(compare)),
+      recover_(std::move(recover)),
       identity_(core_.store, markers, core_.options.group, core_.options.name),
       marked_(core_.catalog.self().last) {}
 
@@ -50,6 +52,7 @@ Task<void> StoreTrust::renew(Outdated outdated) {
   };
   GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::now));
   is_known_ = is_open_ = false;
+  needs_recovery_ = needs_recovery_ || outdated == Outdated::yes;
   renewed_ = core_.world.mono_now();
   co_return Result<void>();
 }
@@ -92,6 +95,8 @@ Task<void> StoreTrust::verify(const Context& context) {
     copy_ = RestoredStore();
     if (!renewed_) GODWIT_CO_CHECK(co_await renew(Outdated::yes));
   }
+  if (needs_recovery_) GODWIT_CO_CHECK(co_await recover_(context));
+  needs_recovery_ = false;
   const bool is_same = continuity == Continuity::same && core_.catalog.self().is_complete;
   const bool is_unchanged = is_same && !copy_ && incomplete_.empty();
   const bool is_marked = last == marked_ && identity_.is_confirmed();

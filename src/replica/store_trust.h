@@ -46,7 +46,9 @@ struct ComparisonCoverage {
 class StoreTrust {
  public:
   using Compare = std::function<Task<Comparison>(const Context&, Remedy)>;
-  StoreTrust(const ReplicaCore& core, LastMarkers& markers, Compare compare);
+  /// Adds the store's safety copies to an outdated catalog, before the replica serves requests.
+  using Recover = std::function<Task<void>(const Context&)>;
+  StoreTrust(const ReplicaCore& core, LastMarkers& markers, Compare compare, Recover recover);
 
   /// Returns true if the store's marker object is newer than the catalog. `data_dir` is then an old
   /// copy, so the catalogs of all other stores are outdated too.
@@ -73,6 +75,7 @@ class StoreTrust {
   /// because comparing a bucket can take hours. Until `is_known`, each operation must first
   /// reconcile its key.
   [[nodiscard]] Task<void> until_open(const Context& context);
+  [[nodiscard]] bool is_open() const { return (is_known_ || is_open_) && !refusal_; }
   /// Returns true if the store was not emptied or restored, so a missing object implies a delete.
   [[nodiscard]] Task<bool> is_intact(const Context& context);
   /// Reads the store's marker object, and triggers an early `verify` unless it is current.
@@ -121,6 +124,8 @@ class StoreTrust {
 
   const ReplicaCore& core_;
   Compare compare_;
+  Recover recover_;
+  bool needs_recovery_ = false;
   Identity identity_;
   Newcomer newcomer_;
   bool is_known_ = false;  ///< the catalog knows what the store holds, or held before a restore
