@@ -394,7 +394,7 @@ class Service:
                 config += f'[stores.{name}]\nurl = "{url}"\n'
             rest = ", ".join(f'{{ store = "{name}" }}' for name in names[1:])
             config += f'[groups.g{group}]\nprimary = "{names[0]}"\ntargets = [{rest}]\n{more}'
-        with open(f"{self.home}/godwit.toml", "w") as file:
+        with open(os.open(f"{self.home}/godwit.toml", os.O_WRONLY | os.O_CREAT, 0o600), "w") as file:
             file.write(config)
         self.start()
 
@@ -617,8 +617,8 @@ def multisite_case():
     for client in case.clients:
         client.create_bucket(Bucket=bucket)
     service = Service([[case.url(0, bucket), case.url(1, bucket)]],
-                      'detect_changes = "webhook"\nhook_secret = "sesame"\n')
-    hook = f"http://127.0.0.1:{service.port}/api/v1/groups/g0/hooks/s3?secret=sesame"
+                      'detect_changes = "webhook"\nhook_secret = "open-sesame-please"\n')
+    hook = f"http://127.0.0.1:{service.port}/api/v1/groups/g0/hooks/s3?secret=open-sesame-please"
     topics = boto3.client("sns", endpoint_url=A, region_name="default", config=Config(signature_version="s3"))
     topic = topics.create_topic(Name="godwit", Attributes={"push-endpoint": hook})["TopicArn"]
     case.clients[0].put_bucket_notification_configuration(

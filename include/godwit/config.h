@@ -42,6 +42,9 @@ struct NodeLink {
   std::string token;
   std::string certificate_file;  ///< PEM chain; empty: plain HTTP, for a private network
   std::string key_file;          ///< PEM; empty: the key is in `certificate_file`
+  /// PEM. If set, other nodes must present a certificate from one of these CAs, and this node
+  /// presents `certificate_file` to them.
+  std::string client_ca_file = {};
 };
 
 /// The etcd cluster through which the nodes of a primary-replica group agree on the primary.
@@ -51,6 +54,8 @@ struct EtcdConfig {
   std::string prefix = "/godwit";  ///< the group's key is PREFIX/GROUP/state
   std::string user;                ///< empty if etcd requires no authentication
   std::string password;
+  std::string certificate_file = {};  ///< PEM client certificate, if etcd requires one
+  std::string key_file = {};          ///< PEM; empty: the key is in `certificate_file`
 };
 
 /// A target: a store that receives every write made to the primary.

@@ -48,4 +48,10 @@ inline void print_list(Session& session, const nlohmann::ordered_json& list,
   for (const auto& element : list) print(session, element.dump() + "\n");
 }
 
+/// Rejects a negative number, which CLI11 would convert to a huge unsigned number.
+[[nodiscard]] inline CLI::Validator non_negative() {
+  return {[](const std::string& text) { return text.contains('-') ? "must not be negative" : ""; },
+          ""};
+}
+
 }  // namespace godwit::cli

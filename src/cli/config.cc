@@ -128,6 +128,11 @@ Result<Config> load_config(World& world, const std::string& explicit_path,
   Config config{.remotes = std::move(read.stores), .file = std::move(read.file)};
   for (const ReplicationConfig& group : read.groups) config.groups.push_back(group.name);
   GODWIT_TRY(config.api, api_url(read.api));
+  config.token = read.api.operate_token.empty() ? read.api.read_token : read.api.operate_token;
+  if (read.s3 && read.api.operate_token.empty()) {
+    config.generated_token_file = config::generated_token_path(read.node);
+  }
+  config.ca_file = read.node.ca_file;
   add_rclone(config, world);
   return config;
 }

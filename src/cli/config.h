@@ -15,9 +15,12 @@ struct Config {
   /// Errors for unusable rclone remotes, by name; "" holds an error for the whole file. An error is
   /// reported only when a command refers to the remote.
   std::map<std::string, Error> unusable;
-  std::vector<std::string> groups;  ///< group names from godwit.toml
-  std::string file;                 ///< path of godwit.toml; empty if there is none
-  std::string api;                  ///< URL of the daemon's API on this machine
+  std::vector<std::string> groups;   ///< group names from godwit.toml
+  std::string file;                  ///< path of godwit.toml; empty if there is none
+  std::string api;                   ///< URL of the daemon's API on this machine
+  std::string token;                 ///< the best configured token for `api`; never printed
+  std::string generated_token_file;  ///< set if the daemon generates its operate token
+  std::string ca_file;
 };
 
 /// Loads godwit.toml (see `config::load_config`), then adds the remotes from $RCLONE_CONFIG or

@@ -50,6 +50,15 @@ Result<std::string> find_token(World& world, const std::string& file) {
   return std::string(http::first_token(*token));
 }
 
+/// Returns the token that the config, or the daemon's `data_dir`, has for this machine's daemon.
+std::string local_token(World& world, const Config& config) {
+  if (config.generated_token_file.empty()) return std::string(http::first_token(config.token));
+  // Another user cannot read `data_dir`. The daemon's 401 response then says that a token is
+  // needed.
+  const auto generated = read_file(world.disk(), config.generated_token_file, kMaxTokenSize);
+  return std::string(http::first_token(generated.value_or(config.token)));
+}
+
 }  // namespace
 
 std::string url_encode(const std::string& text) {
@@ -68,6 +77,10 @@ Result<ServiceClient> ServiceClient::make(Session& session, const ServiceOptions
   GODWIT_TRY(client.url_, http::parse_url(api));
   if (client.url_.target == "/") client.url_.target.clear();
   GODWIT_TRY(client.token_, find_token(session.world(), session.absolute(options.token_file)));
+  // Never send the local daemon's token to another address.
+  if (client.token_.empty() && api == session.config().api) {
+    client.token_ = local_token(session.world(), session.config());
+  }
   return client;
 }
 

@@ -12,7 +12,7 @@ namespace godwit::cli {
 /// The daemon's address and the credentials for calling it.
 struct ServiceOptions {
   std::string api;         ///< defaults to $GODWIT_API, then to the config
-  std::string token_file;  ///< empty: use $GODWIT_TOKEN, if set
+  std::string token_file;  ///< defaults to $GODWIT_TOKEN, then to the config
   std::string group;       ///< empty: the daemon's only group
 };
 

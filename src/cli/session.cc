@@ -32,15 +32,14 @@ int exit_code_of_error(const Error& error) {
 Session::Session(const GlobalOptions& options, const Streams& streams)
     : options_(options),
       streams_(streams),
-      output_(streams.out, streams.err, options.format, options.detail) {
-  http::ClientOptions client;
-  client.tls.ca_file = options.ca_file;
-  client_ = http::make_client(world_, client);
-  add_schemes(registry_, *client_, engine_);
-}
+      output_(streams.out, streams.err, options.format, options.detail) {}
 
 Result<void> Session::prepare() {
   GODWIT_TRY(config_, load_config(world_, options_.config_file, streams_.working_directory));
+  http::ClientOptions client;
+  client.tls.ca_file = options_.ca_file.empty() ? config_.ca_file : options_.ca_file;
+  client_ = http::make_client(world_, client);
+  add_schemes(registry_, *client_, engine_);
   Context context = Context(world_).with_cancel(cancel_.token());
   context = context.with_retry_budget(std::make_shared<RetryBudget>());
   if (!options_.timeout.empty()) {

@@ -104,8 +104,10 @@ void add_compare(CLI::App& command, SyncArguments& a) {
 void add_deletion(CLI::App& command, SyncArguments& a) {
   command.add_flag("--delete", a.remove_extra,
                    "after copying, delete objects that only the target has");
-  command.add_option("--max-delete", a.max_delete,
-                     "delete nothing if more objects than this would be deleted");
+  command
+      .add_option("--max-delete", a.max_delete,
+                  "delete nothing if more objects than this would be deleted")
+      ->check(non_negative());
 }
 
 void add_dry_run(CLI::App& command, SyncArguments& a) {

@@ -196,7 +196,8 @@ void add_upkeep_commands(CLI::App& app, ChosenCommand& chosen) {
                 "objects that another tool wrote to the target into its conflict archive");
   jobs.add_option("--max-delete", a->max_delete,
                   "with --delete: delete nothing if more objects than this would be deleted "
-                  "(default: half of the target's objects)");
+                  "(default: half of the target's objects)")
+      ->check(non_negative());
   jobs.add_flag("-n,--dry-run", a->dry_run, "only report what sync or repair would change");
   jobs.footer(R"(
 The daemon compares its targets with the primary while writes continue. `sync` replicates

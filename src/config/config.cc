@@ -1,13 +1,16 @@
 #include "config/config.h"
 
 #include <fmt/format.h>
+#include <sys/stat.h>
 #include <toml++/toml.h>
+#include <unistd.h>
 #include <algorithm>
 #include <boost/asio/ip/address.hpp>
 #include <ranges>
 
 #include "base/integer.h"
 #include "base/suggest.h"
+#include "base/text.h"
 #include "config/keys.h"
 #include "http/transport.h"
 #include "store/coding/coding_spec.h"
@@ -160,6 +163,7 @@ Result<void> Reader::read_table(const toml::node& node, const Keys<T>& keys,
     if (!given) return error_at(value, quoted + " cannot be a table, a list or a date", "");
     auto applied = apply_value(*key, path, *given, into, config_);
     if (!applied) return error_at(value, std::move(applied).error().with_context(quoted));
+    if (key->is_inline_secret) config_.inline_secret = fmt::format("{}.{}", path, name);
   }
   return {};
 }
@@ -555,6 +559,38 @@ std::string expand_path(const std::string& path, const std::string& home,
   return path;
 }
 
+/// Rejects a line with very many dots. The TOML parser overflows the stack on a key with thousands
+/// of dotted parts.
+Result<void> check_dots(const std::string& text, const std::string& file) {
+  constexpr std::ptrdiff_t kMaxDots = 200;
+  std::size_t number = 0;
+  for (const std::string_view line : split(text, '\n')) {
+    ++number;
+    if (std::ranges::count(line, '.') <= kMaxDots) continue;
+    return fail(Code::invalid_argument,
+                fmt::format("{}:{}: the line has more than {} dots", file, number, kMaxDots));
+  }
+  return {};
+}
+
+/// Rejects a config that another user has put in the working directory, such as /tmp. Such a config
+/// could send this user's tokens anywhere.
+Result<void> check_owner(Disk& disk, const std::string& path) {
+  GODWIT_TRY(const FileStat stat, disk.stat(path));
+  const Permissions& permissions = stat.permissions;
+  const bool is_trusted = permissions.owner == ::geteuid() || permissions.owner == 0;
+  if (is_trusted && (permissions.mode & S_IWOTH) == 0) return {};
+  return fail(Error(Code::invalid_argument, path + " belongs to another user, or all may write it")
+                  .with_hint("if you trust the file, name it with --config"));
+}
+
+Result<void> check_inline_secret(Disk& disk, const Config& config) {
+  if (config.inline_secret.empty()) return {};
+  auto is_private = read_secret_if_there(disk, config.file, kMaxFileSize);
+  if (is_private) return {};
+  return fail(std::move(is_private).error().with_context(config.inline_secret + " is a secret"));
+}
+
 template <class T>
 SectionInfo info_of(std::string name, const Keys<T>& keys) {
   SectionInfo section{.name = std::move(name)};
@@ -572,6 +608,8 @@ Result<void> check_listen_security(const ApiConfig& api) {
                                 api.listen))
                   .with_hint("set api.operate_token_file, or listen on 127.0.0.1"));
 }
+
+std::string generated_token_path(const NodeConfig& node) { return node.data_dir + "/api_token"; }
 
 std::vector<SectionInfo> config_sections() {
   return {info_of("node", node_keys()),
@@ -604,6 +642,7 @@ Result<Config> parse_config(World& world, const std::string& text, const std::st
                             const Overrides& overrides, const std::string& working_directory) {
   Config config;
   config.file = file;
+  GODWIT_CHECK(check_dots(text, file));
   toml::table root;
   try {
     root = toml::parse(text, file);
@@ -636,7 +675,12 @@ Result<Config> load_config(World& world, const std::string& explicit_path,
   if (!wanted.empty()) paths = {wanted};
   for (const std::string& path : paths) {
     GODWIT_TRY(const auto text, read_file_if_there(world.disk(), path, kMaxFileSize));
-    if (text) return parse_config(world, *text, path, overrides, working_directory);
+    if (!text) continue;
+    const bool is_in_working_directory = wanted.empty() && path == paths.front();
+    if (is_in_working_directory) GODWIT_CHECK(check_owner(world.disk(), path));
+    GODWIT_TRY(Config config, parse_config(world, *text, path, overrides, working_directory));
+    GODWIT_CHECK(check_inline_secret(world.disk(), config));
+    return config;
   }
   if (!wanted.empty())
     return fail(Code::invalid_argument, fmt::format("config {} does not exist", wanted));

@@ -30,6 +30,9 @@ struct ApiConfig {
   std::string listen = "127.0.0.1:7070";
   std::string read_token;     ///< never printed
   std::string operate_token;  ///< never printed
+  std::string metrics_token;  ///< never printed
+  /// The contents of `generated_token_path`, which the daemon fills in. Never printed.
+  std::string generated_token;
   Bytes max_body = Bytes{5} << 40;
   std::size_t max_connections = 256;
   Duration request_timeout = std::chrono::seconds(60);
@@ -39,7 +42,13 @@ struct ApiConfig {
   std::string certificate_file;
   std::string key_file;
 
-  [[nodiscard]] bool has_tokens() const { return !read_token.empty() || !operate_token.empty(); }
+  /// Returns the tokens that grant full access. A configured token replaces the generated one.
+  [[nodiscard]] const std::string& full_access_tokens() const {
+    return operate_token.empty() ? generated_token : operate_token;
+  }
+  [[nodiscard]] bool has_tokens() const {
+    return !read_token.empty() || !metrics_token.empty() || !full_access_tokens().empty();
+  }
 };
 
 /// [s3]: the endpoint for S3 clients.
@@ -48,6 +57,7 @@ struct S3Config {
   std::string certificate_file;
   std::string key_file;
   std::size_t max_connections = 2048;
+  Duration upload_expiry = std::chrono::days(7);  ///< 0: incomplete uploads never expire
   gateway::Config gateway;
 };
 
@@ -59,6 +69,7 @@ struct LogConfig {
   LogLevel level = LogLevel::info;
   LogFormat format = LogFormat::text;
   Duration slow = std::chrono::seconds(10);  ///< slower requests log a warning; 0 disables this
+  std::string access_file;                   ///< the access log; empty: none
 };
 
 /// How a group detects external changes to the stores that accept writes.
@@ -90,6 +101,7 @@ struct Config {
   /// Every explicit setting from the file, environment and flags, keyed by "SECTION.KEY". Reloads
   /// compare these maps. Secrets are stored resolved, so that rotation is detected. Never printed.
   std::map<std::string, std::string> settings;
+  std::string inline_secret;  ///< the key of a secret that the file itself contains, if any
 };
 
 /// Pairs of "SECTION.KEY" and value, for keys in [node], [api] or [log].
@@ -97,6 +109,9 @@ using Overrides = std::vector<std::pair<std::string, std::string>>;
 
 /// Fails with invalid_argument if the API has a non-loopback address but no operate token.
 [[nodiscard]] Result<void> check_listen_security(const ApiConfig& api);
+
+/// Returns the file in which a daemon with [s3] keeps the operate token that it generates.
+[[nodiscard]] std::string generated_token_path(const NodeConfig& node);
 
 /// Returns the configured keys that have no effect because `group` has no primary.
 [[nodiscard]] std::vector<std::string> ineffective_keys(const Config& config,
@@ -124,7 +139,8 @@ struct SectionInfo {
 
 /// Loads `explicit_path`, or else $GODWIT_CONFIG, or else the first file of `config_search_path`.
 /// `overrides` take precedence over the file, and the file over the environment.
-/// Errors: invalid_argument with file, line and key, and a suggestion for an unknown key.
+/// Errors: invalid_argument with file, line and key, and a suggestion for an unknown key; also if
+/// other users can read a secret in the file, or control the godwit.toml of the working directory.
 [[nodiscard]] Result<Config> load_config(World& world, const std::string& explicit_path,
                                          const std::string& working_directory,
                                          const Overrides& overrides = {});

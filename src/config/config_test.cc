@@ -54,7 +54,7 @@ TEST(ServiceConfig, an_s3_endpoint_needs_a_bucket_of_a_group_and_a_key_that_may_
     return message_of(world, std::string(kTwoStores) + group + "[s3]\n" + s3);
   };
   const std::string bucket = "[s3.buckets.photos]\ngroup = \"docs\"\n";
-  const std::string key = "[s3.keys.me]\nsecret_key = \"s\"\n";
+  const std::string key = "[s3.keys.me]\nsecret_key = \"0123456789abcdef\"\n";
   EXPECT_EQ(message(bucket + "prefix = \"p/\"\n" + key + "read = [\"ph*\"]\n"), "fine");
   EXPECT_TRUE(says(message(""), "[s3] has no bucket"));
   EXPECT_TRUE(says(message(bucket), "[s3] has no access key"));
@@ -99,7 +99,7 @@ TEST(ServiceConfig, secrets_come_from_variables_from_files_and_from_the_text_its
   FakeWorld world;
   world.variables["ID"] = "from-variable";
   world.write("secret", "from-file\r\n");
-  world.write("credential", "from-systemd\n");
+  world.write("credential", "a-token-from-systemd\n");
   world.variables["CREDENTIALS_DIRECTORY"] = world.path("");
   const std::string store = "[stores.a]\nurl = \"s3://bucket\"\n";
   const auto config = parse_config(world,
@@ -113,7 +113,7 @@ TEST(ServiceConfig, secrets_come_from_variables_from_files_and_from_the_text_its
                                                 {"secret_key", "from-file"},
                                                 {"secret_key_file", world.path("secret")},
                                                 {"session_token", "from-text"}}));
-  EXPECT_EQ(config->api.operate_token, "from-systemd");
+  EXPECT_EQ(config->api.operate_token, "a-token-from-systemd");
   world.variables.erase("CREDENTIALS_DIRECTORY");
   world.variables["EMPTY"] = "";
   world.write("empty", "\n");
@@ -135,7 +135,7 @@ TEST(ServiceConfig, secrets_come_from_variables_from_files_and_from_the_text_its
 TEST(ServiceConfig, a_secret_file_readable_by_others_is_refused_except_systemd_credentials) {
   FakeWorld world;
   for (const char* name : {"token", "secret"}) {
-    world.write(name, "x");
+    world.write(name, "0123456789abcdef");
     std::filesystem::permissions(world.path(name), std::filesystem::perms(0644));
   }
   const std::string todo = " is readable by other users (chmod 600 ";
@@ -426,13 +426,13 @@ TEST(ServiceConfig, flags_override_the_file_which_overrides_the_environment) {
 
 TEST(ServiceConfig, settings_from_flags_and_the_environment_are_compared_too) {
   FakeWorld world;
-  world.write("token", "old");
+  world.write("token", "the-old-token-of-the-api");
   world.variables["GODWIT_API_READ_TOKEN_FILE"] = world.path("token");
   const Overrides flags = {{"api.operate_token_file", world.path("token")}, {"log.slow", "1s"}};
   const auto before = parse_config(world, "[log]\nslow = \"2s\"\n", "f", flags);
   ASSERT_TRUE(before) << before.error().to_string();
   EXPECT_EQ(before->settings.at("log.slow"), "1s");
-  world.write("token", "new");
+  world.write("token", "the-new-token-of-the-api");
   const auto after = parse_config(world, "", "f", flags);
   ASSERT_TRUE(after);
   for (const char* key : {"api.read_token_file", "api.operate_token_file"}) {
@@ -443,7 +443,8 @@ TEST(ServiceConfig, settings_from_flags_and_the_environment_are_compared_too) {
 TEST(ServiceConfig, every_documented_key_is_parsed_and_has_its_documented_default) {
   FakeWorld world;
   const std::string rest_of_s3 =
-      "[s3.buckets.all]\ngroup = \"g\"\n[s3.keys.k]\nsecret_key = \"s\"\nread = \"all\"\n"
+      "[s3.buckets.all]\ngroup = \"g\"\n[s3.keys.k]\nsecret_key = \"0123456789abcdef\"\nread = "
+      "\"all\"\n"
       "[stores.a]\nurl = \"file:///a\"\n[groups.g]\nprimary = \"a\"\n";
   for (const SectionInfo& section : config_sections()) {
     for (const KeyInfo& key : section.keys) {

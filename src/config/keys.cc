@@ -5,9 +5,11 @@
 #include <algorithm>
 #include <cctype>
 #include <iterator>
+#include <span>
 #include <sstream>
 
 #include "base/suggest.h"
+#include "base/text.h"
 #include "store/coding/coding_spec.h"
 
 namespace godwit::config {
@@ -55,11 +57,39 @@ void add_secret(Keys<T>& keys, const std::string& name, SecretField field,
     const auto parse = [=](T& into, const Value& given) {
       return read_secret(given, source, field(into));
     };
-    keys.push_back({{name + suffix, "text", "", help}, parse, field});
+    keys.push_back(
+        {{name + suffix, "text", "", help}, parse, field, source == SecretSource::value});
   };
   add("_env", SecretSource::variable, "name of the environment variable that holds " + what);
   add("_file", SecretSource::file, fmt::format("a file that holds {}{}", what, kRelativePathHelp));
   add("", SecretSource::value, what + ", inline; keep the config file private");
+}
+
+/// Rejects a secret that is short enough to guess. A token file has one secret per line.
+Result<void> check_strength(std::string_view secrets) {
+  constexpr std::size_t kMinLength = 16;
+  for (std::string_view line : split(secrets, '\n')) {
+    if (line.ends_with('\r')) line.remove_suffix(1);
+    if (line.empty() || line.size() >= kMinLength) continue;
+    return fail(Error(Code::invalid_argument,
+                      fmt::format("the secret has fewer than {} characters", kMinLength))
+                    .with_hint("generate one with `openssl rand -hex 32`"));
+  }
+  return {};
+}
+
+/// Like `add_secret`, for a secret with which clients log in to godwit.
+template <class T>
+void add_login_secret(Keys<T>& keys, const std::string& name, Field<T, std::string> field,
+                      const std::string& what) {
+  const std::size_t first = keys.size();
+  add_secret(keys, name, field, what);
+  for (Key<T>& key : std::span(keys).subspan(first)) {
+    key.parse = [parse = key.parse, field](T& into, const Value& given) -> Result<void> {
+      GODWIT_CHECK(parse(into, given));
+      return check_strength(field(into));
+    };
+  }
 }
 
 /// Defines a config key that names a file. Parsing only checks the file, which is loaded later.
@@ -124,6 +154,19 @@ void add_certificate(Keys<T>& keys) {
                "PEM private key (default: read from `certificate_file`); can be reloaded"));
 }
 
+template <class T>
+void add_etcd_certificate(Keys<T>& keys, Field<T, std::string> certificate,
+                          Field<T, std::string> private_key) {
+  keys.push_back(file_key("etcd_certificate", certificate, "PEM client certificate for etcd"));
+  keys.push_back(
+      file_key("etcd_key", private_key, "PEM private key (default: read from `etcd_certificate`)"));
+}
+
+Result<void> check_access_file(const LogConfig& log) {
+  if (log.access_file.empty() || log.access_file.starts_with('/')) return {};
+  return fail(Code::invalid_argument, "must be an absolute path");
+}
+
 /// Defines a config key for a compression or encryption option, validated later with the URL.
 Key<StoreDraft> coding_key(const OptionInfo& option) {
   Key<StoreDraft> result{
@@ -158,14 +201,18 @@ Keys<GroupDraft> make_node_link_keys() {
   using T = GroupDraft;
   Keys<T> keys = {key("nodes_listen", GODWIT_FIELD(config.nodes.listen),
                       "ADDRESS:PORT on which other nodes connect to follow this node's stores")};
-  add_secret(keys, "nodes_token", GODWIT_FIELD(config.nodes.token),
-             "the token that all nodes of the group share");
+  add_login_secret(keys, "nodes_token", GODWIT_FIELD(config.nodes.token),
+                   "the token that all nodes of the group share");
   keys.push_back(
       file_key("nodes_certificate", GODWIT_FIELD(config.nodes.certificate_file),
                "PEM certificate chain; if set, other nodes connect over https; can be reloaded"));
   keys.push_back(
       file_key("nodes_key", GODWIT_FIELD(config.nodes.key_file),
                "PEM private key (default: read from `nodes_certificate`); can be reloaded"));
+  keys.push_back(
+      file_key("nodes_client_ca", GODWIT_FIELD(config.nodes.client_ca_file),
+               "PEM CA certificates; if set, other nodes must present a certificate from "
+               "these CAs, and this node presents `nodes_certificate`"));
   keys.push_back(
       key("etcd", GODWIT_FIELD(config.etcd.endpoints),
           "etcd endpoints, such as `http://a:2379`, for a group with a primary and several nodes "
@@ -177,6 +224,8 @@ Keys<GroupDraft> make_node_link_keys() {
           "etcd user with read and write access to the prefix (default: no authentication)"));
   add_secret(keys, "etcd_password", GODWIT_FIELD(config.etcd.password),
              "the password of `etcd_user`");
+  add_etcd_certificate(keys, GODWIT_FIELD(config.etcd.certificate_file),
+                       GODWIT_FIELD(config.etcd.key_file));
   return keys;
 }
 
@@ -306,8 +355,8 @@ void add_detection_keys(Keys<GroupDraft>& keys) {
   keys.push_back(key("most_removals", GODWIT_FIELD(config.detection.most_removals),
                      "maximum number of deletions by other tools that are replicated per hour; "
                      "further deletions wait for approval in `godwit review`"));
-  add_secret(keys, "hook_secret", GODWIT_FIELD(detect.hook_secret),
-             "the secret that authenticates webhook senders");
+  add_login_secret(keys, "hook_secret", GODWIT_FIELD(detect.hook_secret),
+                   "the secret that authenticates webhook senders");
   add_secret(keys, "event_webhook", GODWIT_FIELD(event_webhook),
              "the URL to which events are posted, except per-write events");
 }
@@ -362,6 +411,8 @@ Keys<patroni::ClusterConfig> make_connection_keys() {
       key("patroni_user", GODWIT_FIELD(login.user),
           "user from `restapi.authentication` in Patroni's config (default: none)")};
   add_secret(keys, "etcd_password", GODWIT_FIELD(etcd.password), "the password of `etcd_user`");
+  add_etcd_certificate(keys, GODWIT_FIELD(etcd.tls.certificate_file),
+                       GODWIT_FIELD(etcd.tls.key_file));
   add_secret(keys, "patroni_password", GODWIT_FIELD(login.password),
              "the password of `patroni_user`");
   return keys;
@@ -410,9 +461,12 @@ Keys<ApiConfig> api_keys() {
   const auto listen = key("listen", GODWIT_FIELD(listen),
                           "ADDRESS:PORT; a non-loopback address requires an operate token");
   Keys<T> keys = {with_check(listen, check_listen<T>)};
-  add_secret(keys, "read_token", GODWIT_FIELD(read_token), "the bearer token for read-only access");
-  add_secret(keys, "operate_token", GODWIT_FIELD(operate_token),
-             "the bearer token for full access");
+  add_login_secret(keys, "read_token", GODWIT_FIELD(read_token),
+                   "the bearer token for read-only access");
+  add_login_secret(keys, "operate_token", GODWIT_FIELD(operate_token),
+                   "the bearer token for full access");
+  add_login_secret(keys, "metrics_token", GODWIT_FIELD(metrics_token),
+                   "the bearer token for `/metrics` only");
   add_certificate(keys);
   keys.push_back(
       size_key("max_body", GODWIT_FIELD(max_body), "maximum size of an uploaded object"));
@@ -442,8 +496,8 @@ Keys<S3Config> s3_keys() {
   const auto listen = key("listen", GODWIT_FIELD(listen), "ADDRESS:PORT");
   const auto connections = key(
       "max_connections", GODWIT_FIELD(max_connections),
-      "maximum concurrent connections; a new connection replaces an idle one or is rejected with "
-      "503");
+      "maximum concurrent connections; a new connection replaces an idle, unauthenticated or slow "
+      "connection, or is rejected with 503");
   Keys<T> keys = {
       with_check(listen, check_listen<T>),
       key("region", GODWIT_FIELD(gateway.region),
@@ -453,7 +507,10 @@ Keys<S3Config> s3_keys() {
       key("new_buckets_in", GODWIT_FIELD(gateway.new_buckets_in),
           "the group in which clients may create buckets, each stored under the prefix `NAME/` "
           "(default: clients cannot create buckets)"),
-      with_check(connections, check_max_connections<T>)};
+      with_check(connections, check_max_connections<T>),
+      key("upload_expiry", GODWIT_FIELD(upload_expiry),
+          "incomplete multipart uploads in the stores of the buckets' groups are aborted at this "
+          "age; 0: never")};
   add_certificate(keys);
   keys.push_back(
       {.info = {.name = kAccessKeys, .values = "tables", .help = "one table per access key id"}});
@@ -465,7 +522,7 @@ Keys<S3Config> s3_keys() {
 Keys<gateway::AccessKey> access_key_keys() {
   using T = gateway::AccessKey;
   Keys<T> keys;
-  add_secret(keys, "secret_key", GODWIT_FIELD(secret), "the secret key");
+  add_login_secret(keys, "secret_key", GODWIT_FIELD(secret), "the secret key");
   keys.push_back(
       key("read", GODWIT_FIELD(read),
           "buckets from which the key may read objects; a trailing `*` matches any suffix"));
@@ -474,6 +531,9 @@ Keys<gateway::AccessKey> access_key_keys() {
   keys.push_back(key("delete", GODWIT_FIELD(remove),
                      "buckets in which the key may delete objects or the bucket itself"));
   keys.push_back(key("list", GODWIT_FIELD(list), "buckets whose objects the key may list"));
+  keys.push_back(key("rate_limit", GODWIT_FIELD(rate_limit),
+                     "maximum requests per second, in bursts of twice that; excess requests get "
+                     "`SlowDown`; 0: unlimited; can be reloaded"));
   return keys;
 }
 
@@ -490,7 +550,10 @@ Keys<LogConfig> log_keys() {
           key("format", GODWIT_FIELD(format), "format of the log lines on standard error"),
           key("slow", GODWIT_FIELD(slow),
               "requests and store calls that take longer are logged as warnings; `0s`: disabled; a "
-              "change applies to store calls only after a restart")};
+              "change applies to store calls only after a restart"),
+          with_check(key("access_file", GODWIT_FIELD(access_file),
+                         "file that receives one JSON line per S3 or API request (default: none)"),
+                     check_access_file)};
 }
 
 Keys<StoreDraft> store_keys() {
@@ -513,6 +576,7 @@ Keys<StoreDraft> store_keys() {
     };
   };
   add_reloadable_secret("access_key", "the access key");
+  keys.back().is_inline_secret = false;  // the access key is only a name
   add_reloadable_secret("secret_key", "the secret key");
   add_reloadable_secret("session_token", "the session token");
   secret("password", "the password for `postgres:` and `redis:` stores");

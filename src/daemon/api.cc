@@ -1,7 +1,10 @@
 #include "daemon/api.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
+#include "base/public_enums.h"
 #include "daemon/request.h"
 #include "daemon/service.h"
 #include "daemon/shapes.h"
@@ -102,38 +105,53 @@ std::optional<Reply> check_access(const Service& service, const http::RequestHea
   if (route.access == Access::open) return std::nullopt;
   const auto access = granted_access(service, head);
   if (!access) return no_token(route, id);
-  if (*access == Access::operate || route.access == Access::read) return std::nullopt;
-  return error_with_status(
-      403, Error(Code::permission_denied, "this operation requires the operate token"), id);
+  const Access needed = route.access == Access::hook ? Access::operate : route.access;
+  if (*access >= needed) return std::nullopt;
+  const std::string why = fmt::format("this operation requires the {} token", enum_name(needed));
+  return error_with_status(403, Error(Code::permission_denied, why), id);
 }
 
-/// Returns true for routes, such as health checks and metrics, that must work during a flood.
-bool is_never_limited(const Route& route) {
-  return route.access == Access::open || route.path == "/metrics";
+/// Describes the caller for the login throttle, the rate limit and the access log.
+http::Login login_of(const Service& service, const http::RequestHead& head, Hook hook) {
+  if (hook == Hook::accepted) return {.client = "webhook secret"};
+  const auto access = hook == Hook::refused ? std::nullopt : granted_access(service, head);
+  if (access && !service.config().api.has_tokens()) return {.client = head.peer};
+  if (access) return {.client = fmt::format("{} token", enum_name(*access))};
+  if (head.headers.find("Authorization") || head.target.contains('?')) {
+    return {.result = http::Login::Result::wrong, .reason = "the token is wrong or missing"};
+  }
+  return {.result = http::Login::Result::invalid, .reason = "the request has no token"};
 }
 
-/// Returns the rate-limit key: the role of the caller's token, or else the caller's address.
-std::string caller_of(const Service& service, const http::RequestHead& head) {
-  const auto access = granted_access(service, head);
-  if (!access || !service.config().api.has_tokens()) return head.peer;
-  return *access == Access::operate ? "the operate token" : "the read token";
-}
-
-/// Applies the rate limit. Requests `denied` with 401 count against a separate per-address limit.
-std::optional<Reply> check_rate(Service& service, const http::RequestHead& head, const Route& route,
-                                const std::optional<Reply>& denied, const std::string& id) {
-  if (is_never_limited(route)) return std::nullopt;
-  const MonoTime now = service.world().mono_now();
-  const bool wrong = denied && denied->status == 401;
-  const auto pause = wrong ? service.wrong_tokens().take(head.peer, now)
-                           : service.rate_limit().take(caller_of(service, head), now);
+/// Applies `api.rate_limit`. Metrics are exempt, because they must work during a flood.
+std::optional<Reply> check_rate(Service& service, const Route& route, const std::string& caller,
+                                const std::string& id) {
+  if (route.access == Access::metrics) return std::nullopt;
+  const auto pause = service.rate_limit().take(caller, service.world().mono_now());
   if (!pause) return std::nullopt;
-  Error error(Code::limit_exceeded, wrong ? "too many requests without a valid token"
-                                          : "the request rate exceeds api.rate_limit");
-  return error_reply(std::move(error)
+  return error_reply(Error(Code::limit_exceeded, "the request rate exceeds api.rate_limit")
                          .with(Retry::later)
                          .with_retry_after(std::chrono::ceil<std::chrono::milliseconds>(*pause)),
                      id);
+}
+
+/// Authenticates and authorizes a request. Returns the response if the request is refused.
+asio::awaitable<std::optional<Reply>> admit(Service& service, http::Exchange& exchange,
+                                            const Route& route, Hook hook,
+                                            gateway::AccessRecord& record) {
+  const http::RequestHead& head = exchange.head();
+  const std::string& id = record.request_id;
+  std::optional<Reply> denied;
+  if (hook == Hook::refused) denied = no_token(route, id);
+  if (hook == Hook::undecided) denied = check_access(service, head, route, id);
+  if (route.access == Access::open) co_return denied;
+  const http::Login login = login_of(service, head, hook);
+  record.key = login.client;
+  record.operation = fmt::format("{} {}", route.method, route.path);
+  const Result<void> logged_in = co_await exchange.log_in(login);
+  if (denied) co_return denied;
+  if (!logged_in) co_return error_reply(logged_in.error(), id);
+  co_return check_rate(service, route, login.client, id);
 }
 
 Task<Reply> run_handler(Call& call, const Route& route) {
@@ -145,8 +163,10 @@ Task<Reply> run_handler(Call& call, const Route& route) {
   co_return co_await route.handler(call);
 }
 
-asio::awaitable<Reply> reply_to(Service& service, http::Exchange& exchange, const std::string& id) {
+asio::awaitable<Reply> reply_to(Service& service, http::Exchange& exchange,
+                                gateway::AccessRecord& record) {
   const http::RequestHead& head = exchange.head();
+  const std::string& id = record.request_id;
   auto target = parse_target(head.target);
   if (!target) co_return error_reply(target.error(), id);
   auto found = find_route(head.method, target->path);
@@ -164,14 +184,9 @@ asio::awaitable<Reply> reply_to(Service& service, http::Exchange& exchange, cons
     co_return reply;
   }
   const Hook hook = check_hook(service, head, *found, target->query);
-  if (hook == Hook::refused) co_return no_token(*found->route, id);
-  auto denied = check_access(service, head, *found->route, id);
-  if (hook == Hook::accepted) denied.reset();
-  if (auto limited = check_rate(service, head, *found->route, denied, id)) {
-    co_return *std::move(limited);
+  if (auto refusal = co_await admit(service, exchange, *found->route, hook, record)) {
+    co_return *std::move(refusal);
   }
-  if (denied) co_return *std::move(denied);
-  if (found->route->access != Access::open) exchange.mark_authenticated();
   Call call{.service = service,
             .exchange = exchange,
             .id = id,
@@ -232,7 +247,8 @@ void log_request(Service& service, const RequestOutcome& outcome) {
 std::optional<Access> granted_access(const Service& service, const http::RequestHead& head) {
   const config::ApiConfig& api = service.config().api;
   const std::string_view authorization = head.headers.find("Authorization").value_or("");
-  return access_of(authorization, api.read_token, api.operate_token);
+  if (!api.has_tokens()) return Access::operate;
+  return access_of(authorization, api);
 }
 
 unsigned status_of(Code code) {
@@ -272,7 +288,9 @@ asio::awaitable<void> serve(Service& service, http::Exchange& exchange) {
   const MonoTime began = service.world().mono_now();
   const http::RequestHead& head = exchange.head();
   const std::string id = id_of(service, head);
-  Reply reply = co_await reply_to(service, exchange, id);
+  gateway::AccessRecord record{
+      .time = service.world().wall_now(), .request_id = id, .address = head.peer};
+  Reply reply = co_await reply_to(service, exchange, record);
   if (!reply.sent && !exchange.has_responded()) {
     http::ServerResponse response{.status = reply.status, .headers = std::move(reply.headers)};
     response.headers.set("X-Request-Id", id);
@@ -280,8 +298,13 @@ asio::awaitable<void> serve(Service& service, http::Exchange& exchange) {
     if (reply.status != 204) response.body = dump(reply.body) + "\n";
     (void)co_await exchange.respond(std::move(response));
   }
-  log_request(service,
-              {.id = id, .reply = reply, .head = head, .took = service.world().mono_now() - began});
+  record.duration = service.world().mono_now() - began;
+  log_request(service, {.id = id, .reply = reply, .head = head, .took = record.duration});
+  if (record.operation.empty()) co_return;  // an unknown path, or a path that needs no token
+  record.object = without_secret(head.target);
+  record.status = reply.status;
+  record.bytes_received = exchange.body_size().value_or(0);
+  service.access_log().add(record);
 }
 
 const std::vector<Route>& routes() {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <boost/describe/enum.hpp>
 #include <map>
 #include <optional>
 #include <string>
@@ -37,12 +38,15 @@ struct Call {
   }
 };
 
+/// The role that a route requires. Up to `operate`, each role includes the earlier roles.
 enum class Access : std::uint8_t {
   open,
+  metrics,
   read,
   operate,
   hook  ///< needs the group's webhook secret or the operate token
 };
+BOOST_DESCRIBE_ENUM(Access, open, metrics, read, operate, hook)
 
 enum class Type : std::uint8_t { text, boolean, count };
 
@@ -83,7 +87,8 @@ struct Route {
 /// Returns the OpenAPI 3.0 document for all routes, indented.
 [[nodiscard]] std::string openapi();
 
-/// Returns the access that the request's token grants. See `access_of`.
+/// Returns the access that the request's token grants. If the API has no tokens, everyone has full
+/// access; the API then listens only on loopback.
 [[nodiscard]] std::optional<Access> granted_access(const Service& service,
                                                    const http::RequestHead& head);
 

@@ -2,6 +2,7 @@
 
 #include "daemon/api.h"
 #include "daemon/doctor.h"
+#include "daemon/exposure.h"
 #include "daemon/service.h"
 #include "node/admin.h"
 
@@ -62,6 +63,15 @@ Task<Reply> diagnosis_reply(Call& call, Probing probing) {
     if (!only.empty() && only != name) continue;
     GODWIT_CO_TRY(facts.groups.emplace_back(), co_await group_facts(group, probing));
   }
+  facts.exposure = find_open_ports(service.config());
+  if (probing == Probing::yes) {
+    const Context context = Context(service.world()).with_cancel(call.exchange.stopping());
+    const auto stores = co_await find_public_versions(context, service.config());
+    facts.exposure.insert(facts.exposure.end(), stores.begin(), stores.end());
+  }
+  std::erase_if(facts.exposure, [&only](const CheckResult& finding) {
+    return !only.empty() && !finding.group.empty() && finding.group != only;
+  });
   Reply reply{.body = shape(examine(facts))};
   reply.body["probed"] = probing == Probing::yes;
   co_return reply;

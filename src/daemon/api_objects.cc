@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 
 #include <limits>
+#include <ranges>
 #include <utility>
 
 #include "base/integer.h"
@@ -9,6 +10,7 @@
 #include "daemon/service.h"
 #include "daemon/shapes.h"
 #include "node/objects.h"
+#include "store/objects.h"
 
 namespace godwit::daemon {
 namespace {
@@ -350,9 +352,11 @@ Task<Receipt> put_body(Call& call, node::Host& host, Body& body, const WriteOpti
     const Context context = session.streaming_context(options.timeout, options.request_id);
     // On cancellation, abort a read that waits for the client's body. The abort runs on the HTTP
     // thread (`home`) before this lambda's result arrives there, so `call` is still alive then.
-    const CancelRegistration on_cancel = context.cancel().on_cancel(
-        [&home, &call] { asio::post(home.executor(), [&call] { call.exchange.abort_body(); }); });
-    const transfer::Incoming incoming{.body = &streamed, .size = size};
+    const auto abort = [&home, &call] {
+      asio::post(home.executor(), [&call] { call.exchange.abort_body(); });
+    };
+    const CancelRegistration on_cancel = context.cancel().on_cancel(abort);
+    const transfer::Incoming incoming{.body = &streamed, .size = size, .interrupt = abort};
     co_return co_await session.group().put(context, key, incoming, options);
   });
 }
@@ -368,6 +372,9 @@ Task<Reply> put_object(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(WriteOptions options, write_options(call));
   options.metadata = metadata_of(call.exchange.head().headers);
+  if (std::ranges::any_of(std::views::keys(options.metadata.user), is_reserved_metadata)) {
+    co_return fail(Code::invalid_argument, "metadata names that begin with 'godwit-' are reserved");
+  }
   const Bytes limit = call.service.config().api.max_body;
   const std::optional<Bytes> size = call.exchange.body_size();
   if (size.value_or(0) > limit) co_return RequestBody::too_large(limit);

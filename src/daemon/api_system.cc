@@ -60,9 +60,12 @@ Task<Reply> metrics(Call& call) {
                       .last_drill = group.drills->last()});
   }
   const bool ready = service.is_ready() && service.groups().all_open();
-  const ProcessMetricsInput process{.ready = ready && can_serve,
-                                    .connections = service.connections(),
-                                    .jobs_running = service.jobs().running()};
+  ProcessMetricsInput process{.ready = ready && can_serve,
+                              .connections = service.connections(),
+                              .jobs_running = service.jobs().running()};
+  if (service.is_ready() && service.s3() != nullptr) {
+    GODWIT_CO_TRY(process.s3, co_await service.s3()->metrics());
+  }
   std::vector<PostgresMetricsInput> clusters;
   for (const auto& [name, served] : service.postgres().all()) {
     if (served.cluster) clusters.push_back({.name = name, .status = served.cluster->status()});
@@ -139,6 +142,7 @@ std::vector<Route> system_routes() {
            .response = "Role"},
           {.method = "GET",
            .path = "/metrics",
+           .access = Access::metrics,
            .handler = metrics,
            .summary = "Returns all metrics in the Prometheus text format",
            .response = "text/plain"},

@@ -502,9 +502,10 @@ TEST_F(ApiTest, calls_blocked_on_stores_do_not_block_readers) {
 }
 
 TEST_F(ApiTest, a_caller_can_query_the_role_of_its_token) {
-  api = "read_token = \"look\"\noperate_token = \"act\"\n";
+  api = "read_token = \"the-reading-token\"\noperate_token = \"the-operate-token\"\n";
   open();
-  for (const auto& [name, role] : {std::pair("look", "read"), std::pair("act", "operate")}) {
+  for (const auto& [name, role] :
+       {std::pair("the-reading-token", "read"), std::pair("the-operate-token", "operate")}) {
     token = name;
     EXPECT_EQ(ask("GET", "/api/v1/role").json()["role"], role);
   }

@@ -296,13 +296,14 @@ TEST(ChangeQueueTest, the_last_check_decides_between_a_write_and_a_removal) {
 /// Tests the webhook of a group whose primary is a bucket. The stores are unreachable.
 class HookTest : public ServiceTest {
  protected:
-  HookTest() { group = "detect_changes = \"webhook\"\nhook_secret = \"sesame\"\n"; }
+  HookTest() { group = "detect_changes = \"webhook\"\nhook_secret = \"open-sesame-please\"\n"; }
   static std::string event(const std::string& name, const std::string& bucket,
                            const std::string& key) {
     return R"({"Records":[{"eventName":")" + name + R"(","s3":{"bucket":{"name":")" + bucket +
            R"("},"object":{"key":")" + key + R"("}}}]})";
   }
-  Response notify(const std::string& body, const std::string& query = "?secret=sesame") {
+  Response notify(const std::string& body,
+                  const std::string& query = "?secret=open-sesame-please") {
     return ask("POST", "/api/v1/groups/g/hooks/s3" + query, body);
   }
 };
@@ -313,13 +314,15 @@ TEST_F(HookTest, a_notification_requires_the_secret) {
   EXPECT_EQ(notify(body, "").status, 401U);
   EXPECT_TRUE(notify(body, "").headers.find("WWW-Authenticate"));
   EXPECT_EQ(notify(body, "?secret=wrong").status, 401U);
-  // The Basic credentials below are "x:sesame" and "x:wrong" in base64.
+  // The Basic credentials below are "x:open-sesame-please" and "x:wrong" in base64.
   const std::string hook = "/api/v1/groups/g/hooks/s3";
-  EXPECT_EQ(ask("POST", hook, body, {{"Authorization", "Basic eDpzZXNhbWU="}}).status, 400U);
+  EXPECT_EQ(
+      ask("POST", hook, body, {{"Authorization", "Basic eDpvcGVuLXNlc2FtZS1wbGVhc2U="}}).status,
+      400U);
   EXPECT_EQ(ask("POST", hook, body, {{"Authorization", "Basic eDp3cm9uZw=="}}).status, 401U);
-  EXPECT_EQ(ask("POST", hook, body, {{"Authorization", "Bearer sesame"}}).status, 400U);
-  EXPECT_EQ(ask("POST", hook, body, {{"Authorization", "sesame"}}).status, 400U);
-  EXPECT_EQ(log_.str().find("sesame"), std::string::npos);
+  EXPECT_EQ(ask("POST", hook, body, {{"Authorization", "Bearer open-sesame-please"}}).status, 400U);
+  EXPECT_EQ(ask("POST", hook, body, {{"Authorization", "open-sesame-please"}}).status, 400U);
+  EXPECT_EQ(log_.str().find("open-sesame-please"), std::string::npos);
 }
 
 TEST_F(HookTest, invalid_notifications_are_refused_with_the_reason) {
@@ -330,7 +333,7 @@ TEST_F(HookTest, invalid_notifications_are_refused_with_the_reason) {
   const Response other = notify(event("ObjectCreated:Put", "others", "k"));
   EXPECT_EQ(other.status, 400U);
   EXPECT_NE(other.body.find("'others'"), std::string::npos) << other.body;
-  EXPECT_EQ(ask("POST", "/api/v1/groups/gg/hooks/s3?secret=sesame", "{}").status, 404U);
+  EXPECT_EQ(ask("POST", "/api/v1/groups/gg/hooks/s3?secret=open-sesame-please", "{}").status, 404U);
 }
 
 TEST_F(HookTest, an_sns_subscription_needs_manual_confirmation) {

@@ -12,7 +12,7 @@ namespace {
 using DashboardTest = ServiceTest;
 
 TEST_F(DashboardTest, the_page_and_its_files_need_no_token_and_may_load_nothing_else) {
-  api = "operate_token = \"act\"\n";
+  api = "operate_token = \"the-operate-token\"\n";
   open();
   const Response page = ask("GET", "/");
   ASSERT_EQ(page.status, 200U);

@@ -387,7 +387,7 @@ void check_cluster(const NodeFacts& node, const ClusterFacts& cluster,
 }  // namespace
 
 std::vector<CheckResult> examine(const Facts& facts) {
-  std::vector<CheckResult> results;
+  std::vector<CheckResult> results = facts.exposure;
   for (const GroupFacts& group : facts.groups) check_group(facts.node, group, results);
   for (const ClusterFacts& cluster : facts.clusters) check_cluster(facts.node, cluster, results);
   CheckList checks(results, "");

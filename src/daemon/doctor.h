@@ -64,6 +64,7 @@ struct Facts {
   NodeFacts node;
   std::vector<GroupFacts> groups;
   std::vector<ClusterFacts> clusters;
+  std::vector<CheckResult> exposure = {};  ///< the findings of exposure.h
 };
 
 /// Runs all checks. Returns the results, including passes, most severe first.

@@ -101,7 +101,9 @@ asio::awaitable<void> Groups::publish_events(node::Host& host, const ServedGroup
 
 /// Creates the group objects and assigns them round-robin to shared event loops, since most groups
 /// are lightly loaded. Groups with S3 buckets share the first loop with the gateway.
-void Groups::prepare(const config::Config& config) {
+Result<void> Groups::prepare(const config::Config& config) {
+  GODWIT_CHECK(check_places(config.groups, config.node.data_dir));
+  data_dir_ = config.node.data_dir;
   const std::size_t limit = config.node.event_loops;
   const std::size_t max_loops = limit > 0 ? limit : RealThread::hardware_threads();
   std::vector<std::shared_ptr<EventLoop>> loops(max_loops);
@@ -121,6 +123,7 @@ void Groups::prepare(const config::Config& config) {
     group.drills = std::make_unique<DrillRecord>(world_, configured.data_dir);
     group.record = std::make_shared<EventRecord>(world_, configured.data_dir);
   }
+  return {};
 }
 
 /// Makes the data directory private. Failure, as on a volume owned by another user, is ignored
@@ -136,9 +139,6 @@ asio::awaitable<void> Groups::make_data_dir_private() {
 }
 
 Task<void> Groups::open(const config::Config& config) {
-  GODWIT_CO_CHECK(check_places(config.groups, config.node.data_dir));
-  data_dir_ = config.node.data_dir;
-  prepare(config);
   for (const ReplicationConfig& group : config.groups) {
     for (const std::string& key : config::ineffective_keys(config, group)) {
       log_.line(LogLevel::warning,

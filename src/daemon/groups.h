@@ -47,8 +47,12 @@ class Groups {
   Groups(World& world, LineLog& log, std::shared_ptr<EventHub> events)
       : world_(world), log_(log), events_(std::move(events)) {}
 
+  /// Lists the configured groups as "not open yet". Call first. Errors: those of `check_places`.
+  [[nodiscard]] Result<void> prepare(const config::Config& config);
+  /// Creates `node.data_dir`, or restricts it to its owner. `open` also does so.
+  [[nodiscard]] asio::awaitable<void> make_data_dir_private();
   /// Opens all groups concurrently. Logs the groups that fail and serves the rest.
-  /// Errors: those of `check_places`; if no group opens, the error of the first group by name.
+  /// Errors: if no group opens, the error of the first group by name.
   [[nodiscard]] Task<void> open(const config::Config& config);
   /// Closes all open groups concurrently (see `ReplicatedStore::close`). The objects stay valid
   /// until `destroy_groups`, because requests and jobs may still refer to them.
@@ -69,8 +73,6 @@ class Groups {
   [[nodiscard]] bool all_open() const;
 
  private:
-  void prepare(const config::Config& config);
-  [[nodiscard]] asio::awaitable<void> make_data_dir_private();
   [[nodiscard]] Result<void> check_location(const ServedGroup& group,
                                             const ReplicaTarget& target) const;
   [[nodiscard]] asio::awaitable<void> open_group(ServedGroup& group);

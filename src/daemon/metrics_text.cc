@@ -349,6 +349,27 @@ void add_clusters(MetricsWriter& out, const std::vector<PostgresMetricsInput>& i
   }
 }
 
+void add_s3_requests(MetricsWriter& out, const gateway::RequestMetrics& s3) {
+  out.begin("godwit_s3_requests_total", Kind::counter,
+            "Requests to the S3 endpoint. A label is empty if its value is unknown.");
+  for (const auto& [series, count] : s3.requests) {
+    const auto& [operation, bucket, status] = series;
+    out.value(fmt::format("{},{},status=\"{}\"", label("operation", operation),
+                          label("bucket", bucket), status),
+              double(count));
+  }
+  out.begin("godwit_s3_request_seconds", Kind::histogram,
+            "Time from the head of an S3 request to the end of its response.");
+  for (const auto& [operation, times] : s3.durations)
+    out.value(label("operation", operation), times);
+  out.begin("godwit_s3_bytes_total", Kind::counter,
+            "Bytes in the bodies of S3 requests and responses.");
+  for (const auto& [bucket, traffic] : s3.traffic) {
+    out.value(label("bucket", bucket) + ",direction=\"received\"", double(traffic.received));
+    out.value(label("bucket", bucket) + ",direction=\"sent\"", double(traffic.sent));
+  }
+}
+
 }  // namespace
 
 std::string metrics_text(const std::vector<GroupMetricsInput>& groups,
@@ -370,6 +391,7 @@ std::string metrics_text(const std::vector<GroupMetricsInput>& groups,
   add_histograms(out, subjects);
   for (const GroupMetric& metric : drill_metrics()) out.add(metric, subjects.groups);
   add_clusters(out, clusters);
+  add_s3_requests(out, process.s3);
   if (!alias.empty()) add_aliases(out, subjects, alias);
   return out.take();
 }

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "daemon/json.h"
+#include "gateway/access_record.h"
 #include "godwit/status.h"
 #include "patroni/managed_cluster.h"
 
@@ -28,6 +29,7 @@ struct ProcessMetricsInput {
   bool ready = false;
   std::size_t connections = 0;
   std::size_t jobs_running = 0;
+  gateway::RequestMetrics s3 = {};
 };
 
 /// Renders all metrics in the Prometheus text format (version 0.0.4). A non-empty `alias` adds four

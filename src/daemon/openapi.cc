@@ -78,8 +78,9 @@ Json response_of(const Route& route, const char* description) {
 }
 
 Json operation_of(const Route& route) {
-  const char* role = route.access == Access::open   ? "No token required."
-                     : route.access == Access::read ? "Role: read."
+  const char* role = route.access == Access::open      ? "No token required."
+                     : route.access == Access::metrics ? "Role: metrics or read."
+                     : route.access == Access::read    ? "Role: read."
                      : route.access == Access::hook ? "Role: operate, or the group's hook secret."
                                                     : "Role: operate.";
   Json operation{{"summary", route.summary}, {"description", role}};

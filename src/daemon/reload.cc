@@ -90,9 +90,12 @@ void Reload::apply_tokens() {
   config::ApiConfig wanted = running_.config.api;  // check against the current listen address
   wanted.read_token = new_config_.api.read_token;
   wanted.operate_token = new_config_.api.operate_token;
+  wanted.metrics_token = new_config_.api.metrics_token;
   const Result<void> safe = config::check_listen_security(wanted);
   if (safe) running_.config.api = std::move(wanted);
-  for (const char* token : {"api.read_token", "api.operate_token"}) mark_result(token, safe);
+  for (const char* token : {"api.read_token", "api.operate_token", "api.metrics_token"}) {
+    mark_result(token, safe);
+  }
 }
 
 void Reload::apply_api() {
@@ -131,8 +134,13 @@ void Reload::apply_certificate() {
 
 asio::awaitable<void> Reload::apply_s3() {
   if (running_.s3 == nullptr || !new_config_.s3) co_return;
-  const auto taken = co_await running_.s3->set_keys(new_config_.s3->gateway.keys);
-  mark_result("s3.keys.", taken);
+  // Permissions name buckets, so new permissions must not apply to the old buckets.
+  if (has_changed("s3.buckets.") || has_changed("s3.new_buckets_in")) {
+    mark_refused("s3.keys.", "requires a restart, because the buckets have changed too");
+  } else {
+    const auto taken = co_await running_.s3->set_keys(new_config_.s3->gateway.keys);
+    mark_result("s3.keys.", taken);
+  }
   const http::TlsOptions wanted{.certificate_file = new_config_.s3->certificate_file,
                                 .key_file = new_config_.s3->key_file};
   if (running_.config.s3->certificate_file.empty() || wanted.certificate_file.empty()) co_return;
@@ -195,6 +203,16 @@ void Reload::apply_hook_secret(ServedGroup& group, const std::string& name) {
 
 asio::awaitable<void> Reload::apply_nodes(ServedGroup& group, const ReplicationConfig& wanted) {
   const std::string path = path_of(wanted.name);
+  // The token and the certificate suit only the port that they were validated for.
+  const NodeLink running = group.config->nodes;
+  const bool is_same_port =
+      running.listen == wanted.nodes.listen && !has_changed(path + "nodes_client_ca") &&
+      running.certificate_file.empty() == wanted.nodes.certificate_file.empty();
+  // As a client, this node keeps reading the files that it started with.
+  const bool keeps_client_files = running.client_ca_file.empty() ||
+                                  (running.certificate_file == wanted.nodes.certificate_file &&
+                                   running.key_file == wanted.nodes.key_file);
+  if (!is_same_port || !keeps_client_files) co_return;
   const auto renewed = co_await group.host->call(node::renew_nodes, wanted.nodes);
   // Always reload the certificate: the file's content may have changed even if its name has not.
   if (!wanted.nodes.certificate_file.empty()) changed_.insert(path + "nodes_certificate");

@@ -7,9 +7,9 @@
 #include "config/config.h"
 #include "daemon/groups.h"
 #include "daemon/line_log.h"
-#include "daemon/rate_limit.h"
 #include "daemon/s3_endpoint.h"
 #include "http/server.h"
+#include "world/rate_limit.h"
 
 namespace godwit::daemon {
 

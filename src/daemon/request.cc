@@ -218,14 +218,13 @@ std::optional<WallTime> parse_iso_time(std::string_view text) {
 
 }  // namespace
 
-std::optional<Access> access_of(std::string_view authorization, const std::string& read_token,
-                                const std::string& operate_token) {
-  if (read_token.empty() && operate_token.empty()) return Access::operate;
+std::optional<Access> access_of(std::string_view authorization, const config::ApiConfig& api) {
   constexpr std::string_view kBearer = "Bearer ";
   if (!authorization.starts_with(kBearer)) return std::nullopt;
   const std::string_view given = authorization.substr(kBearer.size());
-  if (http::matches_token(given, operate_token)) return Access::operate;
-  if (http::matches_token(given, read_token)) return Access::read;
+  if (http::matches_token(given, api.full_access_tokens())) return Access::operate;
+  if (http::matches_token(given, api.read_token)) return Access::read;
+  if (http::matches_token(given, api.metrics_token)) return Access::metrics;
   return std::nullopt;
 }
 

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "config/config.h"
 #include "daemon/api.h"
 
 // Parsing and validation of untrusted API input. Does no I/O.
@@ -32,11 +33,9 @@ struct RequestTarget {
 [[nodiscard]] Result<Json> parse_fields(std::string_view body,
                                         const std::vector<Argument>& declared);
 
-/// Returns the access that an Authorization header grants, or nullopt. If no tokens are configured,
-/// everyone has full access; the API then listens only on loopback.
+/// Returns the access that the token in an Authorization header grants, or nullopt.
 [[nodiscard]] std::optional<Access> access_of(std::string_view authorization,
-                                              const std::string& read_token,
-                                              const std::string& operate_token);
+                                              const config::ApiConfig& api);
 
 /// Returns the candidate secrets in a webhook request: a bearer token, a bare Authorization header
 /// (MinIO), a Basic password (SNS), or the `secret` query parameter.

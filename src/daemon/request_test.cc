@@ -56,14 +56,20 @@ TEST(Request, argument_names_and_types_are_validated) {
 }
 
 TEST(Request, only_a_valid_token_grants_its_role) {
-  EXPECT_EQ(access_of("", "", ""), Access::operate);
-  EXPECT_EQ(access_of("", "look", "act"), std::nullopt);
-  EXPECT_EQ(access_of("Bearer look", "look", "act"), Access::read);
-  EXPECT_EQ(access_of("Bearer act", "look", "act"), Access::operate);
-  EXPECT_EQ(access_of("Bearer lookact", "look", "act"), std::nullopt);
-  EXPECT_EQ(access_of("Bearer ", "", "act"), std::nullopt) << "an empty token is invalid";
-  EXPECT_EQ(access_of("Basic act", "look", "act"), std::nullopt);
-  EXPECT_EQ(access_of("Bearer acta", "", "act"), std::nullopt);
+  config::ApiConfig api{.read_token = "look",
+                        .operate_token = "act",
+                        .metrics_token = "count",
+                        .generated_token = "new"};
+  EXPECT_EQ(access_of("Bearer count", api), Access::metrics);
+  EXPECT_EQ(access_of("Bearer look", api), Access::read);
+  EXPECT_EQ(access_of("Bearer act", api), Access::operate);
+  for (const char* wrong : {"", "Bearer lookact", "Basic act", "Bearer acta", "Bearer new"}) {
+    EXPECT_EQ(access_of(wrong, api), std::nullopt) << wrong;
+  }
+  api.operate_token.clear();
+  api.read_token.clear();
+  EXPECT_EQ(access_of("Bearer new", api), Access::operate);
+  EXPECT_EQ(access_of("Bearer ", api), std::nullopt) << "an empty token is invalid";
 }
 
 TEST(Request, loopback_names_are_distinguished_from_lookalikes) {

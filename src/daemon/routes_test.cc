@@ -115,7 +115,7 @@ struct Refused {
   std::string target;
   std::string body;
   unsigned status = 400;
-  std::string token = "act";
+  std::string token = "the-operate-token";
 };
 using Table = std::vector<Refused>;
 
@@ -124,8 +124,8 @@ void add_callers(const Operation& operation, Table& table) {
   const std::string target = operation.target();
   table.push_back({"no token", target, operation.body(), 401, ""});
   table.push_back({"a wrong token", target, operation.body(), 401, "wrong"});
-  if (operation.role() == "Role: read.") return;
-  table.push_back({"a read-only token", target, operation.body(), 403, "look"});
+  if (operation.role() == "Role: read." || operation.role() == "Role: metrics or read.") return;
+  table.push_back({"a read-only token", target, operation.body(), 403, "the-reading-token"});
 }
 
 void add_names(const Operation& operation, Table& table) {
@@ -200,10 +200,12 @@ class RoutesTest : public ServiceTest {
 };
 
 TEST_F(RoutesTest, every_route_of_the_document_refuses_wrong_callers_names_arguments_and_bodies) {
-  api = "read_token = \"look\"\noperate_token = \"act\"\nmax_body = \"1MiB\"\n";
+  api =
+      "read_token = \"the-reading-token\"\noperate_token = \"the-operate-token\"\nmax_body = "
+      "\"1MiB\"\n";
   group = "detect_changes = \"webhook\"\nkeep_versions = \"1h\"\n";
   open();
-  token = "act";
+  token = "the-operate-token";
   ASSERT_EQ(ask("PUT", "/api/v1/groups/g/objects/k?mode=sync", "1").status, 200U);
   const Json document = ask("GET", "/api/v1/openapi.json").json();
   std::size_t operations = 0;

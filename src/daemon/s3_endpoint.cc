@@ -5,8 +5,8 @@
 namespace godwit::daemon {
 namespace {
 
-/// Maximum number of calls queued for the S3 gateway's thread. Only config reloads make such calls.
-constexpr std::size_t kMaxCalls = 16;
+/// Maximum number of calls queued for the S3 gateway's thread, by reloads and metrics.
+constexpr std::size_t kMaxCalls = 256;
 
 std::shared_ptr<EventLoop> loop_of(const gateway::Config& config, const Groups& groups) {
   for (const auto& [name, group] : groups.all()) {
@@ -28,10 +28,13 @@ gateway::Groups open_groups(const gateway::Config& config, const Groups& groups)
 
 }  // namespace
 
-S3Endpoint::S3Endpoint(const config::S3Config& config, const Groups& groups, LogSink& log)
+S3Endpoint::S3Endpoint(const config::S3Config& config, const Groups& groups, LogSink& log,
+                       AccessLog& access_log)
     : engine_(kMaxCalls, loop_of(config.gateway, groups)),
       gateway_(std::in_place, engine_.world(), config.gateway, open_groups(config.gateway, groups),
-               log) {}
+               log) {
+  gateway_->observe([&access_log](const gateway::AccessRecord& record) { access_log.add(record); });
+}
 
 Task<http::Endpoint> S3Endpoint::listen(const config::S3Config& config) {
   GODWIT_CO_TRY(const config::ListenAt at, config::parse_listen(config.listen));
@@ -51,6 +54,11 @@ Task<void> S3Endpoint::set_keys(const std::vector<gateway::AccessKey>& keys) {
     gateway_->set_keys(keys);
     return Result<void>();
   }));
+}
+
+Task<gateway::RequestMetrics> S3Endpoint::metrics() {
+  return engine_.call(
+      node::deferred([this] { return Result<gateway::RequestMetrics>(gateway_->metrics()); }));
 }
 
 Task<void> S3Endpoint::renew_certificate(const http::TlsOptions& own) {

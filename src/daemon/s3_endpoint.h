@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "config/config.h"
+#include "daemon/access_log.h"
 #include "daemon/groups.h"
 #include "gateway/gateway.h"
 #include "node/engine.h"
@@ -14,13 +15,15 @@ namespace godwit::daemon {
 class S3Endpoint {
  public:
   /// Does not listen yet. `groups` must be open, and must be closed after this endpoint.
-  S3Endpoint(const config::S3Config& config, const Groups& groups, LogSink& log);
+  S3Endpoint(const config::S3Config& config, const Groups& groups, LogSink& log,
+             AccessLog& access_log);
   S3Endpoint(S3Endpoint&&) = delete;
 
   /// Starts listening. Errors: see `http::listen`.
   [[nodiscard]] Task<http::Endpoint> listen(const config::S3Config& config);
   /// Replaces the access keys for subsequent requests.
   [[nodiscard]] Task<void> set_keys(const std::vector<gateway::AccessKey>& keys);
+  [[nodiscard]] Task<gateway::RequestMetrics> metrics();
   /// See `http::Server::renew_certificate`.
   [[nodiscard]] Task<void> renew_certificate(const http::TlsOptions& own);
   /// Stops the gateway, giving in-flight requests `grace` to finish. Await this before

@@ -2,10 +2,16 @@
 
 #include <fmt/format.h>
 
+#include <array>
 #include <utility>
 
+#include "base/checksum.h"
 #include "daemon/event_webhook.h"
+#include "daemon/exposure.h"
+#include "http/calls.h"
+#include "node/admin.h"
 #include "world/context.h"
+#include "world/disk.h"
 #include "world/signal.h"
 
 namespace godwit::daemon {
@@ -14,8 +20,13 @@ namespace {
 /// Minimum time allowed for in-flight requests at shutdown.
 constexpr Duration kGrace = std::chrono::seconds(3);
 
-/// Rate limit for requests with a wrong token: allows for typos but slows down guessing.
-constexpr Rate kWrongTokens{.per_second = 10, .burst = 100};
+constexpr Duration kAccessLogInterval = std::chrono::seconds(1);
+
+std::string new_token(World& world) {
+  std::array<std::byte, 32> bytes{};
+  world.fill_secure_random(bytes);
+  return to_hex(bytes);
+}
 
 void log_closing(LineLog& log, const GroupClosing& closing) {
   if (!closing.report) {
@@ -57,8 +68,8 @@ Service::Service(World& world, config::Config config, Reader reader, std::ostrea
       postgres_(world, log_, events_),
       jobs_(world),
       rate_limit_(rate_of(config_.api)),
-      wrong_tokens_(kWrongTokens),
       helpers_(world.executor()),
+      background_(world.executor()),
       started_at_(world.mono_now()) {}
 
 std::string Service::new_request_id() { return fmt::format("{:016x}", world_.random()); }
@@ -74,7 +85,9 @@ Result<void> Service::listen() {
                               .port = at.port,
                               .max_connections = api.max_connections,
                               .certificate_file = api.certificate_file,
-                              .key_file = api.key_file};
+                              .key_file = api.key_file,
+                              .log = &log_,
+                              .name = "api"};
   options.refuse = [this](unsigned status, const std::string& reason) {
     const Code code = status == 500   ? Code::internal
                       : status == 501 ? Code::unsupported
@@ -88,11 +101,44 @@ Result<void> Service::listen() {
   GODWIT_TRY(server_, http::listen(world_, std::move(options), [this](http::Exchange& exchange) {
                return serve(*this, exchange);
              }));
-  return {};
+  // List the groups before the first request, which would otherwise find nothing amiss.
+  return groups_.prepare(config_);
+}
+
+/// Listens with the token in `data_dir`, which is created if necessary. Without a token, any local
+/// user could bypass the S3 access keys through the API.
+Task<void> Service::listen_with_generated_token() {
+  const std::string path = config::generated_token_path(config_.node);
+  Disk& disk = world_.disk();
+  auto read = [&] { return read_secret_if_there(disk, path, kKiB); };
+  GODWIT_CO_TRY(const auto saved, co_await run_blocking(world_, std::move(read)));
+  std::string& token = config_.api.generated_token;
+  token = http::first_token(saved.value_or(""));
+  const bool is_new = token.empty();
+  if (is_new) token = new_token(world_);
+  GODWIT_CO_CHECK(listen());
+  if (config_.api.operate_token.empty()) {
+    log_.write(LogLevel::info, "the API requires the generated token", {{"file", path}});
+  }
+  if (!is_new) co_return Result<void>();
+  co_await groups_.make_data_dir_private();
+  auto save = [&] {
+    return replace_file(disk, path, as_bytes(token + "\n"), godwit::Access::owner_only);
+  };
+  auto file = co_await run_blocking(world_, std::move(save));
+  if (!file) co_return fail(std::move(file).error().with_context("data_dir"));
+  co_return Result<void>();
 }
 
 Task<void> Service::open() {
-  GODWIT_CO_CHECK(listen());
+  access_log_.set_path(config_.log.access_file);
+  GODWIT_CO_CHECK(co_await flush(access_log_));
+  if (config_.s3) {
+    GODWIT_CO_CHECK(co_await listen_with_generated_token());
+  } else {
+    GODWIT_CO_CHECK(listen());
+  }
+  background_.spawn(access_log_loop());
   log_.write(LogLevel::info, "listening",
              {{"address", server_->endpoint().to_string()}, {"node", config_.node.name}});
   start_webhooks();
@@ -101,16 +147,71 @@ Task<void> Service::open() {
   co_await postgres_.open(config_);
   ready_ = true;
   helpers_.spawn(history_loop());
+  background_.spawn(warn_of_exposure());
   co_return Result<void>();
 }
 
 Task<void> Service::open_s3() {
   const config::S3Config& config = *config_.s3;
-  s3_ = std::make_unique<S3Endpoint>(config, groups_, log_);
+  s3_ = std::make_unique<S3Endpoint>(config, groups_, log_, access_log_);
   auto at = co_await s3_->listen(config);
   if (!at) co_return fail(std::move(at).error().with_context("[s3]"));
   log_.write(LogLevel::info, "listening for S3 clients", {{"address", at->to_string()}});
+  if (config.upload_expiry > Duration::zero()) background_.spawn(upload_expiry_loop());
   co_return Result<void>();
+}
+
+Task<void> Service::flush(AccessLog& access_log) {
+  if (!access_log.is_enabled()) co_return Result<void>();
+  auto write = [&] { return access_log.flush(world_.disk()); };
+  auto flushed = co_await run_blocking(world_, std::move(write));
+  if (!flushed) co_return fail(std::move(flushed).error().with_context("log.access_file"));
+  co_return flushed;
+}
+
+/// Runs until the requests have ended, and then writes their last lines.
+asio::awaitable<void> Service::access_log_loop() {
+  const Context context = Context(world_).with_cancel(drained_.token());
+  std::string last_error;
+  for (bool is_running = true; is_running;) {
+    is_running = (co_await context.sleep(until_next(world_, kAccessLogInterval))).has_value();
+    const Result<void> flushed = co_await flush(access_log_);
+    const std::string error = flushed ? "" : flushed.error().to_string();
+    if (std::exchange(last_error, error) == error || flushed) continue;
+    log_.write(LogLevel::error, "cannot write the access log", {{"error", error}});
+  }
+}
+
+asio::awaitable<void> Service::upload_expiry_loop() {
+  const Context context = Context(world_).with_cancel(closing_.token());
+  const Duration age = config_.s3->upload_expiry;
+  const Duration interval =
+      std::clamp<Duration>(age / 10, std::chrono::seconds(1), std::chrono::hours(1));
+  while (co_await context.sleep(interval)) {
+    for (const auto& [name, group] : groups_.all()) {
+      if (!group.host || !config_.s3->gateway.uses(name)) continue;
+      const auto count = co_await group.host->call(node::expire_uploads, age);
+      if (!count && context.check()) {
+        log_.line(LogLevel::warning, "cannot expire incomplete uploads", name,
+                  {{"error", count.error().to_string()}});
+      } else if (count.value_or(0) > 0) {
+        log_.line(LogLevel::info, "incomplete uploads have expired", name, {{"uploads", *count}});
+      }
+    }
+  }
+}
+
+asio::awaitable<void> Service::warn_of_exposure() {
+  const auto warn = [this](const std::vector<CheckResult>& findings) {
+    for (const CheckResult& finding : findings) {
+      if (finding.severity < Severity::warning) continue;
+      log_.line(LogLevel::warning, finding.what, finding.group,
+                {{"store", finding.about}, {"remedy", finding.todo}});
+    }
+  };
+  warn(find_open_ports(config_));
+  const Context context = Context(world_).with_cancel(closing_.token());
+  warn(co_await find_public_versions(context, config_));
 }
 
 void Service::start_webhooks() {
@@ -156,6 +257,8 @@ asio::awaitable<void> Service::close() {
   co_await stopping.join();
   for (const GroupClosing& closing : closings) log_closing(log_, closing);
   co_await jobs_.join();
+  drained_.cancel();
+  co_await background_.join();
   s3_.reset();
   groups_.destroy_groups();
 }
@@ -164,6 +267,11 @@ Task<config::Config> Service::read_config() { return run_blocking(world_, reader
 
 Task<ReloadReport> Service::reload() {
   GODWIT_CO_TRY(const config::Config fresh, co_await read_config());
+  if (fresh.log.access_file != config_.log.access_file) {
+    AccessLog trial;
+    trial.set_path(fresh.log.access_file);
+    GODWIT_CO_CHECK(co_await flush(trial));
+  }
   Reload reload({.config = config_,
                  .log = log_,
                  .rate_limit = rate_limit_,
@@ -172,6 +280,7 @@ Task<ReloadReport> Service::reload() {
                  .s3 = s3_.get()},
                 fresh);
   ReloadReport report = co_await reload.run();
+  access_log_.set_path(config_.log.access_file);
   for (const std::string& key : report.applied) {
     log_.write(LogLevel::info, "reloaded", {{"key", key}});
   }

@@ -7,16 +7,17 @@
 #include <string>
 
 #include "config/config.h"
+#include "daemon/access_log.h"
 #include "daemon/api.h"
 #include "daemon/event_hub.h"
 #include "daemon/groups.h"
 #include "daemon/jobs.h"
 #include "daemon/line_log.h"
 #include "daemon/postgres_clusters.h"
-#include "daemon/rate_limit.h"
 #include "daemon/reload.h"
 #include "daemon/s3_endpoint.h"
 #include "http/client.h"
+#include "world/rate_limit.h"
 #include "world/signal.h"
 
 namespace godwit::daemon {
@@ -59,8 +60,9 @@ class Service {
   [[nodiscard]] Budget& uploads() { return uploads_; }
   [[nodiscard]] bool is_ready() const { return ready_; }
   [[nodiscard]] RateLimit& rate_limit() { return rate_limit_; }
-  /// Rate limit for requests with a wrong or missing token.
-  [[nodiscard]] RateLimit& wrong_tokens() { return wrong_tokens_; }
+  [[nodiscard]] AccessLog& access_log() { return access_log_; }
+  /// Returns null without [s3].
+  [[nodiscard]] S3Endpoint* s3() { return s3_.get(); }
   [[nodiscard]] MonoTime started_at() const { return started_at_; }
   /// Records that /metrics was requested.
   void record_scrape() { last_scrape_ = world_.mono_now(); }
@@ -71,7 +73,12 @@ class Service {
 
  private:
   [[nodiscard]] Result<void> listen();
+  [[nodiscard]] Task<void> listen_with_generated_token();
   [[nodiscard]] Task<void> open_s3();
+  [[nodiscard]] Task<void> flush(AccessLog& access_log);
+  [[nodiscard]] asio::awaitable<void> access_log_loop();
+  [[nodiscard]] asio::awaitable<void> upload_expiry_loop();
+  [[nodiscard]] asio::awaitable<void> warn_of_exposure();
   [[nodiscard]] asio::awaitable<void> history_loop();
   void start_webhooks();
 
@@ -86,12 +93,14 @@ class Service {
   Budget bodies_;
   Budget uploads_;
   RateLimit rate_limit_;
-  RateLimit wrong_tokens_;
+  AccessLog access_log_;
   std::unique_ptr<http::Server> server_;
   std::unique_ptr<S3Endpoint> s3_;                ///< null without [s3]
   std::unique_ptr<http::Client> webhook_client_;  ///< null if no group has an event webhook
   CancelSource closing_;
   TaskGroup helpers_;
+  CancelSource drained_;  ///< cancelled once all requests have ended
+  TaskGroup background_;  ///< unlike `helpers_`, joined only after the groups are closed
   bool ready_ = false;
   MonoTime started_at_;
   std::optional<MonoTime> last_scrape_;

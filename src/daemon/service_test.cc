@@ -27,7 +27,7 @@ TEST_F(ServiceTest, a_non_loopback_address_requires_a_token) {
   EXPECT_EQ(opened.error().code(), Code::invalid_argument);
   EXPECT_NE(opened.error().to_string().find("operate_token"), std::string::npos);
   close();
-  config->api.operate_token = "act";
+  config->api.operate_token = "the-operate-token";
   EXPECT_TRUE(try_open(*config));
 }
 
@@ -131,7 +131,7 @@ TEST_F(ServiceTest, a_paused_target_catches_up_after_a_restart_and_a_resume) {
 
 TEST_F(ServiceTest, a_reload_applies_reloadable_keys_and_reports_the_rest) {
   open();
-  api = "operate_token = \"act\"\nmax_connections = 7\nmax_body = \"1KiB\"\n";
+  api = "operate_token = \"the-operate-token\"\nmax_connections = 7\nmax_body = \"1KiB\"\n";
   group = "mode = \"sync\"\n";
   const Response first = ask("POST", "/api/v1/reload");
   ASSERT_EQ(first.status, 200U) << first.body;
@@ -140,7 +140,7 @@ TEST_F(ServiceTest, a_reload_applies_reloadable_keys_and_reports_the_rest) {
   EXPECT_EQ(first.json()["refused"][0]["key"], "api.max_connections");
   EXPECT_EQ(first.json()["refused"][1]["key"], "groups.g.mode");
   EXPECT_EQ(ask("GET", kGroup).status, 401U);
-  token = "act";
+  token = "the-operate-token";
   EXPECT_EQ(ask("PUT", kGroup + "/objects/k", std::string(1025, 'x')).status, 413U);
   const Response again = ask("POST", "/api/v1/reload");
   EXPECT_TRUE(again.json()["applied"].empty()) << again.body;
@@ -259,32 +259,32 @@ TEST_F(ServiceTest, a_store_moved_in_the_config_is_not_added_at_its_old_location
 }
 
 TEST_F(ServiceTest, a_reload_picks_up_rotated_secrets) {
-  write("token", "old");
+  write("token", "the-old-token-of-the-api");
   write("key", "old");
   api = "operate_token_file = \"" + path("token") + "\"\n" +
         "[stores.other]\nurl = \"s3://bucket\"\naccess_key = \"x\"\nsecret_key_file = \"" +
         path("key") + "\"\n";
   open();
-  write("token", "new");
+  write("token", "the-new-token-of-the-api");
   write("key", "new");
-  token = "old";
+  token = "the-old-token-of-the-api";
   const Response got = ask("POST", "/api/v1/reload");
   EXPECT_EQ(got.json()["applied"], Json({"api.operate_token_file", "stores.other.secret_key_file"}))
       << got.body;
   EXPECT_TRUE(got.json()["refused"].empty()) << got.body;
   EXPECT_EQ(ask("GET", kGroup).status, 401U);
-  token = "new";
+  token = "the-new-token-of-the-api";
   EXPECT_EQ(ask("GET", kGroup).status, 200U);
 }
 
 TEST_F(ServiceTest, a_reload_never_allows_remote_access_without_a_token) {
-  write("token", "act");
+  write("token", "the-operate-token");
   api = "operate_token_file = \"" + path("token") + "\"\n";
   auto config = read_config();
   ASSERT_TRUE(config);
   config->api.listen = "0.0.0.0:0";
   ASSERT_TRUE(try_open(*config));
-  token = "act";
+  token = "the-operate-token";
   write("token", "");
   const Response rotating = ask("POST", "/api/v1/reload");
   EXPECT_EQ(rotating.status, 400U);
@@ -299,15 +299,15 @@ TEST_F(ServiceTest, a_reload_never_allows_remote_access_without_a_token) {
 }
 
 TEST_F(ServiceTest, a_reload_finds_a_renewed_token_that_the_environment_names) {
-  write("token", "old");
+  write("token", "the-old-token-of-the-api");
   home_.variables["GODWIT_API_OPERATE_TOKEN_FILE"] = path("token");
   open();
-  write("token", "new");
-  token = "old";
+  write("token", "the-new-token-of-the-api");
+  token = "the-old-token-of-the-api";
   const Response got = ask("POST", "/api/v1/reload");
   EXPECT_EQ(got.json()["applied"], Json({"api.operate_token_file"})) << got.body;
   EXPECT_EQ(ask("GET", kGroup).status, 401U);
-  token = "new";
+  token = "the-new-token-of-the-api";
   EXPECT_EQ(ask("GET", kGroup).status, 200U);
 }
 

@@ -1,6 +1,7 @@
 godwit_add_library(gateway
-  SOURCES auth.cc bucket_calls.cc buckets.cc call.cc chunk_decoder.cc config.cc gateway.cc listing.cc object_calls.cc
-          object_headers.cc payload.cc request.cc routes.cc s3_error.cc upload_calls.cc xml.cc
+  SOURCES admission_control.cc auth.cc bucket_calls.cc buckets.cc call.cc chunk_decoder.cc config.cc fair_pool.cc
+          gateway.cc listing.cc object_calls.cc object_headers.cc payload.cc request.cc routes.cc s3_error.cc
+          upload_calls.cc xml.cc
   DEPS base world http store store_s3 transfer group
   LINK PkgConfig::ZLIB
   TESTS auth_test.cc chunk_decoder_test.cc gateway_failure_test.cc gateway_multipart_test.cc gateway_test.cc

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <set>
 #include <utility>
 
 #include "base/text.h"
@@ -51,11 +52,11 @@ std::string canonical_query(const Query& query) {
   return text;
 }
 
-/// Returns true if `header` also appears in the query string, which is always signed.
-bool is_in_query(const Request& request, const http::Headers::Field& header) {
-  return std::ranges::any_of(request.query, [&](const auto& parameter) {
-    return parameter.second == header.second && lower(parameter.first) == header.first;
-  });
+/// Returns the query parameters in the form of headers. The query is always signed.
+std::set<http::Headers::Field> query_as_headers(const Request& request) {
+  std::set<http::Headers::Field> headers;
+  for (const auto& [name, value] : request.query) headers.emplace(lower(name), value);
+  return headers;
 }
 
 using SignedHeaders = std::vector<std::pair<std::string_view, std::string_view>>;
@@ -63,17 +64,22 @@ using SignedHeaders = std::vector<std::pair<std::string_view, std::string_view>>
 /// Collects the signed headers. Rejects unsigned `x-amz-` headers, so that the holder of a
 /// presigned URL or of a captured request cannot change what the request does.
 S3Result<SignedHeaders> signed_headers(const Request& request, std::string_view list) {
-  const std::vector<std::string_view> names = split(list, ';');
+  if (std::cmp_greater(std::ranges::count(list, ';'), http::RequestParser::kMaxFields)) {
+    return refuse(kAuthorizationMalformed, "the list of signed headers is too long");
+  }
+  std::vector<std::string_view> names = split(list, ';');
+  std::ranges::sort(names);
+  const std::set<http::Headers::Field> in_query = query_as_headers(request);
   if (!std::ranges::count(names, "host")) return refuse(kAccessDenied, "Host is not signed");
   SignedHeaders headers;
   headers.reserve(names.size());
   headers.emplace_back("host", request.host);
   for (const auto& header : request.headers.fields()) {
     const std::string& name = header.first;
-    const bool is_signed = std::ranges::count(names, name) > 0;
+    const bool is_signed = std::ranges::binary_search(names, std::string_view(name));
     if (is_signed && name != "host") headers.emplace_back(name, header.second);
     const bool must_be_signed = name.starts_with("x-amz-") && name != "x-amz-content-sha256";
-    if (must_be_signed && !is_signed && !is_in_query(request, header)) {
+    if (must_be_signed && !is_signed && !in_query.contains(header)) {
       return refuse(kAccessDenied, fmt::format("the header '{}' is not signed", name));
     }
   }

@@ -95,7 +95,7 @@ Reply list_buckets(const Call& call) {
 
 Reply create_bucket(const Call& call) {
   // Discard the body, which names a region: a bucket exists in every region that has a replica.
-  GODWIT_CO_CHECK(co_await call.payload.read_text());
+  GODWIT_CO_CHECK(co_await read_document(call));
   GODWIT_CO_CHECK(co_await call.buckets.create(call.request.bucket, call.id));
   http::ServerResponse response = call.response();
   response.headers.add("Location", "/" + call.request.bucket);

@@ -29,7 +29,6 @@ S3Result<std::string> Bucket::key_of(const std::string& key) const {
     return refuse(kKeyTooLong, fmt::format("keys are limited to {} bytes in this bucket",
                                            kLongestKey - prefix.size()));
   }
-  GODWIT_CHECK(check_key(full_key));
   GODWIT_CHECK(check_user_key(full_key));
   return full_key;
 }
@@ -73,6 +72,10 @@ S3Result<Bucket> Buckets::resolve(const BucketLocation& location,
 
 S3Result<Bucket> Buckets::markers(const std::string& request_id) const {
   return resolve({config_.new_buckets_in, kMarkerPrefix}, request_id);
+}
+
+bool Buckets::is_known(const std::string& name) const {
+  return config_.buckets.contains(name) || seen_.contains(name);
 }
 
 S3Task<Bucket> Buckets::find(const std::string& name, const std::string& request_id) {

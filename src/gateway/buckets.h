@@ -55,6 +55,8 @@ class Buckets {
   [[nodiscard]] S3Task<void> create(const std::string& name, const std::string& request_id);
   /// Deletes a bucket. Fails if the bucket is not empty or is defined in the config.
   [[nodiscard]] S3Task<void> remove(const std::string& name, const std::string& request_id);
+  /// Returns true if the bucket is configured, or if `find` has found it. Does no I/O.
+  [[nodiscard]] bool is_known(const std::string& name) const;
 
  private:
   [[nodiscard]] S3Result<Bucket> resolve(const BucketLocation& location,

@@ -12,6 +12,8 @@ namespace {
 
 /// Interval between the spaces sent during a slow response. Clients time out after 60 s of silence.
 constexpr Duration kHeartbeatInterval = std::chrono::seconds(10);
+/// Maximum XML request size: fits DeleteObjects with 1,000 long keys, or a list of 10,000 parts.
+constexpr Bytes kMaxDocumentSize = 4 * kMiB;
 
 /// Keeps a slow response alive. Sends the head and XML declaration once, then a space per call.
 Task<void> send_heartbeat(const Call& call) {
@@ -57,6 +59,15 @@ http::ServerResponse Call::upload_response(const std::string& etag) const {
   result.headers.add("ETag", quoted(etag));
   payload.add_checksum_header(result.headers);
   return result;
+}
+
+S3Task<Document> read_document(const Call& call) {
+  const Bytes size =
+      std::min(call.exchange.body_size().value_or(kMaxDocumentSize), kMaxDocumentSize);
+  GODWIT_CO_TRY(auto memory, co_await call.admission.for_document(call.holder(), size));
+  auto read = co_await read_all(call.payload, kMaxDocumentSize);
+  GODWIT_CO_TRY(std::string text, map_error(std::move(read), Code::limit_exceeded, kMalformedXml));
+  co_return Document{std::move(text), std::move(memory)};
 }
 
 Reply reply_when_done(const Call& call, S3Task<std::string> work) {
@@ -106,8 +117,9 @@ S3Task<Receipt> write_object(const Object& object, const transfer::Incoming& bod
   const Context context = object.bucket.operation_context(body.size.value_or(0));
   Result<Receipt> put = co_await object.bucket.group->put(context, object.key, body, options);
   const bool is_missing = !put && put.error().code() == Code::not_found;
-  if (is_missing && body.uploaded != nullptr)
-    co_return refuse(kNoSuchUpload, put.error().to_string());
+  if (is_missing && body.uploaded != nullptr) {
+    co_return std::unexpected(S3Error(kNoSuchUpload, put.error()));
+  }
   co_return map_error(std::move(put), Code::precondition_failed,
                       options.expected ? kPreconditionFailed : kUnavailable);
 }
@@ -116,13 +128,14 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
   const http::Headers& headers = call.request.headers;
   GODWIT_CO_TRY(const ObjectName name,
                 parse_copy_source(headers.find("x-amz-copy-source").value_or("")));
+  call.record.source = fmt::format("{}/{}", name.bucket, name.key);
   if (!call.signer.may(Right::read, name.bucket)) {
     co_return refuse(kAccessDenied, fmt::format("the access key may not read '{}'", name.bucket));
   }
   GODWIT_CO_TRY(Bucket bucket, co_await call.buckets.find(name.bucket, call.id));
   GODWIT_CO_TRY(const std::string key, bucket.key_of(name.key));
   bucket.reads.range = range;
-  GODWIT_CO_TRY(AdmissionControl::Share stream, call.admission.for_download());
+  GODWIT_CO_TRY(AdmissionControl::Share stream, call.admission.for_download(call.holder()));
   auto read = co_await bucket.group->get(bucket.context, key, bucket.reads);
   GODWIT_CO_TRY(group::ReadResult source, map_error(std::move(read), Code::not_found, kNoSuchKey));
   if (evaluate_conditions(headers, "x-amz-copy-source-", source.object.info) !=

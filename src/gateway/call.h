@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 
+#include "gateway/access_record.h"
 #include "gateway/admission_control.h"
 #include "gateway/buckets.h"
 #include "gateway/payload.h"
@@ -22,7 +23,9 @@ struct Call {
   const Request& request;
   const AccessKey& signer;  ///< the access key that signed the request
   Payload& payload;
+  AccessRecord& record;  ///< operations add the details that only they know
 
+  [[nodiscard]] AdmissionControl::Holder holder() const { return {signer.id, exchange}; }
   /// Returns a response with the common headers and no body.
   [[nodiscard]] http::ServerResponse response(unsigned status = 200) const;
   /// Returns a 200 response whose body is `document`.
@@ -47,6 +50,7 @@ using Reply = S3Task<http::ServerResponse>;
 struct Route {
   enum class Level : std::uint8_t { service, bucket, object };
 
+  std::string_view name;  ///< the operation's name in the S3 API
   std::string_view method;
   Level level;
   std::string_view selector;  ///< query parameter that selects this route, if any
@@ -56,6 +60,13 @@ struct Route {
 };
 /// Routes a request. Fails with NotImplemented for an unsupported operation, parameter or header.
 [[nodiscard]] S3Result<const Route*> find_route(const Request& request);
+
+/// An XML request body, and the reservation of its memory.
+struct Document {
+  std::string text;
+  AdmissionControl::Share memory;
+};
+[[nodiscard]] S3Task<Document> read_document(const Call& call);
 
 /// Responds with the XML document that `work` produces. If `work` is slow, sends status 200 early
 /// and then periodic spaces to keep the client from timing out. An error is then reported in the

@@ -22,6 +22,7 @@ struct AccessKey {
   std::vector<std::string> write = {};
   std::vector<std::string> remove = {};
   std::vector<std::string> list = {};
+  std::uint32_t rate_limit = 0;  ///< requests per second; 0: unlimited
 
   [[nodiscard]] bool may(Right right, std::string_view bucket) const;
 };

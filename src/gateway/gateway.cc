@@ -29,6 +29,12 @@ S3Code code_of_status(unsigned status) {
   return status == 408 ? kRequestTimeout : kInvalidRequest;
 }
 
+http::Login failed_login(const S3Error& error) {
+  const bool is_guess = error.code == kSignatureMismatch || error.code == kInvalidAccessKey;
+  return {.result = is_guess ? http::Login::Result::wrong : http::Login::Result::invalid,
+          .reason = error.message};
+}
+
 }  // namespace
 
 struct Gateway::SignedRequest {
@@ -45,6 +51,8 @@ Gateway::Gateway(World& world, Config config, Groups groups, LogSink& log)
       admission_(world) {}
 
 Result<void> Gateway::listen(http::ServerOptions options, const ServerFactory& make_server) {
+  options.log = &log_;
+  options.name = "s3";
   options.refuse = [this](unsigned status, const std::string& why) {
     return error_response({code_of_status(status), why}, new_request_id());
   };
@@ -61,14 +69,28 @@ asio::awaitable<void> Gateway::stop(Duration grace) {
 }
 
 asio::awaitable<void> Gateway::handle(http::Exchange& exchange) {
-  const std::string id = new_request_id();
-  S3Result<http::ServerResponse> reply = co_await serve(exchange, id);
-  log_request(exchange.head(), id, reply);
-  // The response has already started. If it failed, the server aborts the connection.
-  if (exchange.has_responded()) co_return;
-  http::ServerResponse response = reply ? *std::move(reply) : error_response(reply.error(), id);
-  // Ignore a send failure: the client has disconnected, so nobody is left to notify.
-  std::ignore = co_await exchange.respond(std::move(response));
+  const MonoTime begun = world_.mono_now();
+  const http::RequestHead& head = exchange.head();
+  AccessRecord record{
+      .time = world_.wall_now(), .request_id = new_request_id(), .address = head.peer};
+  S3Result<http::ServerResponse> reply = co_await serve(exchange, record);
+  std::string cause;
+  if (!reply) {
+    record.error = reply.error().code.name;
+    cause = reply.error().cause.empty() ? reply.error().message : reply.error().cause;
+    reply = error_response(reply.error(), record.request_id);
+  }
+  record.status = reply->status;
+  log_request(head, record, cause);
+  // If a response that has already started has failed, the server aborts the connection.
+  if (!exchange.has_responded()) {
+    if (head.method != "HEAD") record.bytes_sent = reply->body.size();
+    // Ignore a send failure: the client has disconnected, so nobody is left to notify.
+    std::ignore = co_await exchange.respond(*std::move(reply));
+  }
+  record.duration = world_.mono_now() - begun;
+  count(record);
+  if (observer_) observer_(record);
 }
 
 /// Parses and authenticates a request. The client signed the host name that it used, which a proxy
@@ -85,19 +107,31 @@ S3Result<Gateway::SignedRequest> Gateway::authenticate(const http::RequestHead& 
   return forwarded ? authenticate_for(forwarded->substr(0, forwarded->find(','))) : signed_request;
 }
 
-Reply Gateway::serve(http::Exchange& exchange, const std::string& id) {
-  GODWIT_CO_TRY(const SignedRequest signed_request, authenticate(exchange.head()));
-  exchange.mark_authenticated();
-  const Request& request = signed_request.request;
-  const AccessKey& key = *signed_request.authenticated.key;
+Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record) {
+  const S3Result<SignedRequest> signed_request = authenticate(exchange.head());
+  if (signed_request) record.key = signed_request->authenticated.key->id;
+  const http::Login login =
+      signed_request ? http::Login{.client = record.key} : failed_login(signed_request.error());
+  const Result<void> logged_in = co_await exchange.log_in(login);
+  if (!signed_request) co_return std::unexpected(signed_request.error());
+  const Request& request = signed_request->request;
+  const AccessKey& key = *signed_request->authenticated.key;
+  record.bucket = request.bucket;
+  record.object = request.key;
+  if (!logged_in) co_return refuse(kSlowDown, logged_in.error().message());
   GODWIT_CO_TRY(const Route* route, find_route(request));
+  record.operation = route->name;
+  GODWIT_CO_CHECK(admission_.for_request(key));
   if (!request.bucket.empty() && !key.may(route->right, request.bucket)) {
     co_return refuse(kAccessDenied, fmt::format("the access key '{}' may not {} in '{}'", key.id,
                                                 permission_name(route->right), request.bucket));
   }
-  GODWIT_CO_TRY(const auto payload, Payload::open(exchange, request, signed_request.authenticated));
-  const Call call{world_, config_, buckets_, admission_, exchange, id, request, key, *payload};
+  GODWIT_CO_TRY(const auto payload,
+                Payload::open(exchange, request, signed_request->authenticated));
+  const Call call{world_,  config_, buckets_, admission_, exchange, record.request_id,
+                  request, key,     *payload, record};
   S3Result<http::ServerResponse> reply = co_await route->handler(call);
+  record.bytes_received = payload->bytes_read();
   // If the request body was rejected, report why: the store's error only says that a read failed.
   if (const auto& why = payload->refusal()) co_return std::unexpected(*why);
   co_return reply;
@@ -115,19 +149,31 @@ std::string Gateway::new_request_id() {
 }
 
 /// Logs a request. Omits the query string, because a presigned URL's query is a credential.
-void Gateway::log_request(const http::RequestHead& head, const std::string& id,
-                          const S3Result<http::ServerResponse>& reply) {
-  const unsigned status = reply ? reply->status : reply.error().code.status;
-  const bool is_server_fault = status >= 500 && status != kNotImplemented.status;
-  const LogLevel level = is_server_fault ? LogLevel::warning : LogLevel::debug;
+void Gateway::log_request(const http::RequestHead& head, const AccessRecord& record,
+                          const std::string& cause) {
+  const bool is_server_fault = record.status >= 500 && record.status != kNotImplemented.status;
+  // One client can cause any number of SlowDown responses, so log only some of them as warnings.
+  const bool is_flood =
+      record.error == kSlowDown.name && slow_down_lines_.take(record.key, world_.mono_now());
+  const LogLevel level = is_server_fault && !is_flood ? LogLevel::warning : LogLevel::debug;
   if (!log_.wants(level)) return;
   log_.write(level, "s3 request",
              {{"method", head.method},
               {"path", head.target.substr(0, head.target.find('?'))},
-              {"status", status},
+              {"status", record.status},
               {"client", head.peer},
-              {"request_id", id},
-              {"error", reply ? "" : reply.error().message}});
+              {"access_key", record.key},
+              {"request_id", record.request_id},
+              {"error", cause}});
+}
+
+void Gateway::count(const AccessRecord& record) {
+  const std::string bucket = buckets_.is_known(record.bucket) ? record.bucket : "";
+  ++metrics_.requests[{record.operation, bucket, record.status}];
+  metrics_.durations[record.operation].add(record.duration);
+  RequestMetrics::Traffic& traffic = metrics_.traffic[bucket];
+  traffic.received += record.bytes_received;
+  traffic.sent += record.bytes_sent;
 }
 
 }  // namespace godwit::gateway

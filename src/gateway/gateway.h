@@ -31,6 +31,11 @@ class Gateway {
   [[nodiscard]] http::Server& server() { return *server_; }
   /// Replaces the access keys for subsequent requests.
   void set_keys(const std::vector<AccessKey>& keys) { authenticator_ = Authenticator(keys); }
+  /// Sets a function that is called, on the gateway's executor, after each request.
+  void observe(std::function<void(const AccessRecord&)> observer) {
+    observer_ = std::move(observer);
+  }
+  [[nodiscard]] const RequestMetrics& metrics() const { return metrics_; }
   /// Stops accepting requests and cancels any that are still running after `grace`.
   [[nodiscard]] asio::awaitable<void> stop(Duration grace);
 
@@ -39,11 +44,12 @@ class Gateway {
 
   [[nodiscard]] asio::awaitable<void> handle(http::Exchange& exchange);
   [[nodiscard]] S3Result<SignedRequest> authenticate(const http::RequestHead& head);
-  [[nodiscard]] Reply serve(http::Exchange& exchange, const std::string& id);
+  [[nodiscard]] Reply serve(http::Exchange& exchange, AccessRecord& record);
   [[nodiscard]] http::ServerResponse error_response(const S3Error& error, const std::string& id);
   [[nodiscard]] std::string new_request_id();
-  void log_request(const http::RequestHead& head, const std::string& id,
-                   const S3Result<http::ServerResponse>& reply);
+  void log_request(const http::RequestHead& head, const AccessRecord& record,
+                   const std::string& cause);
+  void count(const AccessRecord& record);
 
   World& world_;
   LogSink& log_;
@@ -52,6 +58,9 @@ class Gateway {
   Authenticator authenticator_;
   Buckets buckets_;
   AdmissionControl admission_;
+  RateLimit slow_down_lines_{{.per_second = 1, .burst = 10}};
+  RequestMetrics metrics_;
+  std::function<void(const AccessRecord&)> observer_;
   std::unique_ptr<http::Server> server_;
 };
 

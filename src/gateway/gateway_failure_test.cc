@@ -182,7 +182,7 @@ TEST_F(GatewayFailureTest, rejections_by_the_http_server_are_s3_errors) {
 TEST_F(GatewayFailureTest, stalled_clients_hold_stream_slots_only_until_the_idle_timeout) {
   put("/data/large", pattern(256 * kKiB));
   const std::string part = create_upload("/data/k") + "&partNumber=1";
-  for (Bytes i = 0; i < AdmissionControl::kMaxStreams; ++i) {
+  for (Bytes i = 0; i < AdmissionControl::kMaxStreams * 8 / 9; ++i) {
     start({.method = "GET", .target = "/data/large", .connection = {.piece_delay = kHang}});
     start({.method = "PUT", .target = part, .body = "x", .connection = {.piece_delay = kHang}});
   }

@@ -69,7 +69,7 @@ Reply send_body(const Call& call, http::ServerResponse response, Body& body, Byt
     response.body.resize(size);
     co_return response;
   }
-  GODWIT_CO_TRY(const AdmissionControl::Share stream, call.admission.for_download());
+  GODWIT_CO_TRY(const AdmissionControl::Share stream, call.admission.for_download(call.holder()));
   const http::ResponseLength announced{size};
   GODWIT_CO_CHECK(map_send_error(co_await call.exchange.begin(response, announced)));
   const auto buffer = std::make_unique_for_overwrite<std::byte[]>(kBufferSize);
@@ -80,6 +80,7 @@ Reply send_body(const Call& call, http::ServerResponse response, Body& body, Byt
     if (left == 0) GODWIT_CO_CHECK(co_await read_all(body, 0));
     if (count == 0) co_return refuse(kInternalError, "the store returned an unexpected length");
     GODWIT_CO_CHECK(map_send_error(co_await call.exchange.send(window.first(count))));
+    call.record.bytes_sent += count;
   }
   GODWIT_CO_CHECK(map_send_error(co_await call.exchange.end()));
   co_return response;
@@ -105,6 +106,19 @@ S3Result<bool> replaces(const Request& request, const std::string& directive) {
   return refuse(kInvalidArgument, directive + " must be COPY or REPLACE");
 }
 
+/// The source of a copy, which a switchover can interrupt.
+struct CopiedBody final : Body {
+  explicit CopiedBody(Body& from) : source(from) {}
+  Task<std::size_t> read(MutableByteSpan into) override {
+    // As in Payload, invalid_argument keeps the error from counting as a failure of the store.
+    if (is_interrupted) co_return fail(Code::invalid_argument, "the copy was interrupted");
+    co_return co_await source.read(into);
+  }
+
+  Body& source;
+  bool is_interrupted = false;
+};
+
 /// Implements CopyObject. The data streams through this node, because the source and the
 /// destination may be in different replication groups.
 S3Task<std::string> copy_object(const Call& call, const Object& object, WriteOptions options) {
@@ -119,9 +133,16 @@ S3Task<std::string> copy_object(const Call& call, const Object& object, WriteOpt
   if (!has_metadata) options.metadata = source.info.metadata;
   options.metadata.tags = std::move(tags);
   options.metadata.storage_class.clear();
-  transfer::Incoming body{.body = source.body.get(), .size = source.info.size, .s3_etag = true};
-  GODWIT_CO_TRY(const AdmissionControl::Share admission, co_await call.admission.for_put(body));
-  GODWIT_CO_TRY(const Receipt receipt, co_await write_object(object, body, options));
+  CopiedBody bytes(*source.body);
+  transfer::Incoming body{.body = &bytes, .size = source.info.size, .s3_etag = true};
+  body.interrupt = [&bytes] { bytes.is_interrupted = true; };
+  GODWIT_CO_TRY(const AdmissionControl::Share admission,
+                co_await call.admission.for_put(call.holder(), body));
+  S3Result<Receipt> written = co_await write_object(object, body, options);
+  if (!written && bytes.is_interrupted) {
+    co_return refuse(kUnavailable, "a switchover has interrupted the copy: send it again");
+  }
+  GODWIT_CO_TRY(const Receipt receipt, std::move(written));
   XmlWriter xml("CopyObjectResult");
   xml.add("LastModified", timestamp(receipt.version.time.wall())).add("ETag", quoted(receipt.etag));
   co_return xml.finish();
@@ -163,6 +184,7 @@ S3Task<std::string> remove_all(const Call& call, const Bucket& bucket,
   XmlWriter xml("DeleteResult");
   for (std::size_t i = 0; i < requested.keys.size(); ++i) {
     const S3Result<void>& outcome = queue.outcomes[i];
+    if (outcome) call.record.deleted.push_back(requested.keys[i]);
     if (outcome && requested.is_quiet) continue;
     xml.open(outcome ? "Deleted" : "Error").add("Key", requested.keys[i]);
     if (!outcome)
@@ -229,13 +251,16 @@ Reply put_object(const Call& call) {
   GODWIT_CO_TRY(options.metadata, metadata_of(call.request));
   GODWIT_CO_TRY(options.expected, co_await write_precondition(call, object));
   if (call.request.headers.find("x-amz-copy-source")) {
+    call.record.operation = "CopyObject";
     auto work = copy_object(call, object, std::move(options));
     co_return co_await reply_when_done(call, std::move(work));
   }
   GODWIT_CO_TRY(const Bytes size, call.payload.size());
   transfer::Incoming body{
       .body = &call.payload, .size = size, .s3_etag = true, .etag = call.payload.md5()};
-  GODWIT_CO_TRY(const AdmissionControl::Share admission, co_await call.admission.for_put(body));
+  body.interrupt = [&call] { call.exchange.abort_body(); };
+  GODWIT_CO_TRY(const AdmissionControl::Share admission,
+                co_await call.admission.for_put(call.holder(), body));
   GODWIT_CO_TRY(const Receipt receipt, co_await write_object(object, body, options));
   co_return call.upload_response(receipt.etag);
 }
@@ -250,8 +275,8 @@ Reply delete_object(const Call& call) {
 
 Reply delete_objects(const Call& call) {
   GODWIT_CO_TRY(const Bucket bucket, co_await call.bucket());
-  GODWIT_CO_TRY(const std::string text, co_await call.payload.read_text());
-  GODWIT_CO_TRY(const DeleteRequest requested, parse_deletions(text));
+  GODWIT_CO_TRY(const Document body, co_await read_document(call));
+  GODWIT_CO_TRY(const DeleteRequest requested, parse_deletions(body.text));
   GODWIT_CO_TRY(const std::string document, co_await remove_all(call, bucket, requested));
   co_return call.xml_response(document);
 }

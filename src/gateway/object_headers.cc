@@ -8,6 +8,7 @@
 #include "base/utf8.h"
 #include "gateway/xml.h"
 #include "http/server.h"
+#include "store/objects.h"
 #include "store/s3/s3_headers.h"
 #include "store/s3/s3_xml.h"
 
@@ -35,7 +36,7 @@ S3Result<void> add_user_metadata(const Request& request, Metadata& metadata) {
   for (const auto& [header, value] : request.headers.fields()) {
     if (!header.starts_with(s3::kUserPrefix)) continue;
     const std::string name = header.substr(s3::kUserPrefix.size());
-    if (name.starts_with("godwit-")) {
+    if (is_reserved_metadata(name)) {
       return refuse(kInvalidArgument, "metadata names that begin with 'godwit-' are reserved");
     }
     // Metadata from a presigned URL's query may contain characters that are illegal in headers.

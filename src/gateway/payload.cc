@@ -14,8 +14,6 @@ namespace {
 
 constexpr std::string_view kChecksumPrefix = "x-amz-checksum-";
 constexpr Bytes kMaxPutSize = 5 * kGiB;
-/// Maximum XML request size: fits DeleteObjects with 1,000 long keys, or a list of 10,000 parts.
-constexpr Bytes kMaxXmlBodySize = 4 * kMiB;
 
 /// CRC-32 of ISO 3309, as in gzip.
 class Crc32 {
@@ -149,6 +147,9 @@ Task<std::size_t> Payload::read(MutableByteSpan into) {
   if (refusal_) co_return reject(*refusal_);
   while (!has_ended_) {
     const Result<std::size_t> count = co_await exchange_.read(into);
+    if (!count && count.error().code() == Code::cancelled) {
+      co_return reject({kUnavailable, "a switchover has interrupted the upload: send it again"});
+    }
     if (!count) {
       const bool is_timeout = count.error().code() == Code::timed_out;
       co_return reject({is_timeout ? kRequestTimeout : kIncompleteBody, count.error().message()});
@@ -162,11 +163,6 @@ Task<std::size_t> Payload::read(MutableByteSpan into) {
     if (*decoded > 0) co_return *decoded;
   }
   co_return 0;
-}
-
-S3Task<std::string> Payload::read_text() {
-  co_return map_error(co_await read_all(*this, kMaxXmlBodySize), Code::limit_exceeded,
-                      kMalformedXml);
 }
 
 S3Result<std::size_t> Payload::decode_and_hash(MutableByteSpan bytes) {

@@ -25,8 +25,8 @@ class Payload final : public Body {
   ~Payload() override;
 
   [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
-  /// Reads a whole XML request body.
-  [[nodiscard]] S3Task<std::string> read_text();
+  /// Returns the number of decoded bytes that have been read.
+  [[nodiscard]] Bytes bytes_read() const { return bytes_read_; }
 
   /// Returns the declared size of an object or part. Fails if it is missing or over 5 GiB.
   [[nodiscard]] S3Result<Bytes> size() const;

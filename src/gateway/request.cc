@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <set>
 #include <utility>
 
 #include "base/checksum.h"
@@ -30,6 +31,19 @@ std::string bucket_of_host(std::string_view host, std::string_view domain) {
 ObjectName split_name(std::string_view path) {
   const std::string_view bucket = take_until(path, '/');
   return {std::string(bucket), std::string(path)};
+}
+
+/// Adds the `x-amz-` query parameters that are not headers already.
+void add_query_headers(Request& request) {
+  std::set<std::string> names;
+  for (const auto& [parameter, value] : request.query) {
+    std::string name = lower(parameter);
+    if (!name.starts_with("x-amz-")) continue;
+    if (names.empty()) {
+      for (const auto& header : request.headers.fields()) names.insert(header.first);
+    }
+    if (names.insert(name).second) request.headers.add(name, value);
+  }
 }
 
 }  // namespace
@@ -70,13 +84,8 @@ S3Result<Request> parse_request(const http::RequestHead& head, std::string_view 
     return refuse(kInvalidUri, "the path has no bucket name");
   request.bucket = std::move(name.bucket);
   request.key = std::move(name.key);
-  for (const auto& [field, value] : head.headers.fields()) {
-    request.headers.add(lower(field), value);
-  }
-  for (const auto& [field, value] : request.query) {
-    if (lower(field).starts_with("x-amz-") && !request.headers.find(field))
-      request.headers.add(lower(field), value);
-  }
+  for (const auto& [field, value] : head.headers.fields()) request.headers.add(lower(field), value);
+  add_query_headers(request);
   return request;
 }
 

@@ -1,5 +1,9 @@
 #include "gateway/s3_error.h"
 
+#include <fmt/format.h>
+
+#include <cctype>
+
 namespace godwit::gateway {
 namespace {
 
@@ -23,8 +27,34 @@ S3Code s3_code_of(Code code) {
   std::unreachable();
 }
 
+/// Returns true if `text` contains a URL or an absolute path.
+bool names_location(std::string_view text) {
+  for (std::size_t at = text.find('/'); at != std::string_view::npos; at = text.find('/', at + 1)) {
+    if (at == 0 || std::isalnum(static_cast<unsigned char>(text[at - 1])) == 0) return true;
+  }
+  return false;
+}
+
+/// Returns the text for the client. The messages of stores can name paths, hosts and buckets, so a
+/// message is passed on only if it explains what is wrong with the request.
+std::string client_message(S3Code code, const Error& error) {
+  if (code == kNoSuchKey) return "there is no such object";
+  if (code == kNoSuchUpload) return "there is no such upload";
+  if (code == kPreconditionFailed) return "a precondition failed";
+  const bool is_about_request = code.status < 500 || code == kNotImplemented;
+  if (is_about_request && !names_location(error.message())) return error.message();
+  if (is_about_request) return "the store cannot accept this key or this request";
+  const char* const effect =
+      error.outcome() == Outcome::not_applied ? "had no effect" : "may have taken effect";
+  return fmt::format("the request failed ({}) and {}: the server's log has the details",
+                     to_string(error.code()), effect);
+}
+
 }  // namespace
 
-S3Error::S3Error(const Error& error) : code(s3_code_of(error.code())), message(error.to_string()) {}
+S3Error::S3Error(const Error& error) : S3Error(s3_code_of(error.code()), error) {}
+
+S3Error::S3Error(S3Code s3_code, const Error& error)
+    : code(s3_code), message(client_message(s3_code, error)), cause(error.to_string()) {}
 
 }  // namespace godwit::gateway

@@ -57,10 +57,13 @@ inline constexpr S3Code kChunkSignatureMismatch{400, "SignatureDoesNotMatch"};
 struct S3Error {
   S3Error(S3Code s3_code, std::string text) : code(s3_code), message(std::move(text)) {}
   /// Converts an internal error. Errors not caused by the request become retryable 5xx responses.
+  /// `message` never names a path or an address; the details go to `cause`.
   S3Error(const Error& error);  // NOLINT(google-explicit-constructor): GODWIT_TRY converts
+  S3Error(S3Code s3_code, const Error& error);
 
   S3Code code;
-  std::string message;
+  std::string message;     ///< for the client
+  std::string cause = {};  ///< for the server's log; empty if `message` says everything
 };
 
 /// A value or an S3 error. `S3Task` is the coroutine form.
@@ -76,7 +79,9 @@ using S3Task = asio::awaitable<S3Result<T>>;
 /// Converts `result`, mapping the error `code` to `s3_code` and other errors by the default rules.
 template <class T>
 [[nodiscard]] S3Result<T> map_error(Result<T> result, Code code, S3Code s3_code) {
-  if (!result && result.error().code() == code) return refuse(s3_code, result.error().message());
+  if (!result && result.error().code() == code) {
+    return std::unexpected<S3Error>(std::in_place, s3_code, result.error());
+  }
   if (!result) return std::unexpected<S3Error>(result.error());
   if constexpr (std::is_void_v<T>) {
     return {};

@@ -45,8 +45,12 @@ S3Task<OpenUpload> resolve_upload(const Call& call) {
   }
   const Context context = object.bucket.operation_context();
   const std::string store = id.substr(0, slash);
-  GODWIT_CO_TRY(group::UploadStore destination,
-                map_missing_upload(co_await object.bucket.group->uploads(context, store)));
+  auto found = co_await object.bucket.group->uploads(context, store);
+  if (!found && found.error().code() == Code::not_found) {
+    co_return refuse(kNoSuchUpload,
+                     fmt::format("the upload's store, '{}', no longer accepts writes", store));
+  }
+  GODWIT_CO_TRY(group::UploadStore destination, std::move(found));
   UploadId upload{object.key, id.substr(slash + 1)};
   co_return OpenUpload{std::move(object), std::move(destination), std::move(upload)};
 }
@@ -58,7 +62,8 @@ S3Task<std::vector<PartInfo>> parts_of(const OpenUpload& upload) {
 
 S3Task<PartInfo> send_part(const Call& call, const OpenUpload& upload, std::uint32_t number,
                            Upload part) {
-  GODWIT_CO_TRY(const AdmissionControl::Share stream, co_await call.admission.for_upload());
+  GODWIT_CO_TRY(const AdmissionControl::Share stream,
+                co_await call.admission.for_upload(call.holder()));
   const Context context = upload.object.bucket.operation_context(part.size);
   const PartPosition position{number, PartPosition::kAnyOffset};
   co_return map_missing_upload(
@@ -198,6 +203,7 @@ Reply put_part(const Call& call) {
   const auto number = static_cast<std::uint32_t>(declared);
   GODWIT_CO_TRY(const OpenUpload upload, co_await resolve_upload(call));
   if (call.request.headers.find("x-amz-copy-source")) {
+    call.record.operation = "UploadPartCopy";
     co_return co_await reply_when_done(call, copy_part(call, upload, number));
   }
   GODWIT_CO_TRY(const Bytes size, call.payload.size());
@@ -235,8 +241,8 @@ Reply complete_upload(const Call& call) {
                      "godwit supports part checksums but not full-object checksums");
   }
   GODWIT_CO_TRY(const OpenUpload upload, co_await resolve_upload(call));
-  GODWIT_CO_TRY(const std::string text, co_await call.payload.read_text());
-  GODWIT_CO_TRY(std::vector<PartInfo> parts, parse_completion(text));
+  GODWIT_CO_TRY(const Document body, co_await read_document(call));
+  GODWIT_CO_TRY(std::vector<PartInfo> parts, parse_completion(body.text));
   auto work = complete(call, upload, std::move(parts));
   co_return co_await reply_when_done(call, std::move(work));
 }

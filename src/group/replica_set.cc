@@ -75,6 +75,7 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
       .policy = options_.policy,
       .merger = options_.merger,
       .late_write_window = options_.late_write_window,
+      .max_clock_drift = options_.max_clock_drift,
       .probe_timeout = options_.health_check_timeout,
       .detection = options_.detection,
       .keep_versions = options_.keep_versions,

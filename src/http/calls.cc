@@ -66,6 +66,7 @@ Request RpcClient::request_of(const std::string& call, Body& body, Bytes size) c
                   .target = path_ + call,
                   .body = &body,
                   .body_size = size,
+                  .tls = node_.tls ? &*node_.tls : nullptr,
                   .lane = lane_};
   if (!node_.token.empty()) {
     request.headers.set("Authorization", "Bearer " + std::string(first_token(node_.token)));
@@ -146,11 +147,15 @@ bool matches_token(std::string_view presented, std::string_view tokens) {
 
 std::string_view first_token(std::string_view tokens) { return take_line(tokens); }
 
-bool is_authorized(const RequestHead& head, const std::string& tokens) {
+Login check_token(const RequestHead& head, const std::string& tokens) {
   constexpr std::string_view kBearer = "Bearer ";
   const std::string_view presented = head.headers.find("Authorization").value_or("");
-  return tokens.empty() || (presented.starts_with(kBearer) &&
-                            matches_token(presented.substr(kBearer.size()), tokens));
+  if (tokens.empty()) return {};
+  if (!presented.starts_with(kBearer)) {
+    return {.result = Login::Result::invalid, .reason = "the request has no token"};
+  }
+  if (matches_token(presented.substr(kBearer.size()), tokens)) return {};
+  return {.result = Login::Result::wrong, .reason = "the token is wrong"};
 }
 
 asio::awaitable<void> serve_call(World& world, Exchange& exchange, Task<std::string> work,

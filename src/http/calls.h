@@ -20,8 +20,9 @@ inline constexpr const char* kArgumentsHeader = "X-Godwit-Arguments";
 /// The address of a remote node and the credentials for calling it.
 struct Node {
   Endpoint endpoint;
-  std::string token;      ///< bearer tokens, one per line; the first, if any, is sent
-  std::string from = {};  ///< value of `kFromHeader`; empty omits the header
+  std::string token;                   ///< bearer tokens, one per line; the first, if any, is sent
+  std::string from = {};               ///< value of `kFromHeader`; empty omits the header
+  std::optional<TlsOptions> tls = {};  ///< the client certificate, if the node requires one
 };
 
 /// Returns true if `presented` matches one of `tokens`. The list has one token per line, so that
@@ -68,8 +69,8 @@ class RpcClient {
 [[nodiscard]] std::string encode_error(const Error& error);
 [[nodiscard]] Error decode_error(std::string_view text);
 
-/// Returns true if the request has one of `tokens` as its bearer token, or if `tokens` is empty.
-[[nodiscard]] bool is_authorized(const RequestHead& head, const std::string& tokens);
+/// Accepts a request that has one of `tokens` as its bearer token, or any if `tokens` is empty.
+[[nodiscard]] Login check_token(const RequestHead& head, const std::string& tokens);
 /// Server side of `RpcClient::ask`: runs `work` and sends its result. Sends no heartbeats while
 /// `*is_reading` is true, which means that `work` is still reading the request body.
 [[nodiscard]] asio::awaitable<void> serve_call(World& world, Exchange& exchange,

@@ -30,13 +30,21 @@ struct RequestParser::Impl final : beast::basic_parser<true> {
   using Failure = boost::system::error_code;
 
   void on_request_impl(beast::verb /*verb*/, Text method, Text target, int version,
-                       Failure& /*error*/) override {
+                       Failure& error) override {
+    const Text query = target.substr(std::min(target.find('?'), target.size()));
+    if (std::cmp_greater_equal(std::ranges::count(query, '&'), kMaxFields)) {
+      error = beast::error::header_limit;
+    }
     head.method = std::string_view(method);
     head.target = std::string_view(target);
     is_1_1 = version >= 11;
   }
-  void on_field_impl(beast::field field, Text name, Text value, Failure& /*error*/) override {
+  void on_field_impl(beast::field field, Text name, Text value, Failure& error) override {
     if (is_header_done()) return;  // ignore trailers
+    if (head.headers.fields().size() == kMaxFields) {
+      error = beast::error::header_limit;
+      return;
+    }
     head.headers.add(std::string_view(name), std::string(value));
     lengths += field == beast::field::content_length ? 1 : 0;
     codings += field == beast::field::transfer_encoding ? 1 : 0;
@@ -105,7 +113,7 @@ Result<std::size_t> RequestParser::put(ByteSpan bytes) {
     return used;
   }
   if (error == beast::error::header_limit) {
-    return fail(Code::limit_exceeded, "the request headers are too large");
+    return fail(Code::limit_exceeded, "the request head is too large or has too many fields");
   }
   return fail(Code::corrupted, "not HTTP: " + error.message());
 }

@@ -20,6 +20,9 @@ struct RequestHead {
 /// Incremental parser for one HTTP/1.0 or HTTP/1.1 request. Does no I/O.
 class RequestParser {
  public:
+  /// Maximum number of header fields, and of query parameters. Bounds the work before a login.
+  static constexpr std::size_t kMaxFields = 256;
+
   /// Rejects a request head larger than `max_head` bytes.
   explicit RequestParser(Bytes max_head);
   RequestParser(RequestParser&&) = delete;
@@ -29,7 +32,7 @@ class RequestParser {
   /// the body, or when the `body_into` buffer is full. Returns 0 if it needs more input or more
   /// buffer space.
   /// Errors: corrupted (malformed HTTP or ambiguous body length), unsupported (a Transfer-Encoding
-  /// other than `chunked`), limit_exceeded (head too large).
+  /// other than `chunked`), limit_exceeded (head too large, or too many fields).
   [[nodiscard]] Result<std::size_t> put(ByteSpan bytes);
   [[nodiscard]] bool has_head() const;
   /// Returns true once the whole request, including the body, has been parsed.

@@ -4,8 +4,8 @@
 
 #include <boost/asio/ip/address.hpp>
 #include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/post.hpp>
 #include <boost/asio/redirect_error.hpp>
-#include <map>
 #include <set>
 #include <tuple>
 #include <utility>
@@ -27,13 +27,12 @@ ServerResponse plain_error_response(unsigned status, const std::string& why) {
   return response;
 }
 
-/// Eviction order at the connection limit: unauthenticated clients first, then the address with the
-/// most connections, then the connection that has waited longest.
+/// Eviction order at the connection limit: the client with the most connections first, then
+/// connections without a request in progress, then the connection that has waited longest.
 bool is_evicted_before(const ServerConnection& one, const ServerConnection& other) {
   const auto rank = [](const ServerConnection& connection) {
-    return std::tuple(connection.is_authenticated,
-                      -static_cast<std::int64_t>(*connection.peer_connections),
-                      connection.waits_since);
+    return std::tuple(-static_cast<std::int64_t>(connection.load().connections),
+                      connection.is_serving, connection.waits_since);
   };
   return rank(one) < rank(other);
 }
@@ -45,6 +44,7 @@ class AsioServer final : public Server {
         options_(std::move(options)),
         handler_(std::move(handler)),
         acceptor_(world.executor()),
+        clients_{.logins = {*options_.log, options_.name}},
         tasks_(world.executor()),
         watching_(world.executor()) {
     if (!options_.refuse) options_.refuse = plain_error_response;
@@ -76,7 +76,7 @@ class AsioServer final : public Server {
   Endpoint endpoint_;
   tcp::acceptor acceptor_;
   std::set<ServerConnection*> connections_;
-  std::map<std::string, std::size_t> addresses_;  // connection count per client address
+  ServerClients clients_;
   CancelSource stopping_;
   TaskGroup tasks_;
   CancelSource ended_;  // cancelled when stop() has drained all connections
@@ -103,7 +103,8 @@ Result<void> AsioServer::open() {
             .with_hint("for example 127.0.0.1, ::1 or 0.0.0.0"));
   }
   if (!options_.certificate_file.empty()) {
-    const TlsOptions own{.certificate_file = options_.certificate_file,
+    const TlsOptions own{.ca_file = options_.client_ca_file,
+                         .certificate_file = options_.certificate_file,
                          .key_file = options_.key_file};
     GODWIT_TRY(tls_, make_server_tls(own));
   }
@@ -123,7 +124,9 @@ Result<void> AsioServer::open() {
 
 Result<void> AsioServer::renew_certificate(const TlsOptions& own) {
   if (!tls_) return fail(Code::precondition_failed, "the server does not use TLS");
-  GODWIT_TRY(tls_, make_server_tls(own));
+  TlsOptions renewed = own;
+  renewed.ca_file = options_.client_ca_file;
+  GODWIT_TRY(tls_, make_server_tls(renewed));
   return {};
 }
 
@@ -131,8 +134,8 @@ std::unique_ptr<ServerConnection> AsioServer::make_connection(tcp::socket socket
                                                               const tcp::endpoint& peer) {
   error_code ignored;
   socket.set_option(tcp::no_delay(true), ignored);
-  auto connection = std::make_unique<ServerConnection>(world_, options_);
-  connection->peer = peer.address().to_string();
+  auto connection =
+      std::make_unique<ServerConnection>(world_, options_, clients_, peer.address().to_string());
   if (tls_) {
     auto secured = server_tls_stream(std::move(socket), *tls_);
     connection->secured = secured.get();
@@ -170,14 +173,13 @@ bool AsioServer::free_a_slot() {
   for (ServerConnection* connection : connections_) {
     if (connection->is_closing) continue;
     ++taken;
-    const bool is_evictable = !connection->is_authenticated || connection->idle;
+    const bool is_evictable = !connection->is_serving || connection->is_slow();
     if (is_evictable && (last == nullptr || is_evicted_before(*connection, *last)))
       last = connection;
   }
   if (taken < options_.max_connections) return true;
   if (last == nullptr) return false;
-  last->is_closing = true;
-  last->stream->close();
+  last->evict();
   return true;
 }
 
@@ -187,8 +189,6 @@ asio::awaitable<void> AsioServer::serve(AsioServer& server,
   const bool too_many = connection->is_closing;
   server.connections_.insert(connection.get());
   if (server.watching_.running() == 0) server.watching_.spawn(watch(server));
-  const auto address = server.addresses_.try_emplace(connection->peer).first;
-  connection->peer_connections = &++address->second;
   const bool usable = connection->secured == nullptr || co_await connection->tls_handshake();
   if (usable && too_many) {
     const Error full(Code::throttled, "too many connections");
@@ -198,7 +198,6 @@ asio::awaitable<void> AsioServer::serve(AsioServer& server,
   }
   connection->stream->close();
   server.connections_.erase(connection.get());
-  if (--address->second == 0) server.addresses_.erase(address);
 }
 
 asio::awaitable<void> AsioServer::watch(AsioServer& server) {
@@ -218,8 +217,10 @@ asio::awaitable<void> AsioServer::watch(AsioServer& server) {
 }
 
 asio::awaitable<void> AsioServer::serve_requests(ServerConnection& connection) {
-  while (!stopping_.token().cancelled()) {
+  while (!stopping_.token().cancelled() && !connection.is_closing) {
     if (!co_await serve_request(connection)) break;
+    // Pipelined requests need no I/O wait, so let other connections take their turn.
+    if (!connection.unread().empty()) co_await asio::post(world_.executor(), asio::use_awaitable);
   }
 }
 

@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "http/login_throttle.h"
 #include "http/request_parser.h"
 #include "http/transport.h"
 
@@ -21,8 +22,8 @@ struct ServerOptions {
   std::string address = "127.0.0.1";  ///< local IP address
   std::uint16_t port = 0;             ///< 0 picks a free port
   Bytes max_head = Bytes{32} << 10;
-  /// At the limit, a new connection evicts an idle or unauthenticated connection (see
-  /// `Exchange::mark_authenticated`). If there is none, the new client gets a 503.
+  /// At the limit, a new connection evicts a connection of the client that has the most. A request
+  /// that has logged in is evicted only if it is slow. Without a victim, the new client gets a 503.
   std::size_t max_connections = 256;
   Duration head_timeout = std::chrono::seconds(10);  ///< Time allowed for receiving a request head.
   /// Maximum idle time between requests. The wait for the first request uses `head_timeout`.
@@ -30,6 +31,9 @@ struct ServerOptions {
   Duration idle_timeout = std::chrono::seconds(30);  ///< maximum stall of a body or a response
   std::string certificate_file;                      ///< PEM chain; empty disables TLS
   std::string key_file;                              ///< PEM; defaults to `certificate_file`
+  std::string client_ca_file;  ///< PEM; if set, clients need a certificate from one of these CAs
+  LogSink* log = &null_log();  ///< for failed logins; must outlive the server
+  std::string name;            ///< names the server in the log
   /// Builds the server's own error responses (400, 408, 431, 500, 501, 503). Null means plain text.
   std::function<ServerResponse(unsigned status, const std::string& why)> refuse;
 };
@@ -49,9 +53,14 @@ class Exchange {
   [[nodiscard]] virtual const RequestHead& head() const = 0;
   /// Returns the request's Content-Length, if present.
   [[nodiscard]] virtual std::optional<Bytes> body_size() const = 0;
-  /// Marks the client as authenticated. At the connection limit, its connection is then never
-  /// evicted during a request, and is evicted only after unauthenticated connections when idle.
-  virtual void mark_authenticated() = 0;
+  /// Reports the check of the request's credentials. Call once, before acting on the request. Waits
+  /// if the address has failed too often (LoginThrottle). Errors, after which the request must not
+  /// be served: throttled if the client has more than its share of the requests in progress;
+  /// unavailable if the connection was closed during the wait.
+  [[nodiscard]] virtual Task<void> log_in(const Login& login) = 0;
+  /// Closes the connection if the client has kept this request below 16 KiB/s for some seconds, so
+  /// that the request releases its resources. Returns true if so. May be called during other calls.
+  virtual bool evict_if_slow() = 0;
   /// Reads body bytes into `into`, which must not be empty. Returns 0 at the end of the body.
   /// Errors: timed_out, unavailable; invalid_argument for a malformed body.
   [[nodiscard]] virtual Task<std::size_t> read(MutableByteSpan into) = 0;
@@ -76,6 +85,14 @@ class Exchange {
   /// Abandons the request body. Pending and later calls to `read` fail with `cancelled`.
   virtual void abort_body() = 0;
 };
+
+/// Returns true if a client that holds `held` units of a pool may take `size` of the `free` units.
+/// One client can take at most 8/9 of a pool, and competing clients converge to equal shares.
+/// Source: Choudhury and Hahne, "Dynamic queue length thresholds for shared-memory packet
+/// switches", IEEE/ACM Transactions on Networking, 1998.
+[[nodiscard]] constexpr bool is_fair_share(Bytes held, Bytes size, Bytes free) {
+  return size <= free && held + size <= 8 * free;
+}
 
 /// Handles one request. If the handler sends no response, the client gets a 500. An unfinished
 /// streamed response is aborted. Must not throw. The Exchange is valid until the handler returns.

@@ -7,6 +7,8 @@
 #include <boost/beast/http/status.hpp>
 #include <utility>
 
+#include "world/budget.h"
+
 namespace godwit::http {
 namespace {
 
@@ -21,6 +23,11 @@ constexpr std::size_t kMaxInlineBody = 64 * kKiB;
 constexpr Bytes kMaxDrainedBytes = 16 * kMiB;
 constexpr Duration kMaxDrainTime = std::chrono::seconds(2);
 
+/// How long a client may stall at the start of a request, and after a period of fast progress.
+constexpr Duration kFirstCredit = std::chrono::seconds(3);
+constexpr Duration kMaxCredit = std::chrono::seconds(10);
+constexpr auto kMinBytesPerSecond = static_cast<Duration::rep>(16 * kKiB);
+
 constexpr std::size_t kTypicalResponseHeadSize = 512;
 
 /// Appends `text` with control characters replaced by spaces, to prevent header injection.
@@ -31,6 +38,82 @@ void append_clean(std::string& to, std::string_view text) {
 }
 
 }  // namespace
+
+ServerConnection::ServerConnection(World& where, const ServerOptions& limits, ServerClients& all,
+                                   std::string address)
+    : world(where),
+      options(limits),
+      peer(std::move(address)),
+      waits_since(world.mono_now()),
+      clients_(all) {
+  join_client("address " + peer);
+}
+
+void ServerConnection::join_client(const std::string& name) {
+  client_ = clients_.loads.try_emplace(name).first;
+  ++client_->second.connections;
+}
+
+void ServerConnection::leave_client() {
+  if (is_evicted_) return;
+  end_request();
+  if (--client_->second.connections == 0) clients_.loads.erase(client_);
+}
+
+Task<void> ServerConnection::log_in(const Login& login) {
+  const bool is_accepted = login.result == Login::Result::accepted;
+  const std::string name = "login " + login.client;
+  // A connection that has already proved this identity is not guessing.
+  const bool is_known = is_accepted && !is_evicted_ && client_->first == name;
+  if (!is_known && clients_.logins.record(login, peer, world.mono_now())) {
+    const MonoTime end_of_delay = world.mono_now() + LoginThrottle::kDelay;
+    // A guesser must not shorten the delay by closing its side of the connection.
+    if (!co_await world.sleep_until(end_of_delay, abandoned.token())) evict();
+  }
+  if (is_evicted_) co_return fail(Code::unavailable, "the connection is closed");
+  if (!is_accepted) co_return Result<void>();
+  if (!is_known) {
+    leave_client();
+    join_client(name);
+  }
+  if (!is_fair_share(load().requests, 1, options.max_connections - clients_.requests)) {
+    co_return too_busy("the client has too many requests in progress");
+  }
+  is_serving = true;
+  credit_ = kFirstCredit;
+  measured_at_ = world.mono_now();
+  ++client_->second.requests;
+  ++clients_.requests;
+  co_return Result<void>();
+}
+
+void ServerConnection::end_request() {
+  if (!std::exchange(is_serving, false)) return;
+  --client_->second.requests;
+  --clients_.requests;
+}
+
+bool ServerConnection::is_slow() const {
+  return is_serving && expires != kNoDeadline && credit_ < Duration::zero();
+}
+
+/// Credits the client for its progress. Charges the time only if the server is waiting for the
+/// client, so that a slow store makes no request slow.
+void ServerConnection::measure_pace(MonoTime now) {
+  const Duration elapsed = now - std::exchange(measured_at_, now);
+  if (!is_serving || expires == kNoDeadline) return;
+  const Bytes before = std::exchange(moved_, stream->bytes_moved());
+  const auto progress = static_cast<Duration::rep>(std::min(moved_ - before, kMiB));
+  const Duration earned = Duration(std::chrono::seconds(progress)) / kMinBytesPerSecond;
+  credit_ = std::clamp(credit_ + earned - elapsed, -kMaxCredit, kMaxCredit);
+}
+
+void ServerConnection::evict() {
+  leave_client();
+  is_evicted_ = is_closing = true;
+  stream->close();
+  abandoned.cancel();
+}
 
 asio::awaitable<bool> ServerConnection::tls_handshake() {
   expires = world.mono_now() + options.head_timeout;
@@ -50,6 +133,7 @@ bool ServerConnection::finish_io(const error_code& error) {
 }
 
 void ServerConnection::check_timeouts(MonoTime now) {
+  measure_pace(now);
   if (expires <= now) {
     // Keep the deadline set, so that the next check also interrupts a write that has resumed.
     has_timed_out = true;
@@ -147,6 +231,12 @@ Next ServerExchange::next() const {
   const bool is_being_sent = !parser_.expects_continue() || continued_;
   const bool at_end = parser_.is_done() || (is_small && is_being_sent);
   return at_end && parser_.keep_alive() && !stopping_.cancelled() ? Next::keep : Next::close;
+}
+
+bool ServerExchange::evict_if_slow() {
+  if (!connection_.is_slow()) return false;
+  connection_.evict();
+  return true;
 }
 
 bool ServerExchange::has_body(unsigned status) const {
@@ -286,6 +376,7 @@ asio::awaitable<void> ServerExchange::discard_body() {
 }
 
 asio::awaitable<bool> ServerExchange::finish() {
+  connection_.end_request();
   if (state_ != State::ended) co_return false;
   // A client that is still waiting for "100 Continue" sends no body.
   if (!parser_.expects_continue() || continued_) co_await discard_body();

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -9,9 +10,38 @@
 
 namespace godwit::http {
 
+/// The connections and the requests in progress of one client: an identity that has logged in, or
+/// else an address.
+struct ClientLoad {
+  std::size_t connections = 0;
+  std::size_t requests = 0;
+};
+
+/// The state that all connections of a server share.
+struct ServerClients {
+  using Loads = std::map<std::string, ClientLoad>;
+  LoginThrottle logins;
+  Loads loads = {};
+  std::size_t requests = 0;  ///< the sum over `loads`
+};
+
 /// A server-side connection. Every read and write has a timeout.
 struct ServerConnection {
-  ServerConnection(World& where, const ServerOptions& limits) : world(where), options(limits) {}
+  /// Counts the connection for the client `address` until a login.
+  ServerConnection(World& where, const ServerOptions& limits, ServerClients& all,
+                   std::string address);
+  ServerConnection(ServerConnection&&) = delete;
+  ~ServerConnection() { leave_client(); }
+
+  /// Implements `Exchange::log_in`.
+  [[nodiscard]] Task<void> log_in(const Login& login);
+  /// Ends the protection that `log_in` gave the current request.
+  void end_request();
+  /// Returns true if the connection is waiting for a client that has fallen below the minimum rate.
+  [[nodiscard]] bool is_slow() const;
+  /// Closes the connection, which then no longer counts toward any limit.
+  void evict();
+  [[nodiscard]] const ClientLoad& load() const { return client_->second; }
 
   /// Performs the TLS handshake. Returns false on failure or timeout.
   [[nodiscard]] asio::awaitable<bool> tls_handshake();
@@ -37,12 +67,11 @@ struct ServerConnection {
   std::unique_ptr<Stream> stream;
   TlsStream* secured = nullptr;  ///< same object as `stream` if TLS is used
   std::string peer;
-  bool idle = false;                ///< waiting for a request to start
-  bool has_sent_request = false;    ///< a complete request head has been received
-  bool is_authenticated = false;    ///< the client has authenticated
-  bool is_closing = false;          ///< evicted or rejected; not counted in `max_connections`
-  MonoTime waits_since{};           ///< when the wait for the current or next request began
-  std::size_t* peer_connections{};  ///< number of connections from the same address
+  bool idle = false;              ///< waiting for a request to start
+  bool has_sent_request = false;  ///< a complete request head has been received
+  bool is_serving = false;        ///< a request that has logged in is in progress
+  bool is_closing = false;        ///< evicted or rejected; not counted in `max_connections`
+  MonoTime waits_since{};         ///< when the wait for the current or next request began
 
   // State checked by `check_timeouts`.
   MonoTime expires = kNoDeadline;            ///< deadline of the pending read or write
@@ -56,7 +85,17 @@ struct ServerConnection {
   std::size_t end = 0;
 
  private:
+  void measure_pace(MonoTime now);
   [[nodiscard]] bool finish_io(const boost::system::error_code& error);
+  void join_client(const std::string& name);
+  void leave_client();
+
+  ServerClients& clients_;
+  ServerClients::Loads::iterator client_;
+  bool is_evicted_ = false;
+  MonoTime measured_at_{};
+  Bytes moved_ = 0;    ///< `Stream::bytes_moved` at the last measurement
+  Duration credit_{};  ///< how much longer the client may stall before the request counts as slow
 };
 
 /// Whether the connection stays open after a response.
@@ -79,13 +118,15 @@ class ServerExchange final : public Exchange {
   }
   ServerExchange(ServerExchange&&) = delete;
   ~ServerExchange() override {
+    connection_.end_request();
     connection_.awaits_response = false;
     connection_.response_deadline = kNoDeadline;
   }
 
   [[nodiscard]] const RequestHead& head() const override { return head_; }
   [[nodiscard]] std::optional<Bytes> body_size() const override { return parser_.length(); }
-  void mark_authenticated() override { connection_.is_authenticated = true; }
+  [[nodiscard]] Task<void> log_in(const Login& login) override { return connection_.log_in(login); }
+  bool evict_if_slow() override;
   [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
   [[nodiscard]] Task<std::string> read_body(Bytes limit) override;
   [[nodiscard]] Task<void> respond(ServerResponse response) override;

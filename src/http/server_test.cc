@@ -337,7 +337,8 @@ TEST_F(ServerTest, a_client_that_sends_no_request_is_disconnected) {
 /// Treats requests for `/known` as authenticated. Pauses mid-response until a body byte arrives.
 asio::awaitable<void> serve_known(Exchange& exchange) {
   if (exchange.head().target != "/known") co_return co_await echo(exchange);
-  exchange.mark_authenticated();
+  const Login login{.client = "known"};
+  if (!co_await exchange.log_in(login)) co_return;
   const ServerResponse answer;
   (void)co_await exchange.begin(answer, {});
   (void)co_await exchange.send(as_bytes("begun"));

@@ -15,6 +15,8 @@
 #include <cerrno>
 #include <filesystem>
 
+#include "http/tcp_progress.h"
+
 namespace godwit::http {
 namespace {
 
@@ -74,6 +76,8 @@ class AsioStream : public Base {
     pollfd side{.fd = socket_.lowest_layer().native_handle(), .events = POLLRDHUP, .revents = 0};
     return ::poll(&side, 1, 0) > 0;
   }
+
+  Bytes bytes_moved() override { return tcp_bytes_moved(socket_.lowest_layer().native_handle()); }
 
   void interrupt() override {
     error_code ignored;
@@ -212,6 +216,13 @@ Result<void> load_cas(asio::ssl::context& tls, const TlsOptions& options) {
   return {};
 }
 
+/// Allows TLS 1.2 or later, and only ciphers with forward secrecy (RFC 9325 §4.2). All ciphers of
+/// TLS 1.3 qualify.
+void require_modern_tls(asio::ssl::context& tls) {
+  SSL_CTX_set_min_proto_version(tls.native_handle(), TLS1_2_VERSION);
+  SSL_CTX_set_cipher_list(tls.native_handle(), "ECDHE+AESGCM:ECDHE+CHACHA20:DHE+AESGCM:!aNULL");
+}
+
 /// Loads the certificate and private key, if `options` specifies a certificate.
 Result<void> load_certificate(asio::ssl::context& tls, const TlsOptions& options) {
   if (options.certificate_file.empty()) return {};
@@ -272,14 +283,22 @@ bool is_tls_error(const error_code& error) {
 
 Result<std::unique_ptr<asio::ssl::context>> make_server_tls(const TlsOptions& own) {
   auto tls = std::make_unique<asio::ssl::context>(asio::ssl::context::tls_server);
-  SSL_CTX_set_min_proto_version(tls->native_handle(), TLS1_2_VERSION);
+  require_modern_tls(*tls);
   GODWIT_CHECK(load_certificate(*tls, own));
+  if (own.ca_file.empty()) return tls;
+  GODWIT_CHECK(load_cas(*tls, own));
+  SSL_CTX_set_verify(tls->native_handle(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
+                     nullptr);
+  // OpenSSL resumes the sessions of verified clients only within a named context.
+  static constexpr std::array<unsigned char, 6> kSessionContext = {'g', 'o', 'd', 'w', 'i', 't'};
+  SSL_CTX_set_session_id_context(tls->native_handle(), kSessionContext.data(),
+                                 kSessionContext.size());
   return tls;
 }
 
 Result<std::unique_ptr<asio::ssl::context>> make_tls(const TlsOptions& all, const TlsOptions& own) {
   auto tls = std::make_unique<asio::ssl::context>(asio::ssl::context::tls_client);
-  SSL_CTX_set_min_proto_version(tls->native_handle(), TLS1_2_VERSION);
+  require_modern_tls(*tls);
   static constexpr std::array<unsigned char, 9> kAlpn = {8, 'h', 't', 't', 'p', '/', '1', '.', '1'};
   SSL_CTX_set_alpn_protos(tls->native_handle(), kAlpn.data(), kAlpn.size());
   SSL_CTX_set_session_cache_mode(tls->native_handle(),

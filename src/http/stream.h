@@ -48,6 +48,8 @@ class Stream {
   [[nodiscard]] virtual bool is_idle_and_open() = 0;
   /// Returns true if the peer has closed its side, even with data unread. Costs one system call.
   [[nodiscard]] virtual bool peer_closed() = 0;
+  /// See `tcp_bytes_moved`.
+  [[nodiscard]] virtual Bytes bytes_moved() = 0;
   /// Fails pending operations. The stream stays open.
   virtual void interrupt() = 0;
   /// Closes the stream and fails pending operations.
@@ -93,9 +95,10 @@ class TlsStream : public Stream {
                                                     TlsSession& session);
 
 /// Creates a server TLS context (TLS 1.2 or later) with the certificate and key files in `own`.
+/// If `own.ca_file` is set, clients must present a certificate from one of those CAs.
 /// Errors: invalid_argument naming the file.
 [[nodiscard]] Result<std::unique_ptr<asio::ssl::context>> make_server_tls(const TlsOptions& own);
-/// Creates the server end of a stream. Requests no client certificate. May outlive `tls`.
+/// Creates the server end of a stream. May outlive `tls`.
 [[nodiscard]] std::unique_ptr<TlsStream> server_tls_stream(asio::ip::tcp::socket socket,
                                                            asio::ssl::context& tls);
 

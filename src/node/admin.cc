@@ -5,6 +5,7 @@
 #include "node/settings.h"
 #include "repair/review.h"
 #include "repair/versions.h"
+#include "transfer/gc.h"
 
 namespace godwit::node {
 
@@ -63,6 +64,25 @@ Result<void> renew_nodes(Session& session, const NodeLink& nodes) {
   const http::TlsOptions tls{.certificate_file = nodes.certificate_file,
                              .key_file = nodes.key_file};
   return session.links().renew(tls, nodes.token);
+}
+
+Task<std::uint64_t> expire_uploads(Session& session, Duration age) {
+  struct Silent final : transfer::Observer {
+    void on_event(const transfer::Event& /*event*/) override {}
+    void on_start(const transfer::Progress& /*progress*/) override {}
+  } observer;
+  constexpr Duration kTimeout = std::chrono::minutes(10);
+  const std::string all_keys;
+  Result<std::uint64_t> total = 0;
+  const std::vector<group::Member*> members = session.stores().replicas().members();
+  for (group::Member* const member : members) {
+    const Context context = session.context(kTimeout, "expire-uploads");
+    const auto summary = co_await transfer::gc(context, member->replica->store(), all_keys, age,
+                                               transfer::Run::real, observer);
+    if (total && !summary) total = std::unexpected(summary.error());
+    if (total) *total += summary->removed;
+  }
+  co_return total;
 }
 
 Task<std::vector<StoreProbe>> probe(Session& session) {

@@ -25,6 +25,9 @@ namespace godwit::node {
 [[nodiscard]] Result<void> set_alerts(Session& session, const AlertLimits& alerts);
 [[nodiscard]] Result<void> renew_nodes(Session& session, const NodeLink& nodes);
 [[nodiscard]] Task<std::vector<StoreProbe>> probe(Session& session);
+/// Aborts the multipart uploads at this node's stores that started more than `age` ago. Returns
+/// their number. Errors: the first error of any store, after all stores have been tried.
+[[nodiscard]] Task<std::uint64_t> expire_uploads(Session& session, Duration age);
 
 // Switchover and failover.
 [[nodiscard]] Task<MoveReport> move_primary(Session& session, const MoveOptions& options);

@@ -128,6 +128,9 @@ Result<void> check_nodes(const ReplicationConfig& config) {
         fmt::format("nodes.listen: anyone who can reach {} could read all objects", listen),
         "set a token, the same on all nodes");
   }
+  if (!config.nodes.client_ca_file.empty() && config.nodes.certificate_file.empty()) {
+    return invalid_config("nodes.client_ca_file requires a certificate", "set nodes_certificate");
+  }
   const std::vector<StoreConfig> remote = config.remote_stores();
   const bool has_primary = config.topology == Topology::primary_replica;
   if (!config.etcd.endpoints.empty() && (remote.empty() || !has_primary)) {

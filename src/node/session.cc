@@ -125,7 +125,9 @@ Task<void> Session::open_coordinator(const Context& context, const ReplicationCo
   etcd::Options options{.endpoints = config.etcd.endpoints,
                         .user = config.etcd.user,
                         .password = config.etcd.password,
-                        .tls = {.ca_file = config.ca_file},
+                        .tls = {.ca_file = config.ca_file,
+                                .certificate_file = config.etcd.certificate_file,
+                                .key_file = config.etcd.key_file},
                         .timeout = config.failover.check_timeout};
   GODWIT_CO_TRY(auto client, etcd::Client::make(*node_client_, options));
   etcd_members_.emplace(world(), *node_client_, std::move(options), log());
@@ -139,7 +141,10 @@ Result<void> Session::listen_to_nodes(const NodeLink& nodes) {
   peers::PeerServerOptions options{.http = {.address = url.endpoint.host,
                                             .port = url.endpoint.port,
                                             .certificate_file = nodes.certificate_file,
-                                            .key_file = nodes.key_file},
+                                            .key_file = nodes.key_file,
+                                            .client_ca_file = nodes.client_ca_file,
+                                            .log = &log(),
+                                            .name = "nodes"},
                                    .token = nodes.token};
   return in_field("nodes.listen", links_->listen(std::move(options), {*stores_, with_primary_}));
 }

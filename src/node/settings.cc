@@ -51,11 +51,16 @@ std::string region_of(const ReplicationConfig& config, const std::string& store)
 }
 
 Result<std::vector<peers::RemoteOptions>> remote_replicas_of(const ReplicationConfig& config) {
+  const NodeLink& link = config.nodes;
+  std::optional<http::TlsOptions> tls;
+  if (!link.client_ca_file.empty()) {
+    tls = {.certificate_file = link.certificate_file, .key_file = link.key_file};
+  }
   std::vector<peers::RemoteOptions> remote;
   for (const StoreConfig& replica : config.remote_stores()) {
     GODWIT_TRY(const http::Url url, http::parse_url(replica.node));
     const std::string path = url.target.substr(0, url.target.find_last_not_of('/') + 1);
-    remote.push_back({.node = {.endpoint = url.endpoint, .token = config.nodes.token},
+    remote.push_back({.node = {.endpoint = url.endpoint, .token = link.token, .tls = tls},
                       .path = path,
                       .group = config.name,
                       .name = replica.name,

@@ -73,10 +73,11 @@ Result<void> PeerServer::renew(const http::TlsOptions& own, std::string token) {
 
 asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
   const http::RequestHead& head = exchange.head();
-  if (!http::is_authorized(head, options_.token)) {
+  const http::Login login = http::check_token(head, options_.token);
+  if (!co_await exchange.log_in(login)) co_return co_await http::refuse_call(exchange, 503);
+  if (login.result != http::Login::Result::accepted) {
     co_return co_await http::refuse_call(exchange, 401);
   }
-  exchange.mark_authenticated();
   const std::string own = fmt::format("/{}/", served_.stores.options().group);
   const std::size_t end = head.target.find('/', std::min(own.size(), head.target.size()));
   const bool is_call = head.target.starts_with(own) && end != std::string::npos;

@@ -25,7 +25,7 @@ struct Served {
 
 struct PeerServerOptions {
   http::ServerOptions http;
-  std::string token;  ///< required from other nodes (see http::is_token); empty: none
+  std::string token;  ///< required from other nodes (see http::check_token); empty: none
   KnownNodes known = {};
 };
 

@@ -40,6 +40,7 @@ constexpr Bytes kMaxUploadedSize = 2 * kMiB;
 Task<transfer::PrefetchedBody> receive_body(const std::string& name, const Forwarded& call,
                                             ForwardedBody& bytes, transfer::Uploaded& uploaded) {
   transfer::Incoming incoming{&bytes, bytes.exchange.body_size(), call.s3_etag, call.etag};
+  incoming.interrupt = [&exchange = bytes.exchange] { exchange.abort_body(); };
   if (name == "complete") {
     GODWIT_CO_TRY(const std::string text, co_await read_all(bytes, kMaxUploadedSize));
     GODWIT_CO_CHECK(decode_into(text, uploaded));

@@ -233,9 +233,13 @@ Task<void> PrimaryMover::drain_to(const Context& context, const MoveOptions& opt
                     .with_hint("try again, or allow more time"));
   };
   // Large uploads and the backlog can take a long time, so do not block other calls yet.
-  Context limited = context.with_timeout(options.patience);
-  Result<void> drained = co_await role_.drain_large_writes(limited);
+  World& world = context.world();
+  const MonoTime deadline = world.mono_now() + options.patience;
+  Result<void> drained = co_await role_.drain_large_writes(context, options.patience);
   if (!drained) co_return still_in_flight(drained.error());
+  // The uploads may have used up the patience, so allow a little time to copy the last of them.
+  const Duration extra = std::min<Duration>(options.patience, std::chrono::seconds(5));
+  Context limited = context.with_deadline(std::max(deadline, world.mono_now() + extra));
   GODWIT_CO_CHECK(co_await until_caught_up(limited, primary, to));
 
   limited = context.with_timeout(options.patience);

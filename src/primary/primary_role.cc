@@ -116,20 +116,33 @@ void PrimaryRole::end_reconfiguration() {
 }
 
 PrimaryRole::WriteInFlight::WriteInFlight(PrimaryRole& role, const group::ClientWrite& write)
-    : role_(role), is_large_(write.is_large()) {
+    : role_(role), streamed_(write.is_large() ? &write.body->rest : nullptr) {
   ++role_.writes_;
-  if (is_large_) ++role_.large_writes_;
+  if (streamed_ != nullptr) role_.streamed_.push_back(streamed_);
 }
 
 PrimaryRole::WriteInFlight::~WriteInFlight() {
   --role_.writes_;
-  if (is_large_) --role_.large_writes_;
+  std::erase(role_.streamed_, streamed_);
   if (role_.blocks_writes_ && role_.writes_ == 0) role_.changed_.notify_all();
   if (role_.is_reconfiguring_) role_.availability_.notify_all();
 }
 
-Task<void> PrimaryRole::drain_large_writes(const Context& context) {
-  return availability_.wait_until(context, [this] { return large_writes_ == 0; });
+Task<void> PrimaryRole::drain_large_writes(const Context& context, Duration patience) {
+  constexpr Duration kInterruptTimeout = std::chrono::seconds(5);
+  const auto is_drained = [this] { return streamed_.empty(); };
+  const Context patient = context.with_timeout(patience);
+  const Result<void> drained = co_await availability_.wait_until(patient, is_drained);
+  if (drained || !context.check()) co_return drained;
+  bool has_interrupted = false;
+  for (const transfer::Incoming* const body : streamed_) {
+    if (!body->interrupt) continue;
+    body->interrupt();
+    has_interrupted = true;
+  }
+  if (!has_interrupted) co_return drained;
+  const Context brief = context.with_timeout(kInterruptTimeout);
+  co_return co_await availability_.wait_until(brief, is_drained);
 }
 
 Task<void> PrimaryRole::block_writes(const Context& context) {

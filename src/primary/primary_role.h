@@ -4,6 +4,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "coordination/coordinator.h"
 #include "group/group_interface.h"
@@ -76,12 +77,13 @@ class PrimaryRole {
 
    private:
     PrimaryRole& role_;
-    const bool is_large_;
+    const transfer::Incoming* const streamed_;  ///< null unless the write is large
   };
   [[nodiscard]] bool has_writes() const { return writes_ > 0; }
   // The next two calls require a reconfiguration. Errors: cancelled, timed_out.
-  /// Waits until no write with a streamed body is in flight.
-  [[nodiscard]] Task<void> drain_large_writes(const Context& context);
+  /// Waits until no write with a streamed body is in flight. After `patience`, interrupts the
+  /// bodies that clients are still sending, and waits a little longer.
+  [[nodiscard]] Task<void> drain_large_writes(const Context& context, Duration patience);
   /// Blocks new writes until `end_reconfiguration`, and waits for the writes in flight.
   [[nodiscard]] Task<void> block_writes(const Context& context);
   [[nodiscard]] bool blocks_writes() const { return blocks_writes_; }
@@ -96,8 +98,8 @@ class PrimaryRole {
   Options options_;
   GroupState state_;
   MonoTime since_;
-  std::size_t writes_ = 0;        ///< local writes in flight
-  std::size_t large_writes_ = 0;  ///< the subset of `writes_` with a streamed body
+  std::size_t writes_ = 0;                           ///< local writes in flight
+  std::vector<const transfer::Incoming*> streamed_;  ///< the bodies of the large `writes_`
   bool is_reconfiguring_ = false;
   bool blocks_writes_ = false;
   CancelSource abandoned_;

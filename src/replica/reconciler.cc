@@ -146,8 +146,15 @@ Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const
 /// undetected restore, the store's marker object decides. Never returns reused_stamp or backdated.
 Task<Finding> Reconciler::classify_object(const Context& context, const ObjectInfo& info,
                                           const KeyRecord& record, ReconcileOptions options) {
-  const FoundObject object{core_.stamp(info, info.key), info.size, info.modified};
-  const Finding finding = classify(object, record, trust_.copy());
+  FoundObject object{core_.stamp(info, info.key), info.size, info.modified};
+  Finding finding = classify(object, record, trust_.copy());
+  // Another program can forge a stamp from the future, which would win every later conflict.
+  const WallTime latest =
+      std::max(core_.world.wall_now(), info.modified) + core_.options.max_clock_drift;
+  if (finding == Finding::unknown_write && object.stamp->version.time.wall() > latest) {
+    object.stamp.reset();
+    finding = classify(object, record, trust_.copy());
+  }
   if (finding != Finding::reused_stamp && finding != Finding::backdated) co_return finding;
   GODWIT_CO_TRY(const MarkerState marker, co_await trust_.marker_state(context));
   if (marker == MarkerState::current) co_return Finding::external;

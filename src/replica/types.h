@@ -32,6 +32,7 @@ struct ReplicaOptions {
   AnnotatedMerger merger = {};  ///< the merger for ConflictPolicy::merge
   /// How long a write that got no response may still be applied by the store.
   Duration late_write_window = std::chrono::minutes(1);
+  Duration max_clock_drift = std::chrono::minutes(1);
   Duration probe_timeout = std::chrono::seconds(5);  ///< timeout of a store health check
   Detection detection = {};
   Duration keep_versions{};            ///< retention of replaced versions; 0: none are kept

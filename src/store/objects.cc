@@ -1,6 +1,10 @@
 #include "store/objects.h"
 
+#include <algorithm>
+#include <cctype>
 #include <utility>
+
+#include "base/text.h"
 
 namespace godwit {
 
@@ -34,9 +38,18 @@ ListEntry row_of(const ObjectInfo& info) {
   return {.key = info.key, .size = info.size, .etag = info.etag, .modified = info.modified};
 }
 
+bool is_reserved_metadata(std::string_view name) {
+  constexpr std::string_view kStem = "godwit";
+  return name.size() > kStem.size() && equals_ignoring_case(name.substr(0, kStem.size()), kStem) &&
+         std::isalnum(static_cast<unsigned char>(name[kStem.size()])) == 0;
+}
+
 Result<void> check_user_key(std::string_view key) {
   GODWIT_CHECK(check_key(key));
-  if (key.starts_with(kOwnKeys)) {
+  // Some services drop leading slashes, and treat a backslash as a slash.
+  std::string path(key.substr(std::min(key.find_first_not_of("/\\"), key.size()), kOwnKeys.size()));
+  std::ranges::replace(path, '\\', '/');
+  if (path == kOwnKeys) {
     return fail(Code::invalid_argument, "keys under '.godwit/' are reserved for godwit");
   }
   return {};

@@ -13,6 +13,9 @@ namespace godwit {
 inline constexpr std::string_view kOwnKeys = ".godwit/";
 /// Checks that `key` is valid and not reserved for godwit. Errors: invalid_argument.
 [[nodiscard]] Result<void> check_user_key(std::string_view key);
+/// Returns true if the user metadata name is reserved for godwit. Ignores case and punctuation,
+/// which some services rewrite: Ceph stores "godwit_coding" as "godwit-coding".
+[[nodiscard]] bool is_reserved_metadata(std::string_view name);
 /// Returns false if this store can never hold `key`, such as "a/" in a file system store.
 [[nodiscard]] bool can_hold(const Store& store, std::string_view key);
 

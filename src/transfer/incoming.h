@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -32,6 +33,8 @@ struct Incoming {
   /// If not empty, `body` is sent in parts of these sizes (see `part_sizes_of`), so that the object
   /// gets the ETag of a multipart upload with the same parts. Requires `size` and `s3_etag`.
   std::vector<Bytes> part_sizes = {};
+  /// If set, makes reads of `body` fail, so that a slow client cannot hold up a switchover.
+  std::function<void()> interrupt = {};
 };
 
 /// An incoming body whose first bytes have been read into memory.

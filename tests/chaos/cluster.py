@@ -52,7 +52,7 @@ PRIMARIES = """topology = "{topology}"
 replicas = [{replicas}]"""
 NODES = """
 nodes_listen = "127.0.0.1:{peer_port}"
-nodes_token = "secret"
+nodes_token = "the-token-of-the-nodes"
 """
 STORE = """[stores.{name}]
 url = "{url}"
@@ -65,7 +65,7 @@ listen = "127.0.0.1:{port}"
 [s3.buckets.bucket]
 group = "g"
 [s3.keys.key]
-secret_key = "secret"
+secret_key = "the-secret-of-the-key"
 read = ["bucket"]
 write = ["bucket"]
 delete = ["bucket"]
@@ -317,7 +317,8 @@ class Daemon:
         used = connection or self.connect(timeout)
         try:
             body = json.dumps(body) if isinstance(body, dict) else body
-            used.request(method, path, body, dict(headers))
+            token = self.node.authorization() if used.port == self.node.port else {}
+            used.request(method, path, body, {**token, **dict(headers)})
             response = used.getresponse()
             fields = {name.lower(): value for name, value in response.getheaders()}
             return response.status, fields, response.read()

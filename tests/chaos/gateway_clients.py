@@ -38,7 +38,7 @@ def sign(method, path, query, headers):
     request = "\n".join([method, path, query, *map(":".join, headers.items()), "", names,
                          "UNSIGNED-PAYLOAD"])
     text = "\n".join(["AWS4-HMAC-SHA256", now, scope, hashlib.sha256(request.encode()).hexdigest()])
-    key = b"AWS4secret"
+    key = b"AWS4the-secret-of-the-key"
     for each in [*scope.split("/"), text]:
         key = hmac.digest(key, each.encode(), "sha256")
     return {**headers, "authorization":

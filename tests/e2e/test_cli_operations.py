@@ -117,7 +117,8 @@ def test_doctor_reports_each_problem_with_a_remedy(daemon, tmp_path):
     assert status == 200, body
     checks = json.loads(body)["checks"]
     # The result of the disk check depends on the machine.
-    assert {check["id"] for check in checks if check["severity"] != "ok"} <= {"tokens", "disk"}
+    assert {check["id"] for check in checks if check["severity"] != "ok"} <= {
+        "tokens", "disk", "public_versions"}
     passed = {(check["id"], check.get("about")) for check in checks if check["severity"] == "ok"}
     assert passed >= {(name, store) for name in ("access", "clock") for store in "abc"}
     cli("targets", "pause", "b")
@@ -191,14 +192,15 @@ def test_commands_find_the_daemon_through_the_config(daemon, godwit, tmp_path):
 def test_commands_use_https_and_a_token_from_a_file_or_the_environment(daemon, godwit, tmp_path):
     certificate, key = make_certificate(tmp_path, "api")
     daemon.trust(certificate)
-    daemon.token = "operator"
-    daemon.configure(api=f'operate_token = "operator"\ncertificate_file = "{certificate}"\n'
+    daemon.token = "the-operate-token"
+    daemon.configure(api=f'operate_token = "the-operate-token"\ncertificate_file = "{certificate}"\n'
                          f'key_file = "{key}"\n').start().wait_settled()
+    daemon.config_path.unlink()  # As on another machine: the command would use the config's token.
     assert "certificate" in daemon.cli("status", expect=4).stderr
     status = ("--ca-file", certificate, "status")
     assert "a valid token is required (set GODWIT_TOKEN " in daemon.cli(*status, expect=4).stderr
-    daemon.cli(*status, "--token-file", write_private(tmp_path / "token", "operator\n"))
-    daemon.cli(*status, env={"GODWIT_TOKEN": "operator"})
+    daemon.cli(*status, "--token-file", write_private(tmp_path / "token", "the-operate-token\n"))
+    daemon.cli(*status, env={"GODWIT_TOKEN": "the-operate-token"})
 
 
 def test_an_unreachable_daemon_is_reported_with_a_remedy(daemon):

@@ -19,15 +19,15 @@ def connect(daemon):
 
 
 def test_errors_have_the_right_status_and_a_common_format(daemon, tmp_path):
-    token_file = write_private(tmp_path / "token", "operator\n")
-    daemon.configure(api=f'operate_token_file = "{token_file}"\nread_token = "reader"\n').start()
+    token_file = write_private(tmp_path / "token", "the-operate-token\n")
+    daemon.configure(api=f'operate_token_file = "{token_file}"\nread_token = "the-reading-token"\n').start()
     assert_error(daemon.request("GET", GROUP), 401, "permission_denied")
     daemon.token = "wrong"
     assert_error(daemon.request("GET", GROUP), 401, "permission_denied")
-    daemon.token = "reader"
+    daemon.token = "the-reading-token"
     assert daemon.request("GET", GROUP)[0] == 200
     assert_error(daemon.request("PUT", f"{GROUP}/objects/k", b"x"), 403, "permission_denied")
-    daemon.token = "operator"
+    daemon.token = "the-operate-token"
     daemon.put("k")
     for method, path, body, status, code in [
             ("POST", f"{GROUP}/switchover", b"{", 400, "invalid_argument"),

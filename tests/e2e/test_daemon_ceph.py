@@ -33,12 +33,12 @@ def read_from_both_stores(daemon, key):
 
 
 def test_bucket_notifications_replicate_external_changes(daemon, ceph, bucket, stores):
-    daemon.configure(stores=stores, group='detect_changes = "webhook"\nhook_secret = "sesame"\n'
+    daemon.configure(stores=stores, group='detect_changes = "webhook"\nhook_secret = "open-sesame-please"\n'
                                           "propagate_removals = true\n").start().wait_settled()
     sns = boto3.client("sns", endpoint_url=ceph.a.endpoint, region_name="default",
                        config=botocore.config.Config(signature_version="s3"))
     topic = sns.create_topic(
-        Name=bucket, Attributes={"push-endpoint": f"{daemon.url}{GROUP}/hooks/s3?secret=sesame"})
+        Name=bucket, Attributes={"push-endpoint": f"{daemon.url}{GROUP}/hooks/s3?secret=open-sesame-please"})
     ceph.a.client.put_bucket_notification_configuration(
         Bucket=bucket, NotificationConfiguration={"TopicConfigurations": [
             {"Id": "godwit", "TopicArn": topic["TopicArn"],
@@ -50,7 +50,7 @@ def test_bucket_notifications_replicate_external_changes(daemon, ceph, bucket, s
         assert eventually(lambda: ceph.b.read(bucket, key)) == key.encode()
     ceph.a.client.delete_object(Bucket=bucket, Key=keys[1])
     eventually(lambda: ceph.b.read(bucket, keys[1]) is None)
-    assert "sesame" not in daemon.log()
+    assert "open-sesame-please" not in daemon.log()
 
 
 def test_sigkill_and_sigterm_under_load_lose_no_acknowledged_write(daemon, godwit, stores):

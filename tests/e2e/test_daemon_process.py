@@ -37,7 +37,7 @@ def test_a_port_or_data_dir_in_use_is_named_in_the_error(daemon, make_daemon):
 
 def test_sighup_reloads_settings_and_names_those_that_need_a_restart(daemon):
     daemon.configure().start()
-    daemon.configure(api='operate_token = "operator"\n', group='mode = "sync"\n')
+    daemon.configure(api='operate_token = "the-operate-token"\n', group='mode = "sync"\n')
     daemon.send_signal(signal.SIGHUP)
     eventually(lambda: 'not reloaded key=groups.g.mode why="requires a restart"' in daemon.log())
     eventually(lambda: "reloaded key=api.operate_token" in daemon.log())

@@ -685,14 +685,14 @@ def test_hung_daemon_is_detected(page, daemon):
 
 
 def test_token_is_requested_and_stays_in_the_tab(page, daemon):
-    daemon.configure(api='read_token = "look"\noperate_token = "act"\n').start()
+    daemon.configure(api='read_token = "the-reading-token"\noperate_token = "the-operate-token"\n').start()
     page.visit("This daemon requires a token")
     assert "Regions" not in page.text()
     page.screenshot("login")
     page.press("wrong", ENTER)
     page.wait_text("The daemon does not know this token.", "#token-note")
     assert page.run_script("return document.activeElement.id") == "token"
-    page.press("look", ENTER)
+    page.press("the-reading-token", ENTER)
     page.wait_text("Regions of g")
     page.wait_text("read-only", "#session")
     assert "This token is read-only" in page.text("#moves")
@@ -706,7 +706,7 @@ def test_token_is_requested_and_stays_in_the_tab(page, daemon):
     page.wait_text("Regions of g")
     page.click("[data-action=logout]")
     page.wait_text("This daemon requires a token")
-    page.press("act", ENTER)
+    page.press("the-operate-token", ENTER)
     page.wait_text("Pause b")
     kept = page.run_script("return [localStorage.length, document.cookie, location.href]")
     assert kept == [0, "", f"{daemon.url}/"]

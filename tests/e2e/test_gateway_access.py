@@ -8,7 +8,7 @@ import botocore.auth
 import pytest
 
 from support import aws_chunked
-from support.gateway import KEY, client_of, raises_s3_error, with_ceph_as_target_too
+from support.gateway import KEY, SECRET, client_of, raises_s3_error, with_ceph_as_target_too
 from support.wait import DEFAULT_TIMEOUT, eventually
 
 
@@ -97,10 +97,10 @@ def test_signatures_are_checked_against_the_host_that_the_client_used(gateway):
 def test_access_keys_have_rights_per_bucket_and_a_reload_changes_them(gateway):
     def config(right):
         return ('[s3.buckets.part]\ngroup = "g"\nprefix = "p/"\n'
-                f'[s3.keys.limited]\nsecret_key = "s"\n{right} = ["part"]\n')
+                f'[s3.keys.limited]\nsecret_key = "{SECRET}"\n{right} = ["part"]\n')
 
     s3 = gateway.start(extra=config("write")).s3
-    limited, location = client_of(gateway.endpoint, "limited", "s"), {"Bucket": "part", "Key": "k"}
+    limited, location = client_of(gateway.endpoint, "limited"), {"Bucket": "part", "Key": "k"}
     gateway.put("secret")
     limited.put_object(**location, Body=b"2")
     assert gateway.get("p/k") == b"2"

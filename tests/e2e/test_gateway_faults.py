@@ -10,8 +10,6 @@ from support.fake_s3 import FakeS3, drop_response, refuse
 from support.gateway import MIB, etag_of, multipart_etag_of, noise, raises_s3_error, with_layouts
 from support.wait import eventually
 
-STALL_TIMEOUT = 30  # Seconds after which the gateway disconnects a stalled client.
-
 
 @pytest.fixture(params=["memory", pytest.param("ceph", marks=pytest.mark.ceph)])
 def primary(request, gateway, monkeypatch):
@@ -87,9 +85,9 @@ def test_stalled_clients_neither_block_small_requests_nor_cause_a_failover(gatew
             target = f"/bucket/stalled-{number}"
             writer.request("PUT", target, b"1",
                            {**gateway.sign("PUT", target), "Content-Length": str(7 * MIB)})
-        if statuses[200] > 160 and time.monotonic() - started >= STALL_TIMEOUT:
-            pytest.skip("machine too slow: the first clients timed out before the last began")
-        assert statuses == {200: 160, 503: 110}
+        # A client that has stalled for 3 seconds may be evicted, which makes room for a new client.
+        has_evicted = statuses[200] > 160 and time.monotonic() - started >= 3
+        assert set(statuses) <= {200, 503} if has_evicted else statuses == {200: 160, 503: 110}
         gateway.put("small")
         assert gateway.get("small") == b"1"
         status = gateway.daemon.status()
@@ -117,7 +115,8 @@ def test_without_enough_stores_writes_get_retry_after_and_reads_succeed(gateway,
         response = connection.getresponse()
         assert (response.status, response.getheader("Retry-After")) == (503, "1")
         # The write is refused if a health check has already found the failure.
-        message = response.read()
-        assert b"1 of 2 stores have the write" in message or b"write refused" in message
+        is_refused = b"had no effect" in response.read()
+    cause = "write refused" if is_refused else "1 of 2 stores have the write"
+    eventually(lambda: cause in gateway.daemon.log())
     assert gateway.get("k") == b"old"
     eventually(lambda: response.getheader("x-amz-request-id") in gateway.daemon.log())

@@ -226,7 +226,7 @@ def test_unsupported_operations_return_not_implemented(gateway):
 
 def test_a_key_that_a_directory_cannot_hold_is_rejected_with_the_reason(gateway):
     gateway.start().put("a/b")
-    reason = f"{gateway.stores['dir']}: put 'a': a directory has this name"
+    reason = "a directory has this name"
     with raises_s3_error(400, "InvalidRequest", reason):
         gateway.put("a")
     for key in ("folder/", "../outside", ".godwit/group"):

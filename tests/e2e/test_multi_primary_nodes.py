@@ -33,7 +33,7 @@ class Node:
             topology = "{topology}"
             replicas = [{replicas}]
             nodes_listen = "127.0.0.1:{self.node_port}"
-            nodes_token = "secret"
+            nodes_token = "the-token-of-the-nodes"
             late_write_window = "2s"
             health_check_interval_seconds = 1
             """)

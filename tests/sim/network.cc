@@ -33,7 +33,8 @@ class AskedExchange final : public http::Exchange {
 
   [[nodiscard]] const http::RequestHead& head() const override { return call_.head; }
   [[nodiscard]] std::optional<Bytes> body_size() const override { return call_.body.size(); }
-  void mark_authenticated() override {}
+  Task<void> log_in(const http::Login& /*login*/) override { co_return Result<void>(); }
+  bool evict_if_slow() override { return false; }
   Task<std::size_t> read(MutableByteSpan into) override {
     const std::size_t size = std::min(into.size(), call_.body.size());
     std::ranges::copy(as_bytes(call_.body).first(size), into.begin());

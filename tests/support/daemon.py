@@ -136,7 +136,8 @@ class Daemon:
         self.godwit = Cli(binary, home)
         self.config_path = self.home / f"{name}.toml"
         self.data_dir = self.home / ("data" if name == "godwit" else f"data-{name}")
-        self.token = None  # The bearer token that request() sends.
+        self.token = None  # The bearer token that request() sends; see authorization().
+        self._generated_token_path = self._generated_token = None
         self.tls = None  # The SSLContext that request() uses; see trust().
         self.process = None
         self.log_paths = []  # One log file per launch.
@@ -160,6 +161,9 @@ class Daemon:
     def write_config(self, text):
         """Writes the complete config file. The API must listen on `self.port`."""
         write_private(self.config_path, text)
+        data_dir = re.search(r'^\s*data_dir = "(.*)"', text, re.MULTILINE)
+        self._generated_token_path = data_dir and "[s3]" in text and (
+            self.home / data_dir[1] / "api_token")
         return self
 
     def base_config(self, node="", api=""):
@@ -274,11 +278,18 @@ class Daemon:
                                                context=self.tls)
         return http.client.HTTPConnection("127.0.0.1", self.port, timeout=timeout)
 
+    def authorization(self):
+        """Returns the header for `token`, or else for the token that a daemon with [s3] generates."""
+        token = self.token
+        if token is None and self._generated_token_path:
+            with contextlib.suppress(OSError):
+                self._generated_token = self._generated_token_path.read_text().strip()
+            token = self._generated_token
+        return {"Authorization": f"Bearer {token}"} if token else {}
+
     def request(self, method, path, body=None, headers=None, timeout=DEFAULT_TIMEOUT):
         """Sends one API request and returns (status, body). A dict `body` is sent as JSON."""
-        headers = dict(headers or {})
-        if self.token:
-            headers["Authorization"] = f"Bearer {self.token}"
+        headers = {**self.authorization(), **(headers or {})}
         if isinstance(body, dict):
             body = json.dumps(body)
         with contextlib.closing(self.connect(timeout)) as connection:

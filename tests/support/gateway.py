@@ -212,7 +212,8 @@ class Gateway:
         self.daemon.wait_settled()
         for store in self.stores:
             with contextlib.closing(self.daemon.connect()) as connection:
-                connection.request("GET", f"{GROUP}/objects/{key}?from={store}")
+                connection.request("GET", f"{GROUP}/objects/{key}?from={store}",
+                                   headers=self.daemon.authorization())
                 response = connection.getresponse()
                 actual = response.getheader("ETag"), etag_of(response.read())
             assert actual == (etag, etag_of(body)), f"{key} in {store}: {actual}, expected {etag}"

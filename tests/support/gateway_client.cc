@@ -128,7 +128,8 @@ class InProcessExchange final : public http::Exchange {
   [[nodiscard]] bool has_responded() const override { return is_answered_; }
   [[nodiscard]] const CancelToken& stopping() const override { return server_.stopping.token(); }
   [[nodiscard]] const CancelToken& abandoned() const override { return unwanted_.token(); }
-  void mark_authenticated() override {}
+  Task<void> log_in(const http::Login& /*login*/) override { co_return Result<void>(); }
+  bool evict_if_slow() override { return false; }
   void abort_body() override { require(false, "refuse_body is not implemented"); }
   void set_response_deadline(MonoTime deadline) override {
     if (deadline != kNoDeadline) timers_.spawn(at(deadline, [this] { abandon(); }));

@@ -23,6 +23,12 @@ bool is_listed(const DecodedInfo& decoded, const ListEntry& row) {
   return decoded.stored_etag == row.etag && decoded.stored_size == row.size;
 }
 
+/// Returns true for an object with a damaged or unknown encoding. Such an object is listed with its
+/// stored size and ETag, so that only a read of the object fails.
+bool is_undecodable(const Error& error) {
+  return error.code() == Code::corrupted || error.code() == Code::unsupported;
+}
+
 asio::awaitable<void> resolve_entries(const Context& context, DecodingReader& reader,
                                       PlaintextCache* cache, PendingPage& page) {
   while (!page.error && page.next < page.entries.size()) {
@@ -39,7 +45,7 @@ asio::awaitable<void> resolve_entries(const Context& context, DecodingReader& re
       if (cache != nullptr && is_listed(*decoded, row)) cache->insert(row, entry);
     } else if (decoded.error().code() == Code::not_found) {
       page.is_deleted[at] = true;
-    } else if (!page.error) {
+    } else if (!page.error && !is_undecodable(decoded.error())) {
       page.error = decoded.error();
     }
   }

@@ -40,6 +40,14 @@ Result<void> remove_if_there(const Result<void>& removed) {
   return {};
 }
 
+/// Fails if a part would leave less than 5 % of the disk free, or 1 GiB if that is less. Parts may
+/// never be completed, so they must not take the space that all other writes need.
+Result<void> check_reserve(Disk& disk, const std::string& path, Bytes size) {
+  const Result<DiskSpace> space = disk.space(path);
+  if (!space || size + std::min(space->total / 20, kGiB) <= space->free) return {};
+  return fail(Code::no_space, "the disk is too full for the parts of uploads");
+}
+
 /// S3's minimum part size. Only a final part can be smaller, so never infer the part size from one.
 constexpr Bytes kMinStride = 5 * kMiB;
 
@@ -92,22 +100,21 @@ Result<UploadId> Uploads::create(const std::string& key, const PutOptions& optio
   }
   GODWIT_CHECK(write_text(disk, path_of(id, "/data"), ""));
   GODWIT_CHECK(write_text(disk, path_of(id, "/parts"), ""));
-  GODWIT_CHECK(write_text(disk, path_of(id, "/key"), key));
+  GODWIT_TRY(const auto key_file, disk.open(path_of(id, "/key"), OpenMode::write_new));
+  GODWIT_CHECK(key_file->write_at(0, as_bytes(key)));
+  if (is_durable) GODWIT_CHECK(key_file->sync());
   // Make the entries durable, so that a power loss cannot leave listed parts without their data.
   if (is_durable) GODWIT_CHECK(tree_->sync_names(path_of(id, "")));
   return UploadId{key, id, {}};
 }
 
-/// Returns the metadata of an upload created with PutOptions::s3_etag. Also checks the key, because
-/// a client can combine the upload ID with any key.
+/// Returns the metadata of an upload created with PutOptions::s3_etag.
 Result<std::optional<Metadata>> Uploads::read_metadata(const UploadId& upload) const {
-  Disk& disk = tree_->disk();
   GODWIT_TRY(const auto text,
-             read_file_if_there(disk, path_of(upload.id, "/metadata"), kLargestList));
+             read_file_if_there(tree_->disk(), path_of(upload.id, "/metadata"), kLargestList));
   if (!text) return std::nullopt;
-  GODWIT_TRY(const std::string key, read_file(disk, path_of(upload.id, "/key"), kLargestList));
   std::optional<Record> record = decode(*text);
-  if (!record || key != upload.key) return no_such_upload();
+  if (!record) return no_such_upload();
   return std::move(record->metadata);
 }
 
@@ -156,6 +163,7 @@ Result<Uploads::OpenPart> Uploads::begin_part(const UploadId& upload, PartPositi
                 .wants_md5 = metadata.has_value()};
   const bool is_guessed = position.offset == PartPosition::kAnyOffset;
   if (is_guessed) {
+    GODWIT_CHECK(check_reserve(tree_->disk(), path_of(upload.id, ""), size));
     GODWIT_TRY(open.where, choose_location(upload, list, open.where));
   } else if (list.arrived.contains(position.number)) {
     const Sync sync = tree_->options().fsync == Fsync::never ? Sync::later : Sync::now;
@@ -182,8 +190,12 @@ Result<PartInfo> Uploads::end_part(const UploadId& upload, const OpenPart& part)
   return arrived.info();
 }
 
+/// Reads the part list. Also checks the key, because a client can combine an ID with any key.
 Result<PartList> Uploads::read_list(const UploadId& upload) const {
   if (!is_id(upload.id)) return no_such_upload();
+  GODWIT_TRY(const std::string key,
+             read_file(tree_->disk(), path_of(upload.id, "/key"), kLargestList));
+  if (key != upload.key) return no_such_upload();
   GODWIT_TRY(const std::string text,
              read_file(tree_->disk(), path_of(upload.id, "/parts"), kLargestList));
   return PartList::parse(text);
@@ -191,7 +203,6 @@ Result<PartList> Uploads::read_list(const UploadId& upload) const {
 
 Result<std::vector<PartInfo>> Uploads::parts(const UploadId& upload) const {
   GODWIT_TRY(const PartList list, read_list(upload));
-  GODWIT_CHECK(read_metadata(upload));
   std::vector<PartInfo> parts;
   for (const auto& [number, part] : list.arrived) parts.push_back(part.info());
   return parts;

@@ -93,8 +93,21 @@ Error Client::failed(const Call& call, Error error) const {
   return std::move(error).at(error_location(call));
 }
 
+Result<void> check_segments(std::string_view key) {
+  for (std::size_t begin = 0; begin < key.size();) {
+    const std::size_t end = std::min(key.find_first_of("/\\", begin), key.size());
+    const std::string_view segment = key.substr(begin, end - begin);
+    if (segment == "." || segment == "..") {
+      return fail(Code::invalid_argument, "a key in an S3 store cannot have a '.' or '..' segment");
+    }
+    begin = end + 1;
+  }
+  return {};
+}
+
 Result<void> Client::check_key(const Call& call) const {
   Result<void> checked = godwit::check_key(*call.key);
+  if (checked) checked = check_segments(*call.key);
   if (checked && config_.prefix.size() + call.key->size() > kLongestKey) {
     checked = fail(Code::invalid_argument, "a key has at most 1024 bytes, its prefix included");
   }
@@ -259,6 +272,9 @@ Client::ShouldRetry Client::apply_corrections(Attempt& attempt, const Call& call
 }
 
 Task<http::Response> Client::send(const Context& context, Call& call) {
+  if (auto safe = check_segments(call.key == nullptr ? std::string_view() : *call.key); !safe) {
+    co_return fail(std::move(safe).error().at(error_location(call)));
+  }
   WatchedBody body(call.body);
   Attempt attempt{route_, signer_.region(), clock_offset_, {}};
   for (int tries = 1;; ++tries) {

@@ -106,4 +106,9 @@ class Client {
 /// Returns the hex SHA-256 of an in-memory body.
 [[nodiscard]] std::string payload_hash(std::string_view body);
 
+/// Rejects a key with a "." or ".." segment between slashes or backslashes. Some services and
+/// proxies resolve such segments, which would reach objects outside the store's prefix.
+/// Errors: invalid_argument.
+[[nodiscard]] Result<void> check_segments(std::string_view key);
+
 }  // namespace godwit::s3

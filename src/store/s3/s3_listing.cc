@@ -155,6 +155,9 @@ class S3Listing final : public Listing {
       : client_(client), options_(std::move(options)), after_(options_.start_after) {}
 
   Task<std::vector<ListEntry>> next(const Context& context) override {
+    // The store holds no keys below such a prefix, and the service might resolve it as a path.
+    const std::size_t folder_end = options_.prefix.find_last_of("/\\") + 1;
+    ended_ = ended_ || !check_segments(options_.prefix.substr(0, folder_end));
     while (!ended_) {
       if (client_.list_order() == ListOrder::folders) co_return co_await next_by_folders(context);
       std::optional<std::string> from;

@@ -36,6 +36,7 @@ Result<void> add_copy_source(const Client& client, const CopySource& source, Cal
     return fail(
         Error(Code::unsupported, "the source is not an s3: store").at(client.error_location(call)));
   }
+  GODWIT_CHECK(check_segments(source.key));
   call.headers.add("x-amz-copy-source", from->copy_source(source.key));
   if (!source.if_match.empty()) call.headers.add("x-amz-copy-source-if-match", source.if_match);
   return {};

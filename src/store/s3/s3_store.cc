@@ -202,11 +202,11 @@ class S3Store final : public Store {
     }
     std::vector<std::size_t> batch;
     for (std::size_t i = 0; i < keys.size(); ++i) {
-      if (fits_xml(keys[i])) {
+      if (fits_xml(keys[i]) && check_segments(keys[i])) {
         batch.push_back(i);
         continue;
       }
-      // XML cannot represent this key, so a bulk delete would be rejected. Delete the key alone.
+      // A bulk delete cannot carry this key, so delete or reject the key alone.
       Result<void> removed = co_await remove_one(context, keys[i], options);
       outcome[i] = std::move(removed);
     }

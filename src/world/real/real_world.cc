@@ -2,6 +2,7 @@
 
 #include <sys/random.h>
 
+#include <array>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/signal_set.hpp>
@@ -10,7 +11,6 @@
 #include <csignal>
 #include <cstdlib>
 #include <exception>
-#include <random>
 
 #include "world/real/blocking_pool.h"
 #include "world/real/event_loop.h"
@@ -32,7 +32,6 @@ struct RealWorld::Impl {
         io(loop ? loop->io() : own),
         signals(io),
         hangups(io),
-        generator(std::random_device()()),
         blocking(options.blocking_threads),
         dedicated(kMaxDedicatedThreads) {}
 
@@ -51,7 +50,8 @@ struct RealWorld::Impl {
   asio::signal_set signals;
   asio::signal_set hangups;
   RealDisk disk;
-  std::mt19937_64 generator;
+  std::array<std::uint64_t, 32> random_numbers{};  ///< fetched together, to save system calls
+  std::size_t random_left = 0;
   std::function<void()> interrupted;
   std::function<void()> hung_up;
   // The pools are declared last, because queued work may use the other members.
@@ -101,9 +101,15 @@ WallTime RealWorld::wall_now() {
 
 MonoTime RealWorld::mono_now() { return real_mono_now(); }
 
-std::uint64_t RealWorld::random() { return impl_->generator(); }
+// Clients see these numbers in upload and request IDs, so the numbers must be unpredictable.
+std::uint64_t RealWorld::random() {
+  if (impl_->random_left == 0) {
+    fill_secure_random(std::as_writable_bytes(std::span(impl_->random_numbers)));
+    impl_->random_left = impl_->random_numbers.size();
+  }
+  return impl_->random_numbers.at(--impl_->random_left);
+}
 
-// Uses getrandom(2), not the PRNG `generator`, whose 32-bit seed two processes could share.
 void RealWorld::fill_secure_random(std::span<std::byte> into) {
   while (!into.empty()) {
     const ssize_t count = ::getrandom(into.data(), into.size(), 0);

@@ -44,6 +44,12 @@ std::string_view refusal_of_file(std::string_view key) {
   }
 }
 
+std::string_view refusal_of_s3(std::string_view key) {
+  const std::string path = "/" + std::string(key) + "/";
+  const bool has_dots = path.contains("/./") || path.contains("/../");
+  return has_dots ? "some services resolve '.' and '..'" : "";
+}
+
 }  // namespace
 
 testing::AssertionResult keeps(Kind store, Law law, bool kept) {
@@ -62,7 +68,8 @@ testing::AssertionResult keeps(Kind store, Law law, bool kept) {
 bool may_leave_losers_in_doubt(Kind store) { return std::ranges::find(kRgw, store) != kRgw.end(); }
 
 std::string_view refusal_of(Kind store, std::string_view key) {
-  return is_on_files(store) ? refusal_of_file(key) : std::string_view();
+  if (is_on_files(store)) return refusal_of_file(key);
+  return std::ranges::find(kRgw, store) != kRgw.end() ? refusal_of_s3(key) : std::string_view();
 }
 
 }  // namespace godwit::conformance

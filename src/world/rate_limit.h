@@ -6,7 +6,7 @@
 
 #include "world/time.h"
 
-namespace godwit::daemon {
+namespace godwit {
 
 /// The request rate allowed for one caller.
 struct Rate {
@@ -15,7 +15,7 @@ struct Rate {
 };
 
 /// A rate limiter with one token bucket (about 100 bytes) per recent caller.
-/// Use only on the main event loop.
+/// Not thread-safe.
 class RateLimit {
  public:
   /// Maximum number of buckets. Further callers share one bucket.
@@ -27,6 +27,8 @@ class RateLimit {
   void configure(Rate rate) { rate_ = rate; }
   /// Takes a token. Returns nullopt on success, otherwise the time until the next token.
   [[nodiscard]] std::optional<Duration> take(const std::string& caller, MonoTime now);
+  /// Returns true if the caller's bucket is empty. Takes no token.
+  [[nodiscard]] bool is_exhausted(const std::string& caller, MonoTime now) const;
   /// Returns the number of callers that have a bucket.
   [[nodiscard]] std::size_t callers() const { return buckets_.size(); }
 
@@ -43,4 +45,4 @@ class RateLimit {
   std::map<std::string, Bucket> buckets_;
 };
 
-}  // namespace godwit::daemon
+}  // namespace godwit

@@ -1,9 +1,9 @@
-#include "daemon/rate_limit.h"
+#include "world/rate_limit.h"
 
 #include <algorithm>
 #include <chrono>
 
-namespace godwit::daemon {
+namespace godwit {
 
 double RateLimit::tokens_at(const Bucket& bucket, MonoTime now) const {
   const double gained = std::chrono::duration<double>(now - bucket.at).count() * rate_.per_second;
@@ -22,6 +22,12 @@ RateLimit::Bucket& RateLimit::bucket_of(const std::string& caller, MonoTime now)
   return buckets_.try_emplace(name, Bucket{.tokens = rate_.burst, .at = now}).first->second;
 }
 
+bool RateLimit::is_exhausted(const std::string& caller, MonoTime now) const {
+  auto found = buckets_.find(caller);
+  if (found == buckets_.end() && buckets_.size() >= kMaxCallers) found = buckets_.find("");
+  return found != buckets_.end() && tokens_at(found->second, now) < 1;
+}
+
 std::optional<Duration> RateLimit::take(const std::string& caller, MonoTime now) {
   if (rate_.per_second <= 0) return std::nullopt;
   Bucket& bucket = bucket_of(caller, now);
@@ -35,4 +41,4 @@ std::optional<Duration> RateLimit::take(const std::string& caller, MonoTime now)
   return std::chrono::ceil<std::chrono::milliseconds>(wait);
 }
 
-}  // namespace godwit::daemon
+}  // namespace godwit

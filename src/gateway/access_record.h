@@ -1,0 +1,44 @@
+#pragma once
+
+#include <map>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "godwit/histogram.h"
+#include "godwit/units.h"
+
+namespace godwit::gateway {
+
+/// One request, as the access log and the metrics describe it. Unknown fields are empty.
+struct AccessRecord {
+  WallTime time{};  ///< when the request began
+  std::string request_id;
+  std::string address;
+  std::string key = {};        ///< the access key ID, once its signature is verified
+  std::string operation = {};  ///< such as "GetObject"
+  std::string bucket = {};
+  std::string object = {};
+  std::string source = {};                ///< "BUCKET/KEY" of a copy
+  std::vector<std::string> deleted = {};  ///< the objects that DeleteObjects deleted
+  unsigned status = 0;                    ///< for a response that failed midway, the error's status
+  std::string error = {};                 ///< the S3 error code
+  Bytes bytes_received = 0;               ///< of the body, like `bytes_sent`
+  Bytes bytes_sent = 0;
+  Duration duration{};
+};
+
+/// Totals of the requests since the start.
+struct RequestMetrics {
+  struct Traffic {
+    Bytes received = 0;
+    Bytes sent = 0;
+  };
+  /// By operation, bucket and status. A bucket that does not exist counts as "", so that clients
+  /// cannot create series at will.
+  std::map<std::tuple<std::string, std::string, unsigned>, std::uint64_t> requests;
+  std::map<std::string, Traffic> traffic;              ///< by bucket
+  std::map<std::string, DurationHistogram> durations;  ///< by operation
+};
+
+}  // namespace godwit::gateway

@@ -1,0 +1,67 @@
+#pragma once
+
+#include <list>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "http/server.h"
+#include "world/budget.h"
+
+namespace godwit::gateway {
+
+/// A resource, such as memory or store connections, that access keys share fairly.
+///
+/// A key may take more only within `http::is_fair_share`, so some of the pool stays free for other
+/// keys. A request that does not fit first evicts slow transfers, starting with those of the key
+/// that holds the most, but never those of a key that holds less than its own key. Use only on the
+/// event loop thread.
+class FairPool {
+ public:
+  /// The request that holds a share. Both fields must outlive the share.
+  struct Holder {
+    const std::string& key;
+    http::Exchange& exchange;
+  };
+  /// A reservation, released on destruction.
+  class Share {
+   public:
+    Share(FairPool& pool, const Holder& holder, Bytes size);
+    Share(Share&&) = delete;
+    ~Share() { release(); }
+
+   private:
+    friend FairPool;
+    void release();
+
+    FairPool& pool_;
+    Holder holder_;
+    Bytes size_;  ///< 0 once released
+    std::list<Share*>::iterator position_;
+  };
+
+  FairPool(World& world, Bytes capacity) : world_(world), free_(capacity) {}
+  FairPool(FairPool&&) = delete;
+
+  /// Reserves `size` units, or returns null. REQUIRES: `size` is positive.
+  [[nodiscard]] std::unique_ptr<Share> take_now(const Holder& holder, Bytes size);
+  /// Like `take_now`, but waits. Errors: throttled after `kMaxAdmissionWait`, or if the client has
+  /// disconnected.
+  [[nodiscard]] Task<std::unique_ptr<Share>> take(Holder holder, Bytes size);
+
+ private:
+  struct Holdings {
+    Bytes size = 0;
+    std::list<Share*> shares = {};  ///< oldest first
+  };
+
+  [[nodiscard]] Bytes held_by(const std::string& key) const;
+  [[nodiscard]] bool evict_slow_transfer(Bytes min_held);
+
+  World& world_;
+  Bytes free_;
+  std::map<std::string, Holdings> holdings_;  ///< by access key; no entry is empty
+  ConditionVariable released_;
+};
+
+}  // namespace godwit::gateway
