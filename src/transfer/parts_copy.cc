@@ -63,7 +63,8 @@ class PartsCopy {
         target_key_(target_key),
         plan_(std::move(plan)),
         multipart_(*params.stores.target.multipart()),
-        in_service_(same_service(params.stores)),
+        // Ceph RGW decodes the source of a part twice, and so would copy another object.
+        in_service_(same_service(params.stores) && !source.key.contains('%')),
         checkpoint_(params.resources.world, params.options.state_directory,
                     params.stores.source.identity().location + "/" + source.key,
                     params.stores.target.identity().location + "/" + target_key),
@@ -279,7 +280,12 @@ class PartsCopy {
 
   Task<PartInfo> send_once(std::uint32_t number) {
     if (plan_.layout.part(number) == 0) co_return co_await send_empty(number);
-    if (in_service_) co_return co_await copy_part(number);
+    if (in_service_) {
+      Result<PartInfo> copied = co_await copy_part(number);
+      if (copied || copied.error().code() != Code::precondition_failed) co_return copied;
+      // SeaweedFS rejects even the correct ETag of a multipart source. A read finds out which it
+      // is.
+    }
     co_return co_await send(number);
   }
 

@@ -275,6 +275,10 @@ Task<http::Response> Client::send(const Context& context, Call& call) {
   if (auto safe = check_segments(call.key == nullptr ? std::string_view() : *call.key); !safe) {
     co_return fail(std::move(safe).error().at(error_location(call)));
   }
+  // The ID can come from a client, and SeaweedFS uses it as a path in a URL of its own.
+  if (!check_segments(call.upload_id) || call.upload_id.find_first_of("%?#") != std::string::npos) {
+    co_return fail(Error(Code::not_found, "there is no such upload").at(error_location(call)));
+  }
   WatchedBody body(call.body);
   Attempt attempt{route_, signer_.region(), clock_offset_, {}};
   for (int tries = 1;; ++tries) {

@@ -26,6 +26,7 @@ struct Call {
   /// The connection pool. Use `second` while another response is still open, to avoid deadlock.
   /// Requests with a body always use `second`, because the body may come from an open response.
   http::Lane lane = http::Lane::first;
+  std::string_view upload_id = {};  ///< the ID in `query`, if the request addresses an upload
 };
 
 inline constexpr Bytes kMaxResponseSize = 64 * kMiB;

@@ -53,9 +53,12 @@ std::string decode_word(std::string_view value) {
   if (value.size() < kStart.size() + kCoding + kEnd.size()) return std::string(value);
   const std::string_view rest = value.substr(kStart.size());
   const std::string_view text = rest.substr(kCoding, rest.size() - kCoding - kEnd.size());
-  if (rest.starts_with("B?")) return decode_base64(text);
-  if (rest.starts_with("Q?")) return decode_quoted(text);
-  return std::string(value);
+  std::string decoded(value);
+  if (rest.starts_with("B?")) decoded = decode_base64(text);
+  if (rest.starts_with("Q?")) decoded = decode_quoted(text);
+  // No header can carry these characters, so the object could not be copied.
+  const bool fits_header = decoded.find_first_of(std::string_view("\r\n\0", 3)) == decoded.npos;
+  return fits_header ? decoded : std::string(value);
 }
 
 std::string mtime_text(WallTime time) {

@@ -157,7 +157,10 @@ class S3Listing final : public Listing {
   Task<std::vector<ListEntry>> next(const Context& context) override {
     // The store holds no keys below such a prefix, and the service might resolve it as a path.
     const std::size_t folder_end = options_.prefix.find_last_of("/\\") + 1;
-    ended_ = ended_ || !check_segments(options_.prefix.substr(0, folder_end));
+    const std::string_view folder = std::string_view(options_.prefix).substr(0, folder_end);
+    const bool is_alias_of_own_keys =
+        !folder.empty() && !folder.starts_with(kOwnKeys) && !check_user_key(folder);
+    ended_ = ended_ || !check_segments(folder) || is_alias_of_own_keys;
     while (!ended_) {
       if (client_.list_order() == ListOrder::folders) co_return co_await next_by_folders(context);
       std::optional<std::string> from;

@@ -13,13 +13,19 @@ namespace {
 
 constexpr std::size_t kMaxPartCount = 10'000;
 
-std::string part_query(const UploadId& upload, std::uint32_t number) {
-  return fmt::format("partNumber={}&uploadId={}", number, encode_query_value(upload.id));
-}
-
 /// Returns a request that addresses `upload`, which must outlive the request.
 Call upload_call(const char* operation, const char* method, const UploadId& upload) {
-  return {operation, method, &upload.key, "uploadId=" + encode_query_value(upload.id)};
+  return {.operation = operation,
+          .method = method,
+          .key = &upload.key,
+          .query = "uploadId=" + encode_query_value(upload.id),
+          .upload_id = upload.id};
+}
+
+Call part_call(const char* operation, const UploadId& upload, std::uint32_t number) {
+  Call call = upload_call(operation, "PUT", upload);
+  call.query = fmt::format("partNumber={}&{}", number, call.query);
+  return call;
 }
 
 /// Returns the error for a listing that makes no progress or returns keys outside its prefix.
@@ -64,12 +70,9 @@ Task<UploadId> S3Multipart::create(const Context& context, const std::string& ke
 
 Task<PartInfo> S3Multipart::put_part(const Context& context, const UploadId& upload,
                                      PartPosition position, Upload part) {
-  Call call{.operation = "put part",
-            .method = "PUT",
-            .key = &upload.key,
-            .query = part_query(upload, position.number),
-            .body = part.body,
-            .body_size = part.size};
+  Call call = part_call("put part", upload, position.number);
+  call.body = part.body;
+  call.body_size = part.size;
   GODWIT_CO_TRY(http::Response response, co_await client_.send(context, call));
   const std::string etag = unquote(response.headers.find("ETag").value_or(""));
   co_return PartInfo{position.number, part.size, etag};
@@ -77,10 +80,7 @@ Task<PartInfo> S3Multipart::put_part(const Context& context, const UploadId& upl
 
 Task<PartInfo> S3Multipart::copy_part(const Context& context, const UploadId& upload,
                                       PartPosition position, const CopySource& source) {
-  Call call{.operation = "copy part",
-            .method = "PUT",
-            .key = &upload.key,
-            .query = part_query(upload, position.number)};
+  Call call = part_call("copy part", upload, position.number);
   GODWIT_CO_CHECK(add_copy_source(client_, source, call));
   Bytes size = 0;
   if (source.range) {

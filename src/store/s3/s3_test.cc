@@ -74,6 +74,7 @@ std::string told_as(const char* value) {
 
 TEST(UserMetadata, encoded_words_are_decoded_and_others_left_alone) {
   EXPECT_EQ(told_as("=?UTF-8?B?Z3LDvG4=?="), "gr\xc3\xbcn");
+  EXPECT_EQ(told_as("=?UTF-8?Q?a=0D=0Ab?="), "=?UTF-8?Q?a=0D=0Ab?=");
   EXPECT_EQ(told_as("=?UTF-8?Q?caf=C3=A9_au=5flait?="), "caf\xc3\xa9 au_lait");
   EXPECT_EQ(told_as("=?UTF-8?Q?=4=zz=?="), "=4=zz=");
   for (const char* plain : {"=?UTF-8?X?abc?=", "=?UTF-8?=", "=?UTF-8?B?=", "=?UTF-8?Q?x", "a=41"}) {
