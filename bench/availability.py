@@ -8,9 +8,11 @@ first warning in the log. Nothing is asserted. Usage: availability.py PATH/TO/go
 import concurrent.futures
 import contextlib
 import functools
+import multiprocessing
 import pathlib
 import random
 import re
+import signal
 import statistics
 import sys
 import tempfile
@@ -110,12 +112,26 @@ class Lab:
         return f"writes resume after {time.monotonic() - begun:.1f} s"
 
     def p99_with_fault_of_target(self, rule):
+        """The target has its own process, so that its work does not hold the client's GIL."""
+        def serve_target():
+            with FakeS3() as target, Relay(target.port, round_trip=ROUND_TRIP) as link:
+                to_parent.send(link.endpoint)
+                to_parent.recv()
+                target.rules.append(rule)
+                signal.pause()
+
         def p99():
             return statistics.quantiles(self.put_for(OBSERVATION)[0], n=100)[-1] * 1000
 
+        to_target, to_parent = multiprocessing.Pipe()
+        process = multiprocessing.get_context("fork").Process(target=serve_target)
+        process.start()
+        self.stack.callback(process.kill)
+        primary = self.stack.enter_context(FakeS3())
+        self._start({"a": primary.url(), "b": f"s3://bucket?endpoint={to_target.recv()}"})
         before = p99()
         self.daemon.wait_settled()
-        self.target.rules.append(rule)
+        to_target.send("begin the fault")
         self.begin_fault()
         return f"p99 latency {p99():.1f} ms, and {before:.1f} ms before the fault"
 
@@ -170,18 +186,18 @@ def cut_off_primary(lab):
 
 def hung_target(lab):
     """A target hangs"""
-    return lab.with_buckets().p99_with_fault_of_target(lambda _request: hold_until(lab.released))
+    return lab.p99_with_fault_of_target(lambda _request: hold_until(lab.released))
 
 
 def full_target(lab):
     """A target is full"""
-    return lab.with_buckets().p99_with_fault_of_target(
+    return lab.p99_with_fault_of_target(
         lambda request: request.method == "PUT" and refuse(403, "QuotaExceeded"))
 
 
 def throttling_target(lab):
     """A target throttles"""
-    return lab.with_buckets().p99_with_fault_of_target(RateLimit(40))
+    return lab.p99_with_fault_of_target(RateLimit(40))
 
 
 def slow_primary(lab):

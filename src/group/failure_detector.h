@@ -7,6 +7,7 @@
 
 #include "godwit/types.h"
 #include "group/member.h"
+#include "group/stall_watch.h"
 #include "world/condition.h"
 #include "world/signal.h"
 
@@ -39,6 +40,11 @@ class FailureDetector {
   void record_pending_write() { is_used_ = has_pending_write_ = true; }
   /// Records the result of a client write to `store`.
   void record_write(const Member& store, const Result<Receipt>& result);
+
+  // A stall is reported, but causes no failover, since its cause may be a target or a client.
+  StallWatch& client_reads() { return client_reads_; }
+  /// Excludes large writes, whose speed depends on the client.
+  StallWatch& client_writes() { return client_writes_; }
 
   /// Returns the error of a store whose last two probes failed, or that has been silent for too
   /// long. Returns nullopt until the first HEAD has succeeded or failed.
@@ -91,6 +97,8 @@ class FailureDetector {
   FailoverConfig config_;
   ConditionVariable& checked_;
   const std::shared_ptr<RetryBudget> no_retries_ = std::make_shared<RetryBudget>(0);
+  StallWatch client_reads_{world_};
+  StallWatch client_writes_{world_};
   Member* store_ = nullptr;
   MonoTime last_tick_ = world_.mono_now();
   Duration observed_{};  ///< `observed_time` at `last_tick_`

@@ -157,6 +157,13 @@ Result<void> PrimaryMonitor::check_speed() const {
     return fail(Code::throttled, "the primary is overloaded, so some writes are refused");
   }
   if (node_.detector.is_slow()) return fail(Code::timed_out, "the primary responds slowly");
+  constexpr Duration kMaxStall = std::chrono::seconds(4);
+  if (node_.detector.client_writes().stall() >= kMaxStall) {
+    return fail(Code::timed_out, "writes get no response");
+  }
+  if (node_.detector.client_reads().stall() >= kMaxStall) {
+    return fail(Code::timed_out, "reads get no response");
+  }
   return {};
 }
 

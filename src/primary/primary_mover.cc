@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/duration.h"
+#include "group/follower.h"
 #include "group/initial_sync.h"
 #include "primary/refused_keys.h"
 
@@ -202,6 +203,12 @@ std::string PrimaryMover::objection_to(const replica::Peer& target, const MoveOp
   if (!options.automatic) return "";
   const bool is_complete = target.self().id != 0 && !group::sync_progress_of(replicas_, target);
   if (!is_complete) return "is still syncing";
+  const auto is_out_of_space = [](const group::Follower* follower) {
+    return follower->last_error() && follower->last_error()->code() == Code::no_space;
+  };
+  if (member && std::ranges::any_of(replicas_.followers_of(**member), is_out_of_space)) {
+    return "is out of space";
+  }
   if (missing_span(target) <= max_lag_) return "";
   return fmt::format("lacks more than {} of changes (max_failover_lag)", format_duration(max_lag_));
 }

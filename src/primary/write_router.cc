@@ -114,7 +114,10 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
     write.replaced.join(versions);
   }
   const std::vector<Member*> order{&primary};
+  const bool is_watched = !write.is_large();
+  if (is_watched) node_.detector.client_writes().begin();
   auto written = co_await node_.group.writes().write_to(context, order, write);
+  if (is_watched) node_.detector.client_writes().end(written);
   node_.detector.record_write(primary, written);
   if (write.body != nullptr) monitor_.record_put(primary, written);
   // A failed condition reveals the key's state, like a read.

@@ -1,7 +1,12 @@
-"""Faults that no client request reveals: failing background work, and a lost etcd member."""
+"""Faults that a probe of the primary does not reveal, such as failing background work."""
+import contextlib
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 
-from support.fake_s3 import CREDENTIALS, FakeS3, refuse
+from support.daemon import GROUP
+from support.fake_s3 import CREDENTIALS, FakeS3, hold_until, refuse
 from support.regions import Regions
 from support.relay import Relay
 from support.wait import eventually
@@ -40,3 +45,40 @@ def test_a_lost_etcd_member_is_reported_while_etcd_still_works(make_daemon, etcd
         assert "cannot use an etcd member" in regions["nyc3"].log()
         member.heal()
         regions.wait_healthy()
+
+
+@contextlib.contextmanager
+def with_buckets(daemon):
+    """Starts a daemon with the primary a and the target b. Yields their S3 services."""
+    with FakeS3() as a, FakeS3() as b:
+        daemon.configure(stores={"a": a.url(), "b": b.url()}, failover=True)
+        daemon.start(env=CREDENTIALS).put("k")
+        daemon.wait_settled()
+        yield a, b
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("method, calls", [("PUT", "writes"), ("GET", "reads")])
+def test_hanging_requests_are_reported_although_the_probes_pass(daemon, method, calls):
+    released = threading.Event()
+    with with_buckets(daemon) as (a, _), ThreadPoolExecutor() as pool:
+        a.rules.append(lambda request: request.method == method and request.key == "k"
+                       and hold_until(released))
+        pool.submit(daemon.request, method, f"{GROUP}/objects/k", b"2" if method == "PUT" else None)
+        try:
+            eventually(lambda: f"{calls} get no response" in repr(daemon.status()["attention"]),
+                       timeout=50)  # The request itself times out after a minute.
+        finally:
+            released.set()
+        eventually(lambda: not daemon.status()["attention"])
+
+
+def test_a_full_target_is_not_promoted_automatically(daemon):
+    with with_buckets(daemon) as (a, b):
+        b.rules.append(lambda request: request.method == "PUT" and request.key == "new"
+                       and refuse(403, "QuotaExceeded"))
+        daemon.put("new")
+        eventually(lambda: "full" in attention_kinds(daemon.status()))
+        a.rules.append(lambda _request: refuse(500, "InternalError"))
+        eventually(lambda: daemon.status()["epoch"] > 1 or "b is out of space" in daemon.log())
+        assert daemon.status()["primary"] == "a"
