@@ -6,6 +6,27 @@
 #include <utility>
 
 namespace godwit::gateway {
+namespace {
+
+using Patterns = std::vector<std::string>;
+
+/// Returns patterns for the buckets that both lists name.
+Patterns intersection(const Patterns& first, const Patterns& second) {
+  Patterns both;
+  for (const std::string& a : first) {
+    for (const std::string& b : second) {
+      // Of two patterns that overlap, one matches the other, which is the narrower pattern.
+      if (names_bucket(a, b)) {
+        both.push_back(b);
+      } else if (names_bucket(b, a)) {
+        both.push_back(a);
+      }
+    }
+  }
+  return both;
+}
+
+}  // namespace
 
 bool names_bucket(std::string_view pattern, std::string_view bucket) {
   if (!pattern.ends_with('*')) return pattern == bucket;
@@ -25,6 +46,21 @@ bool AccessKey::may(Right right, std::string_view bucket) const {
     case Right::any: return matches(read) || matches(write) || matches(remove) || matches(list);
   }
   std::unreachable();
+}
+
+std::vector<AccessKey> without_new_rights(const std::vector<AccessKey>& current,
+                                          const std::vector<AccessKey>& wanted) {
+  std::vector<AccessKey> keys;
+  for (AccessKey key : wanted) {
+    const auto before = std::ranges::find(current, key.id, &AccessKey::id);
+    if (before == current.end()) continue;
+    for (const auto right :
+         {&AccessKey::read, &AccessKey::write, &AccessKey::remove, &AccessKey::list}) {
+      key.*right = intersection(key.*right, (*before).*right);
+    }
+    keys.push_back(std::move(key));
+  }
+  return keys;
 }
 
 bool Config::uses(const std::string& group) const {

@@ -27,6 +27,10 @@ struct AccessKey {
   [[nodiscard]] bool may(Right right, std::string_view bucket) const;
 };
 
+/// Returns the keys of `wanted` that `current` has too, with only the rights that both grant.
+[[nodiscard]] std::vector<AccessKey> without_new_rights(const std::vector<AccessKey>& current,
+                                                        const std::vector<AccessKey>& wanted);
+
 /// The replication group and key prefix that hold a bucket's objects.
 struct BucketLocation {
   std::string group;

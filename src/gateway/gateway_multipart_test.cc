@@ -116,6 +116,16 @@ TEST_F(GatewayMultipartTest, abort_discards_the_upload_and_a_part_in_flight) {
   EXPECT_THAT(send({"GET", "/data?uploads"}).elements("Key"), IsEmpty());
 }
 
+TEST_F(GatewayMultipartTest, a_repeated_completion_succeeds_until_the_object_is_replaced) {
+  const std::string upload = create_upload("/data/k");
+  const std::string parts = completion_xml({upload_part(upload, 1, "x")});
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_EQ(send({"POST", upload, parts}).element("ETag"), test::multipart_etag({"x"}));
+  }
+  EXPECT_EQ(status({"PUT", "/data/k", "later"}), "200");
+  EXPECT_EQ(status({"POST", upload, parts}), "404 NoSuchUpload");
+}
+
 TEST_F(GatewayMultipartTest, an_upload_does_not_survive_a_switchover) {
   const std::string upload = create_upload("/data/k");
   const std::string etag = upload_part(upload, 1, "x");

@@ -9,6 +9,7 @@
 #include "base/timestamp.h"
 #include "gateway/call.h"
 #include "gateway/object_headers.h"
+#include "store/etag.h"
 #include "store/objects.h"
 #include "store/s3/s3_headers.h"
 
@@ -110,7 +111,8 @@ S3Result<void> match_parts(std::vector<PartInfo>& requested,
   return {};
 }
 
-S3Task<std::string> complete(const Call& call, const OpenUpload& upload,
+/// Creates the object from `parts`, and returns its ETag.
+S3Task<std::string> assemble(const Call& call, const OpenUpload& upload,
                              std::vector<PartInfo> parts) {
   GODWIT_CO_TRY(const std::vector<PartInfo> uploaded_parts, co_await parts_of(upload));
   GODWIT_CO_CHECK(match_parts(parts, uploaded_parts));
@@ -124,9 +126,27 @@ S3Task<std::string> complete(const Call& call, const OpenUpload& upload,
   WriteOptions options;
   GODWIT_CO_TRY(options.expected, co_await write_precondition(call, upload.object));
   GODWIT_CO_TRY(const Receipt receipt, co_await write_object(upload.object, body, options));
+  co_return receipt.etag;
+}
+
+/// Completes an upload. A client that has lost the response sends the request again, so the request
+/// also succeeds if the upload is gone and the object consists of exactly these parts.
+S3Task<std::string> complete(const Call& call, const OpenUpload& upload,
+                             std::vector<PartInfo> parts) {
+  const std::optional<std::string> expected = compose_etag(parts);
+  S3Result<std::string> etag = co_await assemble(call, upload, std::move(parts));
+  if (!etag && etag.error().code == kNoSuchUpload) {
+    const Bucket& bucket = upload.object.bucket;
+    const Context context = bucket.operation_context();
+    const Result<Head> head = co_await bucket.group->head(context, upload.object.key, bucket.reads);
+    if (!head && head.error().code() != Code::not_found)
+      co_return std::unexpected<S3Error>(head.error());
+    if (head && head->info.etag == expected) etag = head->info.etag;
+  }
+  GODWIT_CO_CHECK(etag);
   XmlWriter xml("CompleteMultipartUploadResult");
   xml.add("Location", call.request.raw_path).add("Bucket", call.request.bucket);
-  xml.add("Key", call.request.key).add("ETag", quoted(receipt.etag));
+  xml.add("Key", call.request.key).add("ETag", quoted(*etag));
   co_return xml.finish();
 }
 
