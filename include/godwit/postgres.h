@@ -69,7 +69,8 @@ struct ClusterOptions {
   /// A standby whose lag exceeds this limit serves no reads until the lag falls to half the limit.
   Duration max_lag = std::chrono::seconds(5);
   Duration timeout = std::chrono::seconds(30);  ///< default per-call timeout
-  Duration connect_timeout = std::chrono::seconds(3);
+  /// Limit for a login and the first status poll, which take up to ten round trips.
+  Duration connect_timeout = std::chrono::seconds(5);
   /// Interval between status polls of each server. A poll costs the server about 50 microseconds.
   Duration check_interval = std::chrono::milliseconds(100);
   std::size_t max_connections = 16;  ///< per server, excluding the polling connection
@@ -107,6 +108,8 @@ struct ServerStatus {
   /// up. Absent for a primary, and if the lag is unknown.
   std::optional<Duration> lag;
   std::optional<Bytes> lag_bytes;
+  /// `synchronous_commit` is `off` or `local` for the server, or for any of its roles or databases.
+  bool has_local_commits = false;
 };
 
 struct ClusterStatus {
@@ -181,7 +184,11 @@ class Cluster {
   [[nodiscard]] Result<Rows> read(std::string_view sql, const Values& parameters = {},
                                   const ReadOptions& options = {});
 
-  // The following methods return the last polled state and contact no server.
+  /// Returns PostgreSQL's system identifier, or 0 until a server has responded. Never blocks.
+  [[nodiscard]] std::uint64_t identifier() const;
+
+  // The following methods return the last polled state and contact no server. They block only
+  // until each server's first poll has ended, at most `connect_timeout` after `open`.
 
   [[nodiscard]] ClusterStatus health() const;
   /// Returns the largest standby lag, or nullopt if there is no standby or any lag is unknown.

@@ -1,9 +1,12 @@
 """The exceptions that godwit raises.
 
-All derive from `GodwitError`. The subclasses also derive from the matching built-in exceptions.
+All derive from `GodwitError`. Each error is also an instance of the matching built-in exception.
 """
 
 from __future__ import annotations
+
+import functools
+from typing import Any
 
 
 class GodwitError(Exception):
@@ -32,17 +35,42 @@ class NotFoundError(GodwitError, LookupError):
     code = "not_found"
 
 
-class NetworkError(GodwitError, ConnectionError):
-    """A store is unreachable or is throttling requests. Retry later."""
+class NetworkError(GodwitError):
+    """A store is unreachable or is throttling requests. Retry later. Also a `ConnectionError`."""
 
     code = "unavailable"
     retry = True
+    # No class can derive from both OSError and psycopg2.Error, so these are not base classes.
+    _built_in: tuple[type[Exception], ...] = (ConnectionError,)
+
+    def __new__(cls, *args: Any, **_: Any) -> Any:
+        kind: Any = cls if hasattr(cls, "_own") else combined(cls, *cls._built_in)
+        return super(NetworkError, kind).__new__(kind, *args)
 
 
-class TimedOutError(NetworkError, TimeoutError):
-    """The operation timed out."""
+class TimedOutError(NetworkError):
+    """The operation timed out. Also a `ConnectionError` and a `TimeoutError`."""
 
     code = "timed_out"
+    _built_in = (ConnectionError, TimeoutError)
+
+
+@functools.cache
+def combined(own: type[GodwitError], *others: type[Exception]) -> type[GodwitError]:
+    """Returns a subclass of `own` and `others`, with the name of `own`. Its instances can be pickled."""
+
+    def reduce(error: GodwitError) -> tuple[Any, ...]:
+        return _unpickle, (own, others, error.args, vars(error))
+
+    attributes = {"__module__": own.__module__, "__reduce__": reduce, "_own": own}
+    attributes.update(pgcode=None, pgerror=None)  # psycopg2's own attributes are read-only
+    return type(own.__name__, (own, *others), attributes)
+
+
+def _unpickle(own: Any, others: Any, args: tuple[Any, ...], state: dict[str, Any]) -> GodwitError:
+    error = combined(own, *others)(*args)
+    vars(error).update(state)
+    return error
 
 
 _KINDS: dict[str, type[GodwitError]] = {

@@ -124,6 +124,7 @@ class NativeCluster {
     return value_of(std::move(token)).to_string();
   }
 
+  std::string identifier() { return std::to_string(cluster_->identifier()); }
   std::string health() { return to_json(cluster_->health()); }
   std::optional<double> lag() {
     const std::optional<Duration> lag = cluster_->lag();
@@ -149,9 +150,11 @@ PYBIND11_MODULE(_postgres, module) {
       .def("read", &NativeCluster::read, "sql"_a, "token"_a = "", "max_lag"_a = py::none(),
            "timeout"_a = 0.0)
       .def("transaction", &NativeCluster::transaction, "work"_a, "timeout"_a = 0.0)
-      .def("health", &NativeCluster::health)
-      .def("lag", &NativeCluster::lag)
-      .def("is_synchronized", &NativeCluster::is_synchronized, "max_lag"_a);
+      .def("identifier", &NativeCluster::identifier)
+      .def("health", &NativeCluster::health, py::call_guard<py::gil_scoped_release>())
+      .def("lag", &NativeCluster::lag, py::call_guard<py::gil_scoped_release>())
+      .def("is_synchronized", &NativeCluster::is_synchronized, "max_lag"_a,
+           py::call_guard<py::gil_scoped_release>());
 }
 
 }  // namespace godwit::python

@@ -23,6 +23,7 @@ error or standard output could not be written, 6 verify found no difference but 
 every object equal, 130 interrupted.
 
 Examples:
+  godwit serve /mnt/disk1/objects /mnt/disk2/objects
   godwit sync 's3://backups?endpoint=https://s3.example.com' /srv/backups
   godwit verify --level checksum /srv/backups s3://backups
   godwit COMMAND --help)";
@@ -108,8 +109,8 @@ int run_command(std::vector<std::string> arguments, const Streams& streams) {
   add_link_command(app, chosen);
   add_prune_command(app, chosen);
   add_bench_command(app, chosen);
-  RunRequest run;
-  add_run_command(app, run);
+  StandaloneCommand standalone;
+  add_daemon_commands(app, standalone);
   add_service_commands(app, chosen);
   add_review_command(app, chosen);
   add_version_commands(app, chosen);
@@ -131,7 +132,9 @@ int run_command(std::vector<std::string> arguments, const Streams& streams) {
     streams.err << "godwit: " << explain(app, error, arguments) << "\n";
     return kUsage;
   }
-  if (run.chosen) return run_service(run, options, streams);
+  if (standalone) return standalone(options, streams);
+  // The user postgres may not be able to read the daemon's secrets.
+  options.needs_config = !app.got_subcommand("pg");
   Session session(options, streams);
   return session.run(chosen);
 }

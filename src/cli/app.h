@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -28,15 +29,10 @@ void add_object_commands(CLI::App& app, ChosenCommand& chosen);
 void add_link_command(CLI::App& app, ChosenCommand& chosen);
 void add_prune_command(CLI::App& app, ChosenCommand& chosen);
 void add_bench_command(CLI::App& app, ChosenCommand& chosen);
-/// The arguments of `godwit run`, which creates its own event loop instead of using a Session.
-struct RunRequest {
-  bool chosen = false;
-  std::vector<std::string> settings;  ///< SECTION.KEY=VALUE
-};
-void add_run_command(CLI::App& app, RunRequest& request);
-/// Runs the daemon until it stops, and returns the exit code.
-[[nodiscard]] int run_service(const RunRequest& request, const GlobalOptions& options,
-                              const Streams& streams);
+/// A command that creates its own event loop instead of using a Session. Returns the exit code.
+using StandaloneCommand = std::function<int(const GlobalOptions&, const Streams&)>;
+/// Adds `serve init run`.
+void add_daemon_commands(CLI::App& app, StandaloneCommand& chosen);
 /// Adds `status lag queue events targets failover switchover failback`.
 void add_service_commands(CLI::App& app, ChosenCommand& chosen);
 void add_review_command(CLI::App& app, ChosenCommand& chosen);

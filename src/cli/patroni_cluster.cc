@@ -7,6 +7,7 @@
 #include <ranges>
 
 #include "config/config.h"
+#include "patroni/server_monitor.h"
 
 namespace godwit::cli {
 namespace {
@@ -63,11 +64,18 @@ Task<PatroniCluster> fetch_cluster(Session& session, ClusterChoice choice) {
   const patroni::ClusterConfig& config = cluster.config;
   GODWIT_CO_TRY(cluster.state, co_await patroni::read_state(session.context(), *cluster.etcd,
                                                             config.name_space, config.scope));
-  if (!config.servers.empty()) co_return cluster;
-  for (const patroni::Member& member : cluster.state.members) {
-    cluster.config.servers.push_back(
-        fmt::format("host={} port={} dbname=postgres", member.host, member.port));
+  const std::vector<patroni::Member>& members = cluster.state.members;
+  if (config.servers.empty() && members.empty()) co_return cluster;
+  if (config.servers.empty()) {
+    cluster.config.servers = {
+        fmt::format("host={} port={} dbname=postgres", members[0].host, members[0].port)};
   }
+  GODWIT_CO_TRY(const auto logins, patroni::addresses_of(config));
+  patroni::DnsCache hosts(session.world());
+  const patroni::ServerList servers =
+      co_await patroni::list_servers(session.context(), hosts, logins, members);
+  co_await hosts.close();
+  cluster.config.servers = servers.connection_strings;
   co_return cluster;
 }
 

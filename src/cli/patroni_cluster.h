@@ -34,7 +34,7 @@ void add_cluster_options(CLI::App& command, ClusterChoice& choice);
 
 /// Returns the clusters in godwit.toml. Errors: see `config::load_config`.
 [[nodiscard]] Result<std::vector<patroni::ClusterConfig>> known_clusters(Session& session);
-/// Resolves `choice` and reads its state. If no servers are configured, uses the members in etcd.
+/// Resolves `choice` and reads its state. Adds the members in etcd to the configured servers.
 /// Errors: invalid_argument if `choice` is unknown or ambiguous; those of `patroni::read_state`.
 [[nodiscard]] Task<PatroniCluster> fetch_cluster(Session& session, ClusterChoice choice);
 

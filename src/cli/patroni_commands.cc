@@ -50,11 +50,11 @@ Task<int> run_switchover(Session& session, const PatroniArguments& a) {
   co_return now.leader.empty() || now.leader == cluster.state.leader ? kFatal : kDone;
 }
 
-/// Returns superuser connection strings, using the password file from `pg setup` if it is readable.
+/// Returns superuser connection strings, using the secrets from `pg setup` if it is readable.
 Result<std::vector<std::string>> superuser_logins(Session& session,
                                                   const patroni::ClusterConfig& config,
                                                   const std::string& user) {
-  const std::string file = patroni::passwords_path(config.scope);
+  const std::string file = patroni::secrets_path(config.scope);
   const bool has_file = session.world().disk().open(file, OpenMode::read).has_value();
   if (!has_file && user.empty()) return patroni::connection_strings(config);
   GODWIT_TRY(std::vector<postgres::Address> servers, patroni::addresses_of(config));

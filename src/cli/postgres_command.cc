@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <memory>
 
 #include "base/duration.h"
@@ -36,7 +37,9 @@ struct FoundServers {
 Task<FoundServers> find_servers(Session& session, const PostgresArguments& a) {
   FoundServers found{.options = {.servers = a.servers}, .managed = {}};
   if (a.servers.empty()) found.options.servers.emplace_back();
-  if (a.servers.size() != 1) co_return found;
+  if (a.servers.size() != 1 || a.servers.front().find_first_of("=/") != std::string::npos) {
+    co_return found;
+  }
   const ClusterChoice choice{.name = a.servers.front()};
   GODWIT_CO_TRY(const std::vector<patroni::ClusterConfig> clusters, known_clusters(session));
   const auto configured = std::ranges::find(clusters, choice.name, &patroni::ClusterConfig::name);
@@ -45,6 +48,7 @@ Task<FoundServers> find_servers(Session& session, const PostgresArguments& a) {
   Result<PatroniCluster> managed = co_await fetch_cluster(session, choice);
   if (managed) {
     found.managed = *std::move(managed);
+    found.options.servers = patroni::connection_strings(found.managed->config);
   } else {
     session.output().error(managed.error());  // the servers can still be queried
     found.has_etcd_failed = !configured->etcd.endpoints.empty();
@@ -111,6 +115,8 @@ Task<int> add_replica(Session& session, const PostgresArguments& a) {
   replica.shows_progress = session.wants_progress();
   replica.starts = !a.no_start;
   replica.search_path = session.world().environment("PATH").value_or("");
+  // libpq would apply these to its session, where they hide the primary's own settings.
+  for (const char* const name : {"PGTZ", "PGDATESTYLE", "PGGEQO", "PGOPTIONS"}) ::unsetenv(name);
   const auto work = [replica] { return postgres::add_replica(replica); };
   GODWIT_CO_TRY(const std::vector<std::string> advice,
                 co_await run_blocking(session.world(), work));

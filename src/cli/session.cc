@@ -35,7 +35,9 @@ Session::Session(const GlobalOptions& options, const Streams& streams)
       output_(streams.out, streams.err, options.format, options.detail) {}
 
 Result<void> Session::prepare() {
-  GODWIT_TRY(config_, load_config(world_, options_.config_file, streams_.working_directory));
+  auto loaded = load_config(world_, options_.config_file, streams_.working_directory);
+  if (!loaded && options_.needs_config) return fail(std::move(loaded).error());
+  config_ = std::move(loaded).value_or(Config{.file = options_.config_file});
   http::ClientOptions client;
   client.tls.ca_file = options_.ca_file.empty() ? config_.ca_file : options_.ca_file;
   client_ = http::make_client(world_, client);

@@ -29,6 +29,7 @@ struct GlobalOptions {
   Format format = Format::text;
   Detail detail = Detail::normal;
   std::optional<bool> progress;  ///< default: only on a terminal
+  bool needs_config = true;      ///< false: the command loads the config itself, if it needs to
 };
 
 struct Streams {

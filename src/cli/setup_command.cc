@@ -27,7 +27,7 @@ constexpr Bytes kMaxFileSize = kMiB;
 constexpr const char* kConfigFile = "/etc/godwit/godwit.toml";
 constexpr const char* kPrograms = "/usr/lib/postgresql";
 constexpr const char* kPatroniVersion = "/usr/lib/python3/dist-packages/patroni/version.py";
-constexpr const char* kInstall = "sudo apt install etcd-server patroni postgresql";
+constexpr const char* kInstall = "sudo apt install etcd-server patroni python3-etcd postgresql";
 
 struct SetupArguments {
   Plan plan{.postgres = "", .patroni = 0};
@@ -49,7 +49,7 @@ std::string installed_postgres(Disk& disk) {
 unsigned installed_patroni(Disk& disk) {
   const auto text = read_file_if_there(disk, kPatroniVersion, kMaxFileSize);
   if (!text || !*text) return 3;
-  const std::size_t quote = (*text)->find_first_of("'\"");
+  const std::size_t quote = (*text)->find_first_of("'\"", ("\n" + **text).find("\n__version__"));
   return quote == std::string::npos
              ? 3
              : static_cast<unsigned>(std::atoi((*text)->c_str() + quote + 1));
@@ -67,24 +67,24 @@ bool is_local_address(const std::string& address) {
   return is_bound;
 }
 
-/// Loads the cluster's password file. The first machine generates the file; the rest need a copy.
-Result<Passwords> load_passwords(World& world, const Plan& plan, std::size_t machine) {
-  const std::string path = patroni::passwords_path(plan.scope);
+/// Loads the cluster's secrets. The first machine generates the file; the rest need a copy.
+Result<patroni::Secrets> load_secrets(World& world, const Plan& plan, std::size_t machine) {
+  const std::string path = patroni::secrets_path(plan.scope);
   GODWIT_TRY(const auto text, read_secret_if_there(world.disk(), path, kMaxFileSize));
   if (text) {
-    auto parsed = patroni::parse_passwords(*text);
+    auto parsed = patroni::parse_secrets(*text);
     if (!parsed) return fail(std::move(parsed).error().with_context(path));
     return parsed;
   }
   if (machine > 0) {
     return fail(Error(Code::precondition_failed, path + " does not exist on this machine")
                     .with_hint(fmt::format("run this on {} first, and copy that file from there: "
-                                           "all machines share the passwords",
+                                           "all machines share the passwords and the CA",
                                            plan.machines.front())));
   }
-  Passwords generated = patroni::make_passwords(world);
+  GODWIT_TRY(patroni::Secrets generated, patroni::make_secrets(world, plan));
   GODWIT_CHECK(world.disk().make_directory("/etc/godwit", Access::shared));
-  GODWIT_CHECK(replace_file(world.disk(), path, as_bytes(patroni::password_file(generated)),
+  GODWIT_CHECK(replace_file(world.disk(), path, as_bytes(patroni::secrets_file(generated)),
                             Access::owner_only));
   return generated;
 }
@@ -96,17 +96,23 @@ bool has_settings(const std::string& text) {
   });
 }
 
-/// Fails if writing would overwrite existing settings, or if the `postgres` user is missing.
+/// Fails if writing would overwrite existing settings.
 Result<void> check_file(Disk& disk, const SetupFile& file) {
   GODWIT_TRY(const auto existing, read_file_if_there(disk, file.path, kMaxFileSize));
   if (existing && *existing != file.text && has_settings(*existing)) {
     return fail(
         Error(Code::precondition_failed, file.path + " already exists with different settings")
-            .with_hint("nothing was written; review the file and move it elsewhere"));
+            .with_hint("only certificates were written; to replace the file, move it elsewhere"));
   }
-  if (file.owner == patroni::kSuperuser && ::getpwnam(file.owner.c_str()) == nullptr) {
-    return fail(Error(Code::precondition_failed, "PostgreSQL is not installed on this machine")
-                    .with_hint(kInstall));
+  return {};
+}
+
+/// Fails unless the packages have created the users who will own the private keys.
+Result<void> check_packages() {
+  for (const std::string user : {"etcd", "postgres"}) {
+    if (::getpwnam(user.c_str()) != nullptr) continue;
+    return fail(
+        Error(Code::precondition_failed, "this machine has no user " + user).with_hint(kInstall));
   }
   return {};
 }
@@ -120,6 +126,14 @@ Result<void> write_file(Disk& disk, const SetupFile& file) {
   const passwd* owner = file.owner.empty() ? nullptr : ::getpwnam(file.owner.c_str());
   if (owner == nullptr) return {};
   return written->set_permissions({.mode = 0600, .owner = owner->pw_uid, .group = owner->pw_gid});
+}
+
+Result<void> write_all(Session& session, const std::vector<SetupFile>& files) {
+  for (const SetupFile& file : files) {
+    GODWIT_CHECK(write_file(session.world().disk(), file));
+    session.output().line("wrote " + file.path);
+  }
+  return {};
 }
 
 /// Adds the cluster's section to godwit.toml, unless it is already there.
@@ -140,11 +154,11 @@ std::string next_steps(const Plan& plan, std::size_t machine) {
   if (machine == 0) {
     text += fmt::format(
         "Copy {} to the other machines (readable only by root), and run the same command there.\n",
-        patroni::passwords_path(plan.scope));
+        patroni::secrets_path(plan.scope));
   }
   return text + fmt::format(
                     "When all machines are running:\n  sudo systemctl enable --now godwit\n"
-                    "  godwit pg doctor {}\n",
+                    "  sudo godwit pg doctor {}\n",
                     plan.scope);
 }
 
@@ -156,13 +170,15 @@ Result<void> write_files(Session& session, const Plan& plan) {
   }
   const auto machine = static_cast<std::size_t>(local - plan.machines.begin());
   Disk& disk = session.world().disk();
-  GODWIT_TRY(const Passwords passwords, load_passwords(session.world(), plan, machine));
-  const std::vector<SetupFile> files = patroni::files_of(plan, machine, passwords);
+  GODWIT_CHECK(check_packages());
+  GODWIT_TRY(const patroni::Secrets secrets, load_secrets(session.world(), plan, machine));
+  // Renew the certificates even if the operator has since edited the config files.
+  GODWIT_TRY(const std::vector<SetupFile> certificates,
+             patroni::certificate_files(plan, machine, secrets.ca, session.world().wall_now()));
+  GODWIT_CHECK(write_all(session, certificates));
+  const std::vector<SetupFile> files = patroni::files_of(plan, machine, secrets.passwords);
   for (const SetupFile& file : files) GODWIT_CHECK(check_file(disk, file));
-  for (const SetupFile& file : files) {
-    GODWIT_CHECK(write_file(disk, file));
-    session.output().line("wrote " + file.path);
-  }
+  GODWIT_CHECK(write_all(session, files));
   GODWIT_CHECK(write_section(disk, plan, machine));
   session.output().line(std::string("wrote ") + kConfigFile);
   print_text(session, "\n" + next_steps(plan, machine));
@@ -186,16 +202,25 @@ void print_files(Session& session, const Plan& plan) {
                  fmt::format("--- {}\n{}\n", file.path, file.text));
   }
   print_text(session,
-             fmt::format("These are the files of {}. Nothing was written; on each machine:\n  {}\n"
-                         "  sudo godwit pg setup ... --write\n",
-                         plan.machines[machine], kInstall));
+             fmt::format(R"(These are the files of {}, without secrets.
+Nothing was written. Follow the guide "Fast failover for PostgreSQL"; on each machine:
+  turn off Debian's default cluster (create_main_cluster = false)
+  {}
+  except on the first machine, copy {} from there
+  sudo godwit pg setup ... --write
+)",
+                         plan.machines[machine], kInstall, patroni::secrets_path(plan.scope)));
 }
 
-/// Compares an existing cluster with the recommended settings.
+/// Compares an existing cluster with the recommended settings. Only godwit.toml can supply
+/// credentials, so a cluster that is not listed there must have an open etcd.
 Task<int> check_cluster(Session& session, Plan plan) {
   ClusterChoice choice{.name = plan.scope, .scope = plan.scope};
-  for (const std::string& machine : plan.machines) {
-    choice.etcd.push_back(patroni::etcd_url(machine));
+  GODWIT_CO_TRY(const std::vector<patroni::ClusterConfig> known, known_clusters(session));
+  if (std::ranges::count(known, plan.scope, &patroni::ClusterConfig::name) == 0) {
+    for (const std::string& machine : plan.machines) {
+      choice.etcd.push_back("http://" + http::Endpoint{.host = machine, .port = 2379}.authority());
+    }
   }
   GODWIT_CO_TRY(const PatroniCluster cluster, co_await fetch_cluster(session, choice));
   const ServiceJson report =
@@ -242,15 +267,15 @@ void add_setup_command(CLI::App& pg, ChosenCommand& chosen) {
                      "Patroni version; 4 and later use quorum commit (default: the installed "
                      "version)");
   command.footer(R"(
-Uses the Debian packages etcd-server, patroni and postgresql. Existing settings are never
-overwritten. Passwords are generated on the first machine and never printed; copy them to the
-other machines. etcd and Patroni trust any client that reaches ports 2379, 2380 and 8008, so
-restrict these ports to the cluster's machines.
+Uses the Debian packages etcd-server, patroni, python3-etcd and postgresql. Existing settings are
+never overwritten. The first machine generates passwords and a private CA, which are never printed;
+copy them to the other machines. All traffic uses TLS. etcd and Patroni require a client
+certificate, and PostgreSQL a password. Repeating the command renews the machine's certificates.
 
 Examples:
   godwit pg setup 10.0.0.1 10.0.0.2 10.0.0.3
   sudo godwit pg setup 10.0.0.1 10.0.0.2 10.0.0.3 --scope orders --write
-  godwit pg setup 10.0.0.1 10.0.0.2 10.0.0.3 --scope orders --check)");
+  sudo godwit pg setup 10.0.0.1 10.0.0.2 10.0.0.3 --scope orders --check)");
 }
 
 }  // namespace godwit::cli

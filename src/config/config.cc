@@ -413,8 +413,8 @@ Result<void> Reader::read_clusters(const toml::table& root) {
 Result<void> Reader::read_cluster(const std::string& name, const toml::node& node) {
   patroni::ClusterConfig cluster{.name = name, .scope = name};
   cluster.etcd.tls.ca_file = config_.node.ca_file;
-  cluster.login.tls.ca_file = config_.node.ca_file;
   GODWIT_CHECK(read_table(node, cluster_keys(), "postgres." + name, cluster));
+  cluster.login.tls.ca_file = cluster.etcd.tls.ca_file;
   if (std::ranges::find(config_.groups, name, &ReplicationConfig::name) != config_.groups.end()) {
     return error_at(node, fmt::format("a group is also named '{}'", name),
                     "give one of them another name");

@@ -398,8 +398,9 @@ Keys<patroni::ClusterConfig> make_connection_keys() {
   using T = patroni::ClusterConfig;
   Keys<T> keys = {
       key("servers", GODWIT_FIELD(servers),
-          "required; the cluster's servers, each `HOST:PORT` or a connection string such as "
-          "`host=a user=monitor`; the user needs the role `pg_monitor`"),
+          "required; servers, each `HOST:PORT` or a connection string such as `host=a "
+          "user=monitor`, whose user needs the role `pg_monitor`; other members in etcd get the "
+          "first entry's login"),
       key("etcd", GODWIT_FIELD(etcd.endpoints),
           "required; Patroni's etcd endpoints, such as `http://a:2379`; `[]` if Patroni does not "
           "use etcd, in which case only Patroni detects a dead leader"),
@@ -408,6 +409,12 @@ Keys<patroni::ClusterConfig> make_connection_keys() {
       key("etcd_user", GODWIT_FIELD(etcd.user),
           "etcd user that may read the cluster's keys and revoke the leader's lease (default: no "
           "authentication)"),
+      file_key("ca_file", GODWIT_FIELD(etcd.tls.ca_file),
+               "PEM file of the CA of etcd and Patroni (default: `ca_file` in [node])"),
+      file_key("patroni_certificate", GODWIT_FIELD(login.tls.certificate_file),
+               "PEM client certificate for Patroni's REST API"),
+      file_key("patroni_key", GODWIT_FIELD(login.tls.key_file),
+               "PEM private key (default: read from `patroni_certificate`)"),
       key("patroni_user", GODWIT_FIELD(login.user),
           "user from `restapi.authentication` in Patroni's config (default: none)")};
   add_secret(keys, "etcd_password", GODWIT_FIELD(etcd.password), "the password of `etcd_user`");

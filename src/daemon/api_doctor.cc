@@ -3,6 +3,7 @@
 #include "daemon/api.h"
 #include "daemon/doctor.h"
 #include "daemon/exposure.h"
+#include "daemon/postgres_attention.h"
 #include "daemon/service.h"
 #include "node/admin.h"
 
@@ -19,7 +20,8 @@ NodeFacts node_facts(Service& service) {
                  .reachable = at && !at->is_loopback(),
                  .has_tokens = api.has_tokens(),
                  .has_tls = !api.certificate_file.empty(),
-                 .up = now - service.started_at()};
+                 .up = now - service.started_at(),
+                 .access_log_error = service.access_log_error()};
   if (const auto scraped = service.last_scrape()) node.since_scrape = now - *scraped;
   return node;
 }
@@ -43,7 +45,11 @@ std::vector<ClusterFacts> clusters_named(PostgresClusters& clusters, const std::
     const auto open = clusters.find(name);
     patroni::Status status =
         open ? (*open)->cluster->status() : patroni::Status{.last_error = open.error().message()};
-    all.push_back({name, std::move(status.state), std::move(status.last_error)});
+    all.push_back({.name = name,
+                   .state = status.state,
+                   .trouble = status.last_error,
+                   .is_served = open.has_value(),
+                   .attention = attention_of(name, status)});
   }
   return all;
 }

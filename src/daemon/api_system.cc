@@ -35,8 +35,13 @@ Task<Reply> readyz(Call& call) {
     groups[name] = readiness;
     ready = ready && readiness == "open";
   }
-  co_return Reply{.status = ready ? 200U : 503U,
-                  .body = {{"ready", ready}, {"groups", std::move(groups)}}};
+  Json body{{"ready", false}, {"groups", std::move(groups)}};
+  for (const auto& [name, served] : service.postgres().all()) {
+    body["postgres"][name] = served.readiness();
+    ready = ready && served.readiness() == "open";
+  }
+  body["ready"] = ready;
+  co_return Reply{.status = ready ? 200U : 503U, .body = std::move(body)};
 }
 
 Task<Reply> role(Call& call) {
@@ -68,7 +73,10 @@ Task<Reply> metrics(Call& call) {
   }
   std::vector<PostgresMetricsInput> clusters;
   for (const auto& [name, served] : service.postgres().all()) {
-    if (served.cluster) clusters.push_back({.name = name, .status = served.cluster->status()});
+    process.ready = process.ready && served.readiness() == "open";
+    clusters.push_back({.name = name,
+                        .status = served.cluster ? served.cluster->status() : patroni::Status(),
+                        .is_served = served.cluster != nullptr});
   }
   std::string text = metrics_text(groups, clusters, process, service.config().api.metrics_alias);
   co_return co_await send_text(call, "text/plain; version=0.0.4; charset=utf-8", std::move(text));
@@ -132,7 +140,7 @@ std::vector<Route> system_routes() {
            .path = "/readyz",
            .access = Access::open,
            .handler = readyz,
-           .summary = "Returns 200 if this node can serve each configured group, otherwise 503",
+           .summary = "Returns 200 if this node can serve each group and cluster, otherwise 503",
            .response = "Readiness",
            .error_status_with_body = 503},
           {.method = "GET",

@@ -304,7 +304,9 @@ std::string target_remedy(const Attention& attention, const std::string& group) 
   if (kind == "paused") return "godwit targets resume" + arguments;
   if (kind == "warning")
     return "wait for the comparison or initial sync to finish; otherwise fix the reported error";
-  if (kind == "full") return "free space on the store; removals are still replicated";
+  if (kind == "full") {
+    return "free space on the store, or delete objects; with keep_versions, also run godwit purge";
+  }
   if (kind == "failed") {
     return fmt::format(
         "fix the reported error, or replace the store: godwit targets remove{0} --yes, "

@@ -3,6 +3,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "base/duration.h"
 #include "daemon/service.h"
 #include "world/condition.h"
 #include "world/real/real_world.h"
@@ -13,6 +14,9 @@ namespace godwit::daemon {
 namespace {
 
 constexpr int kInterrupted = 130;
+constexpr int kFailed = 4;
+/// How much longer than `node.drain` a stop may take.
+constexpr Duration kStopMargin = std::chrono::seconds(20);
 
 Result<config::Config> read_config(World& world, const DaemonOptions& options) {
   GODWIT_TRY(config::Config config,
@@ -40,6 +44,7 @@ class Daemon {
         service_(
             world, std::move(config), [&world, &options] { return read_config(world, options); },
             log),
+        on_ready_(options.on_ready),
         helpers_(world.executor()) {}
 
   [[nodiscard]] asio::awaitable<void> run();
@@ -48,10 +53,12 @@ class Daemon {
  private:
   [[nodiscard]] asio::awaitable<void> feed_watchdog(Duration interval);
   [[nodiscard]] asio::awaitable<void> reload_loop();
+  [[nodiscard]] asio::awaitable<void> enforce_stop_deadline(CancelToken closed);
   void on_interrupt();
 
   RealWorld& world_;
   Service service_;
+  const std::function<void()> on_ready_;
   CancelSource stop_;
   const Context context_ = Context(world_).with_cancel(stop_.token());
   ConditionVariable reload_requested_;
@@ -88,6 +95,15 @@ asio::awaitable<void> Daemon::reload_loop() {
   }
 }
 
+/// Ends the process if a thread is stuck in a hung disk. That is as safe as a crash.
+asio::awaitable<void> Daemon::enforce_stop_deadline(CancelToken closed) {
+  const Duration limit = service_.config().node.drain + kStopMargin;
+  if (!co_await world_.sleep_until(world_.mono_now() + limit, closed)) co_return;
+  service_.log().write(LogLevel::error, "cannot stop in time, probably because a disk hangs",
+                       {{"waited", format_duration(limit)}});
+  std::_Exit(kFailed);
+}
+
 asio::awaitable<void> Daemon::run() {
   world_.on_interrupt([this] { on_interrupt(); });
   world_.on_hangup([this] {
@@ -104,12 +120,16 @@ asio::awaitable<void> Daemon::run() {
   } else {
     service_.log().write(LogLevel::info, "ready", {});
     notify_service_manager(world_, "READY=1\nSTATUS=ready");
+    if (on_ready_) on_ready_();
     helpers_.spawn(reload_loop());
     (void)co_await world_.sleep_until(kNoDeadline, stop_.token());
     service_.log().write(LogLevel::info, "stopping", {});
   }
   notify_service_manager(world_, "STOPPING=1");
+  CancelSource closed;
+  helpers_.spawn(enforce_stop_deadline(closed.token()));
   co_await service_.close();
+  closed.cancel();
   co_await helpers_.join();
 }
 

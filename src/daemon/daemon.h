@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <ostream>
 #include <string>
 
@@ -11,6 +12,7 @@ struct DaemonOptions {
   std::string config_file;  ///< empty: search as `load_config` does
   config::Overrides overrides;
   std::string working_directory;
+  std::function<void()> on_ready = {};  ///< optional; called once all ports are open
 };
 
 /// Why the daemon exited.

@@ -85,6 +85,15 @@ void check_disk(const NodeFacts& node, CheckList& checks) {
                .todo = "free space on the disk of node.data_dir, or use a dedicated disk"});
 }
 
+void check_access_log(const NodeFacts& node, CheckList& checks) {
+  if (node.access_log_error.empty()) return;
+  checks.flag({.id = "access_log",
+               .severity = Severity::problem,
+               .what = "cannot write the access log: " + node.access_log_error,
+               .why = "once the log's buffer is full, requests leave no record",
+               .todo = "repair the disk, or change log.access_file and reload"});
+}
+
 void check_monitoring(const NodeFacts& node, CheckList& checks) {
   const Duration unmonitored = std::min(node.up, node.since_scrape.value_or(node.up));
   if (unmonitored < kMaxScrapeInterval) return checks.pass("alerts", "/metrics is being scraped");
@@ -364,14 +373,30 @@ void check_group(const NodeFacts& node, const GroupFacts& group,
 
 void check_cluster(const NodeFacts& node, const ClusterFacts& cluster,
                    std::vector<CheckResult>& results) {
+  CheckList checks(results, cluster.name);
+  const std::string status_command = "godwit pg status " + cluster.name;
+  if (!cluster.is_served) {
+    return checks.flag({.id = "proxy",
+                        .severity = Severity::problem,
+                        .what = cluster.trouble,
+                        .why = "clients cannot connect through this node",
+                        .todo = "free the port, or correct read_write and read_only and restart"});
+  }
   if (!cluster.state) {
-    return CheckList(results, cluster.name)
-        .flag({.id = "patroni",
-               .severity = Severity::problem,
-               .what = cluster.trouble,
-               .why = "failover of a dead leader depends on Patroni's own timeouts",
-               .todo =
-                   "check that the cluster's etcd is reachable: godwit pg status " + cluster.name});
+    return checks.flag({.id = "patroni",
+                        .severity = Severity::problem,
+                        .what = cluster.trouble,
+                        .why = "failover of a dead leader depends on Patroni's own timeouts",
+                        .todo = "check that the cluster's etcd is reachable: " + status_command});
+  }
+  for (const Attention& problem : cluster.attention) {
+    if (problem.kind == "failover_paused") continue;  // `patroni::judge` reports a pause
+    checks.flag({.id = "attention",
+                 .severity = Severity::problem,
+                 .about = problem.target,
+                 .what = problem.message,
+                 .why = "the cluster is unavailable, or less able to survive a failure",
+                 .todo = problem.todo.empty() ? status_command : problem.todo});
   }
   for (postgres::Finding& finding : patroni::judge(*cluster.state, node.now)) {
     results.push_back({.id = std::move(finding.id),
@@ -394,6 +419,7 @@ std::vector<CheckResult> examine(const Facts& facts) {
   check_disk(facts.node, checks);
   check_tokens(facts.node, checks);
   check_tls(facts.node, checks);
+  check_access_log(facts.node, checks);
   check_monitoring(facts.node, checks);
   std::ranges::stable_sort(results, std::greater(), &CheckResult::severity);
   return results;

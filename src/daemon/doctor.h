@@ -46,6 +46,8 @@ struct ClusterFacts {
   std::string name;
   std::optional<patroni::State> state;
   std::string trouble;  ///< why `state` is absent
+  bool is_served = true;
+  std::vector<Attention> attention = {};
 };
 
 /// The inputs for checking the daemon.
@@ -57,6 +59,7 @@ struct NodeFacts {
   std::optional<DiskSpace> space;        ///< disk space of the data directory
   Duration up{};                         ///< time since the daemon started
   std::optional<Duration> since_scrape;  ///< time since the last /metrics request
+  std::string access_log_error = {};     ///< from `Service::access_log_error`
 };
 
 /// The inputs for all checks.

@@ -337,8 +337,20 @@ const std::vector<ClusterMetric>& cluster_metrics() {
 
 void add_clusters(MetricsWriter& out, const std::vector<PostgresMetricsInput>& inputs) {
   Labeled<patroni::Status> clusters;
-  for (const auto& [name, status] : inputs) clusters.emplace_back(label("cluster", name), &status);
+  out.begin("godwit_postgres_served", Kind::gauge, "0 while this node's proxy is not listening.");
+  for (const auto& [name, status, is_served] : inputs) {
+    out.value(label("cluster", name), is_served ? 1 : 0);
+    clusters.emplace_back(label("cluster", name), &status);
+  }
   for (const ClusterMetric& metric : cluster_metrics()) out.add(metric, clusters);
+  out.begin("godwit_postgres_server_healthy", Kind::gauge,
+            "0 if the server is unreachable, frozen, lagging or diverged.");
+  for (const auto& [labels, cluster] : clusters) {
+    for (const postgres::ServerStatus& server : cluster->servers.servers) {
+      out.value(fmt::format("{},{}", labels, label("server", server.name)),
+                server.health == Health::healthy ? 1 : 0);
+    }
+  }
   out.begin("godwit_postgres_lag_seconds", Kind::gauge,
             "Time since the primary was at the standby's WAL position; absent if unknown.");
   for (const auto& [labels, cluster] : clusters) {
@@ -379,7 +391,7 @@ std::string metrics_text(const std::vector<GroupMetricsInput>& groups,
   MetricsWriter out;
   out.begin("godwit_build_info", Kind::gauge, "Always 1; the version is a label.");
   out.value(label("version", kVersion), 1);
-  out.begin("godwit_ready", Kind::gauge, "1 if all groups are open.");
+  out.begin("godwit_ready", Kind::gauge, "1 if /readyz returns 200.");
   out.value("", process.ready ? 1 : 0);
   out.begin("godwit_api_connections", Kind::gauge, "Connections to the API.");
   out.value("", double(process.connections));

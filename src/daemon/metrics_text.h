@@ -22,6 +22,7 @@ struct GroupMetricsInput {
 struct PostgresMetricsInput {
   std::string name;
   patroni::Status status;
+  bool is_served = true;  ///< false while the proxy cannot listen
 };
 
 /// The data from which the process-wide Prometheus metrics are rendered.

@@ -19,7 +19,11 @@ std::optional<Bytes> wal_at_risk(const patroni::Status& status) {
 std::vector<Attention> attention_of(const std::string& name, const patroni::Status& status) {
   std::vector<Attention> problems;
   const bool has_leader = !status.leader.empty();
-  if (!has_leader) {
+  if (status.is_leader_unresponsive) {
+    problems.push_back({.kind = "no_leader",
+                        .message = "the leader does not respond to new connections",
+                        .todo = "if its postmaster is frozen, kill the postmaster"});
+  } else if (!has_leader) {
     problems.push_back(
         {.kind = "no_leader",
          .message = "no server accepts writes",

@@ -10,6 +10,13 @@
 
 namespace godwit::daemon {
 
+std::string_view ServedCluster::readiness() const {
+  if (!cluster) return "not_served";
+  const patroni::Status status = cluster->status();
+  if (status.is_wrong_cluster) return "wrong_cluster";
+  return status.is_leader_unresponsive ? "leader_unresponsive" : "open";
+}
+
 asio::awaitable<void> PostgresClusters::open(const config::Config& config) {
   if (config.postgres.empty()) co_return;
   client_ = http::make_client(world_);
@@ -30,27 +37,37 @@ asio::awaitable<void> PostgresClusters::open(const config::Config& config) {
     }
     const std::vector<Json> events = served.record->all();
     if (!events.empty()) served.last_event = events.back()["number"].get<std::uint64_t>();
-    co_await open_cluster(cluster_config, served);
+    if (!try_open(cluster_config, served)) retries_.spawn(retry(cluster_config, served));
   }
 }
 
-asio::awaitable<void> PostgresClusters::open_cluster(const patroni::ClusterConfig& config,
-                                                     ServedCluster& served) {
+asio::awaitable<void> PostgresClusters::retry(patroni::ClusterConfig config,
+                                              ServedCluster& served) {
+  const Context context = Context(world_).with_cancel(closing_.token());
+  while (co_await context.sleep(std::chrono::seconds(1))) {
+    if (try_open(config, served)) co_return;
+  }
+}
+
+bool PostgresClusters::try_open(const patroni::ClusterConfig& config, ServedCluster& served) {
   auto on_event = [this, name = config.name, &served](Event event) {
     publish_event(name, served, std::move(event));
   };
-  auto opened =
-      co_await patroni::ManagedCluster::open(world_, *client_, config, std::move(on_event));
+  auto opened = patroni::ManagedCluster::open(world_, *client_, config, on_event);
   GroupLog log(log_, config.name);
   if (!opened) {
+    const std::string error = opened.error().to_string();
+    if (!served.failure || served.failure->to_string() != error) {
+      log.write(LogLevel::error, "PostgreSQL cluster is not served; retrying", {{"error", error}});
+    }
     served.failure = std::move(opened).error();
-    log.write(LogLevel::error, "PostgreSQL cluster is not served",
-              {{"error", served.failure->to_string()}});
-    co_return;
+    return false;
   }
+  served.failure.reset();
   served.cluster = *std::move(opened);
   log.write(LogLevel::info, "PostgreSQL cluster is served",
             {{"read_write", config.proxy.read_write}, {"read_only", config.proxy.read_only}});
+  return true;
 }
 
 void PostgresClusters::publish_event(const std::string& name, ServedCluster& served, Event event) {
@@ -69,6 +86,8 @@ void PostgresClusters::publish_event(const std::string& name, ServedCluster& ser
 }
 
 asio::awaitable<void> PostgresClusters::close() {
+  closing_.cancel();
+  co_await retries_.join();
   for (auto& [name, served] : clusters_) {
     if (served.cluster) co_await served.cluster->close();
   }

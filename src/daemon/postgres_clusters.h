@@ -16,9 +16,13 @@ namespace godwit::daemon {
 /// The daemon's state for one PostgreSQL cluster.
 struct ServedCluster {
   std::unique_ptr<patroni::ManagedCluster> cluster;  ///< null until the cluster is open
-  std::optional<Error> failure;  ///< why opening failed; cleared only by a restart
+  std::optional<Error> failure;                      ///< why the last attempt to open it failed
   std::unique_ptr<EventRecord> record;
   std::uint64_t last_event = 0;  ///< number of the latest event
+
+  /// Returns "not_served", "wrong_cluster", "leader_unresponsive" or "open". An open cluster may
+  /// lack a leader: its proxy then lets clients wait for one, and still serves reads.
+  [[nodiscard]] std::string_view readiness() const;
 };
 
 /// Opens and owns the clusters in [postgres]. Use only on the main event loop.
@@ -26,9 +30,10 @@ class PostgresClusters {
  public:
   /// The referenced objects must outlive this object.
   PostgresClusters(World& world, LineLog& log, std::shared_ptr<EventHub> events)
-      : world_(world), log_(log), events_(std::move(events)) {}
+      : world_(world), log_(log), events_(std::move(events)), retries_(world.executor()) {}
 
-  /// Opens each cluster in turn, without waiting for its servers. Logs the clusters that fail.
+  /// Opens each cluster, without waiting for its servers. A cluster that fails to open, for example
+  /// because its port is in use, is logged and retried every second.
   [[nodiscard]] asio::awaitable<void> open(const config::Config& config);
   /// Closes all clusters and their client sessions.
   [[nodiscard]] asio::awaitable<void> close();
@@ -38,7 +43,9 @@ class PostgresClusters {
   [[nodiscard]] const std::map<std::string, ServedCluster>& all() const { return clusters_; }
 
  private:
-  asio::awaitable<void> open_cluster(const patroni::ClusterConfig& config, ServedCluster& served);
+  /// Returns true on success.
+  bool try_open(const patroni::ClusterConfig& config, ServedCluster& served);
+  asio::awaitable<void> retry(patroni::ClusterConfig config, ServedCluster& served);
   /// Numbers and timestamps an event, then publishes, persists and logs it.
   void publish_event(const std::string& name, ServedCluster& served, Event event);
 
@@ -47,6 +54,8 @@ class PostgresClusters {
   std::shared_ptr<EventHub> events_;
   std::unique_ptr<http::Client> client_;  ///< null if no cluster is configured
   std::map<std::string, ServedCluster> clusters_;
+  CancelSource closing_;
+  TaskGroup retries_;
 };
 
 }  // namespace godwit::daemon

@@ -133,14 +133,26 @@ void Reload::apply_certificate() {
 }
 
 asio::awaitable<void> Reload::apply_s3() {
-  if (running_.s3 == nullptr || !new_config_.s3) co_return;
-  // Permissions name buckets, so new permissions must not apply to the old buckets.
-  if (has_changed("s3.buckets.") || has_changed("s3.new_buckets_in")) {
-    mark_refused("s3.keys.", "requires a restart, because the buckets have changed too");
-  } else {
-    const auto taken = co_await running_.s3->set_keys(new_config_.s3->gateway.keys);
-    mark_result("s3.keys.", taken);
+  if (running_.s3 == nullptr) co_return;
+  if (!new_config_.s3) {
+    // The port stays open until a restart, but accepts no key.
+    running_.config.s3->gateway.keys.clear();
+    const auto revoked = co_await running_.s3->set_keys(running_.config.s3->gateway.keys);
+    co_return mark_result("s3.keys.", revoked);
   }
+  // Permissions name buckets, so new permissions must not apply to the old buckets.
+  const bool have_buckets_changed = has_changed("s3.buckets.") || has_changed("s3.new_buckets_in");
+  std::vector<gateway::AccessKey>& current = running_.config.s3->gateway.keys;
+  std::vector<gateway::AccessKey> keys = new_config_.s3->gateway.keys;
+  if (have_buckets_changed) keys = gateway::without_new_rights(current, keys);
+  const auto taken = co_await running_.s3->set_keys(keys);
+  if (taken) current = std::move(keys);
+  if (taken && have_buckets_changed) {
+    mark_refused("s3.keys.",
+                 "new keys and rights require a restart, because the buckets have changed too; "
+                 "new secrets and revocations are in effect");
+  }
+  mark_result("s3.keys.", taken);
   const http::TlsOptions wanted{.certificate_file = new_config_.s3->certificate_file,
                                 .key_file = new_config_.s3->key_file};
   if (running_.config.s3->certificate_file.empty() || wanted.certificate_file.empty()) co_return;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/checksum.h"
+#include "base/duration.h"
 #include "daemon/event_webhook.h"
 #include "daemon/exposure.h"
 #include "http/calls.h"
@@ -21,6 +22,7 @@ namespace {
 constexpr Duration kGrace = std::chrono::seconds(3);
 
 constexpr Duration kAccessLogInterval = std::chrono::seconds(1);
+constexpr Duration kMaxFlushTime = std::chrono::seconds(5);
 
 std::string new_token(World& world) {
   std::array<std::byte, 32> bytes{};
@@ -172,14 +174,21 @@ Task<void> Service::flush(AccessLog& access_log) {
 /// Runs until the requests have ended, and then writes their last lines.
 asio::awaitable<void> Service::access_log_loop() {
   const Context context = Context(world_).with_cancel(drained_.token());
-  std::string last_error;
   for (bool is_running = true; is_running;) {
     is_running = (co_await context.sleep(until_next(world_, kAccessLogInterval))).has_value();
+    flushing_since_ = world_.mono_now();
     const Result<void> flushed = co_await flush(access_log_);
+    flushing_since_.reset();
     const std::string error = flushed ? "" : flushed.error().to_string();
-    if (std::exchange(last_error, error) == error || flushed) continue;
+    if (std::exchange(flush_error_, error) == error || flushed) continue;
     log_.write(LogLevel::error, "cannot write the access log", {{"error", error}});
   }
+}
+
+std::string Service::access_log_error() const {
+  const Duration waited = world_.mono_now() - flushing_since_.value_or(world_.mono_now());
+  if (waited < kMaxFlushTime) return flush_error_;
+  return "log.access_file: the disk has not responded for " + format_duration(waited);
 }
 
 asio::awaitable<void> Service::upload_expiry_loop() {
@@ -190,11 +199,9 @@ asio::awaitable<void> Service::upload_expiry_loop() {
   while (co_await context.sleep(interval)) {
     for (const auto& [name, group] : groups_.all()) {
       if (!group.host || !config_.s3->gateway.uses(name)) continue;
+      // The call fails only if the group is closing.
       const auto count = co_await group.host->call(node::expire_uploads, age);
-      if (!count && context.check()) {
-        log_.line(LogLevel::warning, "cannot expire incomplete uploads", name,
-                  {{"error", count.error().to_string()}});
-      } else if (count.value_or(0) > 0) {
+      if (count.value_or(0) > 0) {
         log_.line(LogLevel::info, "incomplete uploads have expired", name, {{"uploads", *count}});
       }
     }

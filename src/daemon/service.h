@@ -61,6 +61,8 @@ class Service {
   [[nodiscard]] bool is_ready() const { return ready_; }
   [[nodiscard]] RateLimit& rate_limit() { return rate_limit_; }
   [[nodiscard]] AccessLog& access_log() { return access_log_; }
+  /// Returns why the access log is not being written, or "".
+  [[nodiscard]] std::string access_log_error() const;
   /// Returns null without [s3].
   [[nodiscard]] S3Endpoint* s3() { return s3_.get(); }
   [[nodiscard]] MonoTime started_at() const { return started_at_; }
@@ -94,6 +96,8 @@ class Service {
   Budget uploads_;
   RateLimit rate_limit_;
   AccessLog access_log_;
+  std::optional<MonoTime> flushing_since_;  ///< start of the access log's write in flight
+  std::string flush_error_;                 ///< of the access log's last write
   std::unique_ptr<http::Server> server_;
   std::unique_ptr<S3Endpoint> s3_;                ///< null without [s3]
   std::unique_ptr<http::Client> webhook_client_;  ///< null if no group has an event webhook

@@ -67,20 +67,29 @@ Result<void> renew_nodes(Session& session, const NodeLink& nodes) {
 }
 
 Task<std::uint64_t> expire_uploads(Session& session, Duration age) {
-  struct Silent final : transfer::Observer {
-    void on_event(const transfer::Event& /*event*/) override {}
+  struct LastError final : transfer::Observer {
+    void on_event(const transfer::Event& event) override {
+      if (event.error != nullptr) result = std::unexpected(*event.error);
+    }
     void on_start(const transfer::Progress& /*progress*/) override {}
-  } observer;
+    Result<void> result;
+  };
   constexpr Duration kTimeout = std::chrono::minutes(10);
   const std::string all_keys;
-  Result<std::uint64_t> total = 0;
+  std::uint64_t total = 0;
   const std::vector<group::Member*> members = session.stores().replicas().members();
   for (group::Member* const member : members) {
     const Context context = session.context(kTimeout, "expire-uploads");
+    const FailureLog::Activity activity{"expire incomplete uploads", member->replica->name()};
+    LastError errors;
     const auto summary = co_await transfer::gc(context, member->replica->store(), all_keys, age,
-                                               transfer::Run::real, observer);
-    if (total && !summary) total = std::unexpected(summary.error());
-    if (total) *total += summary->removed;
+                                               transfer::Run::real, errors);
+    if (summary) {
+      total += summary->removed;
+    } else {
+      errors.result = std::unexpected(summary.error());
+    }
+    session.stores().replicas().failures().record(activity, errors.result);
   }
   co_return total;
 }

@@ -26,7 +26,7 @@ namespace godwit::node {
 [[nodiscard]] Result<void> renew_nodes(Session& session, const NodeLink& nodes);
 [[nodiscard]] Task<std::vector<StoreProbe>> probe(Session& session);
 /// Aborts the multipart uploads at this node's stores that started more than `age` ago. Returns
-/// their number. Errors: the first error of any store, after all stores have been tried.
+/// their number. A store's errors go to the group's `FailureLog`, and from there to its status.
 [[nodiscard]] Task<std::uint64_t> expire_uploads(Session& session, Duration age);
 
 // Switchover and failover.

@@ -28,18 +28,22 @@ std::optional<std::uint64_t> position_of(const MemberReport& report) {
 /// leader briefly reports a position on its old timeline before it is rewound.
 std::int64_t timeline_of(const MemberReport& report) { return number_of(report.body, "timeline"); }
 
+/// Returns why the cluster's settings exclude a standby from promotion, or "" if they do not.
+std::string exclusion_of(const State& state, const Member& standby) {
+  if (!standby.may_lead) return "has the tag nofailover";
+  const bool is_excluded = state.synchronous != Synchronous::off &&
+                           std::ranges::count(state.synchronous_standbys, standby.name) == 0;
+  return is_excluded ? "not a synchronous standby" : "";
+}
+
 /// Returns why a standby may not be promoted, or "" if it may.
-std::string obstacle_of(const State& state, const Candidate& candidate,
+std::string obstacle_of(const State& state, const Member& standby, const Candidate& candidate,
                         const MemberReport& report) {
   if (report.state != "running" && report.state != "streaming") {
     return "PostgreSQL is " + report.state;
   }
   if (!candidate.lag) return "not streaming from the leader yet";
-  const std::vector<std::string>& synchronous = state.synchronous_standbys;
-  if (state.synchronous != Synchronous::off &&
-      std::ranges::find(synchronous, candidate.name) == synchronous.end()) {
-    return "not a synchronous standby";
-  }
+  if (std::string exclusion = exclusion_of(state, standby); !exclusion.empty()) return exclusion;
   return *candidate.lag > state.max_lag_on_failover ? "lag exceeds maximum_lag_on_failover" : "";
 }
 
@@ -55,6 +59,22 @@ std::string describe_lags(const std::vector<Candidate>& candidates) {
 }
 
 }  // namespace
+
+bool prefers_restart(const State& state) {
+  const bool is_asynchronous = state.synchronous == Synchronous::off || state.is_commit_local;
+  return is_asynchronous && state.primary_start_timeout != Duration::zero();
+}
+
+std::string why_no_early_failover(const State& state) {
+  if (state.is_paused) return "Patroni is paused";
+  if (prefers_restart(state)) {
+    return "commits are asynchronous, and primary_start_timeout lets Patroni restart the leader";
+  }
+  const bool has_successor = std::ranges::any_of(state.members, [&](const Member& member) {
+    return member.name != state.leader && exclusion_of(state, member).empty();
+  });
+  return has_successor ? "" : "Patroni may promote none of the standbys";
+}
 
 std::vector<Candidate> candidates_of(const State& state, const Reports& reports) {
   const auto leader = reports.find(state.leader);
@@ -72,7 +92,7 @@ std::vector<Candidate> candidates_of(const State& state, const Reports& reports)
       if (written && received && follows) {
         candidate.lag = *written - std::min(*written, *received);
       }
-      candidate.obstacle = obstacle_of(state, candidate, report->second);
+      candidate.obstacle = obstacle_of(state, member, candidate, report->second);
     }
     candidates.push_back(std::move(candidate));
   }

@@ -20,6 +20,13 @@ struct Candidate {
 /// Current reports by member name. Unreachable members are missing.
 using Reports = std::map<std::string, MemberReport>;
 
+/// Returns true if a failover could lose commits that a restart of the crashed leader keeps, and
+/// the operator has not chosen the failover with `primary_start_timeout: 0`.
+[[nodiscard]] bool prefers_restart(const State& state);
+
+/// Returns why the cluster's settings forbid godwit to end a leader's lease early, or "".
+[[nodiscard]] std::string why_no_early_failover(const State& state);
+
 /// Evaluates each standby by Patroni's promotion rules. Does no I/O.
 [[nodiscard]] std::vector<Candidate> candidates_of(const State& state, const Reports& reports);
 

@@ -12,7 +12,7 @@ namespace godwit::patroni {
 /// [postgres.NAME] of godwit.toml.
 struct ClusterConfig {
   std::string name;
-  /// The servers that Patroni manages, as libpq connection strings or "HOST:PORT".
+  /// Servers that Patroni manages, as libpq connection strings or "HOST:PORT". See `login_for`.
   std::vector<std::string> servers;
   etcd::Options etcd;
   std::string scope;

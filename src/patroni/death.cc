@@ -5,7 +5,7 @@
 namespace godwit::patroni {
 
 std::string why_not_proven_dead(const Evidence& evidence) {
-  if (evidence.is_paused) return "Patroni is paused";
+  if (!evidence.veto.empty()) return evidence.veto;
   if (evidence.postgres == Port::open) return "the leader's PostgreSQL accepts connections";
   if (evidence.postgres == Port::silent)
     return "the leader's machine is unreachable but may be running";
@@ -27,7 +27,7 @@ std::string why_not_proven_dead(const Evidence& evidence) {
 bool is_silent(const Evidence& evidence) {
   const bool are_we_cut_off = evidence.responding * 2 <= evidence.others;
   return evidence.postgres == Port::silent && evidence.patroni == Port::silent &&
-         evidence.recently_contacted == 0 && !are_we_cut_off && !evidence.is_paused;
+         evidence.recently_contacted == 0 && !are_we_cut_off && evidence.veto.empty();
 }
 
 }  // namespace godwit::patroni

@@ -22,7 +22,7 @@ struct Evidence {
   std::size_t responding = 0;            ///< of `others`, those that reported their WAL status
   std::size_t streaming = 0;             ///< of `responding`, those streaming from the leader
   std::size_t recently_contacted = 0;    ///< of `streaming`, those with a very recent message
-  bool is_paused = false;
+  std::string veto = {};                 ///< from `why_no_early_failover`
 };
 
 /// Returns "" if the evidence proves that the leader is dead, otherwise the reason for doubt.

@@ -5,7 +5,7 @@
 namespace godwit::patroni {
 namespace {
 
-constexpr Evidence kDead{
+const Evidence kDead{
     .postgres = Port::refused, .patroni = Port::refused, .others = 2, .responding = 2};
 
 template <class Change>
@@ -31,7 +31,7 @@ TEST(Death, is_not_proven_by_partial_evidence) {
   EXPECT_NE(with([](Evidence& e) { e.patroni = Port::open; }), "");
   EXPECT_NE(with([](Evidence& e) { e.streaming = 1; }), "");
   EXPECT_NE(with([](Evidence& e) { e.responding = 1; }), "");
-  EXPECT_NE(with([](Evidence& e) { e.is_paused = true; }), "");
+  EXPECT_NE(with([](Evidence& e) { e.veto = "paused"; }), "");
 }
 
 TEST(Death, is_suspected_if_no_reachable_member_receives_wal_from_the_leader) {
@@ -46,7 +46,7 @@ TEST(Death, is_suspected_if_no_reachable_member_receives_wal_from_the_leader) {
   EXPECT_FALSE(is_silent_with([](Evidence& e) { e.patroni = Port::open; }));
   EXPECT_FALSE(is_silent_with([](Evidence& e) { e.recently_contacted = 1; }));
   EXPECT_FALSE(is_silent_with([](Evidence& e) { e.responding = 1; }));
-  EXPECT_FALSE(is_silent_with([](Evidence& e) { e.is_paused = true; }));
+  EXPECT_FALSE(is_silent_with([](Evidence& e) { e.veto = "paused"; }));
 }
 
 }  // namespace

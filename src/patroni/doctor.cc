@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/duration.h"
+#include "patroni/candidates.h"
 #include "patroni/drills.h"
 #include "patroni/setup.h"
 
@@ -99,6 +100,16 @@ void check_loss(const State& state, Findings& findings) {
                                : "restore the standbys: godwit pg status"});
 }
 
+void check_restart(const State& state, Findings& findings) {
+  add_check(findings, prefers_restart(state),
+            {.id = "restart",
+             .severity = Severity::advice,
+             .what = "godwit leaves a dead leader to Patroni, and runs no fence_command",
+             .why = "commits are asynchronous, so an early failover could lose commits that a "
+                    "restart keeps",
+             .todo = "make commits synchronous, or accept the loss with primary_start_timeout: 0"});
+}
+
 void check_drill(const json& settings, WallTime now, Findings& findings) {
   const std::vector<Drill> drills = drills_of(settings);
   const bool is_old = drills.empty() || now - drills.back().when > kDrillAge;
@@ -128,6 +139,7 @@ std::vector<Finding> judge(const State& state, WallTime now) {
   Findings findings;
   check_leader(state, findings);
   check_loss(state, findings);
+  check_restart(state, findings);
   check_settings(state, settings, findings);
   check_drill(settings, now, findings);
   std::ranges::stable_sort(findings, std::ranges::greater(), &Finding::severity);

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "patroni/candidates.h"
 #include "patroni/json.h"
 
 namespace godwit::patroni {
@@ -18,14 +19,11 @@ using namespace std::chrono_literals;
 constexpr int kProofs = 2;
 const std::string kDead = "PostgreSQL is not running";
 constexpr Duration kBetweenProofs = 50ms;
-constexpr Duration kProbeTimeout = 500ms;  ///< timeout for one round of probes
 /// Initial and maximum delay between probes of a leader that is unhealthy but not proven dead.
 constexpr Duration kPause = 25ms;
 constexpr Duration kMaxPause = 1s;
 /// After revoking a member's lease, leave further failures of that member to Patroni for this long.
 constexpr Duration kCooldown = 10s;
-/// A live machine accepts or refuses a connection within this time.
-constexpr Duration kPortTimeout = 300ms;
 constexpr Duration kBetweenPings = 200ms;
 constexpr Duration kBetweenChecks = 30s;
 /// The idle connection is replaced at this age, well before PostgreSQL's `authentication_timeout`
@@ -91,6 +89,11 @@ void Failover::emit_event(EventType type, const std::string& target, std::string
 bool Failover::is_in_cooldown(const Leader& leader) const {
   return cooldown_member_ == leader.member.name && world_.mono_now() < cooldown_until_;
 }
+
+Duration Failover::port_timeout() const { return 300ms + 2 * watch_.round_trip(); }
+
+// A round can include a request to etcd and a login with TLS and SCRAM.
+Duration Failover::probe_timeout() const { return 500ms + 12 * watch_.round_trip(); }
 
 std::optional<Failover::Leader> Failover::current() const {
   const std::optional<State>& state = watch_.state();
@@ -158,7 +161,7 @@ asio::awaitable<void> Failover::guard(const Context& context, const Leader& lead
 }
 
 asio::awaitable<bool> Failover::hold_connection(const Context& context, const Leader& leader) {
-  const Context limited = context.with_timeout(kProbeTimeout);
+  const Context limited = context.with_timeout(probe_timeout());
   Connected postgres = co_await machines_.connect(limited, leader.member.host, leader.member.port);
   if (postgres.port != Port::open) co_return false;
   // Keep this connection, whose closing reveals a crash, only if PostgreSQL is running. A shutdown
@@ -204,7 +207,7 @@ asio::awaitable<void> Failover::ping(Context context, Member leader, CancelSourc
   const http::Endpoint& patroni = url->endpoint;
   bool has_responded = false;
   while (!context.cancel().cancelled()) {
-    const Context limited = context.with_timeout(has_responded ? kPortTimeout : kProbeTimeout);
+    const Context limited = context.with_timeout(has_responded ? port_timeout() : probe_timeout());
     const Connected connected = co_await machines_.connect(limited, patroni.host, patroni.port);
     if (connected.port == Port::silent && has_responded) co_return silence.cancel();
     has_responded = has_responded || connected.port != Port::silent;
@@ -218,11 +221,11 @@ asio::awaitable<void> Failover::examine(const Context& context, const Leader& le
   int silences = 0;
   Duration pause = kPause;
   while (!context.cancel().cancelled()) {
-    const MonoTime started = world_.mono_now();
+    const MonoTime stale = world_.mono_now() + 2 * probe_timeout();
     const Result<Evidence> evidence = co_await gather_evidence(context, leader);
     if (context.cancel().cancelled()) co_return;
     // The probes took far longer than their timeout, so we were stalled and they may be stale.
-    if (world_.mono_now() - started > 2 * kProbeTimeout) {
+    if (world_.mono_now() > stale) {
       proofs = 0;
       silences = 0;
       continue;
@@ -231,6 +234,7 @@ asio::awaitable<void> Failover::examine(const Context& context, const Leader& le
       if (is_reported) emit_event(EventType::primary_healthy, leader.member.name, "");
       co_return;
     }
+    if (evidence && evidence->postgres == Port::refused) watch_.doubt_leader();
     const std::string doubt =
         evidence ? why_not_proven_dead(*evidence) : evidence.error().to_string();
     if (!std::exchange(is_reported, true)) {
@@ -249,13 +253,14 @@ asio::awaitable<void> Failover::examine(const Context& context, const Leader& le
 }
 
 Task<Evidence> Failover::gather_evidence(const Context& context, const Leader& leader) {
-  const Context limited = context.with_timeout(kProbeTimeout);
+  const Context limited = context.with_timeout(probe_timeout());
   Result<etcd::Snapshot> snapshot = co_await etcd_.list(limited, options_.prefix);
   if (!snapshot) co_return fail(std::move(snapshot).error().with_context("etcd is unreachable"));
-  GODWIT_CO_TRY(const State state, parse_state(*snapshot, options_.prefix));
+  GODWIT_CO_TRY(State state, parse_state(*snapshot, options_.prefix));
+  watch_.amend(state);
   if (state.lease != leader.lease)
     co_return fail(Code::precondition_failed, "the leader lost the leader key");
-  Evidence evidence{.is_paused = state.is_paused};
+  Evidence evidence{.veto = why_no_early_failover(state)};
   TaskGroup probes(world_.executor());
   probes.spawn(probe_postgres(limited, leader.member, evidence));
   probes.spawn(probe_patroni(limited, leader.member, state.synchronous, evidence));
@@ -270,7 +275,7 @@ Task<Evidence> Failover::gather_evidence(const Context& context, const Leader& l
 
 asio::awaitable<void> Failover::probe_postgres(const Context& context, const Member& leader,
                                                Evidence& evidence) {
-  const Context limited = context.with_timeout(kPortTimeout);
+  const Context limited = context.with_timeout(port_timeout());
   const Connected connected = co_await machines_.connect(limited, leader.host, leader.port);
   evidence.postgres = connected.port;
 }
@@ -279,7 +284,7 @@ asio::awaitable<void> Failover::probe_patroni(const Context& context, const Memb
                                               Synchronous synchronous, Evidence& evidence) {
   const Result<http::Url> url = http::parse_url(leader.api);
   if (!url) co_return;
-  const Context limited = context.with_timeout(kPortTimeout);
+  const Context limited = context.with_timeout(port_timeout());
   const http::Endpoint& patroni = url->endpoint;
   evidence.patroni = (co_await machines_.connect(limited, patroni.host, patroni.port)).port;
   if (evidence.patroni != Port::open) co_return;
@@ -304,7 +309,7 @@ asio::awaitable<void> Failover::query_standby(const Context& context, const Memb
   const bool is_cascading = std::ranges::any_of(state.members, is_sender);
   if (wal.stream != WalStream::streaming || is_cascading) co_return;
   ++evidence.streaming;
-  if (wal.last_message_age && *wal.last_message_age < kPortTimeout) ++evidence.recently_contacted;
+  if (wal.last_message_age && *wal.last_message_age < port_timeout()) ++evidence.recently_contacted;
 }
 
 asio::awaitable<bool> Failover::fence(const Context& context, const Leader& leader) {

@@ -24,6 +24,7 @@ namespace godwit::patroni {
 ///    (`is_silent`), the fence command runs, once per lease. Its success counts as proof.
 ///
 /// Patroni then promotes a standby. A leader that is alive after all reacquires the leader key.
+/// The operator's policy (`why_no_early_failover`) can veto both the revocation and the fencing.
 /// Use only on the event loop thread. Await `stop` before destroying this object.
 class Failover {
  public:
@@ -56,6 +57,10 @@ class Failover {
   };
   [[nodiscard]] std::optional<Leader> current() const;
   [[nodiscard]] bool is_in_cooldown(const Leader& leader) const;
+  /// Returns the time within which a live machine accepts or refuses a connection.
+  [[nodiscard]] Duration port_timeout() const;
+  /// Returns the timeout for one round of probes.
+  [[nodiscard]] Duration probe_timeout() const;
 
   [[nodiscard]] asio::awaitable<void> run();
   /// Cancels `leader_changed_` when the leader changes.

@@ -17,6 +17,7 @@ class FailoverTest : public testing::Test {
  public:
   FailoverTest() {
     test::fill(etcd, kPrefix);
+    etcd.put(kPrefix + "config", R"({"primary_start_timeout": 0})");
     machines.leader = "10.0.0.1";
   }
 
@@ -64,8 +65,10 @@ class FailoverTest : public testing::Test {
         return test::ScriptedResponse{.headers = {}, .body = patroni_report};
       }};
   MemberApi api{transport, {}};
-  LeaderWatch watch{world, {.etcd = &etcd, .prefix = kPrefix, .api = &api, .members = {}}};
   test::FakeMachines machines;
+  LeaderWatch watch{world, {.etcd = &etcd, .prefix = kPrefix, .api = &api, .round_trip = [this] {
+                              return machines.round_trip;
+                            }}};
   std::vector<Event> events;
   Failover::Options options{.prefix = kPrefix, .fence_timeout = 10s};
   std::optional<Failover> failover;
@@ -176,7 +179,7 @@ TEST_F(FailoverTest, a_server_that_shuts_down_need_not_wait_for_us) {
 
 TEST_F(FailoverTest, a_server_that_stops_gets_no_new_clients) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
-    const auto leads = [&] { return test.watch.leader() != nullptr; };
+    const auto leads = [&] { return test.watch.leader_for_new_sessions() != nullptr; };
     test.patroni_report = R"({"role": "master", "state": "restarting"})";
     // PostgreSQL may close silent connections after a few seconds.
     co_await test.end_connection();
@@ -205,6 +208,54 @@ TEST_F(FailoverTest, a_server_that_was_stopped_is_replaced_at_once_where_commits
     co_await test.pass(5s);
     EXPECT_TRUE(test.etcd.revoked.empty());
     test.etcd.put(kPrefix + "config", R"({"synchronous_mode": true})");
+    test.etcd.put(kPrefix + "sync", R"({"sync_standby": "b"})");
+    co_await test.pass(2s);
+    EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
+  });
+}
+
+TEST_F(FailoverTest, a_leader_keeps_its_lease_while_the_policy_prefers_a_restart) {
+  etcd.put(kPrefix + "config", "{}");
+  etcd.put(kPrefix + "sync", R"({"sync_standby": "b"})");
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    test.kill_leader();
+    for (const char* const settings :
+         {"{}", R"({"master_start_timeout": 0, "primary_start_timeout": "30"})",
+          R"({"synchronous_mode": true,
+              "postgresql": {"parameters": {"synchronous_commit": "local"}}})"}) {
+      test.etcd.put(kPrefix + "config", settings);
+      co_await test.pass(3s);
+      EXPECT_TRUE(test.etcd.revoked.empty()) << settings;
+    }
+    test.etcd.put(kPrefix + "config", R"({"master_start_timeout": 0})");
+    co_await test.pass(2s);
+    EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
+  });
+}
+
+TEST_F(FailoverTest, a_leader_keeps_its_lease_if_tags_exclude_all_standbys) {
+  etcd.put(kPrefix + "members/b", R"({"tags": {"nofailover": true}})");
+  etcd.put(kPrefix + "members/c", R"({"tags": {"failover_priority": 0}})");
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    test.kill_leader();
+    co_await test.pass(5s);
+    EXPECT_TRUE(test.etcd.revoked.empty());
+    test.etcd.put(kPrefix + "members/b", R"({"tags": {"nofailover": false}})");
+    co_await test.pass(2s);
+    EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
+  });
+}
+
+TEST_F(FailoverTest, a_distant_leader_is_not_fenced_but_is_replaced_when_dead) {
+  machines.round_trip = 400ms;
+  options.has_fence_command = true;
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    co_await test.pass(15s);
+    co_await test.end_connection();
+    co_await test.pass(5s);
+    EXPECT_EQ(test.machines.fences, 0);
+    EXPECT_TRUE(test.events.empty());
+    test.kill_leader();
     co_await test.pass(2s);
     EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
   });

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <cstdlib>
 #include <nlohmann/json.hpp>
 #include <string>
 
@@ -12,8 +13,12 @@ namespace godwit::patroni {
   return found != object.end() && found->is_string() ? found->get<std::string>() : "";
 }
 
+/// Like Patroni, also accepts a number in quotes.
 [[nodiscard]] inline std::int64_t number_of(const nlohmann::json& object, const char* name) {
   const auto found = object.find(name);
+  if (found != object.end() && found->is_string()) {
+    return std::strtoll(text_of(object, name).c_str(), nullptr, 10);
+  }
   return found != object.end() && found->is_number() ? found->get<std::int64_t>() : 0;
 }
 

@@ -32,13 +32,14 @@ ServerAddress address_of(const Member& member) {
   return {.name = member.name, .host = member.host, .port = member.port};
 }
 
-/// Returns the running standbys, according to the state that Patroni published.
+/// Returns the standbys that may serve reads, according to the state that Patroni published.
 std::vector<ServerAddress> followers(const State& state) {
   std::vector<ServerAddress> found;
   for (const Member& each : state.members) {
     const bool runs = each.state == "running" || each.state == "streaming";
     const bool is_standby = each.role == "replica" || each.role.ends_with("_standby");
-    if (runs && is_standby && each.name != state.leader) found.push_back(address_of(each));
+    if (!runs || !is_standby || !each.serves_reads || each.name == state.leader) continue;
+    found.push_back(address_of(each));
   }
   return found;
 }
@@ -47,6 +48,7 @@ std::vector<ServerAddress> followers(const State& state) {
 Member updated_member(Member member, const MemberReport& report) {
   member.role = report.role;
   member.state = report.state;
+  read_tags(report.body, member);
   if (is_on(report.body, "sync_standby")) member.role = "sync_standby";
   if (is_on(report.body, "quorum_standby")) member.role = "quorum_standby";
   const auto patroni = report.body.find("patroni");
@@ -89,6 +91,10 @@ const ServerAddress* LeaderWatch::leader() const {
   return leader_ && world_.mono_now() < certain_until_ ? &*leader_ : nullptr;
 }
 
+const ServerAddress* LeaderWatch::leader_for_new_sessions() const {
+  return is_doubted() ? nullptr : leader();
+}
+
 void LeaderWatch::forget_leader() {
   ++changes_;
   is_forgotten_ = true;
@@ -97,9 +103,8 @@ void LeaderWatch::forget_leader() {
 }
 
 void LeaderWatch::doubt_leader() {
+  if (!is_doubted()) poll_due_.notify_all();
   doubted_until_ = world_.mono_now() + kClaimLifetime;
-  forget_leader();
-  poll_due_.notify_all();
 }
 
 bool LeaderWatch::has_outlived_lease() const {
@@ -129,11 +134,17 @@ asio::awaitable<bool> LeaderWatch::is_promoted(const State& state) {
   if (leader == nullptr) co_return false;
   const bool has_led = takes_writes(leader->role) || promoted_ == state.lease;
   if (has_led && !is_doubted()) co_return true;
-  const Context context = context_.with_timeout(kPatroniInterval);
+  // A request on a new TLS connection takes four round trips.
+  const Context context = context_.with_timeout(kPatroniInterval + 4 * round_trip());
   const Result<MemberReport> report = co_await sources_.api->fetch_report(context, *leader);
-  if (!report || !takes_writes(report->role)) co_return false;
-  if (is_doubted() && report->state != "running") co_return false;
+  if (!report) co_return has_led;
+  if (!takes_writes(report->role) || (is_doubted() && report->state != "running")) {
+    // After a crash, Patroni restarts the leader as a standby, and only then promotes it.
+    if (is_doubted()) doubt_leader();
+    co_return has_led;
+  }
   promoted_ = state.lease;
+  if (is_doubted()) changed_.notify_all();
   doubted_until_ = MonoTime::min();
   co_return true;
 }
@@ -173,6 +184,7 @@ Task<void> LeaderWatch::poll_etcd() {
 }
 
 void LeaderWatch::accept(State state, MonoTime until) {
+  amend(state);
   const ServerAddress* current = leader();
   const std::optional<ServerAddress> before =
       current != nullptr ? std::optional(*current) : std::nullopt;

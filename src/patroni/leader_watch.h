@@ -33,6 +33,10 @@ class LeaderWatch final : public Leadership {
     std::vector<Member> members;  ///< members to poll until etcd provides the list
     /// Optional filter for the standbys that may serve reads.
     std::function<bool(const ServerAddress&)> is_fit;
+    /// Optional. Corrects each polled state with facts that only the servers know.
+    std::function<void(State&)> amend;
+    /// Optional. Returns the round-trip time to the farthest member.
+    std::function<Duration()> round_trip;
   };
   /// The objects in `sources` must outlive the watch.
   LeaderWatch(World& world, Sources sources);
@@ -43,12 +47,21 @@ class LeaderWatch final : public Leadership {
   [[nodiscard]] asio::awaitable<void> stop();
 
   [[nodiscard]] const ServerAddress* leader() const override;
+  [[nodiscard]] const ServerAddress* leader_for_new_sessions() const override;
   [[nodiscard]] const std::vector<ServerAddress>& standbys() const override { return standbys_; }
   [[nodiscard]] asio::awaitable<void> changed(CancelToken cancel) override;
 
-  /// Reports that the leader's PostgreSQL may be stopping. `leader()` then returns null until
-  /// Patroni reports the server as running, but for at most 4 s if the leader key is unchanged.
+  /// Reports that the leader's PostgreSQL may be stopping. `leader_for_new_sessions` then returns
+  /// null until Patroni reports a running primary, or has been unreachable for 4 s.
   void doubt_leader();
+  /// Applies `Sources::amend`.
+  void amend(State& state) const {
+    if (sources_.amend) sources_.amend(state);
+  }
+  /// Returns the round-trip time to the farthest member, which timeouts must allow for.
+  [[nodiscard]] Duration round_trip() const {
+    return sources_.round_trip ? sources_.round_trip() : Duration::zero();
+  }
 
   /// Returns the latest state from etcd, or from Patroni if etcd is unavailable. Initially absent.
   [[nodiscard]] const std::optional<State>& state() const { return state_; }
@@ -61,6 +74,7 @@ class LeaderWatch final : public Leadership {
 
   [[nodiscard]] asio::awaitable<void> follow_etcd();
   [[nodiscard]] Task<void> poll_etcd();
+  /// Returns true if the holder of the leader key has been promoted. Also settles any doubt.
   [[nodiscard]] asio::awaitable<bool> is_promoted(const State& state);
   [[nodiscard]] asio::awaitable<void> watch_key();
   /// Wakes the callers of `changed` when the leader's lease runs out before a poll renews it.

@@ -40,7 +40,10 @@ class LeaderWatchTest : public testing::Test {
     etcd.grant(8, 30s);
     etcd.put(kOrders + "leader", member, 8);
   }
-  std::string leader() const { return watch.leader() == nullptr ? "" : watch.leader()->name; }
+  std::string leader() const {
+    const ServerAddress* found = watch.leader_for_new_sessions();
+    return found == nullptr ? "" : found->name;
+  }
   Result<test::ScriptedResponse> respond(const test::Asked& request) {
     if (patroni_response.status == 0) return fail(Code::unavailable, "refused");
     EXPECT_EQ(request.target, "/leader");
@@ -161,6 +164,10 @@ TEST_F(LeaderWatchTest, a_suspected_leader_is_restored_when_patroni_reports_it_r
     EXPECT_EQ(test.leader(), "");
     co_await test.pass(1s);
     EXPECT_EQ(test.leader(), "");
+    test.patroni_response.body = R"({"role": "replica", "state": "running"})";
+    co_await test.pass(10s);
+    EXPECT_EQ(test.leader(), "");
+    EXPECT_NE(test.watch.leader(), nullptr) << "established sessions must continue";
     test.patroni_response.body = R"({"role": "master", "state": "running"})";
     co_await test.pass(150ms);
     EXPECT_EQ(test.leader(), "a");

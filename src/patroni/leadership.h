@@ -30,7 +30,10 @@ class Leadership {
 
   /// Returns the leader, or null if there is none or it is unknown. Costs one clock read.
   [[nodiscard]] virtual const ServerAddress* leader() const = 0;
-  /// Returns the running standbys, if any.
+  /// Returns the leader unless its PostgreSQL seems to be stopping or restarting. That suspicion
+  /// delays new sessions, but is no reason to end a session.
+  [[nodiscard]] virtual const ServerAddress* leader_for_new_sessions() const { return leader(); }
+  /// Returns the running standbys that may serve reads.
   [[nodiscard]] virtual const std::vector<ServerAddress>& standbys() const = 0;
   /// Waits until the leader or the standbys change, or `cancel` is cancelled. May wake spuriously.
   [[nodiscard]] virtual asio::awaitable<void> changed(CancelToken cancel) = 0;

@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <utility>
 
@@ -41,10 +42,9 @@ struct Session {
   MonoTime next_login{};  ///< earliest retry after a rejected login
 };
 
-/// Queries a standby's WAL receiver. Blocks until `deadline` at most.
-Wal query_wal_receiver(Session& session, MonoTime now, MonoTime deadline) {
+/// Queries a standby's WAL receiver. Blocks.
+Wal query_wal_receiver(Session& session, MonoTime now, const postgres::WaitLimit& until) {
   using postgres::Connection;
-  const postgres::WaitLimit until{.deadline = deadline};
   // The server may have closed the cached connection.
   if (session.connection && !session.connection->is_reusable()) session.connection.reset();
   if (!session.connection) {
@@ -106,9 +106,11 @@ class RealMachines final : public Machines {
 
   asio::awaitable<Wal> query_standby(const Context& context, const Member& standby) override {
     const std::shared_ptr<Session> session = co_await session_with(context, standby);
-    auto work = [session, now = world_.mono_now(), deadline = context.deadline()] {
-      return query_wal_receiver(*session, now, deadline);
-    };
+    std::atomic<bool> is_cancelled = context.cancel().cancelled();
+    const CancelRegistration stop = context.cancel().on_cancel([&] { is_cancelled = true; });
+    const postgres::WaitLimit until{.deadline = context.deadline(),
+                                    .should_abort = [&] { return is_cancelled.load(); }};
+    auto work = [&, now = world_.mono_now()] { return query_wal_receiver(*session, now, until); };
     co_return co_await run_blocking(world_, std::move(work));
   }
 
@@ -125,15 +127,7 @@ class RealMachines final : public Machines {
     if (const auto cached = sessions_.find(name); cached != sessions_.end())
       co_return cached->second;
     const auto session = std::make_shared<Session>();
-    const auto login = co_await find_login(context, names_, logins_, standby);
-    if (login && *login != nullptr) {
-      session->address = **login;
-    } else {
-      session->address = logins_.front();
-      session->address.name = name;
-      session->address.set("host", standby.host);
-      session->address.set("port", std::to_string(standby.port));
-    }
+    session->address = co_await login_for(context, names_, logins_, standby);
     sessions_[name] = session;
     co_return session;
   }
@@ -147,22 +141,21 @@ class RealMachines final : public Machines {
 
 }  // namespace
 
-Task<const postgres::Address*> find_login(const Context& context, DnsCache& names,
-                                          const std::vector<postgres::Address>& logins,
-                                          const Member& member) {
+asio::awaitable<postgres::Address> login_for(const Context& context, DnsCache& names,
+                                             const std::vector<postgres::Address>& logins,
+                                             const Member& member) {
   const std::string port = fmt::format(":{}", member.port);
+  const auto named = std::ranges::find(logins, member.host + port, &postgres::Address::name);
+  if (named != logins.end()) co_return *named;
+  const Result<DnsCache::Addresses> wanted = co_await names.look_up(context, member.host);
   for (const postgres::Address& each : logins) {
-    if (each.name == member.host + port) co_return &each;
-  }
-  GODWIT_CO_TRY(const DnsCache::Addresses wanted, co_await names.look_up(context, member.host));
-  for (const postgres::Address& each : logins) {
-    if (!each.name.ends_with(port)) continue;
+    if (!wanted || !each.name.ends_with(port)) continue;
     std::string host = each.setting("hostaddr");
     if (host.empty()) host = each.name.substr(0, each.name.size() - port.size());
-    GODWIT_CO_TRY(const DnsCache::Addresses found, co_await names.look_up(context, host));
-    if (std::ranges::find_first_of(found, wanted) != found.end()) co_return &each;
+    const Result<DnsCache::Addresses> found = co_await names.look_up(context, host);
+    if (found && std::ranges::find_first_of(*found, *wanted) != found->end()) co_return each;
   }
-  co_return nullptr;
+  co_return logins.front().moved_to(member.host, member.port);
 }
 
 std::unique_ptr<Machines> make_machines(World& world, DnsCache& names,

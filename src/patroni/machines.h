@@ -55,14 +55,13 @@ class Machines {
   [[nodiscard]] virtual Task<void> fence(const Context& context, const Member& leader) = 0;
 };
 
-/// Finds the entry of `logins` for a member, by host name or IP address. Returns null if none
-/// matches. Errors: unavailable if a DNS lookup fails.
-[[nodiscard]] Task<const postgres::Address*> find_login(
+/// Returns the entry of `logins` for a member, matched by host name or IP address. A member without
+/// an entry gets the first entry's credentials. REQUIRES: `logins` is not empty.
+[[nodiscard]] asio::awaitable<postgres::Address> login_for(
     const Context& context, DnsCache& names, const std::vector<postgres::Address>& logins,
     const Member& member);
 
-/// Creates the real implementation. A server missing from `logins` is queried with the first
-/// entry's credentials. `names` must outlive the result.
+/// Creates the real implementation, which logs in by `login_for`. `names` must outlive the result.
 [[nodiscard]] std::unique_ptr<Machines> make_machines(World& world, DnsCache& names,
                                                       std::vector<postgres::Address> logins,
                                                       std::string fence_command);

@@ -18,7 +18,9 @@ struct Status {
   std::string last_error;      ///< etcd is unreachable or denies lease revocation; otherwise empty
   postgres::ClusterStatus servers;
   std::string leader;  ///< receives new read-write sessions; empty if none or unknown
-  std::vector<std::string> standbys;  ///< receive new read-only sessions
+  bool is_leader_unresponsive = false;  ///< the leader ignores new connections; `leader` is empty
+  bool is_wrong_cluster = false;        ///< `scope` and `servers` name different clusters
+  std::vector<std::string> standbys;    ///< receive new read-only sessions
   ProxyCounts proxy;
   std::uint64_t sessions_ended = 0;         ///< leases revoked from dead leaders
   std::optional<Duration> last_failover{};  ///< time from proof of death to the next leader
@@ -32,13 +34,12 @@ class ManagedCluster {
  public:
   using OnEvent = std::function<void(Event)>;
 
-  /// Starts serving the cluster, even if etcd or the servers are unreachable.
-  /// Errors: not_found if etcd lacks the scope (listing the existing scopes); invalid_argument if
-  /// Patroni has a member that the config lacks; those of `Proxy::listen`.
-  [[nodiscard]] static Task<std::unique_ptr<ManagedCluster>> open(World& world,
-                                                                  http::Transport& transport,
-                                                                  ClusterConfig config,
-                                                                  OnEvent on_event);
+  /// Starts serving the cluster, even if it does not exist yet or is unreachable.
+  /// Errors: those of `check` and `Proxy::listen`.
+  [[nodiscard]] static Result<std::unique_ptr<ManagedCluster>> open(World& world,
+                                                                    http::Transport& transport,
+                                                                    ClusterConfig config,
+                                                                    const OnEvent& on_event);
   virtual ~ManagedCluster() = default;
   [[nodiscard]] virtual const ClusterConfig& config() const = 0;
   [[nodiscard]] virtual Status status() const = 0;

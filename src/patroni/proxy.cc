@@ -5,7 +5,9 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <boost/asio/post.hpp>
 #include <cerrno>
+#include <map>
 #include <utility>
 
 #include "patroni/dns_cache.h"
@@ -27,11 +29,14 @@ constexpr Duration kConnectTimeout = 2s;
 /// below `kMaxAttemptsPerSecond` per second. The first success wakes all waiters.
 constexpr Duration kRetryDelay = 100ms;
 constexpr Duration::rep kMaxAttemptsPerSecond = 1000;
+/// A client asks at most once for GSSAPI encryption and once for TLS.
+constexpr int kMaxEncryptionRequests = 2;
 constexpr Duration kCancelTimeout = 5s;
 /// Delay after a failed accept, for example when out of file descriptors.
 constexpr Duration kAcceptPause = 100ms;
-/// Up to this many clients above `max_sessions` get an error message. The rest are just closed.
-constexpr std::size_t kMaxRejectedSessions = 100;
+/// At least this many connections may be silent, and this many may cancel queries, even when all
+/// `max_sessions` are in use.
+constexpr std::size_t kSpareConnections = 100;
 
 /// An established connection to a server.
 struct ServerConnection {
@@ -48,7 +53,7 @@ std::size_t limit_sessions(std::size_t wanted) {
 }
 
 /// Reads a startup message, or only its first bytes if the type is unknown.
-Task<std::string> read_startup(const Context& context, const Socket& client) {
+Task<std::string> read_startup_message(const Context& context, const Socket& client) {
   std::string startup;
   GODWIT_CO_CHECK(co_await read_exactly(context, client, kStartupHeaderSize, startup));
   const std::size_t rest = startup_size(startup) - kStartupHeaderSize;
@@ -86,16 +91,20 @@ class PostgresProxy final : public Proxy {
   [[nodiscard]] Context until_closed() const {
     return Context(world_).with_cancel(stopping_.token());
   }
-  [[nodiscard]] Task<void> begin(Socket& client, Access access);
+  [[nodiscard]] std::size_t max_spare_connections() const {
+    return std::max(kSpareConnections, options_.max_sessions / 4);
+  }
+  [[nodiscard]] Task<void> dispatch(Socket& client, Access access);
+  [[nodiscard]] Task<std::string> read_startup(const Socket& client);
   [[nodiscard]] Task<ServerConnection> find_server(Access access);
   [[nodiscard]] Task<ServerConnection> connect_to_any(const Context& context, Access access);
   [[nodiscard]] Task<Socket> connect(const Context& context, const ServerAddress& server);
-  [[nodiscard]] std::vector<ServerAddress> servers_for(Access access);
+  [[nodiscard]] std::vector<ServerAddress> servers_for(Access access, const ServerAddress* leader);
   [[nodiscard]] Task<std::string> negotiate_encryption(const Socket& client,
                                                        const ServerConnection& found,
                                                        std::string startup);
   [[nodiscard]] Task<void> refuse(const Socket& client, std::string startup, std::string response);
-  [[nodiscard]] asio::awaitable<void> cancel_at_all(Access access, std::string request);
+  [[nodiscard]] Task<void> cancel_at_all(Access access, std::string request);
 
   World& world_;
   Leadership& leadership_;
@@ -104,8 +113,12 @@ class PostgresProxy final : public Proxy {
   Sessions sessions_;
   CancelSource stopping_;
   ConditionVariable server_available_;  ///< wakes the sessions that wait for a server
-  std::size_t connecting_ = 0;          ///< clients not yet connected to a server
-  std::size_t turn_ = 0;                ///< round-robin position among the standbys
+  /// The waits for startup messages, by their serial number.
+  std::map<std::uint64_t, CancelSource> silent_;
+  std::uint64_t waits_ = 0;
+  std::size_t connecting_ = 0;  ///< sessions that wait for a server
+  std::size_t cancelling_ = 0;  ///< cancel requests in flight
+  std::size_t turn_ = 0;        ///< round-robin position among the standbys
   ProxyCounts counts_;
   TaskGroup tasks_;
 };
@@ -129,9 +142,9 @@ asio::awaitable<void> PostgresProxy::accept_all(Socket port, Access access) {
   while (context.check()) {
     Socket client(::accept4(port.number(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
     if (client.is_open()) {
-      const std::size_t all = sessions_.count() + connecting_;
-      if (all >= options_.max_sessions + kMaxRejectedSessions) continue;
       tasks_.spawn(serve(std::move(client), access));
+      // Let evicted clients close their sockets, however fast new clients arrive.
+      co_await asio::post(world_.executor(), asio::use_awaitable);
     } else if (errno == EAGAIN) {
       (void)co_await wait_for(context, port, Ready::to_read);
     } else {
@@ -149,39 +162,54 @@ asio::awaitable<void> PostgresProxy::follow() {
 }
 
 asio::awaitable<void> PostgresProxy::serve(Socket client, Access access) {
-  ++connecting_;
-  // Ignore the result: starting a session fails only if the client disconnects.
-  (void)co_await begin(client, access);
-  --connecting_;
+  // Ignore the result: a client fails only by disconnecting or by staying silent.
+  (void)co_await dispatch(client, access);
 }
 
-Task<void> PostgresProxy::begin(Socket& client, Access access) {
-  const Context context = until_closed().with_timeout(kStartupTimeout);
-  GODWIT_CO_TRY(std::string startup, co_await read_startup(context, client));
-  if (startup_kind_of(startup) != StartupKind::cancel) {
-    if (sessions_.count() + connecting_ > options_.max_sessions) {
-      std::string response =
-          error_response("53300", "godwit has reached its session limit",
-                         "raise max_sessions, or the process's limit of open files");
-      co_return co_await refuse(client, std::move(startup), std::move(response));
-    }
-    Result<ServerConnection> found = co_await find_server(access);
-    if (!found) {
-      std::string response = error_response("57P03", found.error().message(), found.error().hint());
-      co_return co_await refuse(client, std::move(startup), std::move(response));
-    }
-    if (access == Access::read_only) {
-      GODWIT_CO_TRY(startup, co_await negotiate_encryption(client, *found, std::move(startup)));
-    }
-    if (startup_kind_of(startup) != StartupKind::cancel) {
-      ++counts_.begun;
-      sessions_.begin(std::move(client), std::move(found->socket), std::move(found->server),
-                      startup);
-      co_return Result<void>();
-    }
+/// Starts a session, refuses it, or forwards a cancel request.
+Task<void> PostgresProxy::dispatch(Socket& client, Access access) {
+  GODWIT_CO_TRY(std::string startup, co_await read_startup(client));
+  if (startup_kind_of(startup) == StartupKind::cancel) {
+    co_return co_await cancel_at_all(access, std::move(startup));
   }
-  co_await cancel_at_all(access, std::move(startup));
+  if (sessions_.count() + connecting_ >= options_.max_sessions && !sessions_.evict_silent()) {
+    std::string response =
+        error_response("53300", "godwit has reached its session limit",
+                       "raise max_sessions, or the process's limit of open files");
+    co_return co_await refuse(client, std::move(startup), std::move(response));
+  }
+  ++connecting_;
+  Result<ServerConnection> found = co_await find_server(access);
+  --connecting_;
+  if (!found) {
+    std::string response = error_response("57P03", found.error().message(), found.error().hint());
+    co_return co_await refuse(client, std::move(startup), std::move(response));
+  }
+  bool awaits_client = startup_kind_of(startup) == StartupKind::encryption;
+  if (access == Access::read_only) {
+    GODWIT_CO_TRY(startup, co_await negotiate_encryption(client, *found, std::move(startup)));
+    awaits_client = startup.empty() || startup_kind_of(startup) == StartupKind::encryption;
+  }
+  if (startup_kind_of(startup) == StartupKind::cancel) {
+    co_return co_await cancel_at_all(access, std::move(startup));
+  }
+  ++counts_.begun;
+  sessions_.begin(std::move(client), std::move(found->socket), std::move(found->server),
+                  {.bytes = startup, .awaits_client = awaits_client});
   co_return Result<void>();
+}
+
+/// Waits for a client's next startup message. If too many clients are silent, evicts the oldest.
+Task<std::string> PostgresProxy::read_startup(const Socket& client) {
+  if (silent_.size() >= max_spare_connections()) {
+    silent_.extract(silent_.begin()).mapped().cancel();
+  }
+  const std::uint64_t number = ++waits_;
+  const CancelToken evicted = silent_.try_emplace(number, stopping_.token()).first->second.token();
+  const Context context = Context(world_).with_cancel(evicted).with_timeout(kStartupTimeout);
+  Result<std::string> startup = co_await read_startup_message(context, client);
+  silent_.erase(number);
+  co_return std::move(startup);
 }
 
 /// Connects to a suitable server, retrying for up to `options_.server_timeout`.
@@ -205,7 +233,8 @@ Task<ServerConnection> PostgresProxy::connect_to_any(const Context& context, Acc
   Result<ServerConnection> found =
       fail(Error(Code::unavailable, "the cluster currently has no leader")
                .with_hint("try again; 'godwit pg status' shows the servers"));
-  const std::vector<ServerAddress> servers = servers_for(access);
+  const std::vector<ServerAddress> servers =
+      servers_for(access, leadership_.leader_for_new_sessions());
   for (const ServerAddress& address : servers) {
     std::shared_ptr<Server> server = sessions_.server_at(address, access);
     Result<Socket> socket = co_await connect(context, address);
@@ -231,7 +260,7 @@ Task<Socket> PostgresProxy::connect(const Context& context, const ServerAddress&
 }
 
 /// Returns the servers to try, in order: standbys by load (read-only port), then the leader.
-std::vector<ServerAddress> PostgresProxy::servers_for(Access access) {
+std::vector<ServerAddress> PostgresProxy::servers_for(Access access, const ServerAddress* leader) {
   std::vector<ServerAddress> servers;
   if (access == Access::read_only) {
     servers = leadership_.standbys();
@@ -242,7 +271,6 @@ std::vector<ServerAddress> PostgresProxy::servers_for(Access access) {
     std::ranges::stable_sort(
         servers, {}, [this](const ServerAddress& server) { return sessions_.count_at(server); });
   }
-  const ServerAddress* leader = leadership_.leader();
   if (leader != nullptr) servers.push_back(*leader);
   return servers;
 }
@@ -253,15 +281,19 @@ Task<std::string> PostgresProxy::negotiate_encryption(const Socket& client,
                                                       const ServerConnection& found,
                                                       std::string startup) {
   const Context context = until_closed().with_timeout(kStartupTimeout);
-  while (startup_kind_of(startup) == StartupKind::encryption) {
+  for (int i = 0; i < kMaxEncryptionRequests; ++i) {
+    if (startup_kind_of(startup) != StartupKind::encryption) break;
     if (!sessions_.may_relay(*found.server))
       co_return fail(Code::unavailable, "the server is no longer the leader");
     send_message(found.socket, startup);
     std::string reply;
-    GODWIT_CO_CHECK(co_await read_exactly(context, found.socket, 1, reply));
+    ++connecting_;
+    const Result<void> replied = co_await read_exactly(context, found.socket, 1, reply);
+    --connecting_;
+    GODWIT_CO_CHECK(replied);
     send_message(client, reply);
     if (reply != "N") co_return "";
-    GODWIT_CO_TRY(startup, co_await read_startup(context, client));
+    GODWIT_CO_TRY(startup, co_await read_startup(client));
   }
   co_return std::move(startup);
 }
@@ -270,23 +302,27 @@ Task<std::string> PostgresProxy::negotiate_encryption(const Socket& client,
 /// reply to an encryption request.
 Task<void> PostgresProxy::refuse(const Socket& client, std::string startup, std::string response) {
   ++counts_.refused;
-  const Context context = until_closed().with_timeout(kStartupTimeout);
-  while (startup_kind_of(startup) == StartupKind::encryption) {
+  for (int i = 0; i < kMaxEncryptionRequests; ++i) {
+    if (startup_kind_of(startup) != StartupKind::encryption) break;
     send_message(client, "N");
-    GODWIT_CO_TRY(startup, co_await read_startup(context, client));
+    GODWIT_CO_TRY(startup, co_await read_startup(client));
   }
   if (startup_kind_of(startup) == StartupKind::start) send_message(client, response);
   co_return Result<void>();
 }
 
 /// Sends a query cancellation to all candidate servers. Only the session's own server acts on it.
-asio::awaitable<void> PostgresProxy::cancel_at_all(Access access, std::string request) {
+Task<void> PostgresProxy::cancel_at_all(Access access, std::string request) {
+  if (cancelling_ >= max_spare_connections()) co_return fail(Code::throttled, "too many requests");
+  ++cancelling_;
   TaskGroup requests(world_.executor());
-  const std::vector<ServerAddress> servers = servers_for(access);
+  const std::vector<ServerAddress> servers = servers_for(access, leadership_.leader());
   for (const ServerAddress& address : servers) {
     requests.spawn(cancel_at(sessions_.server_at(address, access), request));
   }
   co_await requests.join();
+  --cancelling_;
+  co_return Result<void>();
 }
 
 asio::awaitable<void> PostgresProxy::cancel_at(std::shared_ptr<Server> server,

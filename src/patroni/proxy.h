@@ -35,6 +35,9 @@ struct ProxyCounts {
 /// The proxy never connects from a loopback address, even to 127.0.0.1, because pg_hba.conf may
 /// `trust` loopback. On a machine with no other address, clients get an error instead.
 ///
+/// A connection counts as a session only once it has sent a startup message. Silent connections
+/// have a limit of their own, at which the oldest is closed.
+///
 /// Rejected clients get a PostgreSQL error message, except clients that require TLS, which report
 /// missing TLS support. A cancel request inside TLS cannot be recognized, so on the read-only port
 /// it reaches only one server.

@@ -383,6 +383,33 @@ TEST_F(ProxyTest, rejects_sessions_over_the_limit) {
   EXPECT_NE(client.read_all().find("C53300"), std::string::npos);
 }
 
+TEST_F(ProxyTest, silent_connections_take_no_session_and_the_oldest_is_evicted) {
+  start({.max_sessions = 1});
+  std::vector<Peer> silent;
+  for (int i = 0; i < 150; ++i) silent.push_back(Peer::connect(read_write_));
+  const auto session = begin(read_write_, a_);
+  EXPECT_EQ(silent.front().read_all(), "");
+}
+
+TEST_F(ProxyTest, a_client_that_only_asks_for_encryption_loses_its_session_to_another) {
+  start({.max_sessions = 1});
+  const Peer silent = Peer::connect(read_write_);
+  silent.send(kTlsRequest);
+  const Peer server = a_.accept();
+  EXPECT_EQ(server.read(kTlsRequest.size()), kTlsRequest);
+  std::this_thread::sleep_for(2100ms);  // the time that a client gets for its next message
+  const auto session = begin(read_write_, a_);
+  EXPECT_EQ(silent.read_all(), "");
+}
+
+TEST_F(ProxyTest, declines_only_two_encryption_requests_of_a_refused_client) {
+  start({.max_sessions = 1});
+  const auto first = begin(read_write_, a_);
+  const Peer client = Peer::connect(read_write_);
+  client.send(kTlsRequest + kTlsRequest + kTlsRequest);
+  EXPECT_EQ(client.read_all(), "NN");
+}
+
 TEST_F(ProxyTest, reports_why_it_cannot_listen) {
   for (const char* wrong : {"localhost:5000", "127.0.0.1", "127.0.0.1:99999", "5000"}) {
     const auto proxy = Proxy::listen(world_, leadership_, {.read_write = wrong});

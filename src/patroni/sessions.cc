@@ -10,7 +10,7 @@
 namespace godwit::patroni {
 
 Sessions::Sessions(World& world, const Leadership& leadership)
-    : leadership_(leadership), executor_(world.executor()), tasks_(executor_) {}
+    : world_(world), leadership_(leadership), executor_(world.executor()), tasks_(executor_) {}
 
 std::shared_ptr<Server> Sessions::server_at(const ServerAddress& address, Access access) {
   std::erase_if(servers_, [](const auto& server) { return server.use_count() == 1; });
@@ -33,11 +33,12 @@ std::size_t Sessions::count_at(const ServerAddress& address) const {
 }
 
 void Sessions::begin(Socket client, Socket server, std::shared_ptr<Server> backend,
-                     std::string_view first) {
+                     Opening opening) {
   const auto session = std::make_shared<Session>(
       Session{.client = {.socket = std::move(client), .watch = Watch(executor_)},
               .server = {.socket = std::move(server), .watch = Watch(executor_)},
               .backend = std::move(backend)});
+  if (opening.awaits_client) session->evictable_from = world_.mono_now() + std::chrono::seconds(2);
   sessions_.push_front(session);
   session->self = sessions_.begin();
   boost::system::error_code full;  // set if the system cannot watch more descriptors
@@ -45,10 +46,20 @@ void Sessions::begin(Socket client, Socket server, std::shared_ptr<Server> backe
     if (!full) end->watch.assign(end->socket.number(), full);
   }
   if (full) return end(*session);
-  (void)send(*session, session->server, first);
+  (void)send(*session, session->server, opening.bytes);
   if (!session->server.socket.is_open()) return;
   tasks_.spawn(relay(session, session->client, session->server));
   tasks_.spawn(relay(session, session->server, session->client));
+}
+
+bool Sessions::evict_silent() {
+  const auto is_silent = [now = world_.mono_now()](const auto& session) {
+    return session->evictable_from <= now;
+  };
+  const auto oldest = std::find_if(sessions_.rbegin(), sessions_.rend(), is_silent);
+  if (oldest == sessions_.rend()) return false;
+  end(**oldest);
+  return true;
 }
 
 asio::awaitable<void> Sessions::relay(std::shared_ptr<Session> session, End& from, End& to) {
@@ -72,6 +83,7 @@ asio::awaitable<void> Sessions::relay(std::shared_ptr<Session> session, End& fro
 
 bool Sessions::relay_block(Session& session, const End& from, End& to) {
   const auto count = ::recv(from.socket.number(), buffer_.data(), buffer_.size(), 0);
+  if (count > 0 && &from == &session.client) session.evictable_from = kNoDeadline;
   if (count > 0) return send(session, to, {buffer_.data(), static_cast<std::size_t>(count)});
   if (count < 0 && errno == EAGAIN) return true;
   // A client that has closed its sending side may still be waiting for a response.

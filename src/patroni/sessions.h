@@ -39,8 +39,16 @@ class Sessions {
   [[nodiscard]] std::size_t count_at(const ServerAddress& address) const;
   /// Returns false if `server` is a former leader. Costs one clock read.
   [[nodiscard]] bool may_relay(const Server& server) const;
-  /// Starts relaying. `first` holds the bytes already read from the client.
-  void begin(Socket client, Socket server, std::shared_ptr<Server> backend, std::string_view first);
+  /// The bytes already read from a client.
+  struct Opening {
+    std::string_view bytes;
+    bool awaits_client = false;  ///< the client has sent only an encryption request
+  };
+  /// Starts relaying.
+  void begin(Socket client, Socket server, std::shared_ptr<Server> backend, Opening opening);
+  /// Ends the oldest session whose client has stayed silent for two seconds after an encryption
+  /// request. Returns false if there is none.
+  [[nodiscard]] bool evict_silent();
   /// Closes the sessions of former leaders. Call whenever the leader changes.
   void close_former_leader_sessions();
 
@@ -65,6 +73,7 @@ class Sessions {
     End server;
     std::shared_ptr<Server> backend;
     std::list<std::shared_ptr<Session>>::iterator self;
+    MonoTime evictable_from = kNoDeadline;
   };
 
   /// Relays one direction of a session.
@@ -76,6 +85,7 @@ class Sessions {
   /// Ends a session of a former leader, resetting the connection to that server.
   void cut(Session& session);
 
+  World& world_;
   const Leadership& leadership_;
   asio::any_io_executor executor_;
   std::vector<std::shared_ptr<Server>> servers_;

@@ -23,12 +23,18 @@ constexpr std::uint16_t kPostgresPort = 5432;
 constexpr std::uint16_t kReadWritePort = 5000;
 constexpr std::uint16_t kReadOnlyPort = 5001;
 constexpr unsigned kFirstWithQuorum = 4;
+constexpr const char* kEtcdUser = "etcd";
 
 std::string at(const std::string& host, std::uint16_t port) {
   return http::Endpoint{.host = host, .port = port}.authority();
 }
 
-std::string url(const std::string& host, std::uint16_t port) { return "http://" + at(host, port); }
+std::string url(const std::string& host, std::uint16_t port) { return "https://" + at(host, port); }
+
+/// Returns the path of the CA's certificate ("ca"), or of a service's key and certificate.
+std::string pem_path(const Plan& plan, std::string_view owner) {
+  return fmt::format("/etc/godwit/{}.{}.pem", plan.scope, owner);
+}
 
 /// Returns a machine's member name in etcd and Patroni: "orders-1".
 std::string name_of(const Plan& plan, std::size_t machine) {
@@ -68,6 +74,15 @@ ETCD_INITIAL_ADVERTISE_PEER_URLS="{peer_url}"
 ETCD_ADVERTISE_CLIENT_URLS="{client_url}"
 ETCD_INITIAL_CLUSTER="{members}"
 ETCD_INITIAL_CLUSTER_TOKEN="{scope}"
+# Clients and peers need a certificate from the cluster's CA.
+ETCD_CLIENT_CERT_AUTH="true"
+ETCD_TRUSTED_CA_FILE="{ca}"
+ETCD_CERT_FILE="{own}"
+ETCD_KEY_FILE="{own}"
+ETCD_PEER_CLIENT_CERT_AUTH="true"
+ETCD_PEER_TRUSTED_CA_FILE="{ca}"
+ETCD_PEER_CERT_FILE="{own}"
+ETCD_PEER_KEY_FILE="{own}"
 # Patroni writes every few seconds. Without compaction, etcd would fill up.
 ETCD_AUTO_COMPACTION_RETENTION="1"
 )";
@@ -82,11 +97,29 @@ std::string etcd_file(const Plan& plan, std::size_t machine) {
   return fmt::format(
       kEtcdFile, fmt::arg("name", name_of(plan, machine)), fmt::arg("scope", plan.scope),
       fmt::arg("members", members), fmt::arg("peer_url", url(own, kEtcdPeerPort)),
-      fmt::arg("client_url", etcd_url(own)), fmt::arg("local_url", etcd_url("127.0.0.1")));
+      fmt::arg("client_url", url(own, kEtcdPort)),
+      fmt::arg("local_url", url("127.0.0.1", kEtcdPort)), fmt::arg("ca", pem_path(plan, "ca")),
+      fmt::arg("own", pem_path(plan, kEtcdUser)));
 }
 
-Json login(const char* role, const Passwords& passwords) {
-  return {{"username", role}, {"password", passwords.at(role)}};
+Json login(const Plan& plan, const char* role, const Passwords& passwords) {
+  return {{"username", role},
+          {"password", passwords.at(role)},
+          {"sslmode", "verify-ca"},
+          {"sslrootcert", pem_path(plan, "ca")}};
+}
+
+/// Returns the lines of pg_hba.conf. Applications connect through a proxy on one of the machines.
+Json access_rules(const Plan& plan) {
+  Json rules = Json::array({"local all all peer"});
+  std::vector<std::string> sources = plan.machines;
+  sources.emplace_back("127.0.0.1");
+  for (const std::string& source : sources) {
+    const std::string host = source + (source.contains(':') ? "/128" : "/32");
+    rules.push_back(fmt::format("hostssl all all {} scram-sha-256", host));
+    rules.push_back(fmt::format("hostssl replication {} {} scram-sha-256", kReplicator, host));
+  }
+  return rules;
 }
 
 constexpr const char* kRolesFile = "/etc/patroni/godwit.sql";
@@ -96,14 +129,24 @@ Json patroni_config(const Plan& plan, std::size_t machine, const Passwords& pass
   Json etcd = Json::array();
   for (const std::string& host : plan.machines) etcd.push_back(at(host, kEtcdPort));
   const std::string programs = fmt::format("/usr/lib/postgresql/{}/bin", plan.postgres);
+  const std::string ca = pem_path(plan, "ca");
+  const std::string pem = pem_path(plan, kSuperuser);
   return {{"scope", plan.scope},
           {"name", name_of(plan, machine)},
-          {"etcd3", {{"hosts", std::move(etcd)}}},
-          // Patroni's API gets only an IP allowlist: anyone with etcd access bypasses a password.
+          {"etcd3",
+           {{"hosts", std::move(etcd)},
+            {"protocol", "https"},
+            {"cacert", ca},
+            {"cert", pem},
+            {"key", pem}}},
           {"restapi",
            {{"listen", at(own, kPatroniPort)},
             {"connect_address", at(own, kPatroniPort)},
-            {"allowlist", plan.machines}}},
+            {"cafile", ca},
+            {"certfile", pem},
+            {"keyfile", pem},
+            {"verify_client", "required"}}},
+          {"ctl", {{"cacert", ca}, {"certfile", pem}, {"keyfile", pem}}},
           {"bootstrap",
            {{"dcs", dynamic_settings(plan)},
             {"initdb", {"data-checksums", {{"encoding", "UTF8"}}, {{"locale", "C.UTF-8"}}}},
@@ -116,12 +159,15 @@ Json patroni_config(const Plan& plan, std::size_t machine, const Passwords& pass
             {"bin_dir", programs},
             {"pgpass", fmt::format("/var/lib/postgresql/{}.pgpass", plan.scope)},
             {"authentication",
-             {{"superuser", login(kSuperuser, passwords)},
-              {"replication", login(kReplicator, passwords)}}},
-            {"pg_hba",
-             {"local all all peer", "host all all all scram-sha-256",
-              fmt::format("host replication {} all scram-sha-256", kReplicator)}},
-            {"parameters", {{"unix_socket_directories", "/var/run/postgresql"}}}}}};
+             {{"superuser", login(plan, kSuperuser, passwords)},
+              {"replication", login(plan, kReplicator, passwords)}}},
+            {"pg_hba", access_rules(plan)},
+            {"parameters",
+             {{"unix_socket_directories", "/var/run/postgresql"},
+              {"password_encryption", "scram-sha-256"},
+              {"ssl", "on"},
+              {"ssl_cert_file", pem},
+              {"ssl_key_file", pem}}}}}};
 }
 
 std::string patroni_file(const Plan& plan, std::size_t machine, const Passwords& passwords) {
@@ -139,6 +185,22 @@ std::string roles_file(const Passwords& passwords) {
       "grant select on pg_hba_file_rules to {0};\n"
       "grant execute on function pg_hba_file_rules() to {0};\n",
       kMonitor, passwords.at(kMonitor));
+}
+
+/// Formats the passwords as a libpq password file (.pgpass).
+std::string password_file(const Passwords& passwords) {
+  std::string text = "# HOST:PORT:DATABASE:ROLE:PASSWORD, by godwit pg setup.\n";
+  for (const auto& [role, password] : passwords)
+    text += fmt::format("*:*:*:{}:{}\n", role, password);
+  return text;
+}
+
+/// Returns the first PEM block of `text` that has this label, or "".
+std::string pem_block(const std::string& text, std::string_view label) {
+  const std::string last_line = fmt::format("-----END {}-----", label);
+  const std::size_t begin = text.find(fmt::format("-----BEGIN {}-----", label));
+  const std::size_t end = text.find(last_line, begin);
+  return end == std::string::npos ? "" : text.substr(begin, end - begin) + last_line + "\n";
 }
 
 std::string monitor_path(const std::string& scope) {
@@ -169,37 +231,37 @@ Result<void> check(const Plan& plan) {
                   .with_hint("etcd is available while a majority of the machines is running"));
 }
 
-Passwords make_passwords(World& world) {
-  Passwords passwords;
+Result<Secrets> make_secrets(World& world, const Plan& plan) {
+  Secrets secrets;
   for (const char* const role : {kSuperuser, kReplicator, kMonitor}) {
     std::array<std::byte, 20> bytes{};
     world.fill_secure_random(bytes);
-    passwords[role] = to_hex(bytes);
+    secrets.passwords[role] = to_hex(bytes);
   }
-  return passwords;
+  GODWIT_TRY(secrets.ca, make_ca(plan.scope + " CA", world.wall_now()));
+  return secrets;
 }
 
-std::string password_file(const Passwords& passwords) {
-  std::string text = "# HOST:PORT:DATABASE:ROLE:PASSWORD, by godwit pg setup.\n";
-  for (const auto& [role, password] : passwords)
-    text += fmt::format("*:*:*:{}:{}\n", role, password);
-  return text;
+std::string secrets_file(const Secrets& secrets) {
+  return password_file(secrets.passwords) + secrets.ca.certificate + secrets.ca.key;
 }
 
-Result<Passwords> parse_passwords(const std::string& text) {
-  Passwords passwords;
+Result<Secrets> parse_secrets(const std::string& text) {
+  Secrets secrets{
+      .ca = {.certificate = pem_block(text, "CERTIFICATE"), .key = pem_block(text, "PRIVATE KEY")}};
   for (const std::string_view line : split(text, '\n')) {
     const std::size_t end = line.rfind(':');
     if (line.starts_with('#') || end == std::string::npos || end == 0) continue;
     const std::size_t begin = line.rfind(':', end - 1) + 1;
-    passwords[std::string(line.substr(begin, end - begin))] = line.substr(end + 1);
+    secrets.passwords[std::string(line.substr(begin, end - begin))] = line.substr(end + 1);
   }
   for (const char* const role : {kSuperuser, kReplicator, kMonitor}) {
-    if (passwords[role].empty()) {
+    if (secrets.passwords[role].empty()) {
       return fail(Code::corrupted, std::string("no password for the role ") + role);
     }
   }
-  return passwords;
+  if (!secrets.ca.certificate.empty() && !secrets.ca.key.empty()) return secrets;
+  return fail(Code::corrupted, "the CA's certificate or key is missing; copy the whole file");
 }
 
 Json dynamic_settings(const Plan& plan) {
@@ -238,24 +300,46 @@ std::vector<SetupFile> files_of(const Plan& plan, std::size_t machine, const Pas
            .text = password_file({{monitor, passwords.at(monitor)}})}};
 }
 
-std::string config_section(const Plan& plan, std::size_t machine) {
-  std::string servers;
-  std::string etcd;
-  for (const std::string& host : plan.machines) {
-    servers += fmt::format("  \"host={} dbname=postgres user={} passfile={}\",\n", host, kMonitor,
-                           monitor_path(plan.scope));
-    etcd += fmt::format("{}\"{}\"", etcd.empty() ? "" : ", ", etcd_url(host));
+Result<std::vector<SetupFile>> certificate_files(const Plan& plan, std::size_t machine,
+                                                 const Identity& ca, WallTime now) {
+  std::vector<SetupFile> files{{.path = pem_path(plan, "ca"), .text = ca.certificate}};
+  for (const char* const owner : {kEtcdUser, kSuperuser, kMonitor}) {
+    // A client of one machine's proxy sees the certificate of another, so each names all machines.
+    const std::string name = fmt::format("{} on {}", owner, name_of(plan, machine));
+    GODWIT_TRY(const Identity own, issue_certificate(ca, name, plan.machines, now));
+    files.push_back(
+        {.path = pem_path(plan, owner), .owner = owner, .text = own.certificate + own.key});
   }
-  const std::string& own = plan.machines[machine];
-  return fmt::format(
-      "[postgres.{}]\nservers = [\n{}]\netcd = [{}]\nread_write = \"{}\"\nread_only = \"{}\"\n",
-      plan.scope, servers, etcd, at(own, kReadWritePort), at(own, kReadOnlyPort));
+  return files;
 }
 
-std::string etcd_url(const std::string& machine) { return url(machine, kEtcdPort); }
+std::string config_section(const Plan& plan, std::size_t machine) {
+  const std::string ca = pem_path(plan, "ca");
+  std::vector<std::string> etcd;
+  for (const std::string& host : plan.machines) etcd.push_back(url(host, kEtcdPort));
+  const std::string endpoints = fmt::to_string(fmt::join(etcd, R"(", ")"));
+  const std::string hosts = fmt::to_string(fmt::join(plan.machines, ","));
+  const std::string& own = plan.machines[machine];
+  return fmt::format(R"([postgres.{scope}]
+servers = ["""host={hosts} dbname=postgres user={user} passfile={passwords} \
+              sslmode=verify-ca sslrootcert={ca}"""]
+etcd = ["{etcd}"]
+ca_file = "{ca}"
+etcd_certificate = "{pem}"
+patroni_certificate = "{pem}"
+read_write = "{read_write}"
+read_only = "{read_only}"
+)",
+                     fmt::arg("scope", plan.scope), fmt::arg("hosts", hosts),
+                     fmt::arg("user", kMonitor), fmt::arg("passwords", monitor_path(plan.scope)),
+                     fmt::arg("ca", ca), fmt::arg("etcd", endpoints),
+                     fmt::arg("pem", pem_path(plan, kMonitor)),
+                     fmt::arg("read_write", at(own, kReadWritePort)),
+                     fmt::arg("read_only", at(own, kReadOnlyPort)));
+}
 
-std::string passwords_path(const std::string& scope) {
-  return fmt::format("/etc/godwit/{}.passwords", scope);
+std::string secrets_path(const std::string& scope) {
+  return fmt::format("/etc/godwit/{}.secrets", scope);
 }
 
 }  // namespace godwit::patroni

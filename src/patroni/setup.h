@@ -5,9 +5,12 @@
 #include <string>
 #include <vector>
 
+#include "patroni/certificates.h"
 #include "world/world.h"
 
 // Generates config files for Debian's etcd, Patroni and PostgreSQL packages. Does no I/O.
+// All traffic uses TLS with a private CA. etcd and Patroni require a client certificate, and
+// PostgreSQL requires a password and accepts connections only from the cluster's machines.
 namespace godwit::patroni {
 
 /// The description of a cluster to create.
@@ -28,11 +31,17 @@ inline constexpr const char* kSuperuser = "postgres";
 inline constexpr const char* kReplicator = "replicator";
 inline constexpr const char* kMonitor = "godwit";  ///< the daemon's login role
 
-[[nodiscard]] Passwords make_passwords(World& world);
-/// Formats the passwords as a libpq password file (.pgpass).
-[[nodiscard]] std::string password_file(const Passwords& passwords);
-/// Parses the output of `password_file`. Errors: corrupted if a role is missing.
-[[nodiscard]] Result<Passwords> parse_passwords(const std::string& text);
+/// The secrets that all machines of a cluster share.
+struct Secrets {
+  Passwords passwords;
+  Identity ca;
+};
+/// Errors: those of `make_ca`.
+[[nodiscard]] Result<Secrets> make_secrets(World& world, const Plan& plan);
+/// Formats the secrets as a libpq password file (.pgpass), followed by the CA, which libpq ignores.
+[[nodiscard]] std::string secrets_file(const Secrets& secrets);
+/// Parses the output of `secrets_file`. Errors: corrupted if a role or the CA is missing.
+[[nodiscard]] Result<Secrets> parse_secrets(const std::string& text);
 
 /// Returns the recommended dynamic configuration for Patroni.
 [[nodiscard]] nlohmann::ordered_json dynamic_settings(const Plan& plan);
@@ -43,15 +52,18 @@ struct SetupFile {
   std::string owner;  ///< the only user who may read the file; empty: world-readable
   std::string text;
 };
-/// Returns one machine's files, except godwit.toml. REQUIRES: `check(plan)` has passed.
+/// Returns one machine's config files, except godwit.toml. REQUIRES: `check(plan)` has passed.
 [[nodiscard]] std::vector<SetupFile> files_of(const Plan& plan, std::size_t machine,
                                               const Passwords& passwords);
+/// Returns the CA's certificate, and a new key and certificate for each service on the machine.
+/// Errors: those of `issue_certificate`.
+[[nodiscard]] Result<std::vector<SetupFile>> certificate_files(const Plan& plan,
+                                                               std::size_t machine,
+                                                               const Identity& ca, WallTime now);
 /// Returns the [postgres.SCOPE] section for one machine's godwit.toml.
 [[nodiscard]] std::string config_section(const Plan& plan, std::size_t machine);
 
-/// Returns the client URL of a machine's etcd.
-[[nodiscard]] std::string etcd_url(const std::string& machine);
-/// Returns the path of the generated passwords: "/etc/godwit/orders.passwords".
-[[nodiscard]] std::string passwords_path(const std::string& scope);
+/// Returns the path of the generated secrets: "/etc/godwit/orders.secrets".
+[[nodiscard]] std::string secrets_path(const std::string& scope);
 
 }  // namespace godwit::patroni

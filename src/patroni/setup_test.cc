@@ -30,7 +30,7 @@ TEST(Setup, gives_each_machine_files_of_its_own_with_the_same_passwords) {
   const std::vector<SetupFile> files = files_of(sample(), 1, passwords);
   ASSERT_EQ(files.size(), 4U);
   EXPECT_THAT(files[0].text, HasSubstr("ETCD_NAME=\"shop-2\"\n"));
-  EXPECT_THAT(files[0].text, HasSubstr("shop-1=http://10.0.0.1:2380,shop-2="));
+  EXPECT_THAT(files[0].text, HasSubstr("shop-1=https://10.0.0.1:2380,shop-2="));
   const std::string& patroni = files[1].text;
   EXPECT_THAT(patroni, HasSubstr("\nname: \"shop-2\"\n"));
   EXPECT_THAT(patroni, HasSubstr("      username: \"postgres\"\n      password: \"s1\"\n"));
@@ -49,10 +49,22 @@ TEST(Setup, waits_for_a_quorum_where_patroni_can) {
   EXPECT_EQ(dynamic_settings(plan)["synchronous_mode"], "quorum");
 }
 
-TEST(Setup, reads_the_passwords_that_it_has_written) {
-  const Passwords passwords{{kSuperuser, "s"}, {kReplicator, "r"}, {kMonitor, "m"}};
-  EXPECT_EQ(parse_passwords(password_file(passwords)).value(), passwords);
-  EXPECT_EQ(parse_passwords("*:*:*:postgres:s\n").error().code(), Code::corrupted);
+TEST(Setup, reads_the_secrets_that_it_has_written_and_rejects_a_damaged_copy) {
+  const Secrets secrets{.passwords = {{kSuperuser, "s"}, {kReplicator, "r"}, {kMonitor, "m"}},
+                        .ca = make_ca("shop CA", WallTime()).value()};
+  const std::string text = secrets_file(secrets);
+  Secrets parsed = parse_secrets(text).value();
+  EXPECT_EQ(secrets_file(parsed), text);
+  EXPECT_EQ(parse_secrets("*:*:*:postgres:s\n").error().code(), Code::corrupted);
+  EXPECT_EQ(parse_secrets(text.substr(0, text.size() - 9)).error().code(), Code::corrupted);
+
+  const auto files = certificate_files(sample(), 0, parsed.ca, WallTime());
+  for (const SetupFile& file : files.value()) {
+    EXPECT_EQ(file.text.contains("PRIVATE KEY"), !file.owner.empty()) << file.path;
+    EXPECT_THAT(file.text, Not(HasSubstr(secrets.ca.key)));
+  }
+  parsed.ca.key = make_ca("another CA", WallTime()).value().key;
+  EXPECT_EQ(certificate_files(sample(), 0, parsed.ca, WallTime()).error().code(), Code::corrupted);
 }
 
 }  // namespace

@@ -40,11 +40,15 @@ void read_address(std::string_view url, Member& member) {
   std::from_chars(url.data() + colon + 1, url.data() + url.size(), member.port);
 }
 
+/// Evaluates a tag as Patroni does, by Python's rules: even the string "false" is true.
+bool is_set(const json& tag) { return !tag.empty() && tag != false && tag != 0 && tag != ""; }
+
 Member read_member(std::string name, const json& value) {
   Member member{.name = std::move(name),
                 .role = role_of(text_of(value, "role")),
                 .state = text_of(value, "state")};
   read_address(text_of(value, "conn_url"), member);
+  read_tags(value, member);
   const std::string api = text_of(value, "api_url");
   const std::size_t host = api.find("://");
   member.api = api.substr(0, host == api.npos ? host : api.find('/', host + 3));
@@ -61,6 +65,15 @@ void read_config(const json& value, State& state) {
   if (value.contains("maximum_lag_on_failover")) {
     state.max_lag_on_failover = static_cast<Bytes>(number_of(value, "maximum_lag_on_failover"));
   }
+  // The second name replaced the first in Patroni 3, and takes precedence.
+  for (const char* const name : {"master_start_timeout", "primary_start_timeout"}) {
+    if (!value.contains(name)) continue;
+    state.primary_start_timeout = std::chrono::seconds(number_of(value, name));
+  }
+  const json::json_pointer commit("/postgresql/parameters/synchronous_commit");
+  state.is_commit_local =
+      value.contains(commit) &&
+      (value[commit] == "local" || value[commit] == "off" || value[commit] == false);
   state.is_paused = is_on(value, "pause");
   if (is_on(value, "synchronous_mode")) state.synchronous = Synchronous::on;
   if (text_of(value, "synchronous_mode") == "quorum") state.synchronous = Synchronous::quorum;
@@ -107,6 +120,14 @@ void mark_synchronous_standbys(State& state) {
 
 }  // namespace
 
+void read_tags(const json& description, Member& member) {
+  const json tags = description.contains("tags") ? description["tags"] : json::object();
+  const bool has_no_priority =
+      tags.contains("failover_priority") && number_of(tags, "failover_priority") <= 0;
+  member.may_lead = !(tags.contains("nofailover") ? is_set(tags["nofailover"]) : has_no_priority);
+  member.serves_reads = !tags.contains("noloadbalance") || !is_set(tags["noloadbalance"]);
+}
+
 std::string_view to_string(Synchronous synchronous) {
   switch (synchronous) {
     case Synchronous::off: return "off";
@@ -137,6 +158,8 @@ Result<State> parse_state(const etcd::Snapshot& snapshot, const std::string& pre
     if (name == "leader") {
       state.leader = each.value;
       state.lease = each.lease;
+    } else if (name == "initialize") {
+      state.system_id = each.value;
     } else if (name.starts_with(kMembers)) {
       GODWIT_TRY(const json value, parse(each));
       state.members.push_back(read_member(name.substr(kMembers.size()), value));

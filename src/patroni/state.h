@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <nlohmann/json_fwd.hpp>
 #include <string>
 #include <vector>
 
@@ -17,7 +18,12 @@ struct Member {
   std::string api;    ///< Patroni's REST API: "http://10.0.0.1:8008"
   std::string role;   ///< "primary", "replica", "sync_standby", "quorum_standby", "standby_leader"
   std::string state;  ///< "running", "streaming", "stopped", "starting"
+  bool may_lead = true;      ///< false with the tag `nofailover`, or a `failover_priority` of 0
+  bool serves_reads = true;  ///< false with the tag `noloadbalance`
 };
+
+/// Applies the "tags" in `description`, which is a member's key in etcd or its Patroni's report.
+void read_tags(const nlohmann::json& description, Member& member);
 
 /// One entry of Patroni's timeline history.
 struct Promotion {
@@ -37,6 +43,7 @@ struct State {
   std::int64_t revision = 0;  ///< etcd revision at which the state was read
   std::string leader;         ///< holder of the leader key; empty if none
   std::int64_t lease = 0;     ///< etcd lease ID of the leader key; 0 if none
+  std::string system_id;      ///< PostgreSQL's system identifier; empty before the bootstrap
   std::vector<Member> members;
   std::vector<std::string> synchronous_standbys;  ///< the members eligible for promotion
   std::vector<Promotion> history;                 ///< oldest first
@@ -46,6 +53,9 @@ struct State {
   Duration loop_wait = std::chrono::seconds(10);
   bool is_paused = false;
   Synchronous synchronous = Synchronous::off;
+  bool is_commit_local = false;  ///< `synchronous_commit` is `off` or `local` for some commits
+  /// How long Patroni tries to restart a crashed leader before a standby may take over.
+  Duration primary_start_timeout = std::chrono::seconds(300);
   Bytes max_lag_on_failover = Bytes{1} << 20;
 
   [[nodiscard]] const Member* find(const std::string& name) const;

@@ -80,10 +80,24 @@ void Address::set(const std::string& keyword, const std::string& value) {
   settings.emplace_back(keyword, value);
 }
 
+Address Address::moved_to(const std::string& host, std::uint16_t port) const {
+  Address other = *this;
+  std::erase_if(other.settings, [](const auto& each) { return each.first == "hostaddr"; });
+  other.set("host", host);
+  other.set("port", std::to_string(port));
+  other.name = name_of(other);
+  return other;
+}
+
 std::string Address::connection_string() const {
+  Address shown = *this;
+  std::erase_if(shown.settings, [](const auto& each) { return each.first == "password"; });
+  return shown.secret_connection_string();
+}
+
+std::string Address::secret_connection_string() const {
   std::string text;
   for (const auto& [keyword, value] : settings) {
-    if (keyword == "password") continue;
     text += fmt::format("{}{}='", text.empty() ? "" : " ", keyword);
     for (const char c : value) {
       if (c == '\\' || c == '\'') text += '\\';

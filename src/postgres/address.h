@@ -25,6 +25,10 @@ struct Address {
   void set(const std::string& keyword, const std::string& value);
   /// Returns a connection string for a command line. Omits the password, which `ps` would expose.
   [[nodiscard]] std::string connection_string() const;
+  /// Returns a connection string with all settings, including the password.
+  [[nodiscard]] std::string secret_connection_string() const;
+  /// Returns the address of another server that accepts the same login.
+  [[nodiscard]] Address moved_to(const std::string& host, std::uint16_t port) const;
 };
 
 /// Returns true if `keyword` may be set by the address, its `service`, or the environment.

@@ -107,8 +107,14 @@ Result<std::unique_ptr<Cluster>> Cluster::open(const ClusterOptions& options) {
   return std::unique_ptr<Cluster>(new Cluster(std::move(impl)));
 }
 
-ClusterStatus Cluster::health() const {
+std::uint64_t Cluster::identifier() const {
   const std::scoped_lock lock(impl_->mutex);
+  return impl_->view.identifier();
+}
+
+ClusterStatus Cluster::health() const {
+  std::unique_lock lock(impl_->mutex);
+  impl_->changed.wait(lock, [this] { return impl_->view.are_all_polled(); });
   return impl_->view.status(real_mono_now());
 }
 

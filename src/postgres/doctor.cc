@@ -27,7 +27,12 @@ select json_build_object(
   'settings', (select json_object_agg(name, setting) from pg_settings where name in (
     'fsync', 'full_page_writes', 'wal_log_hints', 'data_checksums', 'synchronous_standby_names',
     'synchronous_commit', 'max_slot_wal_keep_size', 'max_standby_streaming_delay',
-    'primary_slot_name')),
+    'primary_slot_name', 'archive_mode', 'archive_timeout')),
+  'archiver', (select json_build_object(
+      'is_set_up', exists(select from pg_settings where setting not in ('', '(disabled)', 'true',
+                          '/bin/true') and name in ('archive_command', 'archive_library')),
+      'is_failing', coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false),
+      'failed_segment', last_failed_wal) from pg_stat_archiver),
   'slots', (select coalesce(json_agg(json_build_object('name', slot_name, 'is_active', active,
       'status', wal_status, 'kept', case when not pg_is_in_recovery()
                                          then pg_current_wal_lsn() - restart_lsn end)), '[]')
@@ -49,6 +54,11 @@ constexpr std::string_view kAccess = R"(
 select coalesce(json_agg(json_build_object('line', line_number, 'type', type, 'databases', database,
     'users', user_name, 'address', address, 'netmask', netmask, 'method', auth_method)
   order by line_number), '[]') from pg_hba_file_rules where error is null and type <> 'local')";
+
+/// Reads how many seconds the oldest WAL segment has waited for the archiver. Needs pg_monitor.
+constexpr std::string_view kArchiveDelay = R"(
+select coalesce(extract(epoch from now() - min(modification)), 0)::bigint
+from pg_ls_archive_statusdir() where name like '%.ready')";
 
 std::string setting(const ServerFacts& server, const char* name) {
   return text_of(server.values["settings"], name);
@@ -181,6 +191,34 @@ void check_commits(const ServerFacts& server, Findings& findings) {
              .todo = "alter role ... reset synchronous_commit, unless the setting is intended"});
 }
 
+void check_archive(const ServerFacts& server, Findings& findings) {
+  constexpr Duration kMaxDelay = std::chrono::minutes(5);
+  const Json archiver = server.values.value("archiver", Json::object());
+  const Duration delay = std::chrono::seconds(server.values.value("archive_delay", 0L));
+  Finding finding{.id = "archive",
+                  .severity = Severity::problem,
+                  .about = server.name,
+                  .why = "recent commits are in no backup, and unarchived WAL fills the disk",
+                  .todo = "see the server's log, and check the archive's storage"};
+  if (setting(server, "archive_mode") == "off" || !archiver.value("is_set_up", false)) {
+    finding.severity = Severity::warning;
+    finding.what = "WAL is not archived";
+    finding.why = "standbys copy a mistaken delete, and only a backup can undo it";
+    finding.todo = "set up pgBackRest: see the guide 'PostgreSQL backups in every region'";
+  } else if (archiver.value("is_failing", false)) {
+    finding.what = "archiving fails for the WAL segment " + text_of(archiver, "failed_segment");
+  } else if (delay > kMaxDelay) {
+    finding.what = fmt::format("WAL has waited {} to be archived", format_duration(delay));
+  } else if (number(server, "archive_timeout") == 0) {
+    finding.severity = Severity::advice;
+    finding.what = "archive_timeout is not set";
+    finding.why = "on a quiet server, commits can stay unarchived for days";
+    finding.todo = "set archive_timeout = 60";
+  }
+  const bool is_wrong = !finding.what.empty();
+  add_check(findings, is_wrong, std::move(finding));
+}
+
 void check_readers(const ServerFacts& server, Findings& findings) {
   constexpr long kMaxDelayMs = 5000;
   const long delay = number(server, "max_standby_streaming_delay");
@@ -257,13 +295,17 @@ void check_access(const std::vector<ServerFacts>& servers, Findings& findings) {
 
 Result<Json> facts_of(const Address& address, Duration timeout) {
   Reached reached{};
-  const WaitLimit limit{.deadline = real_mono_now() + timeout};
+  WaitLimit limit{.deadline = real_mono_now() + timeout};
   GODWIT_TRY(const auto connection,
              Connection::open(address, Connection::Use::read, limit, reached));
+  limit.deadline = real_mono_now() + timeout;
   GODWIT_TRY(const Rows rows, connection->run({.sql = kFacts}, limit));
   Json facts = Json::parse(rows.at(0, 0).value_or("{}"));
   const Result<Rows> access = connection->run({.sql = kAccess}, limit);
   if (access) facts["access"] = Json::parse(access->at(0, 0).value_or("[]"));
+  if (!facts.value("sees_all", false)) return facts;
+  GODWIT_TRY(const Rows delay, connection->run({.sql = kArchiveDelay}, limit));
+  facts["archive_delay"] = Json::parse(delay.at(0, 0).value_or("0"));
   return facts;
 }
 
@@ -294,6 +336,7 @@ std::vector<Finding> judge(const ClusterStatus& status, const std::vector<Server
       check_readers(server, findings);
     } else {
       check_commits(server, findings);
+      check_archive(server, findings);
     }
   }
   check_access(servers, findings);

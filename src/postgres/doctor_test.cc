@@ -28,7 +28,10 @@ class DoctorTest : public testing::Test {
                             {"synchronous_standby_names", ""},
                             {"max_slot_wal_keep_size", "10240"},
                             {"max_standby_streaming_delay", "5000"},
+                            {"archive_mode", "on"},
+                            {"archive_timeout", "60"},
                             {"primary_slot_name", is_standby ? name : ""}}},
+                          {"archiver", {{"is_set_up", true}, {"is_failing", false}}},
                           {"slots", Json::array()},
                           {"lowered", Json::array()},
                           {"access", Json::array()},
@@ -138,6 +141,19 @@ TEST_F(DoctorTest, two_primaries_and_dead_servers_are_problems) {
   status.servers[2].health = Health::unhealthy;
   EXPECT_EQ(of("primaries"), Severity::problem);
   EXPECT_EQ(of("server"), Severity::problem);
+}
+
+TEST_F(DoctorTest, reports_a_missing_failing_or_stale_archive) {
+  Json& primary = servers[0].values;
+  primary["settings"]["archive_timeout"] = "0";
+  EXPECT_EQ(of("archive"), Severity::advice);
+  primary["archive_delay"] = 600;
+  EXPECT_EQ(of("archive"), Severity::problem);
+  primary["archive_delay"] = 0;
+  primary["archiver"]["is_failing"] = true;
+  EXPECT_EQ(of("archive"), Severity::problem);
+  primary["settings"]["archive_mode"] = "off";
+  EXPECT_EQ(of("archive"), Severity::warning);
 }
 
 }  // namespace

@@ -28,6 +28,7 @@ namespace fs = std::filesystem;
 
 constexpr Duration kResponseTimeout = std::chrono::seconds(30);
 constexpr std::size_t kMaxSlotNameLength = 63;
+constexpr std::string_view kSlotLimit = "select current_setting('max_slot_wal_keep_size', true)";
 
 constexpr std::string_view kForPrimary =
     R"(# postgresql.conf for every server, because any server may become the primary.
@@ -57,6 +58,31 @@ primary_slot_name = '{name}'
 #   select pg_create_physical_replication_slot('{name}', true);
 )";
 
+/// Renders the primary's settings as lines of postgresql.conf, except those that describe its own
+/// machine or role. `reset_val` ignores the changes of this session. The placeholder can add
+/// rows that take precedence.
+constexpr std::string_view kCopiedSettings = R"(
+with every (name, value, place) as (
+  select name, reset_val, 0 from pg_settings where reset_val is distinct from boot_val
+    and source in ('configuration file', 'command line', 'environment variable', 'session') {}),
+found as (select distinct on (lower(name)) name, value from every order by lower(name), place desc)
+select string_agg(found.name || ' = ' || ltrim(quote_literal(value), 'E'), chr(10)
+  order by found.name)
+from found left join pg_settings known on lower(known.name) = lower(found.name)
+where coalesce(category, '') !~ 'File Locations|SSL|Archiv|Recovery Target|Preset'
+  and found.name !~ '^(listen_addresses|port|cluster_name|max_stack_depth|stats_temp_directory)$'
+  and found.name !~ '^(primary_|synchronous_standby_names|transaction_|unix_socket_directories)')";
+
+/// Reads the config files themselves, which also reveals custom settings such as `app.tenant`, and
+/// values that a role's or database's own setting hides. Needs superuser rights.
+constexpr std::string_view kFileSettings =
+    "union all select name, setting, seqno from pg_file_settings where error is null";
+
+/// Lists the settings whose server-wide value this session's role, database or client overrides.
+constexpr std::string_view kHiddenSettings =
+    "select string_agg(name || ', ', '') from pg_settings where source in ('global', 'database', "
+    "'user', 'database user', 'client') and name not in ('client_encoding', 'application_name')";
+
 /// Runs a query and returns its first value, or "".
 Result<std::string> query_value(Connection& primary, std::string_view sql,
                                 const Values& parameters = {}) {
@@ -70,8 +96,8 @@ Result<void> run_program(const std::string& program, const std::vector<std::stri
                          const std::string& password = "", int output = STDOUT_FILENO) {
   std::string secret = "PGPASSWORD=" + password;
   std::vector<char*> variables;
+  if (!password.empty()) variables.push_back(secret.data());  // the first definition wins
   for (char** each = environ; *each != nullptr; ++each) variables.push_back(*each);
-  if (!password.empty()) variables.push_back(secret.data());
   variables.push_back(nullptr);
   std::vector<char*> words{const_cast<char*>(program.c_str())};
   for (const std::string& each : arguments) words.push_back(const_cast<char*>(each.c_str()));
@@ -135,11 +161,41 @@ Result<std::string> find_programs(const NewReplica& replica, const std::string& 
           .with_hint(fmt::format("apt install postgresql-{}, or --programs DIRECTORY", version)));
 }
 
+/// The copy as a cluster of Debian's postgresql-common, which starts its clusters at boot.
+struct DebianCluster {
+  std::string version;
+  std::string name;
+  bool is_wanted = false;  ///< the copy is in Debian's directory for clusters
+
+  [[nodiscard]] std::string settings() const {
+    return fmt::format("/etc/postgresql/{}/{}", version, name);
+  }
+};
+constexpr const char* kCreateCluster = "/usr/bin/pg_createcluster";
+
+/// Errors: precondition_failed if the copy cannot be registered under its name.
+Result<DebianCluster> debian_cluster_for(const NewReplica& replica, const std::string& version) {
+  const std::string directory = fs::absolute(replica.directory).lexically_normal();
+  const DebianCluster cluster{.version = version,
+                              .name = replica.name,
+                              .is_wanted = directory.starts_with("/var/lib/postgresql/") &&
+                                           ::access(kCreateCluster, X_OK) == 0 &&
+                                           ::access("/etc/postgresql", W_OK) == 0};
+  std::error_code error;
+  if (!cluster.is_wanted || !fs::exists(cluster.settings(), error)) return cluster;
+  return fail(Error(Code::precondition_failed, cluster.settings() + " already exists")
+                  .with_hint("nothing was written; choose another --name"));
+}
+
+Result<std::uint16_t> port_of(const NewReplica& replica, Connection& primary) {
+  if (replica.port) return *replica.port;
+  GODWIT_TRY(const std::string port, query_value(primary, "select current_setting('port')"));
+  return static_cast<std::uint16_t>(std::strtoul(port.c_str(), nullptr, 10));
+}
+
 Result<void> check_port(const NewReplica& replica, Connection& primary) {
   if (!replica.starts) return {};
-  GODWIT_TRY(const std::string of_primary, query_value(primary, "select current_setting('port')"));
-  const std::uint16_t port = replica.port.value_or(
-      static_cast<std::uint16_t>(std::strtoul(of_primary.c_str(), nullptr, 10)));
+  GODWIT_TRY(const std::uint16_t port, port_of(replica, primary));
   const int probe = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (probe < 0) return {};
   const int on = 1;
@@ -209,28 +265,46 @@ Result<void> check_primary(const NewReplica& replica, Connection& primary) {
                   .with_hint("choose another --name, or drop the slot if its standby was removed"));
 }
 
+Result<bool> is_superuser(Connection& primary) {
+  GODWIT_TRY(const std::string value, query_value(primary, "show is_superuser"));
+  return value == "on";
+}
+
 /// Lists the operator's remaining steps. Call before `complete_settings` creates the missing files.
-Result<std::vector<std::string>> advice_for(const NewReplica& replica, Connection& primary) {
+Result<std::vector<std::string>> advice_for(const NewReplica& replica, const DebianCluster& debian,
+                                            Connection& primary) {
   std::vector<std::string> advice;
   std::error_code error;
-  if (!fs::exists(replica.directory + "/postgresql.conf", error) ||
-      !fs::exists(replica.directory + "/pg_hba.conf", error)) {
+  const bool has_settings = fs::exists(replica.directory + "/postgresql.conf", error);
+  if (!has_settings || !fs::exists(replica.directory + "/pg_hba.conf", error)) {
     advice.push_back(
         "Only this machine can connect to the copy: the primary keeps its settings outside its "
         "data directory.\n"
         "  For remote clients, set listen_addresses and ssl in postgresql.conf, edit pg_hba.conf, "
         "and restart the server.\n"
         "  Both files are in " +
-        replica.directory);
+        (debian.is_wanted ? debian.settings() : replica.directory));
   }
-  GODWIT_TRY(const std::string limit,
-             query_value(primary, "select current_setting('max_slot_wal_keep_size', true)"));
+  GODWIT_TRY(const bool sees_files, is_superuser(primary));
+  if (!has_settings && !sees_files) {
+    GODWIT_TRY(const std::string hidden, query_value(primary, kHiddenSettings));
+    advice.push_back(
+        "Only a superuser can read all of the primary's settings. If the primary sets any of "
+        "these, add them to the copy's postgresql.conf:\n  " +
+        hidden + "*_preload_libraries, custom settings");
+  }
+  if (!debian.is_wanted) {
+    advice.push_back(fmt::format(
+        "The copy will not start after a reboot. On Debian, stop the copy and register it:\n"
+        "  sudo pg_createcluster {} {} --datadir {} --start",
+        debian.version, debian.name, fs::absolute(replica.directory).string()));
+  }
+  GODWIT_TRY(const std::string limit, query_value(primary, kSlotLimit));
   if (limit == "-1") {
     advice.emplace_back(
         "While the copy is offline, its slot can fill the primary's disk. Set a limit on the "
         "primary:\n"
-        "  psql -c \"alter system set max_slot_wal_keep_size = '10GB'\" -c \"select "
-        "pg_reload_conf()\"");
+        "  alter system set max_slot_wal_keep_size = '10GB';\n  select pg_reload_conf();");
   }
   return advice;
 }
@@ -240,14 +314,14 @@ Result<void> complete_settings(const NewReplica& replica, Connection& primary) {
   std::error_code error;
   const std::string own = replica.directory + "/postgresql.conf";
   if (!fs::exists(own, error)) {
-    // A standby's limits must be at least as high as the primary's.
-    GODWIT_TRY(const std::string settings,
-               query_value(primary,
-                           "select string_agg(name || ' = ' || setting, e'\\n') from pg_settings "
-                           "where name in ('max_connections', 'max_worker_processes', "
-                           "'max_wal_senders', 'max_prepared_transactions', "
-                           "'max_locks_per_transaction', 'port')"));
-    std::ofstream(own) << "# Written by godwit pg add-replica.\n" << settings << "\n";
+    GODWIT_TRY(const bool sees_files, is_superuser(primary));
+    const std::string query = fmt::format(kCopiedSettings, sees_files ? kFileSettings : "");
+    GODWIT_TRY(const std::string settings, query_value(primary, query));
+    GODWIT_TRY(const std::uint16_t port, port_of(replica, primary));
+    std::ofstream file(own);
+    file << "port = " << port << "\n# The primary's settings, copied by godwit pg add-replica.\n"
+         << settings << "\n";
+    if (!file.flush()) return fail(Code::unavailable, "cannot write " + own);
   }
   const std::string access = replica.directory + "/pg_hba.conf";
   if (!fs::exists(access, error)) {
@@ -258,15 +332,35 @@ Result<void> complete_settings(const NewReplica& replica, Connection& primary) {
   if (!fs::exists(names, error)) std::ofstream(names) << "";
   std::ofstream last(replica.directory + "/postgresql.auto.conf", std::ios::app);
   if (replica.port) last << "port = " << *replica.port << "\n";
-  last << "max_slot_wal_keep_size = '10GB'\n";
+  GODWIT_TRY(const std::string limit, query_value(primary, kSlotLimit));
+  if (limit == "-1") last << "max_slot_wal_keep_size = '10GB'\n";
   last.close();
   return last ? Result<void>() : fail(Code::unavailable, "cannot write postgresql.auto.conf");
 }
 
-Result<void> start(const NewReplica& replica, const std::string& programs, Connection& primary) {
-  GODWIT_CHECK(run_program(
-      programs + "/pg_ctl",
-      {"-D", replica.directory, "-l", replica.directory + "/startup.log", "-s", "-w", "start"}));
+/// Moves the copy's config files to /etc/postgresql, from where systemd starts the copy at boot.
+Result<void> register_cluster(const NewReplica& replica, const DebianCluster& debian,
+                              Connection& primary) {
+  GODWIT_TRY(const std::uint16_t port, port_of(replica, primary));
+  Result<void> created = run_program(
+      kCreateCluster, {debian.version, debian.name, "--quiet", "--port", std::to_string(port),
+                       "--datadir", fs::absolute(replica.directory)});
+  if (created) return created;
+  return fail(std::move(created).error().with_hint(
+      fmt::format("that program may have removed the copy; before you try again, run on the "
+                  "primary: select pg_drop_replication_slot('{}')",
+                  replica.name)));
+}
+
+Result<void> start(const NewReplica& replica, const DebianCluster& debian,
+                   const std::string& programs, Connection& primary) {
+  if (debian.is_wanted) {
+    GODWIT_CHECK(run_program("/usr/bin/pg_ctlcluster", {debian.version, debian.name, "start"}));
+  } else {
+    GODWIT_CHECK(run_program(
+        programs + "/pg_ctl",
+        {"-D", replica.directory, "-l", replica.directory + "/startup.log", "-s", "-w", "start"}));
+  }
   const MonoTime deadline = real_mono_now() + kResponseTimeout;
   while (real_mono_now() < deadline) {
     GODWIT_TRY(
@@ -281,11 +375,11 @@ Result<void> start(const NewReplica& replica, const std::string& programs, Conne
 }
 
 /// The copy may have taken hours, so it is kept if the standby fails to start.
-std::string hint_after_failed_start(const NewReplica& replica) {
+std::string hint_after_failed_start(const NewReplica& replica, const DebianCluster& debian) {
   return fmt::format(
-      "see {}/startup.log. The copy and its slot are kept: fix the problem and start the copy with "
-      "pg_ctl, or remove the copy and run on the primary: select pg_drop_replication_slot('{}')",
-      replica.directory, replica.name);
+      "see {}. The copy and its slot are kept: fix the problem and start the copy, or remove the "
+      "copy and run on the primary: select pg_drop_replication_slot('{}')",
+      debian.is_wanted ? "/var/log/postgresql" : replica.directory + "/startup.log", replica.name);
 }
 
 }  // namespace
@@ -317,6 +411,7 @@ Result<std::vector<std::string>> add_replica(const NewReplica& replica) {
              query_value(*primary, "select current_setting('server_version_num')::int / 10000"));
   GODWIT_TRY(const std::string programs, find_programs(replica, version));
   GODWIT_CHECK(check_port(replica, *primary));
+  GODWIT_TRY(const DebianCluster debian, debian_cluster_for(replica, version));
 
   GODWIT_CHECK(query_value(*primary, "select pg_create_physical_replication_slot($1, true)",
                            {replica.name}));
@@ -331,12 +426,13 @@ Result<std::vector<std::string>> add_replica(const NewReplica& replica) {
     (void)query_value(*primary, "select pg_drop_replication_slot($1)", {replica.name});
     return fail(std::move(copied).error());
   }
-  GODWIT_TRY(std::vector<std::string> advice, advice_for(replica, *primary));
+  GODWIT_TRY(std::vector<std::string> advice, advice_for(replica, debian, *primary));
   GODWIT_CHECK(complete_settings(replica, *primary));
+  if (debian.is_wanted) GODWIT_CHECK(register_cluster(replica, debian, *primary));
   if (!replica.starts) return advice;
-  Result<void> started = start(replica, programs, *primary);
+  Result<void> started = start(replica, debian, programs, *primary);
   if (started) return advice;
-  return fail(std::move(started).error().with_hint(hint_after_failed_start(replica)));
+  return fail(std::move(started).error().with_hint(hint_after_failed_start(replica, debian)));
 }
 
 }  // namespace godwit::postgres

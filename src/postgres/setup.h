@@ -31,7 +31,8 @@ struct NewReplica {
 };
 
 /// Creates a replication slot, copies the primary with pg_basebackup, and starts the copy as a
-/// standby. Blocks. Returns the remaining manual steps for the operator.
+/// standby with the primary's settings. On Debian, a copy under /var/lib/postgresql is registered
+/// to start at boot. Blocks. Returns the remaining manual steps for the operator.
 ///
 /// Errors: invalid_argument, precondition_failed or no_space from the checks, before anything is
 /// written; unavailable if the copy fails (the slot is dropped); unavailable if the standby does

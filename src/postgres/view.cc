@@ -12,6 +12,7 @@ namespace {
 
 constexpr Duration kMinUnreachableTime = std::chrono::milliseconds(500);
 constexpr int kMaxMissedPolls = 5;
+constexpr int kMaxQueriesPerPoll = 4;
 
 std::string timeline_of(const PollResult& report) {
   return fmt::format(" (timeline {})", report.timeline);
@@ -64,7 +65,15 @@ void View::record_primary(const PollResult& report, const std::optional<PollResu
     timeline_ = report.timeline;
   }
   clock_offset_ = report.clock - report.polled_at.time_since_epoch();
+  primary_round_trip_ = report.round_trip;
+  const bool is_first_sample = history_.is_empty();
   history_.add(report.polled_at, report.position);
+  if (!is_first_sample) return;
+  // Measure the standbys that responded before the primary.
+  for (Server& server : servers_) {
+    const bool is_standby = server.report && server.report->is_standby;
+    if (is_standby && server.report->cluster == cluster_) record_standby(server, *server.report);
+  }
 }
 
 void View::record_standby(Server& server, const PollResult& report) {
@@ -74,6 +83,9 @@ void View::record_standby(Server& server, const PollResult& report) {
     server.lag.reset();
   } else if (server.is_caught_up) {
     server.lag = Duration::zero();
+  } else if (!has_seen_primary() && report.has_replayed_stream) {
+    server.lag = Duration::zero();
+    server.is_lag_estimated = true;
   } else if (const auto until = history_.time_at(report.position)) {
     server.lag = std::max(report.polled_at - *until, Duration::zero());
   } else {
@@ -99,14 +111,22 @@ std::optional<Duration> View::lag_by_commits(const PollResult& report) const {
   return std::max(now - *report.last_commit, Duration::zero());
 }
 
+Duration View::max_poll_age(const Server& server) const {
+  return unreachable_after_ + kMaxQueriesPerPoll * server.report->round_trip;
+}
+
+bool View::is_silent(const Server& server, MonoTime now) const {
+  return server.report && server.pending_since &&
+         now - *server.pending_since > max_poll_age(server);
+}
+
 bool View::is_silent(std::size_t server, MonoTime now) const {
-  const Server& state = servers_[server];
-  return state.pending_since && now - *state.pending_since > unreachable_after_;
+  return is_silent(servers_[server], now);
 }
 
 bool View::is_reachable(const Server& server, MonoTime now) const {
-  const bool is_silent = server.pending_since && now - *server.pending_since > unreachable_after_;
-  return server.report && !server.error && !is_silent && server.report->cluster == cluster_;
+  return server.report && !server.error && !is_silent(server, now) &&
+         server.report->cluster == cluster_;
 }
 
 bool View::claims_writes(const Server& server, MonoTime now) const {
@@ -154,17 +174,27 @@ bool View::is_usable(std::size_t server, MonoTime now) const {
 bool View::is_fresh(std::size_t server, std::optional<Duration> max_lag, MonoTime now) const {
   if (!is_usable(server, now)) return false;
   if (!max_lag) return !servers_[server].is_lagging;
-  const std::optional<Duration> current_lag = lag(server, now);
-  return current_lag && *current_lag <= *max_lag;
+  // A caller's limit is a guarantee. It makes no allowance for distance, and does not trust a
+  // standby's own claim, because a standby notices a broken link only after `wal_receiver_timeout`.
+  const Server& state = servers_[server];
+  const std::optional<Duration> bound =
+      has_seen_primary() ? aged_lag(state, now, unreachable_after_) : lag_by_commits(*state.report);
+  return bound && *bound <= *max_lag;
 }
 
 std::optional<Duration> View::lag(std::size_t server, MonoTime now) const {
   const Server& state = servers_[server];
-  if (!state.report || !state.report->is_standby || !state.lag) return std::nullopt;
-  MonoTime as_of = state.report->polled_at;
-  if (state.is_caught_up) as_of = std::min(as_of, history_.last_time());
+  if (!state.report) return std::nullopt;
+  return aged_lag(state, now, max_poll_age(state) + kMaxQueriesPerPoll * primary_round_trip_);
+}
+
+std::optional<Duration> View::aged_lag(const Server& server, MonoTime now,
+                                       Duration tolerance) const {
+  if (!server.report->is_standby || !server.lag) return std::nullopt;
+  MonoTime as_of = server.report->polled_at;
+  if (server.is_caught_up) as_of = std::min(as_of, history_.last_time());
   const Duration age = now - as_of;
-  return age > unreachable_after_ ? *state.lag + age : *state.lag;
+  return age > tolerance ? *server.lag + age : *server.lag;
 }
 
 Result<void> View::check(const Token& token) const {
@@ -241,6 +271,7 @@ ServerStatus View::status_of(std::size_t server, MonoTime now) const {
     status.timeline = state.report->timeline;
     status.position = state.report->position;
     status.lag = lag(server, now);
+    status.has_local_commits = state.report->has_local_commits;
   }
   const bool is_comparable = status.role == ServerRole::standby && !history_.is_empty() &&
                              state.report->cluster == cluster_ && !is_diverged(state);

@@ -22,8 +22,11 @@ struct Follower {
 
 /// The result of polling one server.
 struct PollResult {
-  MonoTime polled_at{};  ///< taken just before the query was sent
+  MonoTime polled_at{};   ///< taken just before the query was sent
+  Duration round_trip{};  ///< of the fastest poll on this connection
   bool is_standby = false;
+  bool has_replayed_stream = false;  ///< a standby that streams, and has replayed all that it knows
+  bool has_local_commits = false;    ///< see `ServerStatus`
   std::uint64_t cluster = 0;
   std::uint32_t timeline = 0;
   std::uint64_t position = 0;  ///< WAL flushed (primary) or replayed (standby)
@@ -53,6 +56,7 @@ class View {
   /// Returns the primary's index. Errors: precondition_failed if two servers claim to be primary;
   /// unavailable, listing every server's state, if there is none.
   [[nodiscard]] Result<std::size_t> primary(MonoTime now) const;
+  [[nodiscard]] std::uint64_t identifier() const { return cluster_; }
   /// Returns true if there has ever been a primary, so that waiting for a new one makes sense.
   [[nodiscard]] bool has_seen_primary() const { return timeline_ != 0; }
   /// Returns true if a standby is usable and lags at most `max_lag` (default: the cluster's limit).
@@ -60,7 +64,8 @@ class View {
                               MonoTime now) const;
   /// Returns true for a reachable standby that has not diverged, regardless of its lag.
   [[nodiscard]] bool is_usable(std::size_t server, MonoTime now) const;
-  /// Returns true if a poll has been pending for so long that the server counts as unreachable.
+  /// Returns true if a poll has been pending for so long that the server counts as unreachable. The
+  /// first poll includes the login, and is limited only by the connect timeout.
   [[nodiscard]] bool is_silent(std::size_t server, MonoTime now) const;
   [[nodiscard]] std::optional<Duration> lag(std::size_t server, MonoTime now) const;
   /// Validates a token (a write's WAL position). Errors: invalid_argument if it is from another
@@ -93,6 +98,12 @@ class View {
   void record_primary(const PollResult& report, const std::optional<PollResult>& before);
   void record_standby(Server& server, const PollResult& report);
   [[nodiscard]] std::optional<Duration> lag_by_commits(const PollResult& report) const;
+  /// Returns the age beyond which a server's poll, pending or finished, is overdue.
+  [[nodiscard]] Duration max_poll_age(const Server& server) const;
+  /// Returns the lag, plus the age of the measurement if that age exceeds `tolerance`.
+  [[nodiscard]] std::optional<Duration> aged_lag(const Server& server, MonoTime now,
+                                                 Duration tolerance) const;
+  [[nodiscard]] bool is_silent(const Server& server, MonoTime now) const;
   [[nodiscard]] bool is_reachable(const Server& server, MonoTime now) const;
   [[nodiscard]] bool claims_writes(const Server& server, MonoTime now) const;
   [[nodiscard]] bool is_diverged(const Server& server) const;
@@ -103,7 +114,8 @@ class View {
 
   std::vector<Server> servers_;
   Duration max_lag_;
-  Duration unreachable_after_;  ///< a poll pending this long marks the server unreachable
+  Duration unreachable_after_;  ///< `max_poll_age` of a server that is no distance away
+  Duration primary_round_trip_{};
   std::uint64_t cluster_ = 0;
   std::uint32_t timeline_ = 0;                   ///< newest timeline seen on a primary
   std::map<std::uint32_t, std::uint64_t> ends_;  ///< known end positions of earlier timelines

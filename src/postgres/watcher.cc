@@ -25,7 +25,12 @@ select pg_is_in_recovery()::int,
   case when not pg_is_in_recovery() then pg_last_wal_replay_lsn() end - '0/0',
   extract(epoch from clock_timestamp()),
   extract(epoch from pg_last_xact_replay_timestamp()),
-  extract(epoch from pg_postmaster_start_time()))";
+  extract(epoch from pg_postmaster_start_time()),
+  exists(select from pg_stat_wal_receiver where coalesce(status = 'streaming', true)
+         and pg_last_wal_replay_lsn() >= coalesce(latest_end_lsn, pg_last_wal_receive_lsn()))::int,
+  (current_setting('synchronous_commit') in ('off', 'local')
+   or exists(select from pg_db_role_setting, unnest(setconfig) one
+             where one ~* '^synchronous_commit=(off|local|false|no|0)$'))::int)";
 
 /// Lists a primary's standbys. An inactive slot shows how far its disconnected standby got.
 constexpr std::string_view kFollowers = R"(
@@ -63,6 +68,7 @@ Result<Watcher::Poll> Watcher::poll(const WaitLimit& limit, Reached& reached) {
   if (!connection_) {
     GODWIT_TRY(connection_, Connection::open(address_, Connection::Use::read, limit, reached));
     timeline_ = 0;
+    round_trip_ = Duration::max();
   }
   Result<Poll> poll = query_server(limit);
   if (poll) return poll;
@@ -76,6 +82,8 @@ Result<Watcher::Poll> Watcher::query_server(const WaitLimit& limit) {
   poll.report.polled_at = real_mono_now();
   GODWIT_TRY(const Rows rows, connection_->run({.sql = kPollQuery}, limit));
   PollResult& report = poll.report;
+  round_trip_ = std::min(round_trip_, real_mono_now() - report.polled_at);
+  report.round_trip = round_trip_;
   report.is_standby = number<int>(rows, 0) == 1;
   report.cluster = connection_->server_info().cluster;
   report.position = number<std::uint64_t>(rows, 1).value_or(0);
@@ -86,6 +94,8 @@ Result<Watcher::Poll> Watcher::query_server(const WaitLimit& limit) {
   report.clock = seconds(rows, 4).value_or(Duration::zero());
   report.last_commit = seconds(rows, 5);
   report.started = seconds(rows, 6);
+  report.has_replayed_stream = number<int>(rows, 7) == 1;
+  report.has_local_commits = number<int>(rows, 8) == 1;
   if (!report.is_standby && followers_ == Followers::query) {
     GODWIT_TRY(report.followers, read_followers(limit));
   }

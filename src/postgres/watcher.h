@@ -37,6 +37,7 @@ class Watcher {
   std::unique_ptr<Connection> connection_;
   /// Highest timeline seen on this connection. A standby sometimes reports an outdated one.
   std::uint32_t timeline_ = 0;
+  Duration round_trip_{};  ///< of the fastest poll on this connection
   std::optional<std::uint32_t> read_history_of_;
 };
 

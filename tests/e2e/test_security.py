@@ -16,6 +16,7 @@ from support.daemon import CONNECTION_ERRORS, GROUP, make_certificate, write_pri
 from support.fake_s3 import CREDENTIALS, FakeS3, refuse
 from support.gateway import KEY, MIB, SECRET, client_of, raises_s3_error
 from support.ports import reserve_port
+from support.sick_disk import SickDisk
 from support.wait import DEFAULT_TIMEOUT, eventually
 
 TOKEN = "the-operate-token"
@@ -180,6 +181,17 @@ def test_incomplete_uploads_expire(gateway, primary):
     eventually(lambda: "Uploads" not in gateway.s3.list_multipart_uploads(Bucket="bucket"))
 
 
+def test_an_upload_that_cannot_expire_appears_in_the_status(gateway):
+    with with_bucket_as_primary(gateway, s3='upload_expiry = "2s"\n') as s3:
+        s3.rules.append(lambda request: request.method == "DELETE" and "uploadId" in request.query
+                        and refuse(403, "AccessDenied"))
+        gateway.create_upload("k")
+        eventually(lambda: "cannot expire incomplete uploads at s3"
+                   in repr(gateway.daemon.status()["attention"]))
+        s3.rules.clear()
+        eventually(lambda: not gateway.daemon.status()["attention"])
+
+
 # Isolation
 
 @contextlib.contextmanager
@@ -207,6 +219,44 @@ def test_dot_segments_never_reach_an_s3_store(gateway):
         assert "Contents" not in gateway.s3.list_objects(Bucket="bucket", Prefix="../other/")
         assert [request for request in requests if "other" in request] == []
         gateway.put("a..b/.c/d.")
+
+
+def test_paths_in_an_upload_id_or_a_prefix_never_reach_an_s3_store(gateway):
+    with with_bucket_as_primary(gateway) as s3:
+        gateway.put("source")
+        upload = gateway.s3.create_multipart_upload(Bucket="bucket", Key="k")["UploadId"]
+        for suffix in ("/../../other", "\\..\\other", "/%2E%2E/other"):
+            target = f"/bucket/k?uploadId={upload}{suffix.encode().hex()}"
+            part = target.replace("?", "?partNumber=1&")
+            for method, path, headers in [
+                    ("GET", target, {}), ("DELETE", target, {}), ("PUT", part, {}),
+                    ("PUT", part, {"x-amz-copy-source": "bucket/source"})]:
+                assert gateway.send_signed(method, path, b"", headers)[0] in (204, 404)
+        gateway.s3.list_objects(Bucket="bucket", Prefix="/.godwit/other/", Delimiter="/")
+        assert [request for request in s3.requests if "other" in repr(request)] == []
+
+
+@pytest.mark.parametrize("key", ["plain", "p%41"])
+def test_a_service_that_miscopies_parts_gets_them_streamed(gateway, key):
+    with FakeS3() as s3:
+        copies = []  # Ceph RGW decodes a source twice, and SeaweedFS rejects a multipart ETag.
+
+        def refuse_part_copies(request):
+            if "partNumber" in request.query and "copy-source" in repr(request.headers).lower():
+                copies.append(request)
+                return refuse(412, "PreconditionFailed")
+
+        s3.rules.append(refuse_part_copies)
+        gateway.stores = {name: s3.url(key=f"{name}/") for name in "ab"}
+        gateway.configure("a", group='keep_versions = "1d"\n')
+        gateway.daemon.start(env=CREDENTIALS).wait_settled()
+        client, where = client_of(gateway.endpoint), {"Bucket": "bucket", "Key": key}
+        where["UploadId"] = client.create_multipart_upload(**where)["UploadId"]
+        etag = client.upload_part(**where, PartNumber=1, Body=bytes(9 * MIB))["ETag"]
+        client.complete_multipart_upload(
+            **where, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
+        eventually(lambda: f"b/{key}" in s3.memory.buckets["bucket"].objects, timeout=30)
+        assert bool(copies) == (key == "plain")
 
 
 def test_names_that_a_store_could_rewrite_are_reserved_too(gateway):
@@ -407,6 +457,24 @@ def test_a_reload_does_not_apply_new_permissions_to_old_buckets(gateway):
         assert_bob_is_served(gateway)
 
 
+def test_a_reload_that_changes_buckets_still_revokes_rights_and_keys(gateway):
+    gateway.start(extra=BOB)
+    moved = BOB.replace("bob/", "moved/")
+    for config, code in ((moved.replace('write = ["bob"]', 'write = ["bucket"]'), "AccessDenied"),
+                         (moved.partition("[s3.keys.bob]")[0], "InvalidAccessKeyId")):
+        gateway.configure(extra=config)
+        gateway.daemon.request("POST", "/api/v1/reload")
+        for bucket in ("bob", "bucket"):
+            with raises_s3_error(403, code):
+                client_of(gateway.endpoint, "bob").put_object(Bucket=bucket, Key="k")
+        gateway.put("k", b"other keys keep their rights")
+    config = gateway.daemon.config_path
+    config.write_text(config.read_text().partition("[s3]")[0])
+    gateway.daemon.request("POST", "/api/v1/reload")
+    with raises_s3_error(403, "InvalidAccessKeyId"):
+        gateway.put("k")
+
+
 def test_a_public_bucket_with_older_versions_gets_a_warning(gateway):
     with with_bucket_as_primary(gateway, group='keep_versions = "1d"\n') as s3:
         def warnings():
@@ -478,3 +546,25 @@ def test_the_access_log_and_the_metrics_attribute_each_request(gateway):
     assert gateway.daemon.stop() == 0
     last = json.loads(path.read_text().splitlines()[-1])
     assert (last["key"], last["object"]) == ("operate token", f"{GROUP}/objects/gone")
+
+
+@pytest.mark.slow
+def test_an_access_log_that_fails_or_hangs_is_reported_and_does_not_block_a_stop(daemon):
+    def finding():
+        checks = json.loads(daemon.request("GET", "/api/v1/doctor")[1])["checks"]
+        return "".join(check["what"] for check in checks if check["id"] == "access_log")
+
+    path = daemon.home / "logs" / "access.log"
+    path.parent.mkdir()
+    disk = SickDisk(daemon.home)
+    daemon.configure(node='drain = "1s"\n', extra=f'[log]\naccess_file = "{path}"\n')
+    daemon.start(env=disk.environment)
+    path.parent.rename(daemon.home / "moved")
+    eventually(finding)
+    path.parent.mkdir()
+    eventually(lambda: not finding())
+    with disk.fault("hung_writes", path):
+        daemon.put("k")
+        eventually(lambda: "has not responded" in finding())
+        assert daemon.stop() == 4
+    assert "cannot stop in time" in daemon.log()

@@ -89,8 +89,8 @@ class Cli:
 
     def environment(self, extra=None):
         """Returns this process's environment plus `extra`. A value of None removes a variable."""
-        merged = {**os.environ, "HOME": self.home, "no_proxy": "127.0.0.1,localhost",
-                  **(extra or {})}
+        merged = {**os.environ, "HOME": self.home, "XDG_STATE_HOME": None,
+                  "no_proxy": "127.0.0.1,localhost", **(extra or {})}
         return {name: str(value) for name, value in merged.items() if value is not None}
 
     def __call__(self, *arguments, expect=0, env=None, **options):

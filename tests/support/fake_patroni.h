@@ -153,7 +153,7 @@ class FakeMachines final : public patroni::Machines {
   asio::awaitable<patroni::Connected> connect(const Context& context, const std::string& host,
                                               std::uint16_t port) override {
     constexpr std::uint16_t kPostgres = 5432;
-    (void)co_await context.sleep(std::chrono::milliseconds(1));
+    if (!co_await context.sleep(round_trip)) co_return patroni::Connected();
     patroni::Port found = patroni::Port::open;
     if (host == leader) found = port == kPostgres ? postgres : api;
     patroni::Connected connected{.port = found, .socket = nullptr};
@@ -180,6 +180,7 @@ class FakeMachines final : public patroni::Machines {
   }
 
   std::string leader;
+  Duration round_trip = std::chrono::milliseconds(1);
   patroni::Port postgres = patroni::Port::open;
   patroni::Port api = patroni::Port::open;  ///< Patroni's REST API
   patroni::WalStream wal = patroni::WalStream::streaming;

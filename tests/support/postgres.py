@@ -84,10 +84,10 @@ class Server:
     def url(self):
         return f"host=127.0.0.1 port={self.port} user=postgres dbname=postgres"
 
-    def start(self, wait=True):
+    def start(self, wait=True, options=()):
         with open(f"{self.directory}.log", "ab") as log:
             self.process = subprocess.Popen(
-                [f"{PROGRAMS}/postgres", "-D", self.directory],
+                [f"{PROGRAMS}/postgres", "-D", self.directory, *options],
                 stdout=log,
                 stderr=log,
                 cwd="/",

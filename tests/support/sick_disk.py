@@ -30,6 +30,11 @@ static int sync_with_faults(long call, int fd) {
   return -1;
 }
 
+ssize_t pwrite(int fd, const void *data, size_t size, off_t offset) {
+  while (has_fault(fd, "hung_writes")) usleep(20000);
+  return syscall(SYS_pwrite64, fd, data, size, offset);
+}
+
 int fsync(int fd) { return sync_with_faults(SYS_fsync, fd); }
 int fdatasync(int fd) { return sync_with_faults(SYS_fdatasync, fd); }
 """
@@ -61,6 +66,7 @@ class SickDisk:
     def fault(self, name, directory):
         """Applies one of FAULTS to the syncs below `directory` during the block.
 
+        The additional fault "hung_writes" applies to writes instead of syncs.
         Does nothing if the same fault already applies to another directory.
         """
         with contextlib.ExitStack() as undo:

@@ -11,6 +11,7 @@ from typing import Any, TypeVar
 
 from .. import _postgres
 from ..errors import GodwitError, InvalidArgumentError
+from ._errors import as_psycopg2_errors
 from ._sql import Parameters, read_rows, render
 
 T = TypeVar("T")
@@ -48,6 +49,7 @@ class Transaction:
     def __init__(self, native: _postgres.Transaction) -> None:
         self._native = native
 
+    @as_psycopg2_errors()
     def run(self, query: str, params: Parameters = None) -> list[tuple[Any, ...]]:
         """Runs a statement and returns its rows."""
         rows, columns, _ = self._native.run(render(query, params))
@@ -59,6 +61,8 @@ class Cluster:
 
     `servers` are connection strings, URLs, or psycopg connections whose parameters are reused. The
     cluster connects on first use and reconnects after a fork. Thread-safe.
+
+    If the program imports psycopg2, its adapters work as parameters, and errors derive from its classes.
     """
 
     def __init__(
@@ -74,7 +78,6 @@ class Cluster:
             raise InvalidArgumentError("no server specified")
         self._options = (max_lag, timeout, max_connections, check_interval)
         self._opened: tuple[int, _postgres.Cluster] | None = None
-        self._known_as = "0"
 
     def __enter__(self) -> Cluster:
         return self
@@ -94,12 +97,7 @@ class Cluster:
             opened = self._opened = (os.getpid(), _postgres.Cluster(self._servers, *self._options))
         return opened[1]
 
-    def _identifier(self, native: _postgres.Cluster) -> str:
-        """Returns PostgreSQL's system identifier, or "0" until a server has responded."""
-        if self._known_as == "0":
-            self._known_as = json.loads(native.health())["cluster"]
-        return self._known_as
-
+    @as_psycopg2_errors()
     def write(self, query: str, params: Parameters = None, *, timeout: float = 0.0) -> Written:
         """Runs one statement on the primary and commits.
 
@@ -116,12 +114,21 @@ class Cluster:
         An exception from `work` rolls the transaction back.
         """
         results: list[T] = []
-        token = self._native().transaction(
-            lambda native: results.append(work(Transaction(native))), timeout
-        )
+        raised: list[BaseException] = []
+
+        def run(native: _postgres.Transaction) -> None:
+            try:
+                results.append(work(Transaction(native)))
+            except GodwitError as error:
+                raised.append(error)
+                raise
+
+        with as_psycopg2_errors(unchanged=raised):
+            token = self._native().transaction(run, timeout)
         _remember(token)
         return results[0]
 
+    @as_psycopg2_errors()
     def read(
         self,
         query: str,
@@ -140,7 +147,7 @@ class Cluster:
         native = self._native()
         own = _own_writes.get({})
         if token is None:
-            token = own.get(self._identifier(native), "") if own else ""
+            token = own.get(native.identifier(), "") if own else ""
         try:
             rows, columns, _ = native.read(render(query, params), token, max_lag, timeout)
         except GodwitError as error:

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
 import datetime
 import json
 import math
 import re
+import sys
 import uuid
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
+from importlib import import_module
 from typing import Any, Union
 
 from ..errors import InvalidArgumentError
@@ -51,9 +54,50 @@ def literal(value: Any) -> str:
     if isinstance(value, bool):
         return "true" if value else "false"
     for kind, write in _LITERALS:
-        if isinstance(value, kind):
+        if isinstance(value, kind) and not _has_own_adapter(value, kind):
             return write(value)
-    raise InvalidArgumentError(f"a parameter must not be of type {type(value).__name__}")
+    return _adapted(value)
+
+
+def _has_own_adapter(value: Any, base: type | tuple[type, ...]) -> bool:
+    """Returns True if the program has registered a psycopg2 adapter for this subclass of `base`."""
+    if type(value) in (base if isinstance(base, tuple) else (base,)):
+        return False
+    extensions = sys.modules.get("psycopg2.extensions")
+    return extensions is not None and (type(value), extensions.ISQLQuote) in extensions.adapters
+
+
+def _adapted(value: Any) -> str:
+    """Returns the literal of a psycopg2 adapter, such as `Json`, or of a type that has an adapter."""
+    kind = type(value).__name__
+    # A program that uses adapters has already imported psycopg2.
+    psycopg2 = sys.modules.get("psycopg2")
+    if psycopg2 is None:
+        raise InvalidArgumentError(f"a parameter must not be of type {kind}")
+    extensions, extras = psycopg2.extensions, import_module("psycopg2.extras")
+    try:
+        adapter = value if hasattr(value, "getquoted") else extensions.adapt(value)
+    except psycopg2.ProgrammingError:
+        raise InvalidArgumentError(f"a parameter must not be of type {kind}") from None
+    method = type(adapter).getquoted
+    if method is extras.Json.getquoted:
+        return _quoted(adapter.dumps(adapter.adapted))
+    if method is extras.Inet.getquoted:
+        return _quoted(str(adapter.addr)) + "::inet"
+    if method is extensions.Binary.getquoted:
+        return "NULL" if adapter.adapted is None else literal(bytes(adapter.adapted))
+    if method is extensions.QuotedString.getquoted:
+        text = adapter.adapted
+        return _quoted(text.decode() if isinstance(text, bytes) else text)
+    if method is extensions.AsIs.getquoted:
+        return "NULL" if adapter.adapted is None else str(adapter.adapted)
+    # Without a connection of its own, psycopg2 guesses the encoding and the meaning of backslashes.
+    with contextlib.suppress(UnicodeError):
+        quoted = adapter.getquoted()
+        sql: str = quoted if isinstance(quoted, str) else quoted.decode("ascii")
+        if "\\" not in sql:
+            return sql
+    raise InvalidArgumentError(f"a parameter of type {kind} must be ASCII without backslashes; pass a str instead")
 
 
 def _quoted(text: str) -> str:

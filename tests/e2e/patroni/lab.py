@@ -261,7 +261,7 @@ class Lab:
             [f"{postgres.PROGRAMS}/postgres", "-D", self.data(name)], as_postgres=True
         )
 
-    def start_patroni(self, name):
+    def start_patroni(self, name, **tags):
         """Starts Patroni, which starts PostgreSQL if necessary."""
         address, config = ADDRESSES[name], f"{self.directory}/{name}.yml"
         with open(config, "w") as file:
@@ -269,6 +269,7 @@ class Lab:
                 {
                     "scope": SCOPE,
                     "name": name,
+                    "tags": tags,
                     "restapi": {"listen": f"{address}:8008", "connect_address": f"{address}:8008"},
                     "etcd3": {"hosts": [f"{ADDRESSES['etcd']}:2379"]},
                     "postgresql": {
@@ -325,7 +326,7 @@ listen orders
             ),
         )
 
-    def start_godwit(self, *names, **settings):
+    def start_godwit(self, *names, wait=True, **settings):
         """Starts or restarts godwit on the named machines, on ports 5000 and 5001."""
         for name in names:
             self.machines[name].send(signal.SIGKILL, "godwit")
@@ -347,11 +348,19 @@ listen orders
                 )
                 file.writelines(f"{key} = {json.dumps(value)}\n" for key, value in section.items())
             self.machines[name].start([os.environ["GODWIT"], "run", "-c", config])
-        for name in names:
+        for name in names if wait else ():
             self.wait_for(
                 f"godwit on {name} forwards connections",
                 lambda n=name: self.sql(n, "select 1", 5000),
             )
+
+    def api(self, path, name="proxy"):
+        """Returns the status and the body of a response from godwit's API on a machine."""
+        done = subprocess.run(
+            [*self.machines[name].inside(), "curl", "-s", "-w", "%{http_code}",
+             f"http://127.0.0.1:7070{path}"],
+            capture_output=True, text=True, check=True)
+        return int(done.stdout[-3:]), done.stdout[:-3]
 
     # State in etcd.
 

@@ -60,6 +60,16 @@ class TestProofOfDeath:
     def test_stall_causes_no_failover(self, lab):
         check(lab, trials.stall, leader_changes=False)
 
+    def test_leader_with_local_commits_restarts_and_keeps_them(self, lab):
+        leader = lab.leader()
+        lab.sql(leader, "alter system set synchronous_commit = local")
+        lab.sql(leader, "select pg_reload_conf()")
+        try:
+            check(lab, trials.crash_with_lagging_standbys, leader_changes=False)
+        finally:
+            lab.sql(leader, "alter system reset synchronous_commit")
+            lab.sql(leader, "select pg_reload_conf()")
+
 
 @pytest.mark.xdist_group("patroni-lease")
 class TestLeaseExpiry:
@@ -96,6 +106,9 @@ class TestAsynchronousReplication:
 
     def test_former_leader_with_a_frozen_patroni_gets_no_clients(self, lab):
         check(lab, trials.freeze_patroni, leader_changes=True)
+
+    def test_crashed_leader_restarts_and_keeps_commits_that_no_standby_has(self, lab):
+        check(lab, trials.crash_with_lagging_standbys, leader_changes=False)
 
     def test_resumed_proxy_forwards_nothing_to_the_former_leader(self, lab):
         check(lab, trials.freeze_proxy, leader_changes=True)

@@ -5,8 +5,11 @@ import json
 import os
 import re
 import shutil
+import socket
+import ssl
 import subprocess
 import tempfile
+from pathlib import Path
 
 import pytest
 
@@ -15,12 +18,42 @@ from support.postgres import wait_for
 
 pytestmark = pytest.mark.patroni
 
-VERSION = 4
 MACHINES = [ADDRESSES[name] for name in "abc"]
+PAGE = Path(__file__).resolve().parents[3] / "docs/guides/postgresql-failover.md"
+PACKAGES = "/usr/lib/python3/dist-packages"
+
+# Stand-ins for the programs that need a real machine. They do what Debian's packages and units do.
+STAND_INS = {
+    "sudo": 'exec env "$@"',
+    "apt": f"""
+        test "$*" = "install etcd-server patroni python3-etcd postgresql"
+        id etcd || useradd --system etcd
+        install -d -o etcd /var/lib/etcd
+        install -d -o postgres /var/lib/postgresql /run/postgresql
+        mount -t overlay -o lowerdir={PROGRAMS}/patroni-4{PACKAGES}:{PACKAGES} overlay {PACKAGES}""",
+    "systemctl": f"""
+        as() {{ setsid --fork setpriv --reuid=$1 --regid=$1 --init-groups sh -c "$2" >>$LOG 2>&1; }}
+        case "$*" in
+          "enable etcd patroni") ;;
+          "restart --no-block etcd patroni")
+            as etcd 'set -a; . /etc/default/etcd; exec {PROGRAMS}/etcd/usr/bin/etcd'
+            as postgres 'HOME=/var/lib/postgresql exec /usr/bin/python3 -m patroni /etc/patroni/config.yml' ;;
+          "enable --now godwit")
+            install -d -o godwit /var/lib/godwit
+            as godwit 'HOME=/var/lib/godwit; cd; exec godwit run' ;;
+          *) exit 1 ;;
+        esac""",
+}
+
+
+def commands_of(step):
+    """Returns the commands in a numbered section of the page."""
+    section = re.search(rf"^## {step}\. (.*?)^## ", PAGE.read_text(), re.DOTALL | re.MULTILINE)[1]
+    return re.findall(r"^\$ ((?:.*\\\n)*.*)", section.replace("10.0.0.", "10.7.0."), re.MULTILINE)
 
 
 class EmptyMachine(Machine):
-    """A machine with a private /etc and /var/lib, in the state after `apt install`."""
+    """A machine with a private /etc and /var/lib, on which only godwit is installed."""
 
     def __init__(self, name, address, directory):
         super().__init__(name, address, directory)
@@ -34,8 +67,9 @@ class EmptyMachine(Machine):
                 "-ec",
                 f"""
                 cp -a /etc {own} && rm -rf {own}/godwit && mount --bind {own} /etc
-                for each in /var/lib /run/postgresql; do mount -t tmpfs tmpfs $each; done
-                mkdir /var/lib/postgresql && chown postgres: /var/lib/postgresql /run/postgresql
+                mount --bind $GODWIT {directory}/bin/godwit
+                for each in /var/lib /run; do mount -t tmpfs -o mode=755 tmpfs $each; done
+                id godwit >/dev/null 2>&1 || useradd --system godwit
                 echo ready && exec sleep infinity""",
             ],
             stdout=subprocess.PIPE,
@@ -46,16 +80,6 @@ class EmptyMachine(Machine):
     def inside(self):
         files = getattr(self, "files", None)
         return super().inside() + ([f"--mount=/proc/{files.pid}/ns/mnt"] if files else [])
-
-    def start_services(self):
-        """Starts etcd and Patroni as the systemd units of Debian's packages do."""
-        library = f"{PROGRAMS}/patroni-{VERSION}/usr/lib/python3/dist-packages"
-        self.start(["sh", "-c", f"set -a; . /etc/default/etcd; exec {PROGRAMS}/etcd/usr/bin/etcd"])
-        self.start(
-            ["/usr/bin/python3", "-m", "patroni", "/etc/patroni/config.yml"],
-            as_postgres=True,
-            env={**os.environ, "PYTHONPATH": library},
-        )
 
     def close(self):
         self.send(9)
@@ -70,17 +94,23 @@ class Site:
     def __init__(self, directory, machines):
         self.directory, self.machines = directory, machines
 
-    def godwit(self, name, *words, code=0):
-        """Runs `godwit pg` on a machine, checks `code` unless None, and returns the output."""
+    def shell(self, name, command, code=0, stdin=""):
+        """Runs a command on a machine, checks `code` unless None, and returns the output."""
+        machine = self.machines[name]
         done = subprocess.run(
-            [*self.machines[name].inside(), os.environ["GODWIT"], "pg", *words],
+            [*machine.inside(), "sh", "-c", command],
+            env={"PATH": f"{self.directory}/bin:/usr/sbin:/usr/bin", "LOG": machine.log},
+            input=stdin,
             text=True,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             timeout=300,
         )
-        assert code in (None, done.returncode), done.stdout + self.logs()
+        assert code in (None, done.returncode), f"{command}\n{done.stdout}{self.logs()}"
         return done.stdout
+
+    def godwit(self, name, *words, code=0):
+        return self.shell(name, " ".join(["godwit pg", *words]), code)
 
     def logs(self):
         text = ""
@@ -105,6 +135,11 @@ def site():
         directory = tempfile.mkdtemp(prefix="godwit-setup.", dir="/dev/shm")
         stack.callback(shutil.rmtree, directory, ignore_errors=True)
         os.chmod(directory, 0o755)
+        os.mkdir(f"{directory}/bin")
+        for program, script in {**STAND_INS, "godwit": ""}.items():
+            path = Path(directory, "bin", program)
+            path.write_text(f"#!/bin/sh -e\n{script}\n")
+            path.chmod(0o755)
         machines = {}
         for name in "abc":
             machines[name] = EmptyMachine(name, ADDRESSES[name], directory)
@@ -112,34 +147,67 @@ def site():
         yield Site(directory, machines)
 
 
-def test_three_empty_machines_become_a_cluster_that_fails_over(site):
-    words = ("setup", *MACHINES, "--scope", SCOPE, "--patroni", str(VERSION), "--write")
-    assert "PASSWORD-OF-postgres" in site.godwit("a", *words[:-1])
-    assert f"run this on {MACHINES[0]} first" in site.godwit("b", *words, code=4)
-    assert "wrote /etc/patroni/config.yml" in site.godwit("a", *words)
-    secret = f"{site.directory}/a.etc/godwit/{SCOPE}.passwords"
-    assert os.stat(secret).st_mode & 0o777 == 0o600
+def response_without_credentials(port, request, tls):
+    """Returns the first bytes of a response from the first machine, or b"" if it disconnects."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    with socket.create_connection((MACHINES[0], port), timeout=30) as plain:
+        with contextlib.suppress(ssl.SSLError, ConnectionError):
+            with context.wrap_socket(plain) if tls else plain as connection:
+                connection.sendall(request)
+                return connection.recv(100)
+    return b""
+
+
+def assert_a_stranger_gets_nothing(site):
+    for port, path in ((2379, "/version"), (2380, "/members"), (8008, "/config")):
+        request = f"GET {path} HTTP/1.1\r\nHost: a\r\n\r\n".encode()
+        for tls in (False, True):
+            assert not response_without_credentials(port, request, tls).startswith(b"HTTP/")
+    with_password = {**os.environ, "PGPASSFILE": f"{site.directory}/a.etc/godwit/{SCOPE}.secrets"}
+    for settings, environment, error in (
+        ("port=5432", with_password, "no pg_hba.conf entry"),
+        ("port=5000 sslmode=disable", with_password, "no encryption"),
+        ("port=5000", os.environ, "no password supplied"),
+    ):
+        done = subprocess.run(
+            ["psql", "-w", f"host={MACHINES[0]} user=postgres {settings}", "-c", "select 1"],
+            env=environment, capture_output=True, text=True, check=False)
+        assert error in done.stderr
+
+
+def test_three_empty_machines_become_a_secure_cluster_that_fails_over(site):
+    for name in "abc":
+        for command in commands_of(1):
+            site.shell(name, command)
+    setup, *start = commands_of(2)
+    assert 'synchronous_mode: "quorum"' in site.shell("a", setup.removesuffix("--write"))
+    assert f"run this on {MACHINES[0]} first" in site.shell("b", setup, code=4)
+    for command in (setup, setup, *start):  # The setup is idempotent.
+        site.shell("a", command)
+    assert site.shell("a", f"stat -c %a /etc/godwit/{SCOPE}.secrets") == "600\n"
+    secrets = site.shell("a", f"sudo cat /etc/godwit/{SCOPE}.secrets")
     for name in "bc":
-        os.makedirs(f"{site.directory}/{name}.etc/godwit")
-        shutil.copy(secret, f"{site.directory}/{name}.etc/godwit/")
-        site.godwit(name, *words)
-    site.godwit("a", *words)  # The setup is idempotent.
-    for machine in site.machines.values():
-        machine.start_services()
+        for command in commands_of(3) + commands_of(2):
+            site.shell(name, command, stdin=secrets)
     site.wait_for_standbys()
-    for machine in site.machines.values():
-        machine.start([os.environ["GODWIT"], "run"])
+    enable, status, psql = commands_of(4)
+    for name in "abc":
+        site.shell(name, enable)
+    wait_for("all servers are healthy", lambda: site.shell("a", status))
+    wait_for("a login", lambda: "42" in site.shell("a", psql, stdin="select 6 * 7"))
+    assert_a_stranger_gets_nothing(site)
 
     def failed_checks():
         checks = json.loads(site.godwit("a", "doctor", SCOPE, "--json", code=None))["checks"]
         return {each["id"] for each in checks if each["severity"] in ("warning", "problem")}
 
-    wait_for("only the drill check fails", lambda: failed_checks() == {"drill"})
+    wait_for("only backups and a drill are missing", lambda: failed_checks() == {"archive", "drill"})
 
+    plan, drill = commands_of(5)
+    site.shell("a", plan)
     for _ in range(5):
-        before, after = map(
-            json.loads, site.godwit("a", "drill", "--yes", "--json", code=None).splitlines()
-        )
+        before, after = map(json.loads, site.shell("a", f"{drill} --json", code=None).splitlines())
         assert after["lost_commits"] == 0
         if after["before"] != after["after"]:
             break

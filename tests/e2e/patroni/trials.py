@@ -9,6 +9,7 @@ two servers acknowledged writes concurrently.
 import argparse
 import os
 import random
+import signal
 import subprocess
 import sys
 import time
@@ -27,6 +28,16 @@ def kill_machine(lab, leader, _):
 
 def kill_postgres(lab, leader, _):
     """Kills only PostgreSQL. Patroni survives and reports the failure."""
+    lab.kill_postgres(leader)
+
+
+def crash_with_lagging_standbys(lab, leader, writer):
+    """Kills PostgreSQL after 100 commits that no standby has. Needs asynchronous commits."""
+    for pid in lab.sql(leader, "select pid from pg_stat_replication").split():
+        os.kill(int(pid), signal.SIGSTOP)
+    before = len(writer.commits)
+    lab.wait_for("100 commits", lambda: len(writer.commits) > before + 100)
+    lab.freeze(leader, "postgres")
     lab.kill_postgres(leader)
 
 

@@ -3,14 +3,18 @@
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 from pathlib import Path
 
 import pytest
 
+from godwit.postgres import check_replication_health
 from support.ports import reserve_port
-from support.postgres import PROGRAMS, own_user, wait_for
+from support.postgres import PROGRAMS, Server, own_user, wait_for
+from support.programs import run
+from support.relay import Relay
 from support.wait import eventually
 
 pytestmark = pytest.mark.databases
@@ -72,8 +76,22 @@ def test_status_and_lag_reflect_the_servers(godwit_pg, servers, a, b):
 def test_status_explains_its_failure(godwit_pg, a, b):
     assert "None of these servers accepts writes" in godwit_pg("status", b.url, code=1)
     assert "\t" not in godwit_pg("status", "host=127.0.0.1 port=1", code=1)
-    # After the primary has responded, `status` waits only briefly for the other servers.
-    eventually(lambda: "listed twice" in godwit_pg("status", a.url, a.url, code=None))
+    assert "listed twice" in godwit_pg("status", a.url, a.url, code=None)
+
+
+@pytest.mark.parametrize("distant", ["a", "b"])
+def test_a_server_at_a_300_ms_round_trip_is_healthy_and_has_no_lag(godwit_pg, servers, distant):
+    servers["a"].sql("insert into t values (1, '')")
+    wait_for("the commit is old", lambda: servers["b"].sql(
+        "select now() - pg_last_xact_replay_timestamp() > '6s'") == "t")
+    with Relay(servers[distant].port, round_trip=0.3) as relay:
+        urls = [url.replace(str(servers[distant].port), str(relay.port)) for url in servers.urls]
+        godwit_pg("status", *urls)
+        godwit_pg("lag", *urls, "--max-lag", "5s")
+        checks = json.loads(godwit_pg("doctor", *urls, "--json", code=None))["checks"]
+        assert [each["severity"] for each in checks if each["id"] == "server"] == ["ok"] * 3
+        health = check_replication_health(urls[0], urls[1:])
+        assert [each["healthy"] for each in (health["primary"], *health["replicas"])] == [True] * 3
 
 
 def test_status_fails_if_etcd_is_unreachable(godwit_pg, servers):
@@ -86,6 +104,13 @@ def test_status_fails_if_etcd_is_unreachable(godwit_pg, servers):
     )
 
 
+def test_connection_strings_work_although_the_config_is_unreadable(godwit_pg, servers, a):
+    config = Path(servers.lab, "godwit.toml")
+    config.write_text('[api]\noperate_token_file = "/nowhere/token"\n')
+    assert "healthy" in godwit_pg("status", a.url, "--config", str(config), code=None)
+    assert "/nowhere/token" in godwit_pg("status", "shop", "--config", str(config), code=2)
+
+
 def test_doctor_finds_unsafe_settings(godwit_pg, servers, a):
     report = json.loads(godwit_pg("doctor", *servers.urls, "--json", code=1))
     found = {(each["id"], each["severity"]) for each in report["checks"]}
@@ -94,6 +119,7 @@ def test_doctor_finds_unsafe_settings(godwit_pg, servers, a):
             ("fsync", "problem"),
             ("zone", "warning"),
             ("manager", "warning"),
+            ("archive", "warning"),
             ("readers", "advice"),
             ("copies", "ok"),
             ("slot_limit", "ok"),
@@ -161,6 +187,26 @@ def test_add_replica_works_for_a_replication_role_and_lists_remaining_steps(godw
     assert "alter system set max_slot_wal_keep_size" in text
 
 
+@pytest.mark.parametrize("role", ["postgres", "replicator"])
+def test_add_replica_copies_settings_from_outside_the_data(godwit_pg, servers, a, cleanup, role):
+    os.chmod(servers.lab, 0o777)
+    a.sql("create role replicator login replication")
+    a.stop()
+    settings = shutil.move(f"{a.directory}/postgresql.conf", servers.lab)
+    with open(settings, "a") as file:
+        file.write("timezone = 'Asia/Singapore'\ndatestyle = 'SQL, DMY'\n"
+                   "search_path = '\"it''s\\\\\", public'\napp.tenant = 'shop'\n")
+    a.start(options=["-c", f"config_file={settings}"])
+    copy = Server("new", f"{servers.lab}/new", reserve_port())
+    godwit_pg("add-replica", f"host=127.0.0.1 port={a.port} user={role}", copy.directory,
+              "--port", str(copy.port), "--no-start", **own_user())
+    cleanup.callback(copy.stop)
+    copy.start()
+    for name in ["timezone", "datestyle", "intervalstyle", "search_path", "max_connections",
+                 "default_text_search_config", *["app.tenant"] * (role == "postgres")]:
+        assert copy.sql(f"show {name}") == a.sql(f"show {name}")
+
+
 def test_add_replica_finds_matching_programs_and_explains_a_failed_start(godwit_pg, servers, a):
     os.chmod(servers.lab, 0o777)
     version = a.sql("show server_version_num")[:2]
@@ -205,3 +251,26 @@ def test_add_replica_refuses_a_disk_that_is_too_small(program, servers, a):
     assert done.returncode == 4, done.stdout + done.stderr
     assert re.search("the copy needs .*nothing was written", done.stderr)
     assert a.sql("select count(*) from pg_replication_slots where slot_name = 'new'") == "0"
+
+
+def test_add_replica_registers_a_debian_cluster_that_starts_at_boot(program, servers, a):
+    if subprocess.run(["unshare", "--mount", "true"], capture_output=True).returncode:
+        pytest.skip("private mounts need root")
+    version, port = a.sql("show server_version_num")[:2], reserve_port()
+    script = f"""
+        for each in /etc/postgresql /var/lib/postgresql /var/log/postgresql /run/postgresql; do
+          mkdir -p $each; mount -t tmpfs -o uid=$(id -u postgres),mode=755 tmpfs $each
+        done
+        setpriv --reuid=postgres --regid=postgres --init-groups {program} pg add-replica \\
+          '{a.url}' /var/lib/postgresql/{version}/copy --name copy --port {port}
+        # The following commands do what Debian's systemd units do at a shutdown and a boot.
+        pg_ctlcluster --skip-systemctl-redirect {version} copy stop
+        mkdir {servers.lab}/units
+        /lib/systemd/system-generators/postgresql-generator {servers.lab}/units
+        test -L {servers.lab}/units/postgresql.service.wants/postgresql@{version}-copy.service
+        pg_ctlcluster --skip-systemctl-redirect {version} copy start
+        psql -XAt -h 127.0.0.1 -p {port} -U postgres -c 'select pg_is_in_recovery()'"""
+    # The new PID namespace ends the copy with the script.
+    output = run("unshare", "--mount", "--pid", "--fork", "--mount-proc", "sh", "-ec", script,
+                 cwd="/", env={**os.environ, "HOME": servers.lab})
+    assert "after a reboot" not in output and output.endswith("\nt\n")

@@ -1,0 +1,36 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "config/config.h"
+
+// The config that `godwit serve` runs and `godwit init` writes.
+namespace godwit::config {
+
+/// One group with a primary, and an S3 endpoint on which one access key may do everything.
+struct Starter {
+  static constexpr const char* kAccessKey = "admin";
+
+  std::vector<std::string> stores;  ///< URLs or paths; the first is the primary
+  std::string mode = "async";
+  std::string s3_listen = S3Config().listen;
+  std::string api_listen = ApiConfig().listen;
+  /// If empty, a directory under $XDG_STATE_HOME that depends only on the first store, so that
+  /// unrelated stores never share state.
+  std::string data_dir;
+};
+
+/// The result of `prepare_starter`.
+struct StarterConfig {
+  std::string text;  ///< a godwit.toml with absolute paths and without secrets
+  Config config;     ///< `text`, parsed
+  std::string secret_file;
+};
+
+/// Renders and validates the config. Creates `data_dir` and the access key's secret there, unless
+/// they exist. Blocks. Errors: invalid_argument; those of `Disk`.
+[[nodiscard]] Result<StarterConfig> prepare_starter(World& world, const Starter& starter,
+                                                    const std::string& working_directory);
+
+}  // namespace godwit::config
