@@ -24,9 +24,9 @@ constexpr double kSteepBackOff = 2;
 /// the limit is only slightly too high.
 constexpr double kKeptShare = 0.9;
 constexpr Duration kQuotaPeriod = std::chrono::seconds(1);
-/// The nth success after a back-off shortens the interval by n times this share. About 55 successes
-/// undo a gentle back-off, and about 320 lift the strictest limit.
-constexpr double kRecoveryStep = 0.00012;
+/// The nth success after a back-off shortens the interval by n times this share. About 35 successes
+/// undo a gentle back-off, and about 200 lift the strictest limit.
+constexpr double kRecoveryStep = 0.0003;
 
 bool is_read(Operation operation) {
   return operation == Operation::head || operation == Operation::get ||
