@@ -20,8 +20,9 @@ gateway::Groups open_groups(const gateway::Config& config, const Groups& groups)
   for (const auto& [name, served] : groups.all()) {
     if (!served.host || !config.uses(name)) continue;
     node::Session& session = served.host->session();
-    open.emplace(name, gateway::Group{&session.group(), session.streaming_context({}, {}),
-                                      session.region(), session.call_timeout()});
+    open.emplace(
+        name, gateway::Group{&session.group(), session.streaming_context({}, {}), session.region(),
+                             session.call_timeout(), session.with_primary().has_value()});
   }
   return open;
 }

@@ -67,7 +67,8 @@ S3Result<Bucket> Buckets::resolve(const BucketLocation& location,
                 .prefix = location.prefix,
                 .context = group.context.with_request_id(request_id),
                 .timeout = group.timeout,
-                .reads = {.region = group.region}};
+                .reads = {.region = group.region},
+                .reads_only_committed = group.has_primary};
 }
 
 S3Result<Bucket> Buckets::markers(const std::string& request_id) const {

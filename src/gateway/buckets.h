@@ -17,6 +17,7 @@ struct Group {
   Context context;     ///< has no deadline
   std::string region;  ///< this node's region
   Duration timeout{};  ///< per operation, excluding body transfer time; 0 disables it
+  bool has_primary = false;
 };
 using Groups = std::map<std::string, Group>;
 
@@ -27,6 +28,8 @@ struct Bucket {
   Context context;  ///< has no deadline
   Duration timeout{};
   ReadOptions reads;  ///< the options for every read
+  /// If true, a read returns a write only once the write has the copies that its mode requires.
+  bool reads_only_committed = false;
 
   /// Prepends the bucket's prefix to an S3 key. Rejects invalid, reserved and overlong keys.
   [[nodiscard]] S3Result<std::string> key_of(const std::string& key) const;

@@ -135,8 +135,9 @@ S3Task<std::string> complete(const Call& call, const OpenUpload& upload,
                              std::vector<PartInfo> parts) {
   const std::optional<std::string> expected = compose_etag(parts);
   S3Result<std::string> etag = co_await assemble(call, upload, std::move(parts));
-  if (!etag && etag.error().code == kNoSuchUpload) {
-    const Bucket& bucket = upload.object.bucket;
+  const Bucket& bucket = upload.object.bucket;
+  // An uncommitted object may be left from a completion that failed for lack of copies.
+  if (!etag && etag.error().code == kNoSuchUpload && bucket.reads_only_committed) {
     const Context context = bucket.operation_context();
     const Result<Head> head = co_await bucket.group->head(context, upload.object.key, bucket.reads);
     if (!head && head.error().code() != Code::not_found)

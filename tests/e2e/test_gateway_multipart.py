@@ -2,10 +2,13 @@
 import contextlib
 
 import pytest
+from botocore.exceptions import ClientError
 
 from support.daemon import GROUP, write_private
-from support.gateway import (MIB, b64, etag_of, multipart_etag_of, noise, raises_s3_error,
-                             with_ceph_as_target_too, with_each_primary, with_layouts)
+from support.fake_s3 import CREDENTIALS, FakeS3, refuse
+from support.gateway import (MIB, b64, client_of, etag_of, multipart_etag_of, noise,
+                             raises_s3_error, with_ceph_as_target_too, with_each_primary,
+                             with_layouts)
 from support.wait import eventually
 
 # Key -> the part sizes, and the order in which the parts are sent.
@@ -177,3 +180,21 @@ def test_staged_parts_are_encrypted_durable_and_removed_by_abort_or_gc(gateway, 
     assert len(staged_files()) == 3
     godwit("gc", gateway.stores["dir"], "--older-than", "0s")
     assert staged_files() == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("topology, group", [
+    ("primary_replica", 'mode = "semi_sync"\n'), ("multi_primary", 'mode = "semi_sync"\n'),
+    ("leaderless", "write_quorum = 2\nread_quorum = 1\n")], ids=["primary", "multi", "leaderless"])
+def test_repeating_a_completion_does_not_acknowledge_a_single_copy(gateway, topology, group):
+    with FakeS3() as other:
+        gateway.stores = {"a": f"file://{gateway.home}/a", "b": other.url()}
+        gateway.configure("a", topology=topology, group=group)
+        gateway.daemon.start(env=CREDENTIALS).wait_settled()
+        gateway.s3 = client_of(gateway.endpoint)
+        upload = gateway.create_upload("k")
+        etags = {1: gateway.upload_part(upload, 1, b"x")}
+        other.rules.append(lambda request: request.key == "k" and refuse(500, "InternalError"))
+        for _ in range(2):
+            with pytest.raises(ClientError):
+                gateway.complete_upload(upload, etags)

@@ -126,7 +126,8 @@ class GatewayTest : public testing::Test {
     Groups groups;
     for (const std::string name : {"main", "created"}) {
       groups_[name] = open_group(name);
-      groups.emplace(name, Group{groups_[name].get(), context_, "", kTimeout});
+      groups.emplace(name,
+                     Group{groups_[name].get(), context_, "", kTimeout, /*has_primary=*/true});
     }
     const Config config{.region = "eu-test-1",
                         .domain = "s3.test",
