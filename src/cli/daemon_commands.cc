@@ -26,7 +26,7 @@ int run_until_stopped(const daemon::DaemonOptions& options, const Streams& strea
 
 int report_failure(const Error& error, const Streams& streams) {
   streams.err << "godwit: " << error.to_string() << "\n";
-  return error.code() == Code::invalid_argument ? kUsage : kFatal;
+  return exit_code_of_error(error);
 }
 
 int run_configured(const std::vector<std::string>& settings, const GlobalOptions& options,

@@ -19,6 +19,12 @@ enum ExitCode : int {
   kInterrupted = 130
 };
 
+/// Maps an error that ended a command to an exit code.
+[[nodiscard]] inline int exit_code_of_error(const Error& error) {
+  if (error.code() == Code::invalid_argument) return kUsage;
+  return error.code() == Code::cancelled ? kInterrupted : kFatal;
+}
+
 /// Returns an invalid_argument error, which ends a command with `kUsage`.
 [[nodiscard]] inline std::unexpected<Error> usage_error(std::string message, std::string hint) {
   return fail(Error(Code::invalid_argument, std::move(message)).with_hint(std::move(hint)));

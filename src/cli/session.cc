@@ -21,12 +21,6 @@ bool may_write_in(Disk& disk, const std::string& directory) {
   return file || file.error().code() != Code::permission_denied;
 }
 
-/// Maps an error that ended a command to an exit code.
-int exit_code_of_error(const Error& error) {
-  if (error.code() == Code::invalid_argument) return kUsage;
-  return error.code() == Code::cancelled ? kInterrupted : kFatal;
-}
-
 }  // namespace
 
 Session::Session(const GlobalOptions& options, const Streams& streams)

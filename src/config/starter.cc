@@ -11,6 +11,7 @@
 
 #include "base/checksum.h"
 #include "world/disk.h"
+#include "world/secret.h"
 
 namespace godwit::config {
 namespace {
@@ -75,9 +76,7 @@ Result<void> create_secret(World& world, const std::string& data_dir, const std:
   GODWIT_TRY(const auto existing, read_secret_if_there(disk, path, kKiB));
   if (existing) return {};
   GODWIT_CHECK(make_private_directory(disk, data_dir, std::array{path}));
-  std::array<std::byte, 20> bytes{};
-  world.fill_secure_random(bytes);
-  GODWIT_CHECK(replace_file(disk, path, as_bytes(to_hex(bytes) + "\n"), Access::owner_only));
+  GODWIT_CHECK(replace_file(disk, path, as_bytes(new_secret(world) + "\n"), Access::owner_only));
   return {};
 }
 

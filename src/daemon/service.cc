@@ -2,10 +2,8 @@
 
 #include <fmt/format.h>
 
-#include <array>
 #include <utility>
 
-#include "base/checksum.h"
 #include "base/duration.h"
 #include "daemon/event_webhook.h"
 #include "daemon/exposure.h"
@@ -13,6 +11,7 @@
 #include "node/admin.h"
 #include "world/context.h"
 #include "world/disk.h"
+#include "world/secret.h"
 #include "world/signal.h"
 
 namespace godwit::daemon {
@@ -23,12 +22,6 @@ constexpr Duration kGrace = std::chrono::seconds(3);
 
 constexpr Duration kAccessLogInterval = std::chrono::seconds(1);
 constexpr Duration kMaxFlushTime = std::chrono::seconds(5);
-
-std::string new_token(World& world) {
-  std::array<std::byte, 32> bytes{};
-  world.fill_secure_random(bytes);
-  return to_hex(bytes);
-}
 
 void log_closing(LineLog& log, const GroupClosing& closing) {
   if (!closing.report) {
@@ -117,7 +110,7 @@ Task<void> Service::listen_with_generated_token() {
   std::string& token = config_.api.generated_token;
   token = http::first_token(saved.value_or(""));
   const bool is_new = token.empty();
-  if (is_new) token = new_token(world_);
+  if (is_new) token = new_secret(world_, 32);
   GODWIT_CO_CHECK(listen());
   if (config_.api.operate_token.empty()) {
     log_.write(LogLevel::info, "the API requires the generated token", {{"file", path}});

@@ -7,9 +7,9 @@
 #include <array>
 #include <set>
 
-#include "base/checksum.h"
 #include "base/text.h"
 #include "http/transport.h"
+#include "world/secret.h"
 
 namespace godwit::patroni {
 namespace {
@@ -234,9 +234,7 @@ Result<void> check(const Plan& plan) {
 Result<Secrets> make_secrets(World& world, const Plan& plan) {
   Secrets secrets;
   for (const char* const role : {kSuperuser, kReplicator, kMonitor}) {
-    std::array<std::byte, 20> bytes{};
-    world.fill_secure_random(bytes);
-    secrets.passwords[role] = to_hex(bytes);
+    secrets.passwords[role] = new_secret(world);
   }
   GODWIT_TRY(secrets.ca, make_ca(plan.scope + " CA", world.wall_now()));
   return secrets;

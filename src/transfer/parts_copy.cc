@@ -283,8 +283,8 @@ class PartsCopy {
     if (in_service_) {
       Result<PartInfo> copied = co_await copy_part(number);
       if (copied || copied.error().code() != Code::precondition_failed) co_return copied;
-      // SeaweedFS rejects even the correct ETag of a multipart source. A read finds out which it
-      // is.
+      // SeaweedFS rejects even the correct ETag of a multipart source. Streaming the part
+      // also fails if the source has really changed.
     }
     co_return co_await send(number);
   }
