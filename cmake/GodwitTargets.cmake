@@ -5,7 +5,7 @@
 set(GODWIT_LAYERS
   base world kv http store store_memory store_file store_rocksdb store_s3 store_table store_redis
   store_postgres store_schemes store_layers store_coding clock crdt catalog coordination transfer
-  replica group primary repair peers gateway node library postgres patroni config daemon cli)
+  replica group primary repair peers objects gateway node library postgres patroni config daemon cli)
 
 # godwit_add_library(NAME SOURCES file... DEPS layer... [LINK library...]
 #                    [TESTS file... [TEST_DEPS layer...]])

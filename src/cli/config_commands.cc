@@ -11,7 +11,7 @@ namespace godwit::cli {
 namespace {
 
 void describe_s3(Session& session, const config::S3Config& s3) {
-  const gateway::Config& config = s3.gateway;
+  const objects::Config& config = s3.gateway;
   const std::string scheme = s3.certificate_file.empty() ? "http://" : "https://";
   session.output().line(
       fmt::format("s3 on {}{}: {}", scheme, s3.listen, counted(config.keys.size(), "access key")));

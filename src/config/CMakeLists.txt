@@ -1,7 +1,7 @@
 find_package(tomlplusplus REQUIRED)
 godwit_add_library(config
   SOURCES config.cc environment_group.cc keys.cc starter.cc value.cc
-  DEPS base world http store store_coding gateway node patroni
+  DEPS base world http store store_coding objects node patroni
   LINK tomlplusplus::tomlplusplus
   TESTS config_test.cc)
 if(GODWIT_TESTS)

@@ -439,7 +439,7 @@ Result<void> Reader::read_s3(const toml::table& root) {
   if (node == nullptr) return {};
   GODWIT_CHECK(read_table(*node, s3_keys(), "s3", config_.s3.emplace()));
   const toml::table& table = *node->as_table();
-  const gateway::Config& s3 = config_.s3->gateway;
+  const objects::Config& s3 = config_.s3->gateway;
   if (!s3.new_buckets_in.empty())
     GODWIT_CHECK(check_group(s3.new_buckets_in, *table.get("new_buckets_in")));
   GODWIT_CHECK(read_named(table.get(kBuckets), "s3.buckets", &Reader::read_bucket));
@@ -464,10 +464,10 @@ Result<void> Reader::check_group(const std::string& name, const toml::node& node
 }
 
 Result<void> Reader::read_bucket(const std::string& name, const toml::node& node) {
-  gateway::Config& s3 = config_.s3->gateway;
-  if (const auto valid = gateway::check_bucket_name(name); !valid)
+  objects::Config& s3 = config_.s3->gateway;
+  if (const auto valid = objects::check_bucket_name(name); !valid)
     return error_at(node, valid.error());
-  gateway::BucketLocation& bucket = s3.buckets[name];
+  objects::BucketLocation& bucket = s3.buckets[name];
   GODWIT_CHECK(read_table(node, bucket_keys(), "s3.buckets." + name, bucket));
   GODWIT_CHECK(check_group(bucket.group, node));
   // Clients may create a bucket at any prefix of that group, which could overlap this bucket.
@@ -487,12 +487,12 @@ Result<void> Reader::read_bucket(const std::string& name, const toml::node& node
 }
 
 Result<void> Reader::read_access_key(const std::string& name, const toml::node& node) {
-  gateway::Config& s3 = config_.s3->gateway;
+  objects::Config& s3 = config_.s3->gateway;
   const std::string section = fmt::format("[s3.keys.{}]", name);
   if (name.empty() || name.find_first_of("/, =") != std::string::npos) {
     return error_at(node, section + ": invalid access key id", "use letters, digits and -");
   }
-  gateway::AccessKey& key = s3.keys.emplace_back(name);
+  objects::AccessKey& key = s3.keys.emplace_back(name);
   GODWIT_CHECK(read_table(node, access_key_keys(), "s3.keys." + name, key));
   if (key.secret.empty()) return error_at(node, section + " has no secret", "add secret_key_file");
   std::vector<std::string> patterns;
@@ -509,7 +509,7 @@ Result<void> Reader::read_access_key(const std::string& name, const toml::node& 
   if (!s3.new_buckets_in.empty()) return {};
   const std::vector<std::string> buckets = names_of(s3.buckets);
   for (const std::string& pattern : patterns) {
-    if (std::ranges::any_of(buckets, std::bind_front(gateway::names_bucket, pattern))) continue;
+    if (std::ranges::any_of(buckets, std::bind_front(objects::names_bucket, pattern))) continue;
     return error_at(node, fmt::format("{}: there is no bucket '{}'", section, pattern),
                     suggest(pattern, buckets));
   }

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "gateway/config.h"
 #include "godwit/config.h"
+#include "objects/config.h"
 #include "patroni/managed_cluster.h"
 #include "store/spec.h"
 #include "world/world.h"
@@ -58,7 +58,7 @@ struct S3Config {
   std::string key_file;
   std::size_t max_connections = 2048;
   Duration upload_expiry = std::chrono::days(7);  ///< 0: incomplete uploads never expire
-  gateway::Config gateway;
+  objects::Config gateway;
 };
 
 enum class LogFormat : std::uint8_t { text, json };

@@ -526,8 +526,8 @@ Keys<S3Config> s3_keys() {
   return keys;
 }
 
-Keys<gateway::AccessKey> access_key_keys() {
-  using T = gateway::AccessKey;
+Keys<objects::AccessKey> access_key_keys() {
+  using T = objects::AccessKey;
   Keys<T> keys;
   add_login_secret(keys, "secret_key", GODWIT_FIELD(secret), "the secret key");
   keys.push_back(
@@ -544,8 +544,8 @@ Keys<gateway::AccessKey> access_key_keys() {
   return keys;
 }
 
-Keys<gateway::BucketLocation> bucket_keys() {
-  using T = gateway::BucketLocation;
+Keys<objects::BucketLocation> bucket_keys() {
+  using T = objects::BucketLocation;
   return {key("group", GODWIT_FIELD(group), "the group that holds the bucket's objects"),
           key("prefix", GODWIT_FIELD(prefix),
               "key prefix in the group, ending in `/` (default: the bucket is the whole group)")};

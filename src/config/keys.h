@@ -60,8 +60,8 @@ struct GroupDraft {
 [[nodiscard]] Keys<NodeConfig> node_keys();
 [[nodiscard]] Keys<ApiConfig> api_keys();
 [[nodiscard]] Keys<S3Config> s3_keys();
-[[nodiscard]] Keys<gateway::AccessKey> access_key_keys();
-[[nodiscard]] Keys<gateway::BucketLocation> bucket_keys();
+[[nodiscard]] Keys<objects::AccessKey> access_key_keys();
+[[nodiscard]] Keys<objects::BucketLocation> bucket_keys();
 [[nodiscard]] Keys<LogConfig> log_keys();
 [[nodiscard]] Keys<StoreDraft> store_keys();
 [[nodiscard]] Keys<GroupDraft> group_keys();

@@ -142,9 +142,9 @@ asio::awaitable<void> Reload::apply_s3() {
   }
   // Permissions name buckets, so new permissions must not apply to the old buckets.
   const bool have_buckets_changed = has_changed("s3.buckets.") || has_changed("s3.new_buckets_in");
-  std::vector<gateway::AccessKey>& current = running_.config.s3->gateway.keys;
-  std::vector<gateway::AccessKey> keys = new_config_.s3->gateway.keys;
-  if (have_buckets_changed) keys = gateway::without_new_rights(current, keys);
+  std::vector<objects::AccessKey>& current = running_.config.s3->gateway.keys;
+  std::vector<objects::AccessKey> keys = new_config_.s3->gateway.keys;
+  if (have_buckets_changed) keys = objects::without_new_rights(current, keys);
   const auto taken = co_await running_.s3->set_keys(keys);
   if (taken) current = std::move(keys);
   if (taken && have_buckets_changed) {

@@ -8,20 +8,20 @@ namespace {
 /// Maximum number of calls queued for the S3 gateway's thread, by reloads and metrics.
 constexpr std::size_t kMaxCalls = 256;
 
-std::shared_ptr<EventLoop> loop_of(const gateway::Config& config, const Groups& groups) {
+std::shared_ptr<EventLoop> loop_of(const objects::Config& config, const Groups& groups) {
   for (const auto& [name, group] : groups.all()) {
     if (config.uses(name)) return group.config->event_loop;
   }
   return nullptr;
 }
 
-gateway::Groups open_groups(const gateway::Config& config, const Groups& groups) {
-  gateway::Groups open;
+objects::Groups open_groups(const objects::Config& config, const Groups& groups) {
+  objects::Groups open;
   for (const auto& [name, served] : groups.all()) {
     if (!served.host || !config.uses(name)) continue;
     node::Session& session = served.host->session();
     open.emplace(
-        name, gateway::Group{&session.group(), session.streaming_context({}, {}), session.region(),
+        name, objects::Group{&session.group(), session.streaming_context({}, {}), session.region(),
                              session.call_timeout(), session.with_primary().has_value()});
   }
   return open;
@@ -50,7 +50,7 @@ Task<http::Endpoint> S3Endpoint::listen(const config::S3Config& config) {
   }));
 }
 
-Task<void> S3Endpoint::set_keys(const std::vector<gateway::AccessKey>& keys) {
+Task<void> S3Endpoint::set_keys(const std::vector<objects::AccessKey>& keys) {
   return engine_.call(node::deferred([this, &keys] {
     gateway_->set_keys(keys);
     return Result<void>();

@@ -22,7 +22,7 @@ class S3Endpoint {
   /// Starts listening. Errors: see `http::listen`.
   [[nodiscard]] Task<http::Endpoint> listen(const config::S3Config& config);
   /// Replaces the access keys for subsequent requests.
-  [[nodiscard]] Task<void> set_keys(const std::vector<gateway::AccessKey>& keys);
+  [[nodiscard]] Task<void> set_keys(const std::vector<objects::AccessKey>& keys);
   [[nodiscard]] Task<gateway::RequestMetrics> metrics();
   /// See `http::Server::renew_certificate`.
   [[nodiscard]] Task<void> renew_certificate(const http::TlsOptions& own);

@@ -1,9 +1,9 @@
 godwit_add_library(gateway
-  SOURCES admission_control.cc auth.cc bucket_calls.cc buckets.cc call.cc chunk_decoder.cc config.cc fair_pool.cc
-          gateway.cc listing.cc object_calls.cc object_headers.cc payload.cc request.cc routes.cc s3_error.cc
+  SOURCES admission_control.cc auth.cc bucket_calls.cc call.cc chunk_decoder.cc fair_pool.cc
+          gateway.cc object_calls.cc object_headers.cc payload.cc request.cc routes.cc
           upload_calls.cc xml.cc
-  DEPS base world http store store_s3 transfer group
+  DEPS base world http store store_s3 transfer group objects
   LINK PkgConfig::ZLIB
   TESTS auth_test.cc chunk_decoder_test.cc gateway_failure_test.cc gateway_multipart_test.cc gateway_test.cc
-        listing_test.cc xml_test.cc
+        xml_test.cc
   TEST_DEPS primary gateway_client store_layers store_memory)

@@ -4,9 +4,9 @@
 #include <memory>
 #include <string>
 
-#include "gateway/config.h"
 #include "gateway/fair_pool.h"
-#include "gateway/s3_error.h"
+#include "gateway/names.h"
+#include "objects/config.h"
 #include "transfer/incoming.h"
 #include "world/rate_limit.h"
 

@@ -5,9 +5,9 @@
 
 #include "gateway/access_record.h"
 #include "gateway/admission_control.h"
-#include "gateway/buckets.h"
 #include "gateway/payload.h"
 #include "gateway/xml.h"
+#include "objects/buckets.h"
 
 /// The S3 operations. Source: docs.aws.amazon.com, Amazon S3 API Reference, "Actions".
 namespace godwit::gateway {

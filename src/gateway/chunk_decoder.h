@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "gateway/s3_error.h"
+#include "gateway/names.h"
 #include "http/sigv4.h"
 
 namespace godwit::gateway {

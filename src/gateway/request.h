@@ -5,9 +5,9 @@
 #include <string>
 #include <string_view>
 
-#include "gateway/config.h"
-#include "gateway/s3_error.h"
+#include "gateway/names.h"
 #include "http/request_parser.h"
+#include "objects/config.h"
 
 /// Parses the heads of S3 requests. Does no I/O.
 namespace godwit::gateway {

@@ -4,7 +4,7 @@
 #include <string_view>
 #include <vector>
 
-#include "gateway/s3_error.h"
+#include "gateway/names.h"
 #include "store/store.h"
 
 /// Reads and writes the XML documents of the S3 API. Does no I/O.

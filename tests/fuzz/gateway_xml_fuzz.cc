@@ -15,7 +15,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto parts = gateway::parse_completion(text)) {
     must(check_parts(*parts).has_value() && parts->back().number <= gateway::kMaxPartNumber);
   }
-  must(s3::root_name(gateway::error_document({gateway::kNoSuchKey, text}, "")) == "Error");
+  must(s3::root_name(gateway::error_document({objects::kNoSuchKey, text}, "")) == "Error");
   if (text.empty()) return 0;
   const std::string written = gateway::XmlWriter("Delete").open("Object").add("Key", text).finish();
   const auto again = gateway::parse_deletions(written);

@@ -226,10 +226,10 @@ asio::awaitable<void> Cluster::start(Node& node) {
 
 void Cluster::start_gateway(Node& node) {
   const http::Credentials credentials{.access_key = "simulator", .secret_key = "secret"};
-  const gateway::Config config{
+  const objects::Config config{
       .keys = {{credentials.access_key, credentials.secret_key, {"*"}, {"*"}, {"*"}, {"*"}}},
       .buckets = {{S3Workload::kBucket, {.group = "g"}}}};
-  const gateway::Groups groups{
+  const objects::Groups groups{
       {"g", {node.group.get(), Context(*node.world), node.name, options_.timeouts.call}}};
   node.gateway = std::make_unique<gateway::Gateway>(*node.world, config, groups, null_log());
   node.s3 = std::make_unique<test::GatewayClient>(*node.gateway, credentials);

@@ -300,7 +300,7 @@ def kind_that_finds(name):
     file = next(file for each, file, *_ in MUTANTS if each == name)
     if file.startswith(("src/store/", "src/transfer/")):
         return "mover"
-    return "failover" if file in OF_PRIMARY or file.startswith("src/gateway/") else "primaries"
+    return "failover" if file in OF_PRIMARY or file.startswith(("src/gateway/", "src/objects/")) else "primaries"
 
 
 def found(name, limit):

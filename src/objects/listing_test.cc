@@ -1,4 +1,4 @@
-#include "gateway/listing.h"
+#include "objects/listing.h"
 
 #include <gtest/gtest.h>
 
@@ -6,7 +6,7 @@
 #include "support/run_task.h"
 #include "world/sim/sim_world.h"
 
-namespace godwit::gateway {
+namespace godwit::objects {
 namespace {
 
 class Counted final : public Listing {
@@ -79,4 +79,4 @@ TEST_F(Pages, a_key_after_the_highest_character_does_not_repeat_its_prefix) {
 }
 
 }  // namespace
-}  // namespace godwit::gateway
+}  // namespace godwit::objects

@@ -1,11 +1,11 @@
-#include "gateway/config.h"
+#include "objects/config.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
-namespace godwit::gateway {
+namespace godwit::objects {
 namespace {
 
 using Patterns = std::vector<std::string>;
@@ -83,4 +83,4 @@ Result<void> check_bucket_name(std::string_view name) {
                   .with_hint("use 3 to 63 lower-case letters, digits, dots and hyphens"));
 }
 
-}  // namespace godwit::gateway
+}  // namespace godwit::objects

@@ -4,12 +4,12 @@
 #include <string>
 #include <vector>
 
-#include "gateway/config.h"
-#include "gateway/listing.h"
-#include "gateway/s3_error.h"
 #include "group/group_interface.h"
+#include "objects/config.h"
+#include "objects/listing.h"
+#include "objects/s3_error.h"
 
-namespace godwit::gateway {
+namespace godwit::objects {
 
 /// A replication group (a set of stores with the same objects) that the gateway serves.
 struct Group {
@@ -72,4 +72,4 @@ class Buckets {
   std::map<std::string, MonoTime> seen_;  ///< when each bucket was last known to exist
 };
 
-}  // namespace godwit::gateway
+}  // namespace godwit::objects

@@ -1,4 +1,4 @@
-#include "gateway/buckets.h"
+#include "objects/buckets.h"
 
 #include <fmt/format.h>
 
@@ -8,7 +8,7 @@
 
 #include "store/objects.h"
 
-namespace godwit::gateway {
+namespace godwit::objects {
 namespace {
 
 /// Prefix of the empty objects that record which buckets exist. '_' is illegal in bucket names.
@@ -155,4 +155,4 @@ S3Task<void> Buckets::remove(const std::string& name, const std::string& request
   co_return S3Result<void>();
 }
 
-}  // namespace godwit::gateway
+}  // namespace godwit::objects

@@ -8,7 +8,7 @@
 
 #include "base/result.h"
 
-namespace godwit::gateway {
+namespace godwit::objects {
 
 /// The permission that an S3 operation requires. `any` means that any one of the four suffices.
 enum class Right : std::uint8_t { read, write, remove, list, any };
@@ -56,4 +56,4 @@ struct Config {
 /// Returns true if `bucket` matches a permission pattern of an `AccessKey`.
 [[nodiscard]] bool names_bucket(std::string_view pattern, std::string_view bucket);
 
-}  // namespace godwit::gateway
+}  // namespace godwit::objects

@@ -7,7 +7,7 @@
 
 #include "store/store.h"
 
-namespace godwit::gateway {
+namespace godwit::objects {
 
 /// Maximum number of entries per page, in S3 and in the stores.
 inline constexpr std::size_t kMaxPageSize = 1000;
@@ -38,4 +38,4 @@ using OpenListing = std::function<std::unique_ptr<Listing>(const ListOptions&)>;
 [[nodiscard]] Task<ListPage> list_page(const Context& context, const OpenListing& open,
                                        const PageQuery& query);
 
-}  // namespace godwit::gateway
+}  // namespace godwit::objects

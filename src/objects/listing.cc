@@ -1,9 +1,9 @@
-#include "gateway/listing.h"
+#include "objects/listing.h"
 
 #include <algorithm>
 #include <utility>
 
-namespace godwit::gateway {
+namespace godwit::objects {
 namespace {
 
 /// U+10FFFF, the highest code point. Appended to skip a prefix; S3 rejects 0xFF as invalid UTF-8.
@@ -54,4 +54,4 @@ Task<ListPage> list_page(const Context& context, const OpenListing& open, const 
   co_return page;
 }
 
-}  // namespace godwit::gateway
+}  // namespace godwit::objects

@@ -1,10 +1,10 @@
-#include "gateway/s3_error.h"
+#include "objects/s3_error.h"
 
 #include <fmt/format.h>
 
 #include <cctype>
 
-namespace godwit::gateway {
+namespace godwit::objects {
 namespace {
 
 S3Code s3_code_of(Code code) {
@@ -57,4 +57,4 @@ S3Error::S3Error(const Error& error) : S3Error(s3_code_of(error.code()), error) 
 S3Error::S3Error(S3Code s3_code, const Error& error)
     : code(s3_code), message(client_message(s3_code, error)), cause(error.to_string()) {}
 
-}  // namespace godwit::gateway
+}  // namespace godwit::objects

@@ -7,7 +7,7 @@
 
 #include "world/task.h"
 
-namespace godwit::gateway {
+namespace godwit::objects {
 
 /// An S3 error code and its HTTP status.
 /// Source: docs.aws.amazon.com, Amazon S3 API Reference, "Error responses".
@@ -90,4 +90,4 @@ template <class T>
   }
 }
 
-}  // namespace godwit::gateway
+}  // namespace godwit::objects
