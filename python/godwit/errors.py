@@ -6,6 +6,7 @@ All derive from `GodwitError`. Each error is also an instance of the matching bu
 from __future__ import annotations
 
 import functools
+from collections.abc import Callable
 from typing import Any
 
 
@@ -55,8 +56,7 @@ class TimedOutError(NetworkError):
     _built_in = (ConnectionError, TimeoutError)
 
 
-@functools.cache
-def combined(own: type[GodwitError], *others: type[Exception]) -> type[GodwitError]:
+def _combine(own: type[GodwitError], *others: type[Exception]) -> type[GodwitError]:
     """Returns a subclass of `own` and `others`, with the name of `own`. Its instances can be pickled."""
 
     def reduce(error: GodwitError) -> tuple[Any, ...]:
@@ -65,6 +65,10 @@ def combined(own: type[GodwitError], *others: type[Exception]) -> type[GodwitErr
     attributes = {"__module__": own.__module__, "__reduce__": reduce, "_own": own}
     attributes.update(pgcode=None, pgerror=None)  # psycopg2's own attributes are read-only
     return type(own.__name__, (own, *others), attributes)
+
+
+# The explicit type is for mypy 1.0, which does not consider classes hashable.
+combined: Callable[..., type[GodwitError]] = functools.cache(_combine)
 
 
 def _unpickle(own: Any, others: Any, args: tuple[Any, ...], state: dict[str, Any]) -> GodwitError:

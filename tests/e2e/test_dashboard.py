@@ -730,7 +730,9 @@ def test_postgres_servers_are_shown(page, daemon, postgres_servers):
         page.wait_text("standby\nhealthy\nLag\n0", standby)
         # Patroni is not running, so no server is the leader.
         page.wait_text("orders: no server accepts writes", "#attention")
-        with socket.create_connection(("127.0.0.1", port)):
+        with socket.create_connection(("127.0.0.1", port)) as client:
+            # A connection becomes a session with its first message, here an SSLRequest.
+            client.sendall(bytes.fromhex("00000008 04d2162f"))
             page.wait_text("Sessions\n1", "#postgres li[data-key=clients]")
         page.wait_text("Sessions\n0", "#postgres li[data-key=clients]")
         servers["b"].kill()

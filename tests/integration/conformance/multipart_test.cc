@@ -171,7 +171,10 @@ TEST_P(Parts, an_unknown_upload_is_not_found_and_aborting_it_is_fine) {
     EXPECT_TRUE(abort(unknown)) << unknown.id;
     EXPECT_EQ(arrived(unknown).error().code(), Code::not_found) << unknown.id;
     EXPECT_EQ(part(unknown, 1, 0, "x").error().code(), Code::not_found) << unknown.id;
-    expect_not_there(complete(unknown, {{1, 1, std::string(32, 'a')}}));
+    const Result<PutResult> completed = complete(unknown, {{1, 1, std::string(32, 'a')}});
+    // An ID that is a path never reaches a service, so the service's deviations do not apply.
+    unknown.id.starts_with("../") ? expect_refused(completed, Code::not_found)
+                                  : expect_not_there(completed);
   }
   EXPECT_TRUE(keys().empty());
 }
