@@ -27,6 +27,7 @@ struct Catalog::Batch {
   ReplicaState self;       ///< the state after the commit
   bool is_loaded = false;  ///< tables were reloaded, so `pending` has all unfinished writes
   std::vector<PendingWrite> pending;
+  std::set<std::string> changed_folders;
   bool is_done = false;
   ConditionVariable done;
 };
@@ -206,6 +207,58 @@ Task<std::vector<CatalogRow>> Catalog::gaps(Gap gap, const std::string& after,
   co_return co_await threads_->run_to_end(Traffic::reads, std::move(work));
 }
 
+Task<void> Catalog::walk(const std::string& prefix, const std::string& first,
+                         const EntryVisitor& visit) const {
+  Result<void> decoded;
+  const kv::RowVisitor visit_row = [&](std::string_view key, std::string_view value) {
+    Result<Entry> entry = decode_entry(value);
+    if (!entry) {
+      decoded = std::unexpected(std::move(entry).error());
+      return kv::WalkStep{.stops = true};
+    }
+    kv::WalkStep step = visit(key.substr(1), *entry);
+    if (!step.skip_to.empty()) step.skip_to = record_key(step.skip_to);
+    return step;
+  };
+  auto work = [&]() -> Result<void> {
+    const kv::Range all = rows_below(record_key(prefix), "");
+    return database_->walk(std::max(all.first, record_key(first)), all.end, visit_row);
+  };
+  GODWIT_CO_CHECK(co_await threads_->run_to_end(Traffic::reads, std::move(work)));
+  co_return decoded;
+}
+
+Task<Usage> Catalog::usage(const Context& context, const std::string& prefix) const {
+  if (prefix.empty()) co_return *self_.usage;
+  if (prefix == first_segment(prefix)) {
+    if (const auto cached = database_->get_cached(usage_key(prefix)))
+      co_return decode_usage(cached);
+    auto work = [&]() -> Result<Usage> {
+      GODWIT_TRY(const auto row, database_->get(usage_key(prefix)));
+      return decode_usage(row);
+    };
+    co_return co_await threads_->run_to_end(Traffic::reads, std::move(work));
+  }
+  Usage usage;
+  for (std::string after;;) {
+    GODWIT_CO_CHECK(context.check());
+    GODWIT_CO_TRY(const std::vector<CatalogRow> batch, co_await rows(prefix, after));
+    if (batch.empty()) co_return usage;
+    for (const CatalogRow& row : batch) usage.add(usage_of(row.key, row.entry));
+    after = batch.back().key;
+  }
+}
+
+std::uint64_t Catalog::generation(std::string_view folder) const {
+  const auto found = generations_.find(folder);
+  return found == generations_.end() ? 0 : found->second;
+}
+
+Task<void> Catalog::drain(const Context& context) {
+  Step nothing = [](CatalogTables& /*tables*/, RowBatch& /*changes*/) { return Result<void>(); };
+  return commit(context, std::move(nothing), kv::Durability::later);
+}
+
 asio::awaitable<void> Catalog::work() {
   while (true) {
     while (next_->steps.empty() && next_->reads.empty() && !is_closing_) co_await wake_.wait();
@@ -228,6 +281,7 @@ void Catalog::wake() {
 
 void Catalog::publish(Batch& batch) {
   self_ = std::move(batch.self);
+  for (const std::string& folder : batch.changed_folders) ++generations_[folder];
   if (batch.is_loaded) pending_.clear();
   for (PendingWrite& write : batch.pending) {
     if (write.stored_dot) {
@@ -258,6 +312,7 @@ Result<void> Catalog::execute(Batch& batch) {
   for (Read& read : batch.reads) GODWIT_CHECK(read(*tables));
   batch.self = tables->self();
   batch.pending = tables->take_pending();
+  batch.changed_folders = tables->take_changed_folders();
   tables_ = std::move(tables);
   return {};
 }

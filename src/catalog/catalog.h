@@ -102,6 +102,18 @@ class Catalog {
   /// order. An empty result marks the end.
   [[nodiscard]] Task<std::vector<CatalogRow>> rows(const std::string& prefix,
                                                    const std::string& after) const;
+  /// Calls `visit` on the blocking pool for the committed rows whose keys start with `prefix`,
+  /// from the key `first` on. All keys are object keys, including kv::WalkStep::skip_to.
+  using EntryVisitor = std::function<kv::WalkStep(std::string_view key, Entry& entry)>;
+  [[nodiscard]] Task<void> walk(const std::string& prefix, const std::string& first,
+                                const EntryVisitor& visit) const;
+  /// Counts the committed user objects below `prefix`. Cost: constant for "" and for a first
+  /// segment such as "photos/". Other prefixes need a scan, which fails when `context` ends.
+  [[nodiscard]] Task<Usage> usage(const Context& context, const std::string& prefix) const;
+  /// Returns a counter of the commits that changed a system record in `folder`, such as "keys".
+  [[nodiscard]] std::uint64_t generation(std::string_view folder) const;
+  /// Waits until all queued writes are committed. Stops waiting for a hung disk as `write` does.
+  [[nodiscard]] Task<void> drain(const Context& context);
   /// Returns up to `limit` keys after `after` whose object is missing for the reason `gap`.
   [[nodiscard]] Task<std::vector<CatalogRow>> gaps(Gap gap, const std::string& after,
                                                    std::size_t limit) const;
@@ -148,6 +160,7 @@ class Catalog {
   bool is_synced_ = true;                ///< blocking pool only; all writes are on stable storage
   ReplicaState self_;
   std::unordered_map<std::string, PendingWrite> pending_;
+  std::map<std::string, std::uint64_t, std::less<>> generations_;
   std::shared_ptr<Batch> next_;
   Signal wake_;
   Signal changed_;

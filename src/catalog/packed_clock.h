@@ -3,12 +3,13 @@
 #include "base/described.h"
 #include "catalog/rules.h"
 
-/// The binary encoding of write IDs (dots) and version vectors, for the catalog and for peers.
+/// The binary encoding of write IDs, version vectors and contents, for the catalog and for peers.
 namespace godwit {
 
 namespace catalog {
 BOOST_DESCRIBE_STRUCT(Dot, (), (replica, counter))
-}
+BOOST_DESCRIBE_STRUCT(Content, (), (etag, is_rebuilt, checksum, value, region, replaced))
+}  // namespace catalog
 
 template <>
 struct Packed<catalog::VersionVector> {
@@ -20,6 +21,20 @@ struct Packed<catalog::VersionVector> {
     for (auto left = packed.number(); left > 0 && unpack_from(packed, dot); --left)
       clock.raise(dot);
     return true;
+  }
+};
+
+template <>
+struct Packed<catalog::SharedContent> {
+  static void add(Packer& packer, const catalog::SharedContent& content) {
+    pack_into(packer, content != nullptr);
+    if (content) pack_into(packer, *content);
+  }
+  [[nodiscard]] static bool read(Unpacker& packed, catalog::SharedContent& content) {
+    if (packed.number() == 0) return true;
+    const auto fields = std::make_shared<catalog::Content>();
+    content = fields;
+    return unpack_from(packed, *fields);
   }
 };
 

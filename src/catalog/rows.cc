@@ -13,7 +13,13 @@ BOOST_DESCRIBE_STRUCT(LastComparison, (), (when, by, compared, differ, extra, pr
 }
 
 namespace godwit::catalog {
+
+BOOST_DESCRIBE_STRUCT(Usage, (), (objects, bytes))
+
 namespace {
+
+/// The oldest schema version that this release can read.
+constexpr std::uint32_t kOldestFormat = 2;
 
 constexpr std::uint64_t kComplete = 1;
 constexpr std::uint64_t kNewcomer = 2;
@@ -58,14 +64,33 @@ void read_epochs(Unpacker& row, std::vector<Version>& versions) {
   for (Version& version : versions) version.epoch = static_cast<std::uint32_t>(row.number());
 }
 
-void add_hidden(Packer& packer, const Record& record) {
-  if (record.hidden.empty()) return;
+/// Appends the hidden writes and the contents of the versions.
+void add_details(Packer& packer, const Record& record) {
   add_versions(packer, record.hidden);
   add_epochs(packer, record.hidden);
+  for (const Version& version : record.versions) pack_into(packer, version.content);
 }
 
 void read_hidden(Unpacker& row, Record& record) {
   if (has_more(row) && read_versions(row, record.hidden)) read_epochs(row, record.hidden);
+}
+
+bool read_contents(Unpacker& row, Record& record) {
+  const auto read = [&row](Version& version) { return unpack_from(row, version.content); };
+  return !has_more(row) || std::ranges::all_of(record.versions, read);
+}
+
+bool has_details(const Record& record) {
+  const auto has_content = [](const Version& version) { return version.content != nullptr; };
+  return !record.hidden.empty() || std::ranges::any_of(record.versions, has_content);
+}
+
+/// Returns false for the usual row, which has one version whose content is just the store's ETag.
+bool has_details(const Entry& entry) {
+  const Record& record = entry.record;
+  if (record.versions.size() != 1 || !record.hidden.empty()) return has_details(record);
+  const SharedContent& content = record.versions.front().content;
+  return !content || *content != Content{.etag = entry.stored.etag};
 }
 
 template <class T>
@@ -81,7 +106,7 @@ std::string encode(const ReplicaState& self) {
                               (self.has_synced ? kSynced : 0) | (self.is_seed ? kSeed : 0);
   return pack(kFormat, self.id, self.counter, self.clock, self.seen_in_records, self.last,
               self.read_from, self.read_by, self.is_paused, flags, self.objects, self.bytes,
-              self.scanned_epoch);
+              self.scanned_epoch, self.usage);
 }
 
 std::string encode(const Entry& entry) {
@@ -93,7 +118,8 @@ std::string encode(const Entry& entry) {
   Packer packer;
   add_versions(packer, record.versions);
   pack_into(packer, beyond, entry.position, entry.stored.size, entry.stored.etag);
-  const bool has_tail = !entry.stored.part_sizes.empty() || !record.hidden.empty();
+  const bool is_detailed = has_details(entry);
+  const bool has_tail = !entry.stored.part_sizes.empty() || is_detailed;
   const bool is_plain = entry.stored.gap == Gap::none && !has_tail;
   const bool is_new = entry.exists_since == entry.position;
   if (is_plain && !has_epochs(record.versions) && is_new) return packer.take();
@@ -101,7 +127,7 @@ std::string encode(const Entry& entry) {
   add_epochs(packer, record.versions);
   pack_into(packer, entry.exists_since);
   if (has_tail) pack_into(packer, entry.stored.part_sizes);
-  add_hidden(packer, record);
+  if (is_detailed) add_details(packer, record);
   return packer.take();
 }
 
@@ -111,22 +137,24 @@ std::string encode(const Intent& intent) {
   add_versions(packer, intent.change.versions);
   pack_into(packer, intent.change.context, intent.stored_dot);
   const StoredObject& expected_object = intent.expected_object;
-  const bool has_tail = expected_object != StoredObject() || !intent.change.hidden.empty();
+  const bool has_tail = expected_object != StoredObject() || has_details(intent.change);
   if (has_tail || has_epochs(intent.change.versions)) add_epochs(packer, intent.change.versions);
   if (has_tail) pack_into(packer, expected_object.etag, expected_object.part_sizes);
-  add_hidden(packer, intent.change);
+  if (has_details(intent.change)) add_details(packer, intent.change);
   return packer.take();
 }
 
 std::string encode(const LastComparison& comparison) { return pack(comparison); }
 
+std::string encode(const Usage& usage) { return pack(usage); }
+
 Result<ReplicaState> decode_self(std::string_view row) {
   std::uint64_t format = Unpacker(row).number();
-  if (format != kFormat) {
+  if (format < kOldestFormat || format > kFormat) {
     return fail(Error(Code::unsupported, fmt::format("the catalog has format {}", format))
                     .with_hint("use the godwit release that wrote the catalog"));
   }
-  ReplicaState self;
+  ReplicaState self{.usage = std::nullopt};
   std::uint64_t flags = 0;
   Unpacker fields(row);
   const bool is_read =
@@ -134,7 +162,8 @@ Result<ReplicaState> decode_self(std::string_view row) {
                   self.last, self.read_from, self.read_by, self.is_paused, flags);
   const bool is_old_row = !has_more(fields);  // written before initial sync was recorded
   const bool has_rest = (is_old_row || unpack_from(fields, self.objects, self.bytes)) &&
-                        (!has_more(fields) || unpack_from(fields, self.scanned_epoch));
+                        (!has_more(fields) || unpack_from(fields, self.scanned_epoch)) &&
+                        (!has_more(fields) || unpack_from(fields, self.usage));
   self.is_complete = (flags & kComplete) != 0;
   self.may_vote = (flags & kNewcomer) == 0;
   self.has_synced = is_old_row ? self.may_vote : (flags & kSynced) != 0;
@@ -156,8 +185,12 @@ Result<Entry> decode_entry(std::string_view text) {
   }
   read_epochs(row, record.versions);
   entry.exists_since = has_more(row) ? row.number() : entry.position;
-  const bool has_rest = !has_more(row) || unpack_from(row, entry.stored.part_sizes);
+  bool has_rest = !has_more(row) || unpack_from(row, entry.stored.part_sizes);
   read_hidden(row, record);
+  if (!has_more(row) && record.versions.size() == 1) {
+    record.versions.front().content = std::make_shared<const Content>(Content{entry.stored.etag});
+  }
+  has_rest = has_rest && read_contents(row, record);
   hide_earlier_epochs(record);  // earlier releases kept the versions of all epochs in one list
   return if_valid(is_read && has_rest && row.is_complete(), std::move(entry));
 }
@@ -174,7 +207,8 @@ Result<Intent> decode_intent(std::string_view text) {
   const bool has_rest = !has_more(row) || unpack_from(row, intent.expected_object.etag,
                                                       intent.expected_object.part_sizes);
   read_hidden(row, intent.change);
-  return if_valid(is_read && has_rest && row.is_complete(), std::move(intent));
+  const bool has_contents = read_contents(row, intent.change);
+  return if_valid(is_read && has_rest && has_contents && row.is_complete(), std::move(intent));
 }
 
 Result<LastComparison> decode_comparison(std::string_view row) {
@@ -183,6 +217,18 @@ Result<LastComparison> decode_comparison(std::string_view row) {
   return if_valid(is_valid, std::move(comparison));
 }
 
+Result<Usage> decode_usage(const std::optional<std::string>& row) {
+  Usage usage;
+  const bool is_valid = !row || unpack(*row, usage);
+  return if_valid(is_valid, usage);
+}
+
+Usage usage_of(std::string_view key, const Entry& entry) {
+  const bool exists = !entry.record.versions.empty() && !entry.stored.is_removed();
+  return exists && !key.starts_with(kInternalKeys) ? Usage{1, entry.stored.size} : Usage();
+}
+
+std::string usage_key(std::string_view segment) { return std::string("u").append(segment); }
 std::string record_key(std::string_view key) { return std::string("r").append(key); }
 std::string exposure_key(std::string_view key) { return std::string("e").append(key); }
 std::string intent_key(std::uint64_t number) { return numbered('i', number); }

@@ -20,12 +20,34 @@
 ///   i NUMBER       an unfinished write to the store: Intent
 ///   x KEY          since when the store has rejected the object: Gap::refused
 ///   h KEY          since when an external delete has awaited review: Gap::held
+///   u SEGMENT/     the user objects whose keys have this first segment: Usage
 ///   c              the result of the store's last comparison: LastComparison
 ///   e KEY          abandoned writes that can still change the key: replica/exposed_keys.h
 namespace godwit::catalog {
 
 /// The schema version. Increment it whenever rows written by an older release would be misread.
-inline constexpr std::uint32_t kFormat = 2;
+inline constexpr std::uint32_t kFormat = 3;
+
+/// The prefix of the keys that are not user objects, and the prefix of the system records among
+/// them.
+inline constexpr std::string_view kInternalKeys = ".godwit/";
+inline constexpr std::string_view kSystemKeys = ".godwit/system/";
+
+/// The number and total size of user objects.
+struct Usage {
+  std::uint64_t objects = 0;
+  Bytes bytes = 0;
+
+  void add(const Usage& other) {
+    objects += other.objects;
+    bytes += other.bytes;
+  }
+  void subtract(const Usage& other) {
+    objects -= other.objects;
+    bytes -= other.bytes;
+  }
+  bool operator==(const Usage&) const = default;
+};
 
 /// A position in the change feed. The upper 48 bits are the time of the change (HybridTime), so a
 /// position also gives the change's age.
@@ -55,9 +77,11 @@ struct ReplicaState {
   bool may_vote = false;
   bool has_synced = false;    ///< has held a complete copy once; see group/initial_sync.h
   bool is_seed = false;       ///< the first primary of a new group, until `has_synced`
-  std::uint64_t objects = 0;  ///< keys that have a version
+  std::uint64_t objects = 0;  ///< keys that have a version, except system records
   Bytes bytes = 0;            ///< total size of the objects, as far as their sizes are recorded
   std::uint32_t scanned_epoch = 0;  ///< the last epoch in which the store was scanned as primary
+  /// All user objects. Absent only in a row of an earlier release, until CatalogTables::load.
+  std::optional<Usage> usage = Usage();
   /// For each lagging peer in `read_by`, the position of its oldest unread change. Not persisted.
   std::map<ReplicaId, FeedPosition> missing = {};
   std::uint64_t refused = 0;  ///< keys whose object the store rejected; not persisted
@@ -94,6 +118,13 @@ struct Entry {
   FeedPosition exists_since = 0;
 };
 
+/// Returns the contribution of a key to the usage counts.
+[[nodiscard]] Usage usage_of(std::string_view key, const Entry& entry);
+/// Returns `key` up to and including its first slash, or "" if `key` has no slash.
+[[nodiscard]] inline std::string_view first_segment(std::string_view key) {
+  return key.substr(0, key.find('/') + 1);
+}
+
 /// A write-ahead record of a store write: the change to apply to the catalog if the write succeeds.
 struct Intent {
   std::string key;
@@ -114,16 +145,20 @@ struct Intent {
 [[nodiscard]] std::string encode(const Entry& entry);
 [[nodiscard]] std::string encode(const Intent& intent);
 [[nodiscard]] std::string encode(const LastComparison& comparison);
+[[nodiscard]] std::string encode(const Usage& usage);
 /// Errors: corrupted; unsupported if the row has a different schema version.
 [[nodiscard]] Result<ReplicaState> decode_self(std::string_view row);
 [[nodiscard]] Result<Entry> decode_entry(std::string_view text);
 [[nodiscard]] Result<Intent> decode_intent(std::string_view text);
 [[nodiscard]] Result<LastComparison> decode_comparison(std::string_view row);
+/// Returns zero counts for an absent row.
+[[nodiscard]] Result<Usage> decode_usage(const std::optional<std::string>& row);
 
 inline const std::string kSelfKey = "s";
 inline const std::string kComparisonKey = "c";
 [[nodiscard]] std::string record_key(std::string_view key);
 [[nodiscard]] std::string exposure_key(std::string_view key);
+[[nodiscard]] std::string usage_key(std::string_view segment);
 [[nodiscard]] std::string intent_key(std::uint64_t number);
 [[nodiscard]] std::string feed_key(FeedPosition position);
 [[nodiscard]] std::string removed_key(FeedPosition position);

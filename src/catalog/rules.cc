@@ -8,6 +8,19 @@
 namespace godwit::catalog {
 namespace {
 
+/// Orders two descriptions of one version, so that all replicas settle on the same description.
+/// The writer's description wins over a rebuilt one, and then an ETag that looks like an MD5.
+bool is_preferred(const SharedContent& one, const SharedContent& other) {
+  if (!one || !other) return one != nullptr;
+  const auto rank = [](const Content& content) {
+    constexpr std::size_t kMd5Length = 32;
+    const std::string_view etag = content.etag;
+    const bool is_md5 = etag.substr(0, etag.find('-')).size() == kMd5Length;
+    return std::tuple(!etag.empty(), !content.is_rebuilt, is_md5, etag);
+  };
+  return rank(*one) > rank(*other);
+}
+
 /// Returns true if the write `dot` is in `record`, as a version or as a hidden write.
 bool lists(const Record& record, const Dot& dot) {
   return holds(record.versions, dot) || holds(record.hidden, dot);
@@ -106,6 +119,11 @@ Merged merge(const Record& old, const VersionVector& known, const Record& offer)
   }
   Merged merged;
   for (const Version& version : offer.versions) {
+    const auto own = std::ranges::find(next.versions, version.dot, &Version::dot);
+    if (own != next.versions.end() && is_preferred(version.content, own->content)) {
+      own->content = version.content;
+      merged.has_new_content = true;
+    }
     if (lists(old, version.dot)) continue;
     if (known.covers(version.dot)) {
       merged.is_stale = true;  // the peer's version was already replaced here

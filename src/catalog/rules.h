@@ -6,6 +6,9 @@
 #include <span>
 #include <vector>
 
+#include <memory>
+#include <string>
+#include <tuple>
 #include "godwit/types.h"
 #include "godwit/version.h"
 
@@ -57,12 +60,32 @@ class VersionVector {
 /// The epoch of a group's first primary, and of every write in a group without a primary.
 inline constexpr std::uint32_t kFirstEpoch = 1;
 
+/// The attributes of a version that travel with it, so that all replicas report the same values.
+struct Content {
+  std::string etag = {};      ///< the ETag at the store that accepted the write; empty if unknown
+  bool is_rebuilt = false;    ///< read from a store's copy, because a catalog was lost
+  std::string checksum = {};  ///< the client's checksum of the object; empty if there is none
+
+  // Only system records have the following fields, from which any replica can write the object.
+  std::string value = {};
+  std::string region = {};      ///< where the write was accepted
+  VersionVector replaced = {};  ///< the writes that this version replaced
+
+  bool operator==(const Content&) const = default;
+};
+using SharedContent = std::shared_ptr<const Content>;
+
 /// A version of a key, created by one put. In Record::hidden, also a delete, whose time is 0.
 struct Version {
   Dot dot;
   HybridTime time;
   std::uint32_t epoch = kFirstEpoch;  ///< the epoch in which the write was accepted
-  auto operator<=>(const Version&) const = default;
+  SharedContent content = {};         ///< null if unknown; ignored by comparisons
+
+  auto operator<=>(const Version& other) const {
+    return std::tie(dot, time, epoch) <=> std::tie(other.dot, other.time, other.epoch);
+  }
+  bool operator==(const Version& other) const { return std::is_eq(*this <=> other); }
 };
 
 /// A replica's causal state for one key.
@@ -100,6 +123,7 @@ struct Merged {
   std::vector<Version> hidden;
   /// True if the peer sent a version that was already replaced here. The peer must be notified.
   bool is_stale = false;
+  bool has_new_content = false;  ///< the peer's Content of a known version replaced the local one
 };
 /// Merges a peer's state of a key (`offer`) into the local state `old`, and returns the surviving
 /// versions. `known` and `offer.context` are the write IDs that each side has seen, from `seen()`.

@@ -4,6 +4,8 @@
 #include <gtest/gtest.h>
 
 #include "catalog/rows.h"
+#include "catalog/tables.h"
+#include "kv/sim_engine.h"
 
 // Examples of the catalog rules: regions write one key and exchange their records. Each version is
 // identified by its time.
@@ -128,6 +130,46 @@ TEST_F(Rules, a_write_replaces_the_versions_it_observed_even_if_the_epoch_was_re
   nyc.record = after_write({}, {nyc.id, 1}, HybridTime{20}, sgp.record.context, kFirstEpoch);
   sgp.hear(nyc);
   EXPECT_THAT(sgp.versions(), ElementsAre(20));
+}
+
+Record described_by(const Content& content) {
+  Record record = after_write({}, {1, 1}, HybridTime{1}, {});
+  record.versions.front().content = std::make_shared<const Content>(content);
+  return record;
+}
+
+TEST(Contents, converge_on_the_description_of_the_writer) {
+  const Record written = described_by({.etag = "a"});
+  const Record rebuilt = described_by({.etag = "b", .is_rebuilt = true});
+  EXPECT_EQ(join(written, rebuilt).versions.at(0).content->etag, "a");
+  EXPECT_EQ(join(rebuilt, written).versions.at(0).content->etag, "a");
+}
+
+TEST(Rows, preserve_contents) {
+  for (const Content& content :
+       {Content{.etag = "e"}, Content{.etag = "f", .checksum = "c", .value = "v"}}) {
+    const Entry entry{.record = described_by(content), .position = 5, .stored = {1, "e"}};
+    EXPECT_EQ(*decode_entry(encode(entry))->record.versions.at(0).content, content);
+    EXPECT_EQ(*decode_intent(encode(Intent{.change = entry.record}))->change.versions.at(0).content,
+              content);
+  }
+}
+
+TEST(Rows, of_an_earlier_release_get_usage_counts) {
+  kv::SimEngine engine([] { return std::uint64_t{1}; });
+  const auto database = engine.open("/catalog", {}).value();
+  std::string self = encode(ReplicaState{.id = 1, .usage = std::nullopt});
+  self.front() = 2;  // the format, which had no usage field
+  self.pop_back();
+  kv::Batch rows;
+  rows.put(kSelfKey, self);
+  for (const char* const key : {".godwit/versions/a", "a", "a/1", "a/2", "b/1"}) {
+    rows.put(record_key(key), encode(Entry{described_by({.etag = "e"}), 1, {10, "e"}}));
+  }
+  ASSERT_TRUE(database->write(rows, kv::Durability::now));
+  EXPECT_EQ(CatalogTables::load(*database, 2)->self().usage, (Usage{4, 40}));
+  EXPECT_EQ(*decode_usage(*database->get(usage_key("a/"))), (Usage{2, 20}));
+  EXPECT_EQ(*decode_usage(*database->get(usage_key("b/"))), (Usage{1, 10}));
 }
 
 TEST(Rows, preserve_hidden_writes) {

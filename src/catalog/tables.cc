@@ -10,6 +10,8 @@ namespace {
 
 /// Upper bound on the size of a change feed row: an 8-byte position plus an object key.
 constexpr Bytes kMaxRowSize = 2 * kKiB;
+/// A change feed page ends once the values of its system records reach this size.
+constexpr Bytes kMaxPageValues = kMiB;
 
 /// Returns the first key after all keys that start with `kind`.
 std::string end_of(char kind) { return {static_cast<char>(kind + 1)}; }
@@ -45,13 +47,33 @@ void subtract_from_totals(ReplicaState& self, const Entry& entry) {
   self.bytes -= entry.stored.size;
 }
 
+/// Computes the totals and the usage rows, which a catalog of an earlier release lacks. Idempotent.
 Result<void> count_objects(kv::Database& database, ReplicaState& self) {
-  const auto count = [&self](const kv::Row& row) -> Result<void> {
+  self.objects = self.bytes = 0;
+  self.usage = Usage();
+  std::string segment;  // the keys of a segment are adjacent
+  Usage in_segment;
+  const auto save_segment = [&]() -> Result<void> {
+    if (segment.empty() || in_segment.objects == 0) return {};
+    kv::Batch batch;
+    batch.put(usage_key(segment), encode(in_segment));
+    return database.write(batch, kv::Durability::later);
+  };
+  const auto count = [&](const kv::Row& row) -> Result<void> {
+    const std::string_view key = std::string_view(row.key).substr(1);
+    if (first_segment(key) != segment) {
+      GODWIT_CHECK(save_segment());
+      segment = first_segment(key);
+      in_segment = {};
+    }
     GODWIT_TRY(const Entry entry, decode_entry(row.value));
     add_to_totals(self, entry);
+    self.usage->add(usage_of(key, entry));
+    in_segment.add(usage_of(key, entry));
     return {};
   };
-  return for_each_row(database, rows_below(record_key(""), ""), count);
+  GODWIT_CHECK(for_each_row(database, rows_below(record_key(""), ""), count));
+  return save_segment();
 }
 
 PendingWrite pending_of(const Intent& intent) {
@@ -71,8 +93,7 @@ Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fres
   if (row) {
     GODWIT_TRY(self, decode_self(*row));
   }
-  // A catalog from an earlier release has no totals.
-  if (self.objects == 0 && self.last != 0) GODWIT_CHECK(count_objects(database, self));
+  if (!self.usage) GODWIT_CHECK(count_objects(database, self));
   CatalogTables tables(database, std::move(self));
   const auto load_intent = [&tables](const kv::Row& intent_row) -> Result<void> {
     GODWIT_TRY(Intent intent, decode_intent(intent_row.value));
@@ -94,13 +115,14 @@ Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fres
 Result<Intent> CatalogTables::begin(RowBatch& changes, const std::string& key,
                                     std::optional<HybridTime> time,
                                     std::optional<VersionVector> context, std::uint32_t epoch,
-                                    StoredObject expected_object) {
+                                    StoredObject expected_object, const SharedContent& content) {
   GODWIT_TRY(Entry old, find(changes, key));
   epoch = std::max(epoch, epoch_of(old.record));
   if (!context) context = seen(old.record, self_.clock);
   const Dot dot{.replica = self_.id, .counter = ++self_.counter};
   Record change = after_write({}, dot, time, {}, epoch);
   change.context = *std::move(context);
+  if (time) change.versions.front().content = content;
   Intent intent{.own = dot,
                 .change = std::move(change),
                 .stored_dot = time ? dot : Dot(),
@@ -155,8 +177,14 @@ Result<void> CatalogTables::finish_applied(RowBatch& changes, const Intent& inte
   const auto time = versions.empty() ? std::nullopt : std::optional(versions.front().time);
   const std::uint32_t epoch = epoch_of(intent.change);
   Record next = after_write(old.record, *intent.own, time, intent.change.context, epoch);
-  replace(changes, intent.key, old, std::move(next), stored);
-  return {};
+  const auto written = std::ranges::find(next.versions, *intent.own, &Version::dot);
+  if (written != next.versions.end()) {
+    Content content = versions.front().content ? *versions.front().content : Content();
+    content.etag = stored.etag;
+    if (intent.key.starts_with(kSystemKeys)) content.replaced = intent.change.context;
+    written->content = std::make_shared<const Content>(std::move(content));
+  }
+  return replace(changes, intent.key, old, std::move(next), stored);
 }
 
 Result<void> CatalogTables::set_stored(RowBatch& changes, const std::string& key,
@@ -164,11 +192,9 @@ Result<void> CatalogTables::set_stored(RowBatch& changes, const std::string& key
   GODWIT_TRY(Entry entry, find(changes, key));
   if (entry.position == 0 || entry.stored == stored) return {};
   update_gap(changes, key, entry.stored, stored);
-  subtract_from_totals(self_, entry);
+  const Entry old = entry;
   entry.stored = stored;
-  add_to_totals(self_, entry);
-  changes.put(record_key(key), encode(entry));
-  return {};
+  return put_entry(changes, key, old, entry);
 }
 
 Result<void> CatalogTables::take(RowBatch& changes, const std::string& key, const Record& offer) {
@@ -178,11 +204,16 @@ Result<void> CatalogTables::take(RowBatch& changes, const std::string& key, cons
   const bool is_news = merged.versions != old.record.versions ||
                        merged.hidden != old.record.hidden || merged.is_stale ||
                        !seen(old.record, self_.clock).covers(offer.context);
+  if (!is_news && merged.has_new_content) {
+    // The key keeps its feed position, because the other replicas read the same peer's feed.
+    Entry entry = old;
+    entry.record.versions = std::move(merged.versions);
+    return put_entry(changes, key, old, entry);
+  }
   if (!is_news) return {};
   Record next{std::move(merged.versions), old.record.context, std::move(merged.hidden)};
   next.context.join(offer.context);
-  replace(changes, key, old, std::move(next), old.stored);
-  return {};
+  return replace(changes, key, old, std::move(next), old.stored);
 }
 
 void CatalogTables::advance(ReplicaId peer, FeedPosition position, const VersionVector* clock) {
@@ -255,8 +286,13 @@ Result<FeedPage> CatalogTables::page(FeedPosition after, std::size_t limit) cons
                         .max_bytes = limit * kMaxRowSize};
   GODWIT_TRY(const auto rows, database_->scan(range));
   const RowBatch none(*database_);
+  Bytes values = 0;
   for (const kv::Row& row : rows) {
+    if (values >= kMaxPageValues) return page;
     GODWIT_TRY(Entry entry, find(none, row.value));
+    for (const Version& version : entry.record.versions) {
+      if (version.content) values += version.content->value.size();
+    }
     page.end = number_of(row.key);
     page.offers.push_back({row.value, std::move(entry.record), page.end, std::move(entry.stored)});
   }
@@ -283,8 +319,7 @@ void CatalogTables::cover(const Dot& dot) {
 
 Result<void> CatalogTables::keep(RowBatch& changes, const std::string& key, Record record) {
   GODWIT_TRY(const Entry old, find(changes, key));
-  replace(changes, key, old, std::move(record), old.stored);
-  return {};
+  return replace(changes, key, old, std::move(record), old.stored);
 }
 
 /// Updates the rows and counts of the missing objects (Gap::refused, Gap::held) that await review.
@@ -305,8 +340,8 @@ void CatalogTables::update_gap(RowBatch& changes, const std::string& key,
   }
 }
 
-void CatalogTables::replace(RowBatch& changes, const std::string& key, const Entry& old,
-                            Record record, const StoredObject& stored) {
+Result<void> CatalogTables::replace(RowBatch& changes, const std::string& key, const Entry& old,
+                                    Record record, const StoredObject& stored) {
   if (old.position != 0) {
     changes.single_delete(feed_key(old.position));
     if (old.record.versions.empty()) changes.single_delete(removed_key(old.position));
@@ -328,9 +363,36 @@ void CatalogTables::replace(RowBatch& changes, const std::string& key, const Ent
                     .position = self_.last,
                     .stored = stored,
                     .exists_since = still_exists ? old.exists_since : self_.last};
+  return put_entry(changes, key, old, entry);
+}
+
+/// Replaces the row `old` with `entry`, and updates all counts in the same batch.
+Result<void> CatalogTables::put_entry(RowBatch& changes, const std::string& key, const Entry& old,
+                                      const Entry& entry) {
+  changes.put(record_key(key), encode(entry));
+  if (key.starts_with(kSystemKeys)) {
+    const std::string_view name = std::string_view(key).substr(kSystemKeys.size());
+    changed_folders_.emplace(name.substr(0, name.find('/')));
+    return {};
+  }
   subtract_from_totals(self_, old);
   add_to_totals(self_, entry);
-  changes.put(record_key(key), encode(entry));
+  const Usage before = usage_of(key, old);
+  const Usage after = usage_of(key, entry);
+  self_.usage->subtract(before);
+  self_.usage->add(after);
+  if (before == after || first_segment(key).empty()) return {};
+  const std::string row_key = usage_key(first_segment(key));
+  GODWIT_TRY(const auto row, changes.get(row_key));
+  GODWIT_TRY(Usage usage, decode_usage(row));
+  usage.subtract(before);
+  usage.add(after);
+  if (usage.objects == 0) {
+    changes.erase(row_key);
+  } else {
+    changes.put(row_key, encode(usage));
+  }
+  return {};
 }
 
 }  // namespace godwit::catalog

@@ -48,12 +48,14 @@ class CatalogTables {
   /// Logs a local write as pending (an intent). Commit the intent before writing to the store.
   /// `time` is absent for a delete. `context` is what the writer has read, and defaults to
   /// everything that this replica has seen. `epoch` is raised to the highest epoch of the key's
-  /// writes. REQUIRES: the key has no intent.
+  /// writes. `content` has the attributes that are known in advance.
+  /// REQUIRES: the key has no intent.
   [[nodiscard]] Result<Intent> begin(RowBatch& changes, const std::string& key,
                                      std::optional<HybridTime> time,
                                      std::optional<VersionVector> context,
                                      std::uint32_t epoch = kFirstEpoch,
-                                     StoredObject expected_object = {});
+                                     StoredObject expected_object = {},
+                                     const SharedContent& content = {});
   /// Logs the intent to copy version `stored_dot` of a peer's change `offer` to the store.
   void begin_copy(RowBatch& changes, const std::string& key, Record offer, const Dot& stored_dot);
   /// Ends the key's pending write (intent). `stored` describes the object that the store now holds,
@@ -92,6 +94,10 @@ class CatalogTables {
   [[nodiscard]] const std::map<std::string, Intent>& intents() const { return intents_; }
   /// Returns, in order, the store writes that began or ended since the last call or since `load`.
   [[nodiscard]] std::vector<PendingWrite> take_pending() { return std::exchange(pending_, {}); }
+  /// Returns the folders below kSystemKeys whose records have changed since the last call.
+  [[nodiscard]] std::set<std::string> take_changed_folders() {
+    return std::exchange(changed_folders_, {});
+  }
   /// Sets the current time. Change feed positions are timestamps, and new ones are at least `now`.
   void set_time(HybridTime now) { now_ = now; }
   /// Adds the ReplicaState row (ID, version vector, positions) to `changes`. Call for every batch.
@@ -108,8 +114,10 @@ class CatalogTables {
 
   [[nodiscard]] Result<void> finish_applied(RowBatch& changes, const Intent& intent,
                                             const StoredObject& stored);
-  void replace(RowBatch& changes, const std::string& key, const Entry& old, Record record,
-               const StoredObject& stored);
+  [[nodiscard]] Result<void> put_entry(RowBatch& changes, const std::string& key, const Entry& old,
+                                       const Entry& entry);
+  [[nodiscard]] Result<void> replace(RowBatch& changes, const std::string& key, const Entry& old,
+                                     Record record, const StoredObject& stored);
   const Intent& open(RowBatch& changes, const std::string& key, Intent intent);
   [[nodiscard]] Result<void> find_first_unread(ReplicaId peer);
   void update_gap(RowBatch& changes, const std::string& key, const StoredObject& before,
@@ -121,6 +129,7 @@ class CatalogTables {
   std::map<std::string, Intent> intents_;  ///< unfinished store writes, by object key
   std::uint64_t last_intent_ = 0;
   std::vector<PendingWrite> pending_;
+  std::set<std::string> changed_folders_;
   std::set<std::uint64_t> in_flight_;  ///< sequence numbers of unfinished local writes
   HybridTime now_;
 };

@@ -357,6 +357,7 @@ Task<Receipt> put_body(Call& call, node::Host& host, Body& body, const WriteOpti
     };
     const CancelRegistration on_cancel = context.cancel().on_cancel(abort);
     const transfer::Incoming incoming{.body = &streamed, .size = size, .interrupt = abort};
+    GODWIT_CO_CHECK(check_user_key(key));
     co_return co_await session.group().put(context, key, incoming, options);
   });
 }

@@ -5,6 +5,7 @@
 #include <functional>
 #include <utility>
 
+#include <algorithm>
 #include "base/utf8.h"
 #include "store/s3/s3_headers.h"
 #include "store/s3/s3_xml.h"
@@ -52,19 +53,28 @@ XmlWriter::XmlWriter(std::string_view root) : open_{root} {
 }
 
 XmlWriter& XmlWriter::open(std::string_view name) {
-  text_.append("<").append(name).append(">");
+  text_ += '<';
+  text_ += name;
+  text_ += '>';
   open_.push_back(name);
   return *this;
 }
 
 XmlWriter& XmlWriter::close() {
-  text_.append("</").append(open_.back()).append(">");
+  text_ += "</";
+  text_ += open_.back();
+  text_ += '>';
   open_.pop_back();
   return *this;
 }
 
 XmlWriter& XmlWriter::text(std::string_view text) {
-  for (const char c : text) {
+  const auto is_special = [](unsigned char c) {
+    return c < ' ' || c == '&' || c == '<' || c == '>';
+  };
+  const std::string_view plain(text.begin(), std::ranges::find_if(text, is_special));
+  text_ += plain;
+  for (const char c : text.substr(plain.size())) {
     if (c == '&') {
       text_ += "&amp;";
     } else if (c == '<') {

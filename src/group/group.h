@@ -45,6 +45,7 @@ class Group final : public GroupInterface {
                                           const std::string& store) override {
     return writes_.uploads(context, store);
   }
+  [[nodiscard]] LocalView& local_view() override { return local_view_; }
   [[nodiscard]] GroupStatus status() const override { return reporter_.status(); }
   [[nodiscard]] ReplicationMetrics metrics() const override { return reporter_.metrics(); }
   [[nodiscard]] Events& events() override { return events_; }
@@ -104,6 +105,7 @@ class Group final : public GroupInterface {
   ReplicaSet replicas_;
   WritePath writes_{replicas_, events_, counts_, tasks_, background_};
   ReadPath reads_{replicas_, counts_};
+  LocalView local_view_{replicas_};
   StatusReporter reporter_{background_.world(), replicas_, events_, counts_};
   StartupCheck startup_{replicas_};
   InitialSync initial_sync_{background_.world(), replicas_};

@@ -8,6 +8,7 @@
 #include "catalog/rules.h"
 #include "godwit/replicated_store.h"
 #include "group/events.h"
+#include "group/local_view.h"
 #include "replica/types.h"
 #include "store/store.h"
 #include "transfer/incoming.h"
@@ -47,6 +48,7 @@ struct UploadStore {
 ///
 /// `WriteOptions` and `ReadOptions` are as for ReplicatedStore, except that timeouts come from the
 /// context.
+/// The calls also accept the keys of system records (replica/system_record.h).
 /// Errors of all calls: as for ReplicatedStore; unsupported for options of other topologies.
 /// Thread safety: engine executor only; calls may run concurrently.
 class GroupInterface {
@@ -74,6 +76,8 @@ class GroupInterface {
   [[nodiscard]] virtual Task<UploadStore> uploads(const Context& context,
                                                   const std::string& store) = 0;
 
+  /// Returns the view of this node's catalogs, which is valid for the lifetime of the group.
+  [[nodiscard]] virtual LocalView& local_view() = 0;
   /// Returns the group's status. ReplicatedStore later adds its event handler counters.
   [[nodiscard]] virtual GroupStatus status() const = 0;
   [[nodiscard]] virtual ReplicationMetrics metrics() const = 0;

@@ -20,7 +20,9 @@ Task<std::optional<ReadResult>> UncopiedReader::get(const Context& context,
     auto got = co_await holder.peer->store().get(context, key_, options);
     if (!got && !may_succeed_elsewhere(got.error())) co_return std::unexpected(got.error());
     std::optional<Version> version = got ? version_of(holder, got->info) : std::nullopt;
-    if (version) co_return ReadResult{*std::move(got), *std::move(version), holder.peer->name()};
+    if (!version) continue;
+    replica::set_public_attributes(got->info, holder.version);
+    co_return ReadResult{*std::move(got), *std::move(version), holder.peer->name()};
   }
   co_return std::nullopt;
 }
@@ -30,7 +32,9 @@ Task<std::optional<Head>> UncopiedReader::head(const Context& context) const {
   for (const Holder& holder : holders) {
     auto info = co_await holder.peer->store().head(context, key_);
     std::optional<Version> version = info ? version_of(holder, *info) : std::nullopt;
-    if (version) co_return Head{*std::move(info), *std::move(version), holder.peer->name()};
+    if (!version) continue;
+    replica::set_public_attributes(*info, holder.version);
+    co_return Head{*std::move(info), *std::move(version), holder.peer->name()};
   }
   co_return std::nullopt;
 }

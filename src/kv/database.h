@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include <functional>
 #include "base/bytes.h"
 #include "base/result.h"
 
@@ -68,6 +69,14 @@ struct Range {
   Bytes max_bytes = kMiB;       ///< maximum size of keys and values; the first row is exempt
 };
 
+/// Tells `Database::walk` how to continue after a row.
+struct WalkStep {
+  bool stops = false;
+  std::string skip_to = {};  ///< if not empty, a later key at which the walk continues
+};
+/// Receives one row. The views are valid only during the call.
+using RowVisitor = std::function<WalkStep(std::string_view key, std::string_view value)>;
+
 /// An open database. Rows are ordered bytewise by key.
 ///
 /// After a crash, the database holds a prefix of the written batches that includes at least the
@@ -89,6 +98,19 @@ class Database {
   /// Returns rows in key order from one snapshot. Returns fewer than `range.max_rows` rows only at
   /// the byte limit or the end of the range. An empty result means that the range has no more rows.
   [[nodiscard]] virtual Result<std::vector<Row>> scan(const Range& range) = 0;
+  /// Calls `visit` for the rows in [first, end) in key order, not necessarily from one snapshot.
+  /// REQUIRES: `end` is not empty; `visit` does not use the database.
+  [[nodiscard]] virtual Result<void> walk(const std::string& first, const std::string& end,
+                                          const RowVisitor& visit) {
+    for (Range rest{.first = first, .end = end, .max_rows = 1}; rest.first < end;) {
+      GODWIT_TRY(const std::vector<Row> rows, scan(rest));
+      if (rows.empty()) break;
+      const WalkStep step = visit(rows.front().key, rows.front().value);
+      if (step.stops) break;
+      rest.first = std::max(step.skip_to, rows.front().key + '\0');
+    }
+    return {};
+  }
 };
 
 struct DatabaseOptions {

@@ -143,6 +143,23 @@ class RocksDatabase final : public Database {
     return rows;
   }
 
+  [[nodiscard]] Result<void> walk(const std::string& first, const std::string& end,
+                                  const RowVisitor& visit) override {
+    const std::shared_lock lock(use_);
+    GODWIT_CHECK(check_open());
+    rocksdb::ReadOptions options;
+    const rocksdb::Slice bound = slice(end);
+    options.iterate_upper_bound = &bound;
+    const std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator(options));
+    for (at->Seek(first); at->Valid();) {
+      const WalkStep step = visit(at->key().ToStringView(), at->value().ToStringView());
+      if (step.stops) break;
+      at->Next();  // much cheaper than a seek, and often sufficient
+      if (at->Valid() && at->key().compare(step.skip_to) < 0) at->Seek(step.skip_to);
+    }
+    return check(at->status(), reading_);
+  }
+
  private:
   static rocksdb::Status write_to(rocksdb::DB& db, rocksdb::WriteBatch& changes,
                                   Durability durability) {

@@ -9,6 +9,7 @@
 #include "library/store_impl.h"
 #include "node/admin.h"
 #include "node/objects.h"
+#include "store/objects.h"
 
 namespace godwit {
 namespace {
@@ -18,6 +19,7 @@ Task<Receipt> put_from_pipe(node::Session& session, std::string key, const libra
   const Context context = session.streaming_context(options.timeout, options.request_id);
   const std::unique_ptr<Body> body = pipe.body(context);
   const transfer::Incoming incoming{.body = body.get(), .size = size};
+  GODWIT_CO_CHECK(check_user_key(key));
   co_return co_await session.group().put(context, key, incoming, options);
 }
 

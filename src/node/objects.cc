@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 #include <utility>
+#include "replica/system_record.h"
+#include "store/objects.h"
 
 namespace godwit::node {
 namespace {
@@ -10,6 +12,11 @@ namespace {
 ReadOptions with_default_region(const Session& session, ReadOptions options) {
   if (options.region.empty()) options.region = session.region();
   return options;
+}
+
+/// Rejects the keys of system records, which a group would serve.
+Result<void> check_readable(const std::string& key) {
+  return replica::is_system_key(key) ? check_user_key(key) : Result<void>();
 }
 
 Head take_head(group::ReadResult& read) {
@@ -22,6 +29,7 @@ Head take_head(group::ReadResult& read) {
 
 Task<Receipt> put_object(Session& session, const std::string& key, std::string_view body,
                          const WriteOptions& options) {
+  GODWIT_CO_CHECK(check_user_key(key));
   const Context context = session.context(options.timeout, options.request_id);
   ViewBody bytes(as_bytes(body));
   const transfer::Incoming incoming{.body = &bytes, .size = body.size()};
@@ -29,12 +37,14 @@ Task<Receipt> put_object(Session& session, const std::string& key, std::string_v
 }
 
 Task<Receipt> remove_object(Session& session, const std::string& key, const WriteOptions& options) {
+  GODWIT_CO_CHECK(check_user_key(key));
   const Context context = session.context(options.timeout, options.request_id);
   co_return co_await session.group().remove(context, key, options);
 }
 
 Task<Object> get_object(Session& session, const std::string& key, const ReadOptions& options) {
   const Context context = session.context(options.timeout, options.request_id);
+  GODWIT_CO_CHECK(check_readable(key));
   const ReadOptions regional = with_default_region(session, options);
   GODWIT_CO_TRY(auto&& read, co_await session.group().get(context, key, regional));
   Bytes size = read.object.info.size;
@@ -45,6 +55,7 @@ Task<Object> get_object(Session& session, const std::string& key, const ReadOpti
 
 Task<Head> head_object(Session& session, const std::string& key, const ReadOptions& options) {
   const Context context = session.context(options.timeout, options.request_id);
+  GODWIT_CO_CHECK(check_readable(key));
   const ReadOptions regional = with_default_region(session, options);
   co_return co_await session.group().head(context, key, regional);
 }
@@ -53,6 +64,7 @@ Task<OpenObject> open_object(Session& session, const std::string& key, const Rea
                              std::stop_token stop) {
   const Context context = session.streaming_context(options.timeout, options.request_id);
   std::unique_ptr<OpenObject::Stream> stream(new OpenObject::Stream{.scope = {context, stop}});
+  GODWIT_CO_CHECK(check_readable(key));
   const ReadOptions regional = with_default_region(session, options);
   GODWIT_CO_TRY(auto&& read, co_await session.group().get(stream->scope.context(), key, regional));
   stream->body = std::move(read.object.body);
@@ -69,6 +81,7 @@ Result<Handle<Listing>> open_listing(Session& session, const ListRange& range,
     return fail(Code::invalid_argument,
                 "at_least and range apply to a single object, not to a listing");
   }
+  GODWIT_CHECK(check_readable(range.prefix));
   const ListOptions keys{.prefix = range.prefix, .start_after = range.start_after};
   return Handle<Listing>(session,
                          session.group().list(keys, with_default_region(session, options)));

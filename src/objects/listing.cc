@@ -2,12 +2,16 @@
 
 #include <algorithm>
 #include <utility>
+#include "store/objects.h"
 
 namespace godwit::objects {
 namespace {
 
 /// U+10FFFF, the highest code point. Appended to skip a prefix; S3 rejects 0xFF as invalid UTF-8.
 constexpr std::string_view kLastCharacter = "\xf4\x8f\xbf\xbf";
+
+/// Minimum size of a page that is requested while most keys are skipped.
+constexpr std::size_t kMinSkippingPage = 8;
 
 /// Returns where to resume listing after `key`: past all keys that share its S3 common prefix.
 std::string resume_after(const PageQuery& query, const std::string& key) {
@@ -35,7 +39,8 @@ std::string_view PageQuery::common_prefix(std::string_view key) const {
 
 Task<ListPage> list_page(const Context& context, const OpenListing& open, const PageQuery& query) {
   ListPage page;
-  if (query.max_entries == 0) co_return page;
+  // A group would list its system records, which clients must not see.
+  if (query.max_entries == 0 || query.prefix.starts_with(kOwnKeys)) co_return page;
   // Stores support the delimiter '/' natively.
   const bool is_by_level = query.delimiter == "/";
   ListOptions range{.prefix = query.prefix,
@@ -47,7 +52,13 @@ Task<ListPage> list_page(const Context& context, const OpenListing& open, const 
     GODWIT_CO_TRY(std::vector<ListEntry> entries, co_await listing->next(context));
     if (entries.empty()) break;
     range.start_after = resume_after(query, entries.back().key);
-    if (!is_by_level && range.start_after != entries.back().key) listing = open(range);
+    if (!is_by_level && !query.delimiter.empty()) {
+      // Read fewer keys while whole pages roll up into one common prefix.
+      const bool is_one_prefix = resume_after(query, entries.front().key) == range.start_after;
+      range.page_size = is_one_prefix ? std::max(range.page_size / 8, kMinSkippingPage)
+                                      : std::min(range.page_size * 8, kMaxPageSize);
+      listing = open(range);
+    }
     const auto add = [&](ListEntry& entry) { return add_entry(query, std::move(entry), page); };
     page.is_truncated = !std::ranges::all_of(entries, add) || page.entries.size() == kMaxPageSize;
   }

@@ -19,7 +19,11 @@ constexpr Duration kBatchTimeout = std::chrono::seconds(2);
 /// Returns the approximate size of `push`, in memory and in a request.
 Bytes size_of(const replica::Push& push) {
   constexpr Bytes kOverhead = 2 * kKiB;  // key, versions and metadata
-  return kOverhead + (push.object ? push.object->body.size() : 0);
+  Bytes size = kOverhead + (push.object ? push.object->body.size() : 0);
+  for (const catalog::Version& version : push.entry.record.versions) {
+    if (version.content) size += version.content->value.size();
+  }
+  return size;
 }
 
 }  // namespace

@@ -58,7 +58,7 @@
 namespace godwit::peers {
 
 /// The protocol version. Nodes with a different version are rejected.
-inline constexpr std::uint64_t kProtocol = 9;
+inline constexpr std::uint64_t kProtocol = 10;
 /// Maximum size of a call's arguments, excluding object data.
 inline constexpr Bytes kMaxArgumentsSize = 64 * kKiB;
 /// Maximum size of the arguments of `take`, which include small objects.
@@ -199,7 +199,7 @@ BOOST_DESCRIBE_STRUCT(PushResult, (), (error, holding))
 }  // namespace godwit::peers
 
 namespace godwit::catalog {
-BOOST_DESCRIBE_STRUCT(Version, (), (dot, time, epoch))
+BOOST_DESCRIBE_STRUCT(Version, (), (dot, time, epoch, content))
 BOOST_DESCRIBE_STRUCT(Record, (), (versions, context, hidden))
 BOOST_DESCRIBE_ENUM(Gap, none, refused, kept, held)
 BOOST_DESCRIBE_STRUCT(StoredObject, (), (size, etag, gap, refusal, part_sizes))

@@ -64,6 +64,7 @@ class PrimaryReplica final : public group::GroupInterface {
                                                  const std::string& store) override {
     return writes_.uploads(context, store);
   }
+  [[nodiscard]] group::LocalView& local_view() override { return group_->local_view(); }
   [[nodiscard]] GroupStatus status() const override;
   [[nodiscard]] ReplicationMetrics metrics() const override;
   [[nodiscard]] Events& events() override { return group_->events(); }

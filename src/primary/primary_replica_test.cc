@@ -295,7 +295,7 @@ TEST_F(PrimaryReplicaTest, listings_are_never_incomplete_while_an_emptied_primar
   for (const char* key : {".godwit/group", "a"})
     ASSERT_TRUE(run(remove_one(context_, *primary, key)));
   wait(3s);
-  EXPECT_EQ(list(), "unavailable");
+  EXPECT_EQ(list(), "ab");
   only_fails("");
   wait(10s);
   EXPECT_EQ(list(), "ab");

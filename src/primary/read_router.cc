@@ -98,9 +98,11 @@ Task<T> ReadRouter::at_primary(const Context& context, const Local& local, const
     const Context call = context.with_cancel(cancel.token());
     auto reading =
         primary.local != nullptr ? local(call, *primary.local) : remote(call, *primary.remote);
-    node_.detector.client_reads().begin();
+    // A listing comes from the catalog, so it says nothing about the health of the store.
+    constexpr bool kUsesStore = !std::is_same_v<T, std::vector<ListEntry>>;
+    if (kUsesStore) node_.detector.client_reads().begin();
     Result<T> result = co_await std::move(reading);
-    node_.detector.client_reads().end(result);
+    if (kUsesStore) node_.detector.client_reads().end(result);
     if constexpr (std::is_same_v<T, group::ReadResult>) {
       if (result) keep_cancellable(result->object.body, std::move(cancel));
     }

@@ -7,6 +7,7 @@
 
 #include "group/ping.h"
 #include "replica/archive.h"
+#include "store/objects.h"
 
 namespace godwit::repair {
 namespace {
@@ -168,6 +169,7 @@ Task<void> restore_conflict(const Context& context, group::GroupInterface& group
   const WriteOptions options{.metadata = entry.info.metadata};
   group::ClientWrite write{
       .key = entry.info.key, .body = &body, .options = options, .keeps_replaced = true};
+  GODWIT_CO_CHECK(check_user_key(write.key));
   GODWIT_CO_CHECK(co_await group.write_at(context, keeper.name(), write));
   co_return co_await replica::drop_archived(context, archive, name);
 }

@@ -393,6 +393,11 @@ Task<RepairReport> repair(const Context& context, Group& stores, std::string tar
         Error(Code::unsupported, "extra objects cannot be identified in a group without a primary")
             .with_hint("repair without --delete; `godwit review` lists held removals"));
   }
+  if (options.prefix.empty() && pair.target.replica->trust().is_open()) {
+    stores.replicas().failures().report(
+        {"repair the system records", target},
+        co_await pair.target.replica->scanner().scan_system_records(context));
+  }
   const VerifyOptions settings{
       .level = options.level, .prefix = options.prefix, .progress = options.progress};
   VerifyRun run(context, stores, pair, settings, &options, sink);

@@ -1,5 +1,6 @@
 godwit_add_library(replica
-  SOURCES applier.cc archive.cc checked_listing.cc classify.cc differences.cc exposed_keys.cc
+  SOURCES applier.cc archive.cc catalog_listing.cc
+          checked_listing.cc classify.cc differences.cc exposed_keys.cc
           external_changes.cc fetcher.cc identity.cc importer.cc
           installer.cc intent_log.cc newcomer.cc push.cc reader.cc reconciler.cc replica.cc restored.cc
           rewritten_keys.cc safety_copies.cc scanner.cc stamp.cc store_trust.cc survey.cc tombstone_collector.cc

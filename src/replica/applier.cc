@@ -143,6 +143,7 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const Record& offer
     Effect effect = effect_of(offer, old, tables.self().clock);
     // A retained version that loses to a delete has expired, so it needs no archive entry.
     if (is_version_key(key) && !effect.after) effect.loser.reset();
+    if (is_system_key(key)) effect.loser.reset();  // the row keeps the value
     if (effect.loser && effect.loser != archived) {
       effect.is_peer_loser = std::ranges::count(peers, effect.loser->dot.replica) > 0;
     } else if (effect.before == effect.after) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "replica/catalog_listing.h"
 #include "store/objects.h"
 
 namespace godwit::replica {
@@ -12,19 +13,20 @@ class CheckedListing final : public Listing {
  public:
   using Entries = std::vector<ListEntry>;
 
-  CheckedListing(ReplicaCore& core, Reader& reader, ListOptions range)
-      : core_(core), reader_(reader), range_(std::move(range)) {}
+  CheckedListing(ReplicaCore& core, Reader& reader, ListOptions range, ListFrom from)
+      : core_(core), reader_(reader), range_(std::move(range)), from_(from) {}
 
   Task<Entries> next(const Context& context) override {
     while (true) {
       // After a failure, `listing_` is null, so a retry lists the same page again.
-      std::unique_ptr<Listing> listing = listing_ ? std::move(listing_) : core_.store.list(range_);
-      // A key's exposure can begin or end while the store is listed.
-      std::set<std::string> exposed = core_.exposed.keys();
-      GODWIT_CO_TRY(Entries page, co_await listing->next(context));
-      exposed.merge(core_.exposed.keys());
+      std::unique_ptr<Listing> listing = std::move(listing_);
+      if (!listing && from_ == ListFrom::store) listing = core_.store.list(range_);
+      std::set<std::string> suspects;
+      auto reading =
+          listing ? read_store(context, *listing, suspects) : read_catalog(context, suspects);
+      GODWIT_CO_TRY(Entries page, co_await std::move(reading));
       const std::string last = page.empty() ? "" : page.back().key;
-      for (const std::string& key : exposed) {
+      for (const std::string& key : suspects) {
         if (is_in_page(key, last)) GODWIT_CO_CHECK(co_await correct(context, key, page));
       }
       // A listing that has ended would still find the keys that `correct` has just restored.
@@ -36,15 +38,41 @@ class CheckedListing final : public Listing {
   }
 
  private:
+  // Both functions return the next page, and set `suspects` to the keys that it may misrepresent.
+
+  Task<Entries> read_catalog(const Context& context, std::set<std::string>& suspects) {
+    GODWIT_CO_TRY(suspects, co_await reader_.settle_catalog(context));
+    GODWIT_CO_TRY(Entries page, co_await list_catalog(context, core_, range_));
+    for (const ListEntry& entry : page) {
+      if (!entry.is_prefix && entry.etag.empty()) suspects.insert(entry.key);
+    }
+    co_return page;
+  }
+
+  Task<Entries> read_store(const Context& context, Listing& listing,
+                           std::set<std::string>& suspects) {
+    // A key's exposure can begin or end while the store is listed.
+    suspects = core_.exposed.keys();
+    GODWIT_CO_TRY(Entries page, co_await listing.next(context));
+    suspects.merge(core_.exposed.keys());
+    for (ListEntry& entry : page) {
+      if (entry.is_prefix) continue;
+      GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(entry.key));
+      const auto version = core_.winner(state.record.versions);
+      if (version && entry.etag == state.stored.etag) set_public_attributes(entry, *version);
+    }
+    co_return page;
+  }
+
   /// Returns the name of the entry that stands for `key`: the key itself, or a common prefix.
   [[nodiscard]] std::string entry_name(const std::string& key) const {
-    const std::size_t slash = key.find('/', range_.prefix.size());
-    const bool is_in_folder = range_.depth == Depth::level && slash != std::string::npos;
-    return is_in_folder ? key.substr(0, slash + 1) : key;
+    const std::string_view folder = common_prefix(range_, key);
+    return folder.empty() ? key : std::string(folder);
   }
 
   /// Returns true if `key` belongs in the page that ends with `last` ("": the end of the range).
   [[nodiscard]] bool is_in_page(const std::string& key, const std::string& last) const {
+    if (key.starts_with(kOwnKeys) && !is_system_key(range_.prefix)) return false;
     const std::string name = entry_name(key);
     return key.starts_with(range_.prefix) && name > range_.start_after &&
            (last.empty() || name <= last) &&
@@ -58,11 +86,7 @@ class CheckedListing final : public Listing {
     auto entry = std::ranges::lower_bound(page, name, {}, &ListEntry::key);
     const bool is_listed = entry != page.end() && entry->key == name;
     if (is_listed && entry->is_prefix) co_return Result<void>();
-    GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
-    const bool exists = !state.record.versions.empty();
-    const bool is_as_recorded =
-        is_listed ? exists && !entry->etag.empty() && entry->etag == state.stored.etag : !exists;
-    if (is_as_recorded) co_return Result<void>();
+
     const Result<Head> head = co_await reader_.head_stored(context, key);
     // A key that the store has refused to hold is `unsupported`.
     const bool is_absent =
@@ -70,8 +94,7 @@ class CheckedListing final : public Listing {
     if (!head && !is_absent) co_return std::unexpected(head.error());
     if (is_listed) entry = page.erase(entry);
     if (is_absent) co_return Result<void>();
-    const bool is_prefix =
-        range_.depth == Depth::level && name.size() > range_.prefix.size() && name.ends_with('/');
+    const bool is_prefix = !common_prefix(range_, key).empty();
     ListEntry current = is_prefix ? ListEntry{.is_prefix = true} : row_of(head->info);
     current.key = name;
     page.insert(entry, std::move(current));
@@ -81,14 +104,15 @@ class CheckedListing final : public Listing {
   ReplicaCore& core_;
   Reader& reader_;
   ListOptions range_;  ///< the part that remains to be listed
-  std::unique_ptr<Listing> listing_;
+  const ListFrom from_;
+  std::unique_ptr<Listing> listing_;  ///< the listing of the store, if any
 };
 
 }  // namespace
 
-std::unique_ptr<Listing> make_checked_listing(ReplicaCore& core, Reader& reader,
-                                              ListOptions range) {
-  return std::make_unique<CheckedListing>(core, reader, std::move(range));
+std::unique_ptr<Listing> make_checked_listing(ReplicaCore& core, Reader& reader, ListOptions range,
+                                              ListFrom from) {
+  return std::make_unique<CheckedListing>(core, reader, std::move(range), from);
 }
 
 }  // namespace godwit::replica

@@ -45,6 +45,16 @@ Task<void> check_replaced(const Context& context, Store& store, const std::strin
                      .at(location_of(store, "put", key)));
 }
 
+/// Builds the object of a system record from its version. REQUIRES: the version has content.
+PushedObject record_object(const ReplicaOptions& options, const Fetcher::CopyRequest& request) {
+  const catalog::Version& version = request.version;
+  const catalog::Content& content = *version.content;
+  PushedObject object{.modified = version.time.wall(), .body = content.value};
+  put_stamp(object.metadata, options.owner_of(request.key),
+            {version.dot, public_version(version, content.region), content.replaced});
+  return object;
+}
+
 /// Writes a pushed object to `store`, with the same checks as a copy from the writer's store.
 Task<catalog::StoredObject> put_pushed(const Context& context, Store& store,
                                        const Fetcher::CopyRequest& request,
@@ -142,6 +152,13 @@ Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyReques
 
 Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyRequest& request,
                                            const Source& first) {
+  if (is_system_key(request.key) && request.version.content) {
+    const PushedObject record = record_object(core_.options, request);
+    auto stored = co_await put_pushed(context, core_.store, request, record);
+    if (!is_not_found(stored)) co_return stored;
+    // The object to be replaced is gone. Callers would take not_found for the loss of the version.
+    co_return fail(Code::precondition_failed, stored.error().message());
+  }
   const auto pushed = core_.pushes.object_of(request.key, request.version.dot);
   if (pushed && !request.stamp) {
     co_return co_await put_pushed(context, core_.store, request, *pushed);
@@ -222,6 +239,10 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
     if (request.target_key != request.key && !is_retained_version)
       prepare_archive_copy(request.key, copy);
     if (!fits(info)) return;
+    // A bucket keeps a file's time as metadata, which rclone prefers to Last-Modified. Both must
+    // agree.
+    if (copy.modified && !core_.store.capabilities().keeps_modified)
+      copy.modified = request.version.time.wall();
     const Owner owner = core_.options.owner_of(request.stamp ? request.target_key : request.key);
     if (request.stamp) return put_stamp(copy.metadata, owner, *request.stamp);
     if (is_stamped(info)) return;

@@ -59,10 +59,20 @@ Task<void> Importer::import_removal(const Held& held) {
 }
 
 /// Merges the version in `stamp` into the key's record. Returns true if the version is now current.
-Task<bool> Importer::take_version(const Held& held, const ObjectInfo& object, const Stamp& stamp,
-                                  IfLosing action) {
+Task<bool> Importer::take_version(const Context& context, const Held& held,
+                                  const ObjectInfo& object, const Stamp& stamp, IfLosing action) {
   const std::string& key = held.key();
-  const catalog::Version version{stamp.dot, stamp.version.time, stamp.version.epoch};
+  catalog::Content content{.etag = object.etag, .is_rebuilt = true};
+  if (is_system_key(key)) {
+    const GetOptions whole;
+    GODWIT_CO_TRY(const GetResult got, co_await core_.store.get(context, object.key, whole));
+    if (core_.stamp(got.info, key) != stamp) co_return core_.in_doubt_error(key);
+    GODWIT_CO_TRY(content.value, co_await read_all(*got.body, kMaxSystemRecordSize));
+    content.region = stamp.version.region;
+    content.replaced = stamp.context;
+  }
+  const catalog::Version version{stamp.dot, stamp.version.time, stamp.version.epoch,
+                                 std::make_shared<const catalog::Content>(std::move(content))};
   catalog::Record offer{.versions = {version}, .context = stamp.context};
   offer.context.raise(stamp.dot);
   auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<bool> {
@@ -80,12 +90,15 @@ Task<bool> Importer::take_version(const Held& held, const ObjectInfo& object, co
 
 Task<void> Importer::import_version(const Context& context, const Held& held,
                                     const ObjectInfo& object, const Stamp& stamp) {
-  GODWIT_CO_TRY(const bool wins, co_await take_version(held, object, stamp, IfLosing::skip));
+  GODWIT_CO_TRY(const bool wins,
+                co_await take_version(context, held, object, stamp, IfLosing::skip));
   if (wins) co_return Result<void>();
   // The version loses a conflict and will be overwritten, so archive it first.
   const std::string archived = archive_key(stamp.dot, held.key());
-  GODWIT_CO_CHECK(co_await fetcher_.archive_object(context, object, archived));
-  GODWIT_CO_CHECK(co_await take_version(held, object, stamp, IfLosing::record));
+  if (!is_system_key(held.key())) {
+    GODWIT_CO_CHECK(co_await fetcher_.archive_object(context, object, archived));
+  }
+  GODWIT_CO_CHECK(co_await take_version(context, held, object, stamp, IfLosing::record));
   co_return Result<void>();
 }
 
@@ -105,7 +118,8 @@ Task<void> Importer::import_safety_copy(const Context& context, const ObjectInfo
   const auto stamp = origin ? core_.stamp(copy, origin->key) : std::nullopt;
   if (!stamp) co_return Result<void>();
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, origin->key));
-  GODWIT_CO_TRY(const bool wins, co_await take_version(held, copy, *stamp, IfLosing::skip));
+  GODWIT_CO_TRY(const bool wins,
+                co_await take_version(context, held, copy, *stamp, IfLosing::skip));
   if (!wins) co_return Result<void>();
   co_return co_await intents_.expose_again(held, origin->token);
 }

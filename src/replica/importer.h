@@ -74,8 +74,9 @@ class Importer {
   /// Returns the epoch for another program's write or delete.
   [[nodiscard]] std::uint32_t epoch() const;
   enum class IfLosing : std::uint8_t { skip, record };
-  [[nodiscard]] Task<bool> take_version(const Held& held, const ObjectInfo& object,
-                                        const Stamp& stamp, IfLosing action);
+  [[nodiscard]] Task<bool> take_version(const Context& context, const Held& held,
+                                        const ObjectInfo& object, const Stamp& stamp,
+                                        IfLosing action);
   [[nodiscard]] Task<void> import_safety_copy(const Context& context, const ObjectInfo& copy);
 
   ReplicaCore& core_;

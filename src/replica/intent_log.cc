@@ -47,7 +47,8 @@ Result<Intent> begin_local(CatalogTables& tables, RowBatch& changes, const std::
     replaced = seen(old.record, tables.self().clock);
     replaced->join(write.replaced);
   }
-  return tables.begin(changes, key, time, std::move(replaced), epoch, write.expected_object);
+  return tables.begin(changes, key, time, std::move(replaced), epoch, write.expected_object,
+                      write.content);
 }
 
 Task<StoredObject> send_removal(const Context& context, Store& store, const std::string& key) {
@@ -319,6 +320,12 @@ Task<void> IntentLog::expose_again(const Held& held, std::uint64_t token) {
   co_return co_await core_.catalog.write(step, kv::Durability::now);
 }
 
+std::set<std::string> IntentLog::in_doubt_keys() const {
+  std::set<std::string> keys;
+  for (const auto& write : in_doubt_) keys.insert(write.first);
+  return keys;
+}
+
 std::size_t IntentLog::unsettled_count() const {
   std::size_t count = core_.exposed.size();
   for (const auto& write : in_doubt_) count += core_.exposed.contains(write.first) ? 0 : 1;
@@ -347,7 +354,7 @@ Task<void> IntentLog::resolve_all(const Context& context) {
   const MonoTime cutoff = core_.world.mono_now() - kAbandonedRetention;
   std::erase_if(abandoned_, [cutoff](const auto& write) { return write.second < cutoff; });
   std::set<std::string> keys = core_.exposed.keys();
-  for (const auto& write : in_doubt_) keys.insert(write.first);
+  keys.merge(in_doubt_keys());
   Result<void> result;
   int failures = 0;
   for (const std::string& key : keys) {

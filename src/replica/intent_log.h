@@ -16,6 +16,7 @@ struct LocalWrite {
   std::optional<catalog::VersionVector> merged = {};
   catalog::StoredObject expected_object = {};  ///< predicted ETag and part sizes
   WriteGuard guard = {};                       ///< consulted at WriteStage::starting
+  catalog::SharedContent content = {};         ///< the attributes that are known in advance
 };
 
 /// A write-ahead log for store writes. A `begin_` function logs an intent in the catalog before the
@@ -95,6 +96,9 @@ class IntentLog {
     return reconcile_(context, held);
   }
 
+  /// Returns the keys whose pending write has an unknown outcome. After a crash, such a write may
+  /// already have been acknowledged.
+  [[nodiscard]] std::set<std::string> in_doubt_keys() const;
   [[nodiscard]] std::size_t in_doubt_count() const { return in_doubt_.size(); }
   /// Returns the number of keys that have an in-doubt write or are exposed.
   [[nodiscard]] std::size_t unsettled_count() const;

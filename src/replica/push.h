@@ -8,6 +8,7 @@
 
 #include "catalog/tables.h"
 #include "godwit/object.h"
+#include "replica/system_record.h"
 #include "world/time.h"
 
 /// Pushes: writes that are sent to a replica ahead of the change feed, to be acknowledged.
@@ -33,7 +34,9 @@ struct Push {
   std::shared_ptr<const PushedObject> object = {};  ///< the object of `write`; may be null
 
   /// Returns true if the receiver can apply the push without downloading anything.
-  [[nodiscard]] bool is_self_contained() const { return object || entry.record.versions.empty(); }
+  [[nodiscard]] bool is_self_contained() const {
+    return object || entry.record.versions.empty() || is_system_key(entry.key);
+  }
 };
 
 /// What a replica durably holds after applying a push.

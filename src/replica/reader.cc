@@ -10,6 +10,7 @@ constexpr Duration kMergeRetryDelay = std::chrono::milliseconds(5);
 Task<ReadResult> Reader::get(const Context& context, const std::string& key,
                              const GetOptions& options) {
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
+  if (is_system_key(key)) co_return co_await get_system_record(context, key, options);
   GODWIT_CO_TRY(const bool merges, co_await needs_merge(key));
   const GetOptions without_range{.range = {}, .if_match = options.if_match};
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
@@ -21,8 +22,9 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
       GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, key));
       continue;
     }
-    const ObjectInfo* const object = response ? &response->info : nullptr;
-    GODWIT_CO_TRY(auto version, co_await reconciler_.match(key, object));
+    ObjectInfo* const object = response ? &response->info : nullptr;
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+    std::optional<Version> version = identify(key, object, state);
     if (!version) {
       if (response) response->body.reset();  // releases the connection
       GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_read(context, key, object));
@@ -53,12 +55,17 @@ Task<Head> Reader::head(const Context& context, const std::string& key) {
 }
 
 Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
+  if (is_system_key(key)) {
+    GODWIT_CO_TRY(ReadResult record, co_await get_system_record(context, key, GetOptions()));
+    co_return Head{std::move(record.object.info), std::move(record.version), core_.options.name};
+  }
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
     auto response = co_await core_.store.head(context, key);
     if (!response && !can_hold(core_.store, key)) response = no_such_object();
     if (!response && !is_not_found(response)) co_return std::unexpected(response.error());
-    const ObjectInfo* const object = response ? &*response : nullptr;
-    GODWIT_CO_TRY(auto version, co_await reconciler_.match(key, object));
+    ObjectInfo* const object = response ? &*response : nullptr;
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+    std::optional<Version> version = identify(key, object, state);
     if (version && !response) {
       GODWIT_CO_CHECK(co_await reconciler_.check_refusal(key));
       co_return std::unexpected(response.error());
@@ -67,6 +74,54 @@ Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
     GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_read(context, key, object));
   }
   co_return core_.in_doubt_error(key);
+}
+
+/// Like Reconciler::match, and gives a matching `object` the attributes that clients see.
+std::optional<Version> Reader::identify(const std::string& key, ObjectInfo* object,
+                                        const catalog::KeyState& state) const {
+  std::optional<Version> matched = reconciler_.match(key, object, state);
+  if (!matched || object == nullptr || is_version_key(key)) return matched;
+  const catalog::Version* version = chosen(core_.options.policy, state.record.versions);
+  const auto stamp = state.pending ? core_.stamp(*object, key) : std::nullopt;
+  if (stamp && stamp->dot == state.pending) {
+    for (const catalog::Record* const record : {&state.change, &state.record}) {
+      const auto written = std::ranges::find(record->versions, stamp->dot, &catalog::Version::dot);
+      if (written != record->versions.end()) version = &*written;
+    }
+  }
+  if (version != nullptr) set_public_attributes(*object, *version);
+  return matched;
+}
+
+Task<std::set<std::string>> Reader::settle_catalog(const Context& context) const {
+  if (intents_.uncommitted() > 0) {
+    // If the commit fails, as on a full disk, its writes are in doubt, and reads can continue.
+    const Result<void> drained = co_await core_.catalog.drain(context);
+    if (!drained) GODWIT_CO_CHECK(context.check());
+  }
+  co_return intents_.in_doubt_keys();
+}
+
+/// Reads a system record from the catalog. Uses the store only if the row may be outdated.
+Task<ReadResult> Reader::get_system_record(const Context& context, const std::string& key,
+                                           GetOptions options) {
+  std::set<std::string> in_doubt;
+  if (core_.catalog.pending().contains(key)) {
+    GODWIT_CO_TRY(in_doubt, co_await settle_catalog(context));
+  }
+  if (in_doubt.contains(key) || !trust_.is_known()) {
+    GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+    GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, held));
+  }
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  const auto version = core_.winner(state.record.versions);
+  if (!version || !version->content) co_return no_such_object();
+  const std::string& value = version->content->value;
+  GODWIT_CO_TRY(const ByteRange range, resolve_range(options, value.size()));
+  GetResult object{.info = {.key = key, .size = value.size()},
+                   .body = std::make_unique<MemoryBody>(value.substr(range.offset, range.size))};
+  set_public_attributes(object.info, *version);
+  co_return ReadResult{std::move(object), public_version(*version, version->content->region)};
 }
 
 /// Returns true if a read of `key` may have to merge several versions.

@@ -9,9 +9,14 @@ namespace godwit::replica {
 /// key, makes store and catalog agree, and reads again. Otherwise takes no lock.
 class Reader {
  public:
-  Reader(ReplicaCore& core, StoreTrust& trust, VersionMerger& merger, Reconciler& reconciler,
-         Applier& applier)
-      : core_(core), trust_(trust), merger_(merger), reconciler_(reconciler), applier_(applier) {}
+  Reader(ReplicaCore& core, StoreTrust& trust, const IntentLog& intents, VersionMerger& merger,
+         Reconciler& reconciler, Applier& applier)
+      : core_(core),
+        trust_(trust),
+        intents_(intents),
+        merger_(merger),
+        reconciler_(reconciler),
+        applier_(applier) {}
 
   /// Reads the version that the conflict policy selects. Errors: also not_found.
   [[nodiscard]] Task<ReadResult> get(const Context& context, const std::string& key,
@@ -27,11 +32,20 @@ class Reader {
   /// Returns this replica's response to a quorum read: the key's versions, checked at the store.
   [[nodiscard]] Task<Vote> vote(const Context& context, const std::string& key);
 
+  /// Waits until the catalog's rows include every acknowledged write, except for the keys that this
+  /// call returns. Those keys have in-doubt writes, so only `head_stored` knows their state.
+  [[nodiscard]] Task<std::set<std::string>> settle_catalog(const Context& context) const;
+
  private:
+  [[nodiscard]] Task<ReadResult> get_system_record(const Context& context, const std::string& key,
+                                                   GetOptions options);
+  [[nodiscard]] std::optional<Version> identify(const std::string& key, ObjectInfo* object,
+                                                const catalog::KeyState& state) const;
   [[nodiscard]] Task<bool> needs_merge(const std::string& key);
 
   ReplicaCore& core_;
   StoreTrust& trust_;
+  const IntentLog& intents_;
   VersionMerger& merger_;
   Reconciler& reconciler_;
   Applier& applier_;

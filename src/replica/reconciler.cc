@@ -31,6 +31,11 @@ std::unexpected<Error> awaits_survey(const Store& store, const std::string& key)
 
 Task<std::optional<Version>> Reconciler::match(const std::string& key, const ObjectInfo* object) {
   GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  co_return match(key, object, state);
+}
+
+std::optional<Version> Reconciler::match(const std::string& key, const ObjectInfo* object,
+                                         const catalog::KeyState& state) const {
   const auto expected = core_.winner(state.record.versions);
   // A pending write of an exposed key may still be abandoned, so nobody may observe the write.
   const auto pending = core_.exposed.contains(key) ? std::nullopt : state.pending;
@@ -38,21 +43,21 @@ Task<std::optional<Version>> Reconciler::match(const std::string& key, const Obj
     const bool stays_removed = state.stored.is_removed() && core_.is_source() && !trust_.copy();
     const bool is_refused = state.stored.gap == catalog::Gap::refused;
     const bool matches = pending == kNoObject || stays_removed || is_refused || !expected;
-    co_return matches ? std::optional(Version()) : std::nullopt;
+    return matches ? std::optional(Version()) : std::nullopt;
   }
   const auto stamp = core_.stamp(*object, key);
-  if (stamp && pending == stamp->dot) co_return stamp->version;
-  if (!expected || state.stored.is_removed()) co_return std::nullopt;
+  if (stamp && pending == stamp->dot) return stamp->version;
+  if (!expected || state.stored.is_removed()) return std::nullopt;
   const bool is_stamped = stamp && stamp->dot == expected->dot;
   // A late write with the same content has the same ETag, but may have other metadata.
-  if (stamp && !is_stamped && core_.exposed.is_abandoned(key, stamp->dot)) co_return std::nullopt;
+  if (stamp && !is_stamped && core_.exposed.is_abandoned(key, stamp->dot)) return std::nullopt;
   const bool is_etag_reliable = !state.stored.etag.empty() && !is_doubtful(object->etag);
   const bool is_as_recorded = is_etag_reliable && object->etag == state.stored.etag;
   // Trust the ETag over the write ID in the metadata: a file edited in place keeps its old ID.
-  if (!is_as_recorded && (is_etag_reliable || !is_stamped)) co_return std::nullopt;
-  if (is_stamped) co_return stamp->version;
+  if (!is_as_recorded && (is_etag_reliable || !is_stamped)) return std::nullopt;
+  if (is_stamped) return stamp->version;
   // An object written by another program has no region in its metadata, so report this region.
-  co_return public_version(*expected, core_.options.region);
+  return public_version(*expected, core_.options.region);
 }
 
 Task<KeyRecord> Reconciler::key_record(const std::string& key) const {
@@ -85,6 +90,8 @@ Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& h
   Result<ExternalChange> change;
   if (stamp && core_.exposed.is_abandoned(key, stamp->dot)) {
     change = co_await undo_late_write(context, held, record, object ? &*object : nullptr);
+  } else if (is_system_key(key)) {
+    change = co_await reconcile_system_record(context, held, record, object ? &*object : nullptr);
   } else if (object) {
     change = co_await reconcile_object(context, held, *object, record, options);
   } else {
@@ -101,6 +108,27 @@ Task<ExternalChange> Reconciler::undo_late_write(const Context& context, const H
                                                  const KeyRecord& record,
                                                  const ObjectInfo* object) {
   core_.world.mark("a late write is undone");
+  GODWIT_CO_CHECK(co_await installer_.restore(context, held, record.expected, object, kAnySource));
+  co_return ExternalChange::none;
+}
+
+/// Handles a system record whose `object` (null: no object) differs from the catalog. The catalog
+/// is right, unless it is being rebuilt and the object has the ID of a write that the catalog
+/// lacks.
+Task<ExternalChange> Reconciler::reconcile_system_record(const Context& context, const Held& held,
+                                                         const KeyRecord& record,
+                                                         const ObjectInfo* object) {
+  const auto stamp = object ? core_.stamp(*object, held.key()) : std::nullopt;
+  if (object != nullptr && !(stamp && record.seen.covers(stamp->dot))) {
+    const catalog::ReplicaState& self = core_.catalog.self();
+    const bool is_rebuilding = trust_.is_renewed() || !self.is_complete || !self.may_vote;
+    if (stamp && is_rebuilding && object->size <= kMaxSystemRecordSize) {
+      GODWIT_CO_CHECK(co_await importer_.import_version(context, held, *object, *stamp));
+      co_return ExternalChange::none;
+    }
+    const std::string archived = archive_key(dot_of_external(core_.catalog, *object), held.key());
+    GODWIT_CO_CHECK(co_await fetcher_.archive_object(context, *object, archived));
+  }
   GODWIT_CO_CHECK(co_await installer_.restore(context, held, record.expected, object, kAnySource));
   co_return ExternalChange::none;
 }

@@ -36,6 +36,9 @@ class Reconciler {
   /// Returns nullopt on a mismatch.
   [[nodiscard]] Task<std::optional<Version>> match(const std::string& key,
                                                    const ObjectInfo* object);
+  /// Like `match`, with the key's `state`, which the caller has read after the store's response.
+  [[nodiscard]] std::optional<Version> match(const std::string& key, const ObjectInfo* object,
+                                             const catalog::KeyState& state) const;
   /// Reconciles one key, and returns the external change that was found, if any.
   [[nodiscard]] Task<ExternalChange> reconcile(const Context& context, const Held& held,
                                                ReconcileOptions options = {});
@@ -85,6 +88,10 @@ class Reconciler {
                                                       const ObjectInfo& object,
                                                       const KeyRecord& record,
                                                       ReconcileOptions options);
+  [[nodiscard]] Task<ExternalChange> reconcile_system_record(const Context& context,
+                                                             const Held& held,
+                                                             const KeyRecord& record,
+                                                             const ObjectInfo* object);
   [[nodiscard]] Task<bool> keep_unmanaged(const Context& context, const Held& held,
                                           const ObjectInfo& object, ReconcileOptions options);
   [[nodiscard]] Task<Finding> classify_object(const Context& context, const ObjectInfo& info,

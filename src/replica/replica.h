@@ -146,7 +146,7 @@ class Replica final : public Peer {
   Reconciler reconciler_{core_, trust_, intents_, fetcher_, importer_, installer_};
   VersionKeeper version_keeper_{core_, trust_, intents_, fetcher_};
   Applier applier_{core_, trust_, intents_, fetcher_, installer_, reconciler_, version_keeper_};
-  Reader reader_{core_, trust_, merger_, reconciler_, applier_};
+  Reader reader_{core_, trust_, intents_, merger_, reconciler_, applier_};
   Writer writer_{core_, trust_, intents_, fetcher_, merger_, reconciler_, version_keeper_};
   Scanner scanner_{core_, trust_, merger_, importer_, installer_, reconciler_, reader_};
   TombstoneCollector tombstones_{core_};

@@ -9,6 +9,7 @@
 #include "catalog/catalog.h"
 #include "replica/exposed_keys.h"
 #include "replica/peer.h"
+#include "replica/system_record.h"
 #include "replica/types.h"
 #include "replica/version_key.h"
 #include "world/key_locks.h"
@@ -71,7 +72,7 @@ struct ReplicaCore {
   }
   /// Returns true if versions of `key` are retained when they are replaced.
   [[nodiscard]] bool keeps_versions_of(const std::string& key) const {
-    return options.keep_versions > Duration::zero() && !is_version_key(key);
+    return options.keep_versions > Duration::zero() && !is_version_key(key) && !is_system_key(key);
   }
   /// Returns the version that the conflict policy selects, or nullopt if `versions` is empty.
   [[nodiscard]] std::optional<catalog::Version> winner(

@@ -58,6 +58,7 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
   // A new primary imports its unmanaged objects in this one scan, so it must skip no recent file.
   if (importer_.accepts_writes() && importer_.has_unmanaged())
     scan.options.wait_until_stable = false;
+  GODWIT_CO_CHECK(co_await scan_system_records(context, scan));
   const std::string user_keys;
   GODWIT_CO_CHECK(co_await scan_prefix(context, user_keys, scan));
   if (scan.options.absence == Absence::ignore) scan.options.absence = Absence::import;
@@ -81,6 +82,21 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
     GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::later));
   }
   co_return co_await trust_.record_comparison(comparison, coverage);
+}
+
+Task<void> Scanner::scan_system_records(const Context& context) {
+  Scan scan;
+  GODWIT_CO_CHECK(co_await scan_system_records(context, scan));
+  if (scan.result.missing_reason.empty()) co_return Result<void>();
+  co_return fail(Code::unavailable, scan.result.missing_reason);
+}
+
+Task<void> Scanner::scan_system_records(const Context& context, Scan& scan) {
+  const catalog::ReplicaId id = core_.catalog.self().id;
+  const std::string prefix(kSystemKeys);
+  GODWIT_CO_CHECK(co_await scan_prefix(context, prefix, scan));
+  if (scan.result.missing_reason.empty()) records_scanned_by_ = id;
+  co_return Result<void>();
 }
 
 Task<void> Scanner::scan_prefix(const Context& context, const std::string& prefix, Scan& scan) {

@@ -29,15 +29,22 @@ class Scanner {
   /// Returns the last key examined, or an empty string at the end.
   [[nodiscard]] Task<std::string> reconcile_some(const Context& context, const std::string& prefix,
                                                  const std::string& after);
-  /// Lists the store for a client. See `make_checked_listing`.
-  [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& range) {
-    return make_checked_listing(core_, reader_, range);
+  /// Makes store and catalog agree on all system records. Every scan begins with this step.
+  [[nodiscard]] Task<void> scan_system_records(const Context& context);
+  /// Returns true if this process has scanned the system records under the catalog's current ID.
+  [[nodiscard]] bool has_scanned_system_records() const {
+    return records_scanned_by_ == core_.catalog.self().id;
+  }
+  /// Lists the replica for a client. See `make_checked_listing`.
+  [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& range, ListFrom from) {
+    return make_checked_listing(core_, reader_, range, from);
   }
 
  private:
   struct Scan;
 
   [[nodiscard]] Task<void> scan_store(const Context& context, Scan& scan);
+  [[nodiscard]] Task<void> scan_system_records(const Context& context, Scan& scan);
   [[nodiscard]] Task<void> scan_prefix(const Context& context, const std::string& prefix,
                                        Scan& scan);
   [[nodiscard]] Task<void> scan_batch(const Context& context, Differences& differences, Scan& scan);
@@ -53,6 +60,7 @@ class Scanner {
   const Installer& installer_;
   Reconciler& reconciler_;
   Reader& reader_;
+  catalog::ReplicaId records_scanned_by_ = 0;
 };
 
 }  // namespace godwit::replica

@@ -29,6 +29,14 @@ struct Stamp {
   return {.epoch = version.epoch, .time = version.time, .region = std::move(region)};
 }
 
+/// Gives `object`, an ObjectInfo or a ListEntry of `version`, the ETag and the modification time
+/// that clients see. Unlike a store's own values, these values are the same in every region.
+template <class Object>
+void set_public_attributes(Object& object, const catalog::Version& version) {
+  object.modified = version.time.wall();
+  if (version.content && !version.content->etag.empty()) object.etag = version.content->etag;
+}
+
 /// The group and key for which a write ID in object metadata is valid. External tools can copy an
 /// object, with its metadata, from another key or group, and such an ID must be ignored.
 struct Owner {

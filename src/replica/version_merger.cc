@@ -42,7 +42,12 @@ Task<ReadResult> read_unmerged(const Context& context, Store& store, const std::
                                const GetOptions& options, ReadResult current) {
   if (!options.range) co_return current;
   current.object.body.reset();
-  GODWIT_CO_TRY(current.object, co_await store.get(context, key, options));
+  GODWIT_CO_TRY(GetResult part, co_await store.get(context, key, options));
+  // Keep the version's public ETag and time, unless another write has replaced the object.
+  ObjectInfo& info = current.object.info;
+  if (part.info.metadata != info.metadata || part.info.size != info.size)
+    info = std::move(part.info);
+  current.object.body = std::move(part.body);
   co_return current;
 }
 

@@ -27,17 +27,31 @@ StoredObject expected_object_of(const transfer::PrefetchedBody& body) {
           .part_sizes = transfer::part_sizes_of(body)};
 }
 
-/// Writes `body` to the store, sets `etag`, and returns the attributes for the catalog.
+/// Writes `body` to the store, and returns the attributes for the catalog.
 Task<StoredObject> store_body(const Context& context, Store& store, const std::string& key,
-                              transfer::PrefetchedBody& body, const PutOptions& options,
-                              std::string& etag) {
-  const auto size = body.is_whole ? std::optional<Bytes>(body.begun.size()) : body.rest.size;
+                              transfer::PrefetchedBody& body, const PutOptions& options) {
+  std::vector<Bytes> part_sizes = transfer::part_sizes_of(body);
   GODWIT_CO_TRY(PutResult put, co_await transfer::put_body(context, store, key, body, options));
-  etag = put.etag;
-  // If the body's size is unknown, record no size or ETag. Replication reads both from the store.
-  if (!size) co_return StoredObject();
-  co_return StoredObject{
-      .size = *size, .etag = std::move(put.etag), .part_sizes = transfer::part_sizes_of(body)};
+  co_return StoredObject{.size = body.is_whole ? body.begun.size() : body.rest.size.value_or(0),
+                         .etag = std::move(put.etag),
+                         .part_sizes = std::move(part_sizes)};
+}
+
+/// Returns the content of the system record that `request` writes.
+Result<catalog::SharedContent> record_content(const ReplicaCore& core, const PutRequest& request) {
+  if (request.merges) return fail(Code::unsupported, "system records cannot be merged");
+  if (!request.body.is_whole || request.body.begun.size() > kMaxSystemRecordSize) {
+    return fail(Code::limit_exceeded, "a system record holds at most 64 KiB");
+  }
+  return std::make_shared<const catalog::Content>(
+      catalog::Content{.value = request.body.begun, .region = core.options.region});
+}
+
+/// Waits until the catalog has durably recorded a write that the store has applied.
+Task<void> sync_catalog(const Context& context, catalog::Catalog& catalog, const std::string& key) {
+  auto recorded = co_await catalog.read_key(context, key);
+  if (!recorded) co_return fail(std::move(recorded).error().with(Outcome::applied));
+  co_return Result<void>();
 }
 
 /// Returns the object that `request` has just stored as `written`, or null if it is not pushed.
@@ -66,6 +80,10 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
   transfer::PrefetchedBody& body = request.body;
   PutOptions options{.metadata = request.metadata};
   LocalWrite write{.replaced = request.replaced, .guard = request.guard};
+  if (is_system_key(key)) {
+    GODWIT_CO_TRY(write.content, record_content(core_, request));
+    options.metadata = {};
+  }
   if (request.merges) {
     GODWIT_CO_TRY(write.merged, co_await merge_stored(context, held, body, options.metadata));
   }
@@ -78,21 +96,22 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
   }
   GODWIT_CO_CHECK(co_await version_keeper_.retain_current(context, held, *write.time));
   write.expected_object = expected_object_of(body);
-  std::string etag;
   const IntentLog::Send send = [&](const catalog::Intent& intent) {
     put_stamp(options.metadata, core_.options.owner_of(key), intents_.stamp(intent));
-    return store_body(context, core_.store, key, body, options, etag);
+    return store_body(context, core_.store, key, body, options);
   };
   const auto resend = body.is_whole ? IntentLog::Resend::if_in_doubt : IntentLog::Resend::never;
   GODWIT_CO_TRY(auto done, co_await intents_.execute(context, held, write, send, resend));
-  Written written{.stamp = intents_.stamp(done.intent),
-                  .etag = done.stored.etag.empty() ? etag : done.stored.etag};
+  Written written{.stamp = intents_.stamp(done.intent), .etag = std::move(done.stored.etag)};
+  if (is_system_key(key)) {
+    GODWIT_CO_CHECK(co_await sync_catalog(context, core_.catalog, key));  // readers use the row
+    co_return written;
+  }
   written.object = object_to_push(core_, request, std::move(options.metadata), written);
   if (body.rest.uploaded == nullptr) co_return written;
   // S3 fixes a multipart upload's metadata at its start, before the write has an ID. Only the
   // catalog can identify the object, by its ETag, so fsync the catalog before acknowledging.
-  auto recorded = co_await core_.catalog.read_key(key);
-  if (!recorded) co_return fail(std::move(recorded).error().with(Outcome::applied));
+  GODWIT_CO_CHECK(co_await sync_catalog(context, core_.catalog, key));
   co_return written;
 }
 
@@ -104,6 +123,7 @@ Task<Written> Writer::remove(const Context& context, const std::string& key,
   GODWIT_CO_CHECK(co_await version_keeper_.retain_current(context, held, time));
   const LocalWrite removal{.replaced = replaced, .guard = std::move(guard)};
   GODWIT_CO_TRY(const catalog::Intent intent, co_await intents_.remove(context, held, removal));
+  if (is_system_key(key)) GODWIT_CO_CHECK(co_await sync_catalog(context, core_.catalog, key));
   co_return Written{.stamp = intents_.stamp(intent, time), .etag = {}};
 }
 
@@ -111,7 +131,7 @@ Task<Written> Writer::remove(const Context& context, const std::string& key,
 /// version, first makes the catalog agree with the store.
 Task<Held> Writer::prepare(const Context& context, const std::string& key,
                            const std::optional<Expected>& expected, const WriteGuard& guard) {
-  GODWIT_CO_CHECK(check_user_key(key));
+  GODWIT_CO_CHECK(is_system_key(key) ? check_key(key) : check_user_key(key));
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
   GODWIT_CO_TRY(Held held, co_await core_.locks.acquire(context, key));
   if (guard) GODWIT_CO_CHECK(guard(WriteStage::locked));

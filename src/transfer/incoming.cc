@@ -85,6 +85,7 @@ class PartUpload {
       GODWIT_CO_CHECK(co_await wait_for_parts(part_size > first ? 0 : kMaxPartsInFlight));
     }
     if (body.rest.size && size != *body.rest.size) co_return wrong_size(body.rest);
+    body.rest.size = size;  // the caller records the size, which may have been unknown
     co_return co_await wait_for_parts(0);
   }
 

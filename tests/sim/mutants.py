@@ -54,9 +54,9 @@ MUTANTS = [
      "if (BUG) { for (const Version& version : offer.versions) cover(version.dot); } Merged merged = merge("),
     ("removals_collected_early", STATE, "read_by_all = std::min(", "if (!BUG) read_by_all = std::min("),
     ("clock_with_each_page", STATE, "page.is_last = rows", "page.is_last = BUG || rows"),
-    ("no_intent", INTENTS, "auto begun = co_await core_.catalog.write(step, kv::Durability::now);",
+    ("no_intent", INTENTS, "auto begun = co_await core_.catalog.write(context, std::move(begin), kv::Durability::now);",
      "const auto durability = BUG ? kv::Durability::later : kv::Durability::now;"
-     " auto begun = co_await core_.catalog.write(step, durability);"),
+     " auto begun = co_await core_.catalog.write(context, std::move(begin), durability);"),
     ("unknown_is_failed", INTENTS, "if (!response && response.error()", "if (!BUG && !response && response.error()"),
     ("no_window", INTENTS, "const bool is_over =", "const bool is_over = BUG ||"),
     ("absence_proves_removal", INTENTS, "(intended != kNoObject ||", "(BUG || intended != kNoObject ||"),

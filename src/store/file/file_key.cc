@@ -19,6 +19,7 @@ constexpr std::string_view kProbes = "probes";
 constexpr std::string_view kVersions = "versions";
 constexpr std::string_view kConflicts = "conflicts";
 constexpr std::string_view kStaged = "staged";
+constexpr std::string_view kSystem = "system";
 
 /// Returns true if `key` is reserved for the file store's internal files.
 bool is_reserved(std::string_view key) {
@@ -27,7 +28,8 @@ bool is_reserved(std::string_view key) {
   if (!rest.starts_with('/')) return rest.empty();
   const std::string_view name = rest.substr(1, rest.find('/', 1) - 1);
   if (rest.substr(1) == kGroupMarker || rest.substr(1) == kCandidate) return false;
-  return name != kProbes && name != kVersions && name != kConflicts && name != kStaged;
+  return name != kProbes && name != kVersions && name != kConflicts && name != kStaged &&
+         name != kSystem;
 }
 
 }  // namespace

@@ -1,0 +1,96 @@
+#include "group/local_view.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "group/replica_set.h"
+
+namespace godwit::group {
+namespace {
+
+/// Returns true if the catalog of `member` has all system records, apart from replication lag.
+bool knows_records(const Member* member) {
+  replica::Replica& replica = *member->replica;
+  if (replica.scanner().has_scanned_system_records()) return !member->lacks_keys;
+  const bool is_outdated = replica.trust().is_renewed() && !replica.self().may_vote;
+  return replica.self().has_synced && !is_outdated;
+}
+
+/// The rows of one catalog below a prefix, and the writes that the catalog had seen before.
+struct CatalogExcerpt {
+  catalog::VersionVector clock;
+  std::map<std::string, catalog::Record> rows = {};
+
+  [[nodiscard]] catalog::Record state_of(const std::string& key) const {
+    const auto row = rows.find(key);
+    catalog::Record record = row == rows.end() ? catalog::Record() : row->second;
+    record.context.join(clock);
+    return record;
+  }
+};
+
+Task<CatalogExcerpt> read_excerpt(const Context& context, const catalog::Catalog& catalog,
+                                  const std::string& prefix) {
+  // Read the version vector before the rows, so that a new record never appears deleted.
+  CatalogExcerpt excerpt{.clock = catalog.self().clock};
+  for (std::string after;;) {
+    GODWIT_CO_CHECK(context.check());
+    GODWIT_CO_TRY(auto rows, co_await catalog.rows(prefix, after));
+    if (rows.empty()) co_return excerpt;
+    after = rows.back().key;
+    for (catalog::CatalogRow& row : rows) excerpt.rows[row.key] = std::move(row.entry.record);
+  }
+}
+
+}  // namespace
+
+Task<std::vector<SystemRecord>> LocalView::records(const Context& context,
+                                                   const std::string& prefix) const {
+  if (!replica::is_system_key(prefix)) {
+    co_return fail(Code::invalid_argument, "the prefix does not select system records");
+  }
+  const std::vector<Member*> members = replicas_.members();
+  if (std::ranges::none_of(members, knows_records)) {
+    co_return fail(Error(Code::unavailable, "this node has not read the system records yet")
+                       .with(Retry::later));
+  }
+  std::vector<CatalogExcerpt> excerpts;
+  std::map<std::string, catalog::Record> newest;
+  for (const Member* const member : members) {
+    GODWIT_CO_TRY(auto excerpt, co_await read_excerpt(context, member->replica->catalog(), prefix));
+    for (const auto& row : excerpt.rows) newest.try_emplace(row.first);
+    excerpts.push_back(std::move(excerpt));
+  }
+  std::vector<SystemRecord> records;
+  for (auto& [key, record] : newest) {
+    for (const CatalogExcerpt& excerpt : excerpts) record = join(record, excerpt.state_of(key));
+    const catalog::Version* const version = chosen(replicas_.options().policy, record.versions);
+    if (version == nullptr || !version->content) continue;
+    const catalog::Content& content = *version->content;
+    records.push_back({key, content.value, replica::public_version(*version, content.region)});
+  }
+  co_return records;
+}
+
+std::uint64_t LocalView::generation(std::string_view folder) const {
+  // Replica IDs are random, so the sum also changes when a store is added, removed or rebuilt.
+  std::uint64_t sum = 0;
+  for (const Member* const member : replicas_.members()) {
+    const catalog::Catalog& catalog = member->replica->catalog();
+    sum += catalog.self().id * (knows_records(member) ? 2 : 1) + catalog.generation(folder);
+  }
+  return sum;
+}
+
+Task<Usage> LocalView::usage(const Context& context, const std::string& prefix) const {
+  const Member* source = &replicas_.home();
+  for (const Member* const member : replicas_.members()) {
+    if (source->lacks_keys && !member->lacks_keys) source = member;
+  }
+  catalog::Catalog& catalog = source->replica->catalog();
+  if (source->replica->uncommitted_writes() > 0) GODWIT_CO_CHECK(co_await catalog.drain(context));
+  co_return co_await catalog.usage(context, prefix);
+}
+
+}  // namespace godwit::group

@@ -1,0 +1,51 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "godwit/version.h"
+#include "replica/system_record.h"
+#include "world/context.h"
+
+namespace godwit::group {
+
+class ReplicaSet;
+
+/// The current version of a system record (replica/system_record.h).
+struct SystemRecord {
+  std::string key;  ///< the full key
+  std::string value;
+  Version version;
+};
+
+using catalog::Usage;
+
+/// Reads this node's catalogs, without a store request, the network or a primary. The results
+/// include the writes that this node's stores have acknowledged. They can lag behind other nodes,
+/// and can include writes that are not committed.
+/// Errors of all calls: catalog errors; those of the context.
+/// Thread safety: engine executor only; calls may run concurrently.
+class LocalView {
+ public:
+  /// `replicas` must outlive this object.
+  explicit LocalView(const ReplicaSet& replicas) : replicas_(replicas) {}
+
+  /// Returns the records whose keys start with `prefix`, sorted by key, in the newest state that
+  /// any local catalog knows. Errors: also unavailable while all local catalogs are new or are
+  /// being rebuilt; invalid_argument unless `prefix` starts with replica::kSystemKeys.
+  [[nodiscard]] Task<std::vector<SystemRecord>> records(const Context& context,
+                                                        const std::string& prefix) const;
+  /// Returns a number that changes whenever the records in `folder`, such as "keys", may have
+  /// changed. Read the number before `records`, and compare it only for equality. Performs no I/O.
+  [[nodiscard]] std::uint64_t generation(std::string_view folder) const;
+  /// Counts the user objects below `prefix`; during an initial sync, those recorded so far.
+  /// Cost: constant for "" and for a first segment such as "photos/"; otherwise a catalog scan.
+  [[nodiscard]] Task<Usage> usage(const Context& context, const std::string& prefix) const;
+
+ private:
+  const ReplicaSet& replicas_;
+};
+
+}  // namespace godwit::group
