@@ -117,6 +117,7 @@ int run_command(std::vector<std::string> arguments, const Streams& streams) {
   add_upkeep_commands(app, chosen);
   add_postgres_command(app, chosen);
   add_config_command(app, chosen);
+  add_bucket_command(app, chosen);
   add_key_command(app, chosen);
   add_completions_command(app, chosen);
   add_reference_command(app, chosen);

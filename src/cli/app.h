@@ -42,6 +42,7 @@ void add_version_commands(CLI::App& app, ChosenCommand& chosen);
 void add_upkeep_commands(CLI::App& app, ChosenCommand& chosen);
 void add_postgres_command(CLI::App& app, ChosenCommand& chosen);
 void add_config_command(CLI::App& app, ChosenCommand& chosen);
+void add_bucket_command(CLI::App& app, ChosenCommand& chosen);
 void add_key_command(CLI::App& app, ChosenCommand& chosen);
 /// Adds `pg setup`.
 void add_setup_command(CLI::App& pg, ChosenCommand& chosen);

@@ -89,7 +89,8 @@ void print_access(const SavedStarter& saved, const GlobalOptions& options, const
 S3 endpoint  {}
 Credentials  export AWS_ACCESS_KEY_ID={} AWS_SECRET_ACCESS_KEY=$(cat '{}')
 Dashboard    {} (log in with the token in {})
-Status       godwit status --config '{}'
+Commands     export GODWIT_CONFIG='{}'
+             godwit bucket create NAME; godwit key create; godwit status
 )",
                              endpoint, config::Starter::kAccessKey, saved.generated.secret_file,
                              dashboard, token_file, saved.path)
@@ -136,6 +137,8 @@ CLI::App& add_starter_command(CLI::App& app, StandaloneCommand& chosen, const ch
                   "every store (sync) holds it")
       ->check(CLI::IsMember({"async", "semi_sync", "sync"}))
       ->capture_default_str();
+  command.add_option("--keep-versions", starter->keep_versions,
+                     "keep overwritten and deleted objects for this long, such as 30d");
   command.add_option("--listen", starter->s3_listen, "ADDRESS:PORT of the S3 endpoint")
       ->capture_default_str();
   command.add_option("--api-listen", starter->api_listen, "ADDRESS:PORT of the dashboard and API")
@@ -181,8 +184,8 @@ void add_daemon_commands(CLI::App& app, StandaloneCommand& chosen) {
   add_starter_command(app, chosen, "serve", "run a replicated S3 endpoint without a config file",
                       serve_stores)
       .footer(R"(
-The first start generates an access key. Clients create their own buckets, and the bucket NAME is
-the folder NAME/ in each store. To add a store, append it to the command and restart. For other
+The first start generates an access key. The bucket NAME is the folder NAME/ in each store, and
+existing folders are served too. To add a store, append it to the command and restart. For other
 settings, such as HTTPS, use godwit init and godwit run. The exit codes are those of godwit run.
 
 Examples:

@@ -1,27 +1,172 @@
+#include <fmt/format.h>
+
+#include <map>
 #include <memory>
 
-#include "cli/command.h"
+#include "cli/json_fields.h"
+#include "cli/service_command.h"
 #include "store/coding/key_file.h"
 
 namespace godwit::cli {
 namespace {
 
-Task<int> new_key(Session& session, const std::string& id) {
+constexpr std::array kRightNames{"read", "write", "delete", "list"};
+
+struct KeyArguments {
+  ServiceOptions service;
+  std::string id;
+  std::string pattern;
+  std::vector<std::string> rights;
+  bool dry_run = false;
+
+  [[nodiscard]] std::string path() const { return "/api/v1/keys/" + url_encode(id); }
+};
+
+/// Formats a key's rights by pattern: "photos (read, list), logs/app/ (write)".
+std::string rights_text(const ServiceJson& key) {
+  if (key.contains("error")) return text_of(key, "error");
+  std::map<std::string, std::vector<std::string>> rights;
+  for (const char* const right : kRightNames) {
+    for (const ServiceJson& pattern : list_of(key, right))
+      rights[pattern.get<std::string>()].emplace_back(right);
+  }
+  std::vector<std::string> grants;
+  for (const auto& [pattern, names] : rights) {
+    grants.push_back(fmt::format("{} ({})", escape_key(pattern), fmt::join(names, ", ")));
+  }
+  return grants.empty() ? "none" : fmt::to_string(fmt::join(grants, ", "));
+}
+
+void print_keys(Session& session, const ServiceJson& keys) {
+  std::vector<std::vector<std::string>> rows{{"ACCESS KEY", "DEFINED", "RIGHTS"}};
+  for (const ServiceJson& key : keys) {
+    rows.push_back({text_of(key, "name"),
+                    key.value("configured", false) ? "in the config" : "at run time",
+                    rights_text(key)});
+  }
+  print_list(session, keys, table(rows));
+}
+
+Task<ServiceJson> call_for_keys(Session& session, const KeyArguments& a, ServiceCall call) {
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
+  co_return co_await client.call(call);
+}
+
+/// Adds a key. The daemon generates an empty `secret`.
+Task<int> add_access_key(Session& session, const KeyArguments& a, std::string secret) {
+  const ServiceCall call{"POST", "/api/v1/keys", {{"name", a.id}, {"secret", secret}}};
+  GODWIT_CO_TRY(const ServiceJson key, co_await call_for_keys(session, a, call));
+  std::string text = fmt::format("Access key  {}\n", text_of(key, "name"));
+  if (secret.empty())
+    text += fmt::format("Secret key  {}  (shown only once)\n", text_of(key, "secret"));
+  text +=
+      fmt::format("Grant rights with: godwit key allow {} BUCKET --all\n", text_of(key, "name"));
+  print_result(session, key, text);
+  co_return kDone;
+}
+
+Task<int> run_key_create(Session& session, const KeyArguments& a) {
+  return add_access_key(session, a, "");
+}
+
+Task<int> run_key_import(Session& session, const KeyArguments& a) {
+  std::string secret;
+  std::getline(session.streams().in, secret);
+  if (secret.ends_with('\r')) secret.pop_back();
+  if (secret.empty())
+    co_return usage_error("standard input has no secret", "godwit key import ID <FILE");
+  co_return co_await add_access_key(session, a, std::move(secret));
+}
+
+Task<int> run_key_list(Session& session, const KeyArguments& a) {
+  GODWIT_CO_TRY(const ServiceJson reply,
+                co_await call_for_keys(session, a, {.path = "/api/v1/keys"}));
+  ServiceJson keys = ServiceJson::array();
+  for (const ServiceJson& key : list_of(reply, "keys")) {
+    if (a.id.empty() || text_of(key, "name") == a.id) keys.push_back(key);
+  }
+  if (keys.empty() && !a.id.empty())
+    co_return fail(Code::not_found, fmt::format("there is no access key '{}'", a.id));
+  print_keys(session, keys);
+  co_return kDone;
+}
+
+Task<int> change_rights(Session& session, const KeyArguments& a, const char* action) {
+  if (a.rights.empty())
+    co_return usage_error("no right is given", "use --read, --write, --delete, --list or --all");
+  const ServiceCall call{
+      "POST",
+      a.path() + action,
+      {{"pattern", a.pattern}, {"rights", fmt::to_string(fmt::join(a.rights, ","))}}};
+  GODWIT_CO_TRY(const ServiceJson key, co_await call_for_keys(session, a, call));
+  print_keys(session, ServiceJson::array({key}));
+  co_return kDone;
+}
+
+Task<int> run_key_allow(Session& session, const KeyArguments& a) {
+  return change_rights(session, a, "/allow");
+}
+
+Task<int> run_key_deny(Session& session, const KeyArguments& a) {
+  return change_rights(session, a, "/deny");
+}
+
+Task<int> run_key_revoke(Session& session, const KeyArguments& a) {
+  if (a.dry_run) co_return co_await run_key_list(session, a);
+  GODWIT_CO_CHECK(co_await call_for_keys(session, a, {.method = "DELETE", .path = a.path()}));
+  print_result(session, {{"revoked", a.id}}, fmt::format("Revoked the access key {}.\n", a.id));
+  co_return kDone;
+}
+
+Task<int> new_encryption_key(Session& session, const std::string& id) {
   GODWIT_CO_CHECK(coding::check_key_id(id));
   session.streams().out << coding::new_key_line(session.world(), id) << "\n";
   co_return kDone;
 }
 
+void add_grant_options(CLI::App& command, const std::shared_ptr<KeyArguments>& a) {
+  command.add_option("PATTERN", a->pattern, "BUCKET or BUCKET/PREFIX; BUCKET may end in '*'")
+      ->required();
+  for (const std::string right : kRightNames) {
+    command.add_flag_callback(
+        "--" + right, [a, right] { a->rights.push_back(right); },
+        fmt::format("the right to {} objects", right));
+  }
+  command.add_flag_callback(
+      "--all", [a] { a->rights.assign(kRightNames.begin(), kRightNames.end()); },
+      "all four rights");
+}
+
 }  // namespace
 
 void add_key_command(CLI::App& app, ChosenCommand& chosen) {
+  CLI::App& key = *app.add_subcommand("key", "manage S3 access keys, and generate encryption keys");
+  key.require_subcommand(1);
+  key.footer(
+      "\nChanges of access keys reach all regions without a reload.\n\nExamples:\n  godwit key "
+      "create app\n  godwit key allow app photos --all");
+  const auto a = std::make_shared<KeyArguments>();
+  const auto add = [&](const char* name, const char* help, auto runner, const char* example) {
+    CLI::App& command = add_service_command(key, chosen, a, name, help, runner);
+    command.add_option("ID", a->id, "the access key ID")
+        ->required(runner != run_key_create && runner != run_key_list);
+    return command.footer(fmt::format("\nExamples:\n  godwit key {} {}", name, example));
+  };
+  add("create", "create an access key and print its secret", run_key_create, "app");
+  add("import", "add an existing access key, with the secret from standard input", run_key_import,
+      "app <app.secret");
+  add("list", "list the access keys and their rights", run_key_list, "--json");
+  add_grant_options(
+      *add("allow", "add rights to an access key", run_key_allow, "app photos/2026/ --read --list"),
+      a);
+  add_grant_options(
+      *add("deny", "remove rights from an access key", run_key_deny, "app photos --delete"), a);
+  add("revoke", "delete an access key, and invalidate its links", run_key_revoke, "app")
+      ->add_flag("-n,--dry-run", a->dry_run, "print the key without revoking it");
+
   const auto id = std::make_shared<std::string>("key-1");
-  CLI::App& command =
-      add_command(app, chosen, id, "key", "generate encryption keys for stores", new_key);
-  command.add_option("ACTION", "new: print a line for an encryption_key_file")
-      ->type_name("TEXT")
-      ->required()
-      ->check(CLI::IsMember({"new"}));
+  CLI::App& command = add_command(
+      key, chosen, id, "new", "print a line for a store's encryption_key_file", new_encryption_key);
   command
       .add_option("ID", *id, "key ID, stored with each object: 1 to 32 characters of a-z, 0-9, -_.")
       ->capture_default_str();

@@ -4,7 +4,7 @@
 
 #include "base/text.h"
 #include "cli/command.h"
-#include "cli/group_objects.h"
+#include "cli/group_store.h"
 #include "cli/standard_streams.h"
 #include "store/objects.h"
 #include "transfer/content_type.h"
@@ -32,9 +32,24 @@ struct ObjectArguments {
 struct OpenObject {
   std::unique_ptr<Store> store;
   std::string key;
+  bool is_in_group = false;
 };
 
+Result<OpenObject> open_in_group(Session& session, const GroupLocation& object) {
+  if (object.key.empty())
+    return usage_error(fmt::format("'{}:' does not name an object", object.group), "append a key");
+  GODWIT_TRY(auto store, open_group(session, object.group, ""));
+  return OpenObject{.store = std::move(store), .key = object.key, .is_in_group = true};
+}
+
+Result<std::unique_ptr<Store>> open_folder(Session& session, const std::string& text) {
+  const auto in_group = group_location(session, text);
+  return in_group ? open_group(session, in_group->group, in_group->folder())
+                  : session.open_tree(text, Role::source);
+}
+
 Result<OpenObject> open_object(Session& session, const std::string& text) {
+  if (const auto in_group = group_location(session, text)) return open_in_group(session, *in_group);
   GODWIT_TRY(const Location location, session.locate(text, LocationKind::object));
   GODWIT_TRY(auto store, session.open(location.spec, Role::source));
   return OpenObject{std::move(store), location.key};
@@ -48,46 +63,81 @@ void print_entry(Session& session, ListEntry entry, const std::string& below,
   session.output().entry(entry, a.long_format ? Detail::verbose : Detail::normal);
 }
 
-/// Fallback for an empty listing: the location may name a single object.
-Task<void> print_object(Session& session, const ObjectArguments& a) {
-  const auto object = open_object(session, a.location);
-  if (!object || object->key.ends_with('/')) co_return Result<void>();
-  const auto info = co_await object->store->head(session.context(), object->key);
-  // Ignore a failed HEAD: a user with only list permission should see an empty listing.
-  if (!info) co_return Result<void>();
-  ListEntry entry = row_of(*info);
-  entry.key = base_name(entry.key);
-  print_entry(session, std::move(entry), "", a);
-  co_return Result<void>();
-}
-
 bool is_regular(Session& session, const std::string& path) {
   const Result<FileStat> existing = session.world().disk().stat(path);
   return existing && existing->type == FileType::regular;
 }
 
-Task<int> run_ls(Session& session, const ObjectArguments& a) {
-  GODWIT_CO_TRY(const Location location, session.locate(a.location, LocationKind::tree));
-  const std::string& below = location.spec.prefix;
-  const bool is_file = location.spec.scheme == "file" && is_regular(session, below);
-  GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open(location.spec, Role::source));
-  ListOptions options;
-  options.depth = a.recursive ? Depth::all : Depth::level;
-  const std::unique_ptr<Listing> listing = store->list(options);
-  bool any = false;
-  while (!is_file) {
-    GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing->next(session.context()));
-    // Also stop if standard output has been closed.
-    if (page.empty() || !session.streams().out) break;
-    any = true;
-    for (ListEntry& entry : page) print_entry(session, std::move(entry), below, a);
+/// Receives an entry and the prefix that was listed.
+using EntryVisitor = std::function<void(ListEntry entry, const std::string& below)>;
+
+/// Visits the entries below a location, or else the single object that the location names.
+Task<void> visit_entries(Session& session, const std::string& text, Depth depth,
+                         EntryVisitor visit) {
+  StoreSpec spec;
+  if (!group_location(session, text)) {
+    GODWIT_CO_TRY(const Location location, session.locate(text, LocationKind::tree));
+    spec = location.spec;
   }
-  if (!any) GODWIT_CO_CHECK(co_await print_object(session, a));
+  const bool is_file = spec.scheme == "file" && is_regular(session, spec.prefix);
+  bool any = false;
+  if (!is_file) {
+    GODWIT_CO_TRY(const std::unique_ptr<Store> store, open_folder(session, text));
+    const std::unique_ptr<Listing> listing = store->list({.depth = depth});
+    // Also stop if standard output has been closed.
+    while (session.streams().out) {
+      GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing->next(session.context()));
+      if (page.empty()) break;
+      any = true;
+      for (ListEntry& entry : page) visit(std::move(entry), spec.prefix);
+    }
+  }
+  if (any) co_return Result<void>();
+  const auto object = open_object(session, text);
+  if (!object || object->key.ends_with('/')) co_return Result<void>();
+  // Ignore a failed HEAD: a user with only list permission should see an empty listing.
+  if (auto info = co_await object->store->head(session.context(), object->key)) {
+    info->key = base_name(info->key);
+    visit(row_of(*info), "");
+  }
+  co_return Result<void>();
+}
+
+Task<int> run_ls(Session& session, const ObjectArguments& a) {
+  const auto print = [&](ListEntry entry, const std::string& below) {
+    print_entry(session, std::move(entry), below, a);
+  };
+  GODWIT_CO_CHECK(
+      co_await visit_entries(session, a.location, a.recursive ? Depth::all : Depth::level, print));
+  co_return kDone;
+}
+
+Task<int> run_du(Session& session, const ObjectArguments& a) {
+  std::uint64_t objects = 0;
+  Bytes bytes = 0;
+  if (const auto in_group = group_location(session, a.location)) {
+    GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, {}));
+    const std::string query = "/usage?prefix=" + url_encode(in_group->folder());
+    GODWIT_CO_TRY(const auto usage, co_await client.get(group_path(in_group->group, query)));
+    objects = usage.value("objects", objects);
+    bytes = usage.value("bytes", bytes);
+  }
+  const auto count = [&](const ListEntry& entry, const std::string& /*below*/) {
+    ++objects;
+    bytes += entry.size;
+  };
+  if (objects == 0) GODWIT_CO_CHECK(co_await visit_entries(session, a.location, Depth::all, count));
+  print_result(session, {{"objects", objects}, {"bytes", bytes}},
+               fmt::format("{} in {}\n", format_bytes(bytes), counted(objects, "object")));
   co_return kDone;
 }
 
 Result<OpenObject> open_destination(Session& session, const std::string& text,
                                     const std::string& source) {
+  if (auto in_group = group_location(session, text)) {
+    if (in_group->key == in_group->folder()) in_group->key += base_name(source);
+    return open_in_group(session, *in_group);
+  }
   GODWIT_TRY(const Location location, session.locate_destination(text, base_name(source)));
   GODWIT_TRY(auto store, session.open(location.spec, Role::target));
   return OpenObject{std::move(store), location.key};
@@ -113,11 +163,6 @@ Task<int> print_body(Session& session, Body& body) {
 }
 
 Task<int> run_cat(Session& session, const ObjectArguments& a) {
-  GODWIT_CO_TRY(auto in_group, GroupObject::find(session, a.location, ""));
-  if (in_group) {
-    GODWIT_CO_TRY(const GroupObject::Download download, co_await in_group->get());
-    co_return co_await print_body(session, *download.body);
-  }
   GODWIT_CO_TRY(const OpenObject object, open_object(session, a.location));
   const GetOptions options;
   GODWIT_CO_TRY(GetResult got, co_await object.store->get(session.context(), object.key, options));
@@ -153,11 +198,12 @@ Task<void> copy_one(Session& session, const OpenObject& from, const OpenObject& 
   co_return Result<void>();
 }
 
-Task<int> get_from_group(Session& session, GroupObject& from, const std::string& target) {
-  GODWIT_CO_TRY(const OpenObject to, open_destination(session, target, from.key()));
-  GODWIT_CO_TRY(const GroupObject::Download download, co_await from.get());
-  const PutOptions options{.modified = download.modified};
-  const Upload upload{download.body.get(), download.size};
+/// Copies one object in a single request, as a group requires.
+Task<int> stream_one(Session& session, const OpenObject& from, const OpenObject& to,
+                     PutOptions options) {
+  GODWIT_CO_TRY(const GetResult got, co_await from.store->get(session.context(), from.key, {}));
+  options.modified = got.info.modified;
+  const Upload upload{got.body.get(), got.info.size};
   GODWIT_CO_CHECK(co_await to.store->put(session.context(), to.key, upload, options));
   co_return kDone;
 }
@@ -165,10 +211,9 @@ Task<int> get_from_group(Session& session, GroupObject& from, const std::string&
 Task<int> run_get(Session& session, const ObjectArguments& a) {
   if (a.file == "-") co_return co_await run_cat(session, a);
   const std::string target = a.file.empty() ? "./" : a.file;
-  GODWIT_CO_TRY(auto in_group, GroupObject::find(session, a.location, ""));
-  if (in_group) co_return co_await get_from_group(session, *in_group, target);
   GODWIT_CO_TRY(const OpenObject from, open_object(session, a.location));
   GODWIT_CO_TRY(const OpenObject to, open_destination(session, target, from.key));
+  if (from.is_in_group || to.is_in_group) co_return co_await stream_one(session, from, to, {});
   GODWIT_CO_CHECK(co_await copy_one(session, from, to, nullptr));
   co_return kDone;
 }
@@ -206,6 +251,11 @@ class InputBody final : public Body {
 
 Task<int> put_stdin(Session& session, const OpenObject& to, const PutOptions& options) {
   InputBody input(session);
+  if (to.is_in_group) {
+    const Upload upload{&input, http::kUnknownSize};
+    GODWIT_CO_CHECK(co_await to.store->put(session.context(), to.key, upload, options));
+    co_return kDone;
+  }
   const transfer::Incoming incoming{.body = &input, .size = {}};
   GODWIT_CO_TRY(transfer::PrefetchedBody body, co_await transfer::prefetch_body(incoming));
   GODWIT_CO_CHECK(co_await transfer::put_body(session.context(), *to.store, to.key, body, options));
@@ -219,30 +269,15 @@ std::string default_content_type(const OpenObject& to, const std::string& file) 
   return std::string(type.empty() ? transfer::content_type_of(file) : type);
 }
 
-Task<int> put_into_group(Session& session, GroupObject& to, const std::string& file,
-                         const PutOptions& options) {
-  if (file == "-") {
-    InputBody input(session);
-    GODWIT_CO_CHECK(co_await to.put(input, http::kUnknownSize, options.metadata));
-    co_return kDone;
-  }
-  GODWIT_CO_TRY(const OpenObject from, open_object(session, file));
-  const GetOptions all;
-  GODWIT_CO_TRY(const GetResult got, co_await from.store->get(session.context(), from.key, all));
-  GODWIT_CO_CHECK(co_await to.put(*got.body, got.info.size, options.metadata));
-  co_return kDone;
-}
-
 Task<int> run_put(Session& session, const ObjectArguments& a) {
   GODWIT_CO_TRY(PutOptions options, parse_put(a));
   const std::string name = a.file == "-" ? "stdin" : a.file;
-  GODWIT_CO_TRY(auto in_group, GroupObject::find(session, a.location, name));
-  if (in_group) co_return co_await put_into_group(session, *in_group, a.file, options);
   GODWIT_CO_TRY(const OpenObject to, open_destination(session, a.location, name));
   std::string& type = options.metadata.content_type;
   if (type.empty()) type = default_content_type(to, a.file);
   if (a.file == "-") co_return co_await put_stdin(session, to, options);
   GODWIT_CO_TRY(const OpenObject from, open_object(session, a.file));
+  if (from.is_in_group || to.is_in_group) co_return co_await stream_one(session, from, to, options);
   // Use the metadata from the command line instead of the file's.
   const transfer::Annotate annotate = [&options](const ObjectInfo&, PutOptions& copy) {
     copy.metadata = options.metadata;
@@ -276,10 +311,19 @@ Task<std::size_t> remove_batch(Session& session, Store& store, std::vector<std::
 
 /// Deletes the empty object named "FOLDER/" that web consoles create to represent a folder.
 Task<std::size_t> remove_marker(Session& session, const ObjectArguments& a) {
-  GODWIT_CO_TRY(Location folder, session.locate(a.location, LocationKind::tree));
-  const std::string marker = std::exchange(folder.spec.prefix, {});
-  if (folder.spec.scheme == "file" || marker.empty()) co_return std::size_t{0};
-  GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open(folder.spec, Role::source));
+  std::string marker;
+  std::unique_ptr<Store> store;
+  if (const auto in_group = group_location(session, a.location)) {
+    marker = in_group->folder();
+    // The marker of a top-level folder stands for a bucket, which `godwit bucket delete` removes.
+    if (std::ranges::count(marker, '/') < 2) co_return std::size_t{0};
+    GODWIT_CO_TRY(store, open_group(session, in_group->group, ""));
+  } else {
+    GODWIT_CO_TRY(Location folder, session.locate(a.location, LocationKind::tree));
+    marker = std::exchange(folder.spec.prefix, {});
+    if (folder.spec.scheme == "file" || marker.empty()) co_return std::size_t{0};
+    GODWIT_CO_TRY(store, session.open(folder.spec, Role::source));
+  }
   const auto existing = co_await store->head(session.context(), marker);
   if (!existing && existing.error().code() == Code::not_found) co_return std::size_t{0};
   if (!existing) co_return fail(Error(existing.error()));
@@ -290,7 +334,7 @@ Task<std::size_t> remove_marker(Session& session, const ObjectArguments& a) {
 Task<int> run_rm_tree(Session& session, const ObjectArguments& a) {
   GODWIT_CO_CHECK(
       check_consent(a.yes, a.dry_run, "rm --recursive deletes all objects under " + a.location));
-  GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open_tree(a.location, Role::source));
+  GODWIT_CO_TRY(const std::unique_ptr<Store> store, open_folder(session, a.location));
   ListOptions options;
   options.page_size = kRemoveBatch;
   const std::unique_ptr<Listing> listing = store->list(options);
@@ -328,7 +372,15 @@ void add_object_commands(CLI::App& app, ChosenCommand& chosen) {
   ls.add_option("LOCATION", a->location, "location to list")->required();
   ls.add_flag("-l,--long", a->long_format, "also print sizes and modification times");
   ls.add_flag("-r,--recursive", a->recursive, "list all levels below the prefix");
-  ls.footer("\nExamples:\n  godwit ls -l s3://b/logs\n  godwit ls -r --json /srv/data");
+  ls.footer(
+      "\nExamples:\n  godwit ls -l s3://b/logs\n  godwit ls -r --json /srv/data\n  godwit ls "
+      "GROUP:photos");
+
+  a = std::make_shared<ObjectArguments>();
+  CLI::App& du =
+      add_command(app, chosen, a, "du", "print the number and total size of objects", run_du);
+  du.add_option("LOCATION", a->location, "location to measure")->required();
+  du.footer("\nExamples:\n  godwit du s3://b/logs\n  godwit du GROUP:photos");
 
   a = std::make_shared<ObjectArguments>();
   CLI::App& cat = add_command(app, chosen, a, "cat", "print an object", run_cat);
@@ -369,7 +421,9 @@ void add_object_commands(CLI::App& app, ChosenCommand& chosen) {
   rm.add_flag("-r,--recursive", a->recursive, "remove all objects under the prefix");
   rm.add_flag("--yes", a->yes, "confirm a recursive removal");
   rm.add_flag("-n,--dry-run", a->dry_run, "list the objects without removing them");
-  rm.footer("\nExamples:\n  godwit rm s3://b/a.iso\n  godwit rm -r -n s3://b/tmp");
+  rm.footer(
+      "\nExamples:\n  godwit rm s3://b/a.iso\n  godwit rm -r -n s3://b/tmp\n  godwit rm "
+      "GROUP:a.iso");
 }
 
 }  // namespace godwit::cli

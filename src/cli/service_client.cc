@@ -85,7 +85,12 @@ Result<ServiceClient> ServiceClient::make(Session& session, const ServiceOptions
 }
 
 Task<http::Response> ServiceClient::send(const ServiceCall& call) {
-  const std::string text = call.body.is_null() ? std::string() : call.body.dump();
+  std::string text;
+  try {
+    if (!call.body.is_null()) text = call.body.dump();
+  } catch (const Json::type_error&) {
+    co_return fail(Code::invalid_argument, "an argument is not valid UTF-8");
+  }
   ViewBody body(as_bytes(text));
   http::Request request{.method = call.method,
                         .endpoint = url_.endpoint,
@@ -137,6 +142,8 @@ Task<http::Headers> ServiceClient::head(const std::string& path) {
   const ServiceCall call{.method = "HEAD", .path = path};
   GODWIT_CO_TRY(http::Response response, co_await send(call));
   if (response.status < 300) co_return std::move(response.headers);
+  // A response to HEAD has no body, so repeat the request as a GET to obtain the error.
+  GODWIT_CO_CHECK(co_await open_response({.path = path}));
   co_return fail(Code::unavailable, fmt::format("HTTP {} for {}", response.status, path));
 }
 

@@ -447,7 +447,9 @@ Result<void> Reader::read_s3(const toml::table& root) {
     return error_at(*node, "[s3] has no bucket", "add [s3.buckets.NAME] with group = \"GROUP\"");
   }
   GODWIT_CHECK(read_named(table.get(kAccessKeys), "s3.keys", &Reader::read_access_key));
-  if (s3.keys.empty()) return error_at(*node, "[s3] has no access key", "add [s3.keys.ID]");
+  if (!s3.keys_in.empty()) GODWIT_CHECK(check_group(s3.keys_in, *table.get("keys_in")));
+  if (s3.keys.empty() && config_.node.cluster_secret.empty())
+    return error_at(*node, "[s3] has no access key", "add [s3.keys.ID]");
   const std::string& listen = config_.s3->listen;
   if (listen == config_.api.listen && !listen.ends_with(":0")) {
     return error_at(*node, "[s3] and [api] both listen on " + listen, "use different ports");
@@ -492,19 +494,21 @@ Result<void> Reader::read_access_key(const std::string& name, const toml::node& 
   if (name.empty() || name.find_first_of("/, =") != std::string::npos) {
     return error_at(node, section + ": invalid access key id", "use letters, digits and -");
   }
-  objects::AccessKey& key = s3.keys.emplace_back(name);
+  AccessKeyDraft key{{.id = name}};
   GODWIT_CHECK(read_table(node, access_key_keys(), "s3.keys." + name, key));
   if (key.secret.empty()) return error_at(node, section + " has no secret", "add secret_key_file");
   std::vector<std::string> patterns;
-  for (const auto* const right : {&key.read, &key.write, &key.remove, &key.list}) {
-    patterns.insert(patterns.end(), right->begin(), right->end());
+  for (const objects::Right right : objects::kRights) {
+    std::vector<std::string>& granted = key.*objects::patterns_of(right);
+    granted.insert(granted.end(), key.all.begin(), key.all.end());
+    patterns.insert(patterns.end(), granted.begin(), granted.end());
   }
+  s3.keys.push_back(key);
   if (patterns.empty())
     return error_at(node, section + " has no permissions", "such as read = [\"BUCKET\"]");
-  const auto has_path = [](const std::string& pattern) { return pattern.contains('/'); };
-  if (std::ranges::any_of(patterns, has_path)) {
-    return error_at(node, section + ": permissions apply to whole buckets, not to keys",
-                    "remove the '/' and the text after it");
+  for (const std::string& pattern : patterns) {
+    if (const auto valid = objects::check_pattern(pattern); !valid)
+      return error_at(node, valid.error());
   }
   if (!s3.new_buckets_in.empty()) return {};
   const std::vector<std::string> buckets = names_of(s3.buckets);
@@ -513,6 +517,22 @@ Result<void> Reader::read_access_key(const std::string& name, const toml::node& 
     return error_at(node, fmt::format("{}: there is no bucket '{}'", section, pattern),
                     suggest(pattern, buckets));
   }
+  return {};
+}
+
+/// Passes the cluster secret to [s3], and chooses the group for the run-time access keys. With
+/// several groups there is no default, because adding a bucket could then lose all keys.
+Result<void> place_access_keys(Config& config) {
+  if (!config.s3 || config.node.cluster_secret.empty()) return {};
+  objects::Config& s3 = config.s3->gateway;
+  s3.cluster_secret = config.node.cluster_secret;
+  if (!s3.keys_in.empty()) return {};
+  const auto has_buckets = [&](const ReplicationConfig& group) { return s3.uses(group.name); };
+  if (std::ranges::count_if(config.groups, has_buckets) != 1) {
+    return fail(Error(Code::invalid_argument, "[s3] has buckets in several groups, but no keys_in")
+                    .with_hint("set keys_in to the group that stores the access keys"));
+  }
+  s3.keys_in = std::ranges::find_if(config.groups, has_buckets)->name;
   return {};
 }
 
@@ -660,6 +680,7 @@ Result<Config> parse_config(World& world, const std::string& text, const std::st
   GODWIT_CHECK(reader.read_groups(root));
   GODWIT_CHECK(reader.read_clusters(root));
   GODWIT_CHECK(reader.read_s3(root));
+  GODWIT_CHECK(place_access_keys(config));
   return config;
 }
 

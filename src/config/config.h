@@ -21,6 +21,7 @@ struct NodeConfig {
   std::string region;
   std::string data_dir = "/var/lib/godwit";
   std::string ca_file;
+  std::string cluster_secret;                 ///< never printed
   Duration drain = std::chrono::seconds(20);  ///< time for targets to catch up at exit
   std::size_t event_loops = 0;                ///< 0: one per CPU
 };

@@ -67,7 +67,8 @@ TEST(ServiceConfig, an_s3_endpoint_needs_a_bucket_of_a_group_and_a_key_that_may_
   EXPECT_TRUE(says(message("new_buckets_in = \"docs\"\n" + bucket), "client-created buckets"));
   EXPECT_TRUE(says(message(bucket + "prefix = \"p\"\n"), "must end with '/'"));
   EXPECT_TRUE(says(message(bucket + "prefix = \".godwit/\"\n"), ".godwit/"));
-  EXPECT_TRUE(says(message(bucket + key + "read = \"photos/*\"\n"), "whole buckets"));
+  EXPECT_TRUE(says(message(bucket + key + "read = \"photos/*\"\n"), "not a valid pattern"));
+  EXPECT_EQ(message(bucket + key + "all = \"photos/2026/\"\n"), "fine");
   EXPECT_TRUE(says(message("[s3.buckets.Photos]\n"), "not a valid bucket name"));
   EXPECT_TRUE(says(message("keys = 1\n" + bucket), "'s3.keys' must be a table"));
 }

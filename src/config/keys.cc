@@ -450,17 +450,21 @@ Keys<NodeConfig> node_keys() {
   const auto data_dir =
       key("data_dir", GODWIT_FIELD(data_dir),
           "directory for catalogs and group state; used by one process at a time");
-  return {key("name", GODWIT_FIELD(name), "node name, used in logs"),
-          key("region", GODWIT_FIELD(region),
-              "region of this node, for `read_preference = \"nearest\"`"),
-          with_check(data_dir, check_data_dir),
-          key("ca_file", GODWIT_FIELD(ca_file),
-              "PEM file of additional CA certificates, for https to stores and other nodes"),
-          key("drain", GODWIT_FIELD(drain),
-              "maximum time that a shutdown waits for transfers to end and targets to catch up"),
-          key("event_loops", GODWIT_FIELD(event_loops),
-              "event loop threads shared by all groups, excluding threads for blocking calls; 0: "
-              "one per CPU")};
+  Keys<T> keys = {
+      key("name", GODWIT_FIELD(name), "node name, used in logs"),
+      key("region", GODWIT_FIELD(region),
+          "region of this node, for `read_preference = \"nearest\"`"),
+      with_check(data_dir, check_data_dir),
+      key("ca_file", GODWIT_FIELD(ca_file),
+          "PEM file of additional CA certificates, for https to stores and other nodes"),
+      key("drain", GODWIT_FIELD(drain),
+          "maximum time that a shutdown waits for transfers to end and targets to catch up"),
+      key("event_loops", GODWIT_FIELD(event_loops),
+          "event loop threads shared by all groups, excluding threads for blocking calls; 0: "
+          "one per CPU")};
+  add_login_secret(keys, "cluster_secret", GODWIT_FIELD(cluster_secret),
+                   "the secret, identical on all nodes, that encrypts run-time access keys");
+  return keys;
 }
 
 Keys<ApiConfig> api_keys() {
@@ -512,8 +516,11 @@ Keys<S3Config> s3_keys() {
       key("domain", GODWIT_FIELD(gateway.domain),
           "enables virtual-hosted addressing as `BUCKET.DOMAIN` (default: path style only)"),
       key("new_buckets_in", GODWIT_FIELD(gateway.new_buckets_in),
-          "the group in which clients may create buckets, each stored under the prefix `NAME/` "
-          "(default: clients cannot create buckets)"),
+          "the group whose top-level folders are buckets, and in which new buckets are created "
+          "(default: only configured buckets exist)"),
+      key("keys_in", GODWIT_FIELD(gateway.keys_in),
+          "the group that stores the access keys of `godwit key create` (default: the only group "
+          "with buckets)"),
       with_check(connections, check_max_connections<T>),
       key("upload_expiry", GODWIT_FIELD(upload_expiry),
           "incomplete multipart uploads in the stores of the buckets' groups are aborted at this "
@@ -526,18 +533,19 @@ Keys<S3Config> s3_keys() {
   return keys;
 }
 
-Keys<objects::AccessKey> access_key_keys() {
-  using T = objects::AccessKey;
+Keys<AccessKeyDraft> access_key_keys() {
+  using T = AccessKeyDraft;
   Keys<T> keys;
   add_login_secret(keys, "secret_key", GODWIT_FIELD(secret), "the secret key");
-  keys.push_back(
-      key("read", GODWIT_FIELD(read),
-          "buckets from which the key may read objects; a trailing `*` matches any suffix"));
+  keys.push_back(key("read", GODWIT_FIELD(read),
+                     "buckets from which the key may read objects, as `BUCKET` or `BUCKET/PREFIX`; "
+                     "a `*` at the end of `BUCKET` matches any suffix"));
   keys.push_back(
       key("write", GODWIT_FIELD(write), "buckets that the key may create and write objects to"));
   keys.push_back(key("delete", GODWIT_FIELD(remove),
                      "buckets in which the key may delete objects or the bucket itself"));
   keys.push_back(key("list", GODWIT_FIELD(list), "buckets whose objects the key may list"));
+  keys.push_back(key("all", GODWIT_FIELD(all), "buckets in which the key has all four rights"));
   keys.push_back(key("rate_limit", GODWIT_FIELD(rate_limit),
                      "maximum requests per second, in bursts of twice that; excess requests get "
                      "`SlowDown`; 0: unlimited; can be reloaded"));

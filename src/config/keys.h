@@ -56,11 +56,16 @@ struct GroupDraft {
   std::string primary_node;
 };
 
+/// A [s3.keys.ID] table before `all` is added to each right.
+struct AccessKeyDraft : objects::AccessKey {
+  std::vector<std::string> all = {};
+};
+
 // Each function returns the keys of one table, in the order of the reference documentation.
 [[nodiscard]] Keys<NodeConfig> node_keys();
 [[nodiscard]] Keys<ApiConfig> api_keys();
 [[nodiscard]] Keys<S3Config> s3_keys();
-[[nodiscard]] Keys<objects::AccessKey> access_key_keys();
+[[nodiscard]] Keys<AccessKeyDraft> access_key_keys();
 [[nodiscard]] Keys<objects::BucketLocation> bucket_keys();
 [[nodiscard]] Keys<LogConfig> log_keys();
 [[nodiscard]] Keys<StoreDraft> store_keys();

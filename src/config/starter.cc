@@ -18,6 +18,7 @@ namespace {
 
 constexpr std::string_view kTemplate = R"([node]
 data_dir = {data_dir}
+cluster_secret_file = {cluster_secret_file}
 
 [api]
 listen = {api_listen}
@@ -28,17 +29,14 @@ listen = {api_listen}
 primary = "{primary}"
 targets = [{targets}]
 mode = {mode}
-
+{versions}
 [s3]
 listen = {s3_listen}
 new_buckets_in = "main"
 
 [s3.keys.{key}]
 secret_key_file = {secret_file}
-read = ["*"]
-write = ["*"]
-delete = ["*"]
-list = ["*"]
+all = ["*"]
 )";
 
 std::string toml_string(const std::string& text) {
@@ -102,15 +100,22 @@ Result<StarterConfig> prepare_starter(World& world, const Starter& starter,
   data_dir = (std::filesystem::path(working_directory) / data_dir).lexically_normal();
   if (data_dir.ends_with('/')) data_dir.pop_back();
   StarterConfig result{.secret_file = data_dir + "/s3_secret"};
-  result.text = fmt::format(kTemplate, fmt::arg("data_dir", toml_string(data_dir)),
-                            fmt::arg("api_listen", toml_string(starter.api_listen)),
-                            fmt::arg("stores", stores), fmt::arg("primary", names.front()),
-                            fmt::arg("targets", fmt::to_string(fmt::join(targets, ", "))),
-                            fmt::arg("mode", toml_string(starter.mode)),
-                            fmt::arg("s3_listen", toml_string(starter.s3_listen)),
-                            fmt::arg("key", Starter::kAccessKey),
-                            fmt::arg("secret_file", toml_string(result.secret_file)));
+  const std::string cluster_secret_file = data_dir + "/cluster_secret";
+  const std::string versions =
+      starter.keep_versions.empty()
+          ? ""
+          : fmt::format("keep_versions = {}\n", toml_string(starter.keep_versions));
+  result.text = fmt::format(
+      kTemplate, fmt::arg("cluster_secret_file", toml_string(cluster_secret_file)),
+      fmt::arg("versions", versions), fmt::arg("data_dir", toml_string(data_dir)),
+      fmt::arg("api_listen", toml_string(starter.api_listen)), fmt::arg("stores", stores),
+      fmt::arg("primary", names.front()),
+      fmt::arg("targets", fmt::to_string(fmt::join(targets, ", "))),
+      fmt::arg("mode", toml_string(starter.mode)),
+      fmt::arg("s3_listen", toml_string(starter.s3_listen)), fmt::arg("key", Starter::kAccessKey),
+      fmt::arg("secret_file", toml_string(result.secret_file)));
   GODWIT_CHECK(create_secret(world, data_dir, result.secret_file));
+  GODWIT_CHECK(create_secret(world, data_dir, cluster_secret_file));
   GODWIT_TRY(result.config,
              parse_config(world, result.text, "the generated config", {}, working_directory));
   return result;

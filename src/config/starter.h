@@ -14,6 +14,7 @@ struct Starter {
 
   std::vector<std::string> stores;  ///< URLs or paths; the first is the primary
   std::string mode = "async";
+  std::string keep_versions;  ///< a duration; empty: older versions are not kept
   std::string s3_listen = S3Config().listen;
   std::string api_listen = ApiConfig().listen;
   /// If empty, a directory under $XDG_STATE_HOME that depends only on the first store, so that
@@ -28,7 +29,7 @@ struct StarterConfig {
   std::string secret_file;
 };
 
-/// Renders and validates the config. Creates `data_dir` and the access key's secret there, unless
+/// Renders and validates the config. Creates `data_dir` and the secrets in that directory, unless
 /// they exist. Blocks. Errors: invalid_argument; those of `Disk`.
 [[nodiscard]] Result<StarterConfig> prepare_starter(World& world, const Starter& starter,
                                                     const std::string& working_directory);

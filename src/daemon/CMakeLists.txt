@@ -19,7 +19,7 @@ add_custom_command(OUTPUT ${assets_dir}/assets.cc
 
 godwit_add_library(daemon
   SOURCES ${assets_dir}/assets.cc
-          access_log.cc api.cc api_doctor.cc api_groups.cc api_hooks.cc api_jobs.cc api_objects.cc
+          access_log.cc api.cc api_buckets.cc api_doctor.cc api_groups.cc api_hooks.cc api_jobs.cc api_objects.cc
           api_postgres.cc api_review.cc api_system.cc api_targets.cc api_versions.cc attention.cc
           change_detector.cc change_queue.cc daemon.cc dashboard.cc doctor.cc drill.cc event_hub.cc
           event_record.cc event_webhook.cc exposure.cc groups.cc history.cc jobs.cc line_log.cc metrics_text.cc

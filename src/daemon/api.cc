@@ -310,9 +310,10 @@ asio::awaitable<void> serve(Service& service, http::Exchange& exchange) {
 const std::vector<Route>& routes() {
   static const std::vector<Route> all = [] {
     std::vector<Route> routes;
-    for (auto&& subject : {system_routes(), group_routes(), target_routes(), review_routes(),
-                           version_routes(), object_routes(), job_routes(), doctor_routes(),
-                           dashboard_routes(), hook_routes(), postgres_routes()}) {
+    for (auto&& subject :
+         {system_routes(), group_routes(), target_routes(), review_routes(), version_routes(),
+          object_routes(), bucket_routes(), key_routes(), job_routes(), doctor_routes(),
+          dashboard_routes(), hook_routes(), postgres_routes()}) {
       routes.insert(routes.end(), subject.begin(), subject.end());
     }
     return routes;

@@ -108,6 +108,8 @@ struct Route {
 [[nodiscard]] std::vector<Route> review_routes();
 [[nodiscard]] std::vector<Route> version_routes();
 [[nodiscard]] std::vector<Route> object_routes();
+[[nodiscard]] std::vector<Route> bucket_routes();
+[[nodiscard]] std::vector<Route> key_routes();
 [[nodiscard]] std::vector<Route> job_routes();
 [[nodiscard]] std::vector<Route> doctor_routes();
 [[nodiscard]] std::vector<Route> dashboard_routes();

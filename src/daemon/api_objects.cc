@@ -1,15 +1,14 @@
 #include <fmt/format.h>
 
-#include <limits>
 #include <ranges>
 #include <utility>
 
-#include "base/integer.h"
 #include "base/text.h"
 #include "daemon/api.h"
 #include "daemon/service.h"
 #include "daemon/shapes.h"
 #include "node/objects.h"
+#include "objects/registry.h"
 #include "store/objects.h"
 
 namespace godwit::daemon {
@@ -117,32 +116,48 @@ http::Headers headers_of(const Head& head) {
   return headers;
 }
 
-/// A requested byte range: "bytes=5-9", "bytes=5-" or "bytes=-5".
-struct RequestedRange {
-  std::optional<Bytes> first;  ///< absent for a suffix range; `last` is then its length
-  std::optional<Bytes> last;
-
-  /// Clamps the range to an object of `size` bytes. The result is empty if unsatisfiable.
-  [[nodiscard]] ByteRange of(Bytes size) const {
-    if (!first) return {.offset = size - std::min(size, *last), .size = std::min(size, *last)};
-    const Bytes end = last && *last < size ? *last + 1 : size;
-    return {.offset = *first, .size = end > *first ? end - *first : 0};
-  }
-};
-
-/// Parses a Range header. Returns nullopt if there is no valid range: the whole object is sent.
-std::optional<RequestedRange> range_of(std::string_view text) {
-  constexpr std::string_view kUnit = "bytes=";
-  if (!text.starts_with(kUnit)) return std::nullopt;
-  text.remove_prefix(kUnit.size());
-  const std::size_t dash = text.find('-');
-  if (dash == std::string_view::npos) return std::nullopt;
-  const RequestedRange requested{.first = parse_integer<Bytes>(text.substr(0, dash)),
-                                 .last = parse_integer<Bytes>(text.substr(dash + 1))};
-  if (!requested.first && !requested.last) return std::nullopt;
-  if (requested.first && requested.last && *requested.last < *requested.first) return std::nullopt;
-  return requested;
+/// Returns all of a group's keys as one bucket. Runs on the group's thread.
+objects::Bucket whole_group(node::Session& session, ReadOptions reads) {
+  if (reads.region.empty()) reads.region = session.region();
+  return {.group = &session.group(),
+          .context = session.streaming_context({}, reads.request_id),
+          .timeout = reads.timeout == Duration::zero() ? session.call_timeout() : reads.timeout,
+          .reads = reads};
 }
+
+Result<objects::Object> object_to_read(node::Session& session, const std::string& key,
+                                       const ReadOptions& options) {
+  GODWIT_CHECK(check_user_key(key));
+  return objects::Object{whole_group(session, options), key};
+}
+
+/// The key of a write, and the S3 bucket whose rules apply to that key.
+struct WriteAddress {
+  explicit WriteAddress(const Call& call) : key(call.path.at("key")), s3(call.service.s3()) {
+    if (s3 != nullptr)
+      bucket = call.service.config().s3->gateway.bucket_of(call.path.at("group"), key);
+  }
+
+  /// Runs on the group's thread, which a group with buckets shares with the gateway.
+  Task<objects::Object> resolve(node::Session& session, const WriteOptions& options) const {
+    GODWIT_CO_TRY(objects::Object object,
+                  object_to_read(session, key,
+                                 {.timeout = options.timeout, .request_id = options.request_id}));
+    if (bucket.empty()) co_return object;
+    GODWIT_CO_CHECK(co_await s3->call([&](objects::Registry& registry) -> Task<void> {
+      auto found = co_await registry.buckets().find(bucket, options.request_id);
+      // A write to a new top-level folder creates the bucket.
+      if (!found && found.error().code == objects::kNoSuchBucket) co_return Result<void>();
+      GODWIT_CO_TRY(object.bucket, objects::to_result(std::move(found)));
+      co_return Result<void>();
+    }));
+    co_return object;
+  }
+
+  std::string key;
+  S3Endpoint* s3;
+  std::string bucket;  ///< empty if no bucket can contain the key
+};
 
 /// An object opened for a GET.
 struct FoundObject {
@@ -153,13 +168,22 @@ struct FoundObject {
 
 /// Opens an object, or its `requested` range, and reads the first chunk, so that a small object
 /// needs only one switch to the group's thread. Runs on that thread.
-Task<FoundObject> open_range(node::Session& session, const std::string& key, ReadOptions options,
-                             const std::optional<ByteRange>& requested, std::stop_token stop) {
-  options.range = requested;
-  GODWIT_CO_TRY(auto object, co_await node::open_object(session, key, options, std::move(stop)));
+Task<FoundObject> find_object(node::Session& session, const std::string& key,
+                              const ReadOptions& options,
+                              const std::optional<objects::RequestedRange>& requested,
+                              std::stop_token stop) {
+  GODWIT_CO_TRY(const objects::Object source, object_to_read(session, key, options));
+  const Context context = session.streaming_context(options.timeout, options.request_id);
+  std::unique_ptr<node::OpenObject::Stream> stream(
+      new node::OpenObject::Stream{.scope = {context, stop}});
+  GODWIT_CO_TRY(group::ReadResult read, co_await source.open(stream->scope.context(), requested));
+  node::OpenObject object{.head = {read.object.info, read.version, read.from}};
+  if (!read.object.body) co_return FoundObject{std::move(object)};
+  stream->body = std::move(read.object.body);
+  object.stream = {session, std::move(stream)};
   const Bytes size = object.head.info.size;
-  ByteRange range = requested.value_or(ByteRange{.offset = 0, .size = size});
-  range.size = std::min(size - std::min(size, range.offset), range.size);
+  const ByteRange range =
+      requested ? requested->within(size).value_or(ByteRange()) : ByteRange{0, size};
   std::string chunk(std::min<Bytes>(range.size, node::kChunkSize), '\0');
   const MutableByteSpan buffer = std::as_writable_bytes(std::span(chunk));
   GODWIT_CO_TRY(const std::size_t count, co_await node::read_chunk(session, object, buffer));
@@ -168,36 +192,10 @@ Task<FoundObject> open_range(node::Session& session, const std::string& key, Rea
   co_return FoundObject{std::move(object), range, std::move(chunk)};
 }
 
-/// Opens a suffix range, or a range that may start past the end. Needs an extra HEAD for the size.
-Task<FoundObject> head_and_open(node::Session& session, const std::string& key,
-                                const ReadOptions& options, const RequestedRange& requested,
-                                std::stop_token stop) {
-  constexpr int kMaxOpenAttempts = 5;
-  for (int attempt = 1;; ++attempt) {
-    GODWIT_CO_TRY(Head head, co_await node::head_object(session, key, options));
-    const ByteRange range = requested.of(head.info.size);
-    if (range.size == 0) co_return FoundObject{.object = {.head = std::move(head)}};
-    auto found = co_await open_range(session, key, options, range, stop);
-    // A different size means that the object was overwritten after the HEAD.
-    if (found && found->object.head.info.size == head.info.size) co_return found;
-    if (attempt < kMaxOpenAttempts) continue;
-    if (!found) co_return found;
-    co_return fail(Code::unavailable, "the object keeps changing during the read");
-  }
-}
-
-Task<FoundObject> find_object(node::Session& session, const std::string& key,
-                              const ReadOptions& options,
-                              const std::optional<RequestedRange>& requested,
-                              std::stop_token stop) {
-  if (!requested) co_return co_await open_range(session, key, options, std::nullopt, stop);
-  if (requested->first) {
-    const ByteRange range = requested->of(std::numeric_limits<Bytes>::max());
-    auto found = co_await open_range(session, key, options, range, stop);
-    // A store reports a range that starts past the end as invalid_argument.
-    if (found || found.error().code() != Code::invalid_argument) co_return found;
-  }
-  co_return co_await head_and_open(session, key, options, *requested, stop);
+Task<Head> find_head(node::Session& session, const std::string& key, const ReadOptions& options) {
+  GODWIT_CO_TRY(const objects::Object object, object_to_read(session, key, options));
+  GODWIT_CO_TRY(const auto read, co_await object.head(object.bucket.operation_context()));
+  co_return Head{read.object.info, read.version, read.from};
 }
 
 Reply range_not_satisfiable(const Call& call, Bytes size) {
@@ -244,7 +242,8 @@ Task<Reply> get_object(Call& call) {
   if (call.argument("timeout").empty()) {
     call.exchange.set_response_deadline(world.mono_now() + std::exchange(options.timeout, {}));
   }
-  const auto requested = range_of(call.exchange.head().headers.find("Range").value_or(""));
+  const auto requested =
+      objects::parse_range(call.exchange.head().headers.find("Range").value_or(""));
   std::stop_source stop;
   CancelRegistration until_open = call.exchange.abandoned().on_cancel([&] { stop.request_stop(); });
   auto opened = co_await group->host->call(find_object, call.path["key"], options, requested,
@@ -272,8 +271,7 @@ Task<Reply> get_object(Call& call) {
 Task<Reply> head_object_route(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(const ReadOptions options, read_options(call));
-  GODWIT_CO_TRY(const Head head,
-                co_await group->host->call(node::head_object, call.path["key"], options));
+  GODWIT_CO_TRY(const Head head, co_await group->host->call(find_head, call.path["key"], options));
   http::ServerResponse response = object_response(call, head, std::nullopt);
   Reply reply{.status = response.status, .sent = true};
   GODWIT_CO_CHECK(co_await call.exchange.begin(std::move(response), {head.info.size}));
@@ -319,46 +317,51 @@ class RequestBody final : public Body {
 /// Lets the group's thread read a request body, starting with the bytes that are already buffered.
 class CrossLoopBody final : public Body {
  public:
-  /// `rest` is the unread part of the body, and may be used only on the event loop `home`.
-  CrossLoopBody(World& home, std::string buffered, Body& rest)
+  /// `rest` is the unread part of the body or null, and may be used only on the event loop `home`.
+  CrossLoopBody(World& home, std::string buffered, Body* rest)
       : home_(home), buffered_(std::move(buffered)), rest_(rest) {}
 
   Task<std::size_t> read(MutableByteSpan into) override {
     GODWIT_CO_TRY(const std::size_t count, co_await buffered_.read(into));
-    if (count > 0) co_return count;
-    co_return co_await node::run_on(home_, read_full(rest_, into));
+    if (count > 0 || rest_ == nullptr) co_return count;
+    co_return co_await node::run_on(home_, read_full(*rest_, into));
   }
 
  private:
   World& home_;
   MemoryBody buffered_;
-  Body& rest_;
+  Body* rest_;
 };
 
 /// Writes the request's body to the group. Buffers a small body, and streams a large one.
 Task<Receipt> put_body(Call& call, node::Host& host, Body& body, const WriteOptions& options) {
-  const std::string& key = call.path["key"];
-  const std::optional<Bytes> size = call.exchange.body_size();
+  const WriteAddress address(call);
+  std::optional<Bytes> size = call.exchange.body_size();
   const Bytes max_buffered = size.value_or(kMaxBufferedBody);
   std::string buffered;
   if (max_buffered <= kMaxBufferedBody) {
     GODWIT_CO_TRY(buffered, co_await read_up_to(body, {}, max_buffered + 1));
-    if (buffered.size() <= max_buffered)
-      co_return co_await host.call(node::put_object, key, buffered, options);
   }
+  const bool is_whole = max_buffered <= kMaxBufferedBody && buffered.size() <= max_buffered;
+  if (is_whole) size = buffered.size();
   World& home = call.service.world();
-  CrossLoopBody streamed(home, std::move(buffered), body);
+  CrossLoopBody streamed(home, std::move(buffered), is_whole ? nullptr : &body);
   co_return co_await host.call([&](node::Session& session) -> Task<Receipt> {
-    const Context context = session.streaming_context(options.timeout, options.request_id);
+    const Context context = is_whole
+                                ? session.context(options.timeout, options.request_id)
+                                : session.streaming_context(options.timeout, options.request_id);
+    GODWIT_CO_TRY(const objects::Object object, co_await address.resolve(session, options));
+    transfer::Incoming incoming{
+        .body = &streamed, .size = size, .s3_etag = !address.bucket.empty()};
+    if (is_whole) co_return objects::to_result(co_await object.put(context, incoming, options));
     // On cancellation, abort a read that waits for the client's body. The abort runs on the HTTP
     // thread (`home`) before this lambda's result arrives there, so `call` is still alive then.
     const auto abort = [&home, &call] {
       asio::post(home.executor(), [&call] { call.exchange.abort_body(); });
     };
     const CancelRegistration on_cancel = context.cancel().on_cancel(abort);
-    const transfer::Incoming incoming{.body = &streamed, .size = size, .interrupt = abort};
-    GODWIT_CO_CHECK(check_user_key(key));
-    co_return co_await session.group().put(context, key, incoming, options);
+    incoming.interrupt = abort;
+    co_return objects::to_result(co_await object.put(context, incoming, options));
   });
 }
 
@@ -398,8 +401,12 @@ Task<Reply> remove_object(Call& call) {
   GODWIT_CO_TRY(WriteOptions options, write_options(call));
   Receipt receipt;
   options.receipt = &receipt;
-  const Result<Receipt> written =
-      co_await group->host->call(node::remove_object, call.path["key"], options);
+  const WriteAddress address(call);
+  const auto written = co_await group->host->call([&](node::Session& session) -> Task<Receipt> {
+    GODWIT_CO_TRY(const objects::Object object, co_await address.resolve(session, options));
+    const Context context = session.context(options.timeout, options.request_id);
+    co_return objects::to_result(co_await object.remove(context, options));
+  });
   co_return write_reply(call, written, receipt);
 }
 
@@ -408,13 +415,24 @@ Task<Reply> list_objects(Call& call) {
   GODWIT_CO_TRY(const ReadOptions options, read_options(call));
   const std::uint64_t limit =
       std::clamp<std::uint64_t>(count_argument(call, "limit", kMaxListed), 1, kMaxListed);
-  const ListRange range{.prefix = call.argument("prefix"),
-                        .start_after = call.argument("start_after")};
-  GODWIT_CO_TRY(auto entries,
-                co_await group->host->call(node::list_objects, range, limit + 1, options));
-  const bool has_more = entries.size() > limit;
-  if (has_more) entries.pop_back();
-  co_return Reply{.body = {{"objects", JsonValue(entries).json}, {"more", has_more}}};
+  const objects::PageQuery query{.prefix = call.argument("prefix"),
+                                 .delimiter = call.argument("delimiter"),
+                                 .after = call.argument("start_after"),
+                                 .max_entries = limit};
+  const auto list = [&](node::Session& session) -> Task<objects::ListPage> {
+    co_return co_await whole_group(session, options).list(query);
+  };
+  GODWIT_CO_TRY(const objects::ListPage page, co_await group->host->call(list));
+  co_return Reply{.body = {{"objects", JsonValue(page.entries).json}, {"more", page.is_truncated}}};
+}
+
+Task<Reply> count_objects(Call& call) {
+  return call_group(call, [&call](node::Session& session) -> Task<Reply> {
+    objects::Bucket keys = whole_group(session, {.request_id = call.id});
+    keys.prefix = call.argument("prefix");
+    GODWIT_CO_TRY(const group::Usage usage, co_await keys.usage());
+    co_return Reply{.body = {{"objects", usage.objects}, {"bytes", usage.bytes}}};
+  });
 }
 
 }  // namespace
@@ -433,6 +451,7 @@ std::vector<Route> object_routes() {
       {.name = "at_least", .help = "minimum version to return, from a write's receipt"});
   std::vector<Argument> lists = source;
   lists.push_back({.name = "prefix", .help = "list only the keys with this prefix"});
+  lists.push_back({.name = "delimiter", .help = "combine keys up to this text, usually /"});
   lists.push_back({.name = "start_after", .help = "list only the keys after this key"});
   lists.push_back({.name = "limit", .type = Type::count, .help = "1 to 1000"});
   const std::vector<Argument> writes = {
@@ -453,6 +472,12 @@ std::vector<Route> object_routes() {
            .summary = "Lists objects in key order",
            .response = "Objects",
            .query = lists},
+          {.method = "GET",
+           .path = "/api/v1/groups/{group}/usage",
+           .handler = count_objects,
+           .summary = "Counts objects and bytes in this node's catalog",
+           .response = "Usage",
+           .query = {{.name = "prefix", .help = "count only the keys with this prefix"}}},
           {.method = "GET",
            .path = object,
            .handler = get_object,

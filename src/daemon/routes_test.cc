@@ -17,7 +17,15 @@ struct InvalidValue {
 /// Invalid values by name, whether in a path, a query or a body. Every new parameter must be
 /// listed here or in kFree.
 const std::map<std::string, InvalidValue> kInvalid = {{"after", {"x", 400}},
+                                                      {"access_key", {"nobody", 404}},
                                                       {"action", {"x", 400}},
+                                                      {"bucket", {"nothing", 404}},
+                                                      {"endpoint", {"x", 400}},
+                                                      {"expires", {"x", 400}},
+                                                      {"max_bytes", {"x", 400}},
+                                                      {"max_objects", {"x", 400}},
+                                                      {"pattern", {"x", 400}},
+                                                      {"rights", {"x", 400}},
                                                       {"at", {"x", 400}},
                                                       {"at_least", {"x", 400}},
                                                       {"before", {"x", 400}},
@@ -49,13 +57,18 @@ const std::map<std::string, InvalidValue> kInvalid = {{"after", {"x", 400}},
                                                       {"workers", {"x", 400}},
                                                       {"writes", {"x", 400}}};
 /// Parameters that accept any string.
-const std::set<std::string> kFree = {"name",   "prefix",      "region",
-                                     "secret", "start_after", "version"};
+const std::set<std::string> kFree = {"delimiter", "name",        "prefix", "region",
+                                     "secret",    "start_after", "version"};
 /// Valid values for the other parameters, so that a request has exactly one error.
-const Json kValid = {{"cluster", "p"}, {"file", "index.html"}, {"group", "g"},
-                     {"job", "1"},     {"action", "retry"},    {"id", "dead_letter/b/k"},
-                     {"key", "k"},     {"kind", "sync"},       {"workers", 1},
-                     {"store", "c"},   {"target", "b"},        {"before", "1h"}};
+const Json kValid = {{"cluster", "p"},   {"file", "index.html"}, {"group", "g"},
+                     {"job", "1"},       {"action", "retry"},    {"id", "dead_letter/b/k"},
+                     {"key", "k"},       {"kind", "sync"},       {"workers", 1},
+                     {"store", "c"},     {"target", "b"},        {"before", "1h"},
+                     {"bucket", "all"},  {"access_key", "app"},  {"name", "new"},
+                     {"pattern", "all"}, {"rights", "read"}};
+
+const std::string kClusterSecret = "cluster_secret = \"0123456789abcdef\"\n";
+const std::string kS3Section = "[s3]\nlisten = \"127.0.0.1:0\"\n";
 
 const char* code_of(unsigned status) {
   switch (status) {
@@ -204,6 +217,8 @@ TEST_F(RoutesTest, every_route_of_the_document_refuses_wrong_callers_names_argum
       "read_token = \"the-reading-token\"\noperate_token = \"the-operate-token\"\nmax_body = "
       "\"1MiB\"\n";
   group = "detect_changes = \"webhook\"\nkeep_versions = \"1h\"\n";
+  node_settings = kClusterSecret;
+  more = kS3Section + "buckets.all.group = \"g\"\n";
   open();
   token = "the-operate-token";
   ASSERT_EQ(ask("PUT", "/api/v1/groups/g/objects/k?mode=sync", "1").status, 200U);
@@ -249,6 +264,20 @@ class ResponsesTest : public ServiceTest {
   void get_all(const std::string& below, const std::vector<std::string>& paths) {
     for (const std::string& path : paths) succeed("GET", below + path);
   }
+  void manage_buckets_and_keys() {
+    const std::string grant = R"({"pattern": "photos", "rights": "read,list"})";
+    succeed("POST", "/api/v1/buckets", R"({"name": "photos"})");
+    succeed("POST", "/api/v1/buckets/photos/quota", R"({"max_objects": 5})");
+    succeed("POST", "/api/v1/keys", R"({"name": "app"})");
+    succeed("POST", "/api/v1/keys/app/allow", grant);
+    succeed("PUT", kGroup + "/objects/photos/k", "1");
+    succeed("POST", kGroup + "/links", R"({"key": "photos/k"})");
+    get_all("/api/v1", {"/buckets", "/buckets/photos", "/keys", "/groups/g/usage"});
+    succeed("DELETE", kGroup + "/objects/photos/k");
+    succeed("POST", "/api/v1/keys/app/deny", grant);
+    succeed("DELETE", "/api/v1/keys/app");
+    succeed("DELETE", "/api/v1/buckets/photos");
+  }
   /// Runs one job of each kind to completion.
   void do_jobs() {
     const std::vector<std::string> jobs = {
@@ -275,6 +304,10 @@ TEST_F(ResponsesTest, every_response_matches_the_openapi_document) {
   group =
       "detect_changes = \"webhook\"\nconflict_resolution = \"manual\"\nkeep_versions = \"1h\"\n";
   more = "[postgres.p]\nservers = \"127.0.0.1:1\"\netcd = \"http://127.0.0.1:1\"\n";
+  more += kS3Section + "new_buckets_in = \"g\"\n";
+  node_settings = kClusterSecret;
+  token = "the-operate-token";
+  api = "operate_token = \"the-operate-token\"\n";
   open();
   get_all("", {"/", "/dashboard/app.js", "/healthz", "/readyz", "/metrics"});
   get_all("/api/v1", {"/openapi.json", "/role", "/doctor", "/groups"});
@@ -301,6 +334,7 @@ TEST_F(ResponsesTest, every_response_matches_the_openapi_document) {
   succeed("POST", kGroup + "/targets", R"({"store": "c"})");
   ASSERT_TRUE(settled());
   do_jobs();
+  manage_buckets_and_keys();
   get_all("/primary/g", {"/a"});
   get_all("/api/v1/postgres", {"", "/p", "/p/events"});
   // No server listens at this address.

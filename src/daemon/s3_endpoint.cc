@@ -5,8 +5,8 @@
 namespace godwit::daemon {
 namespace {
 
-/// Maximum number of calls queued for the S3 gateway's thread, by reloads and metrics.
-constexpr std::size_t kMaxCalls = 256;
+/// Maximum number of calls queued for the S3 gateway's thread, by the HTTP API and by reloads.
+constexpr std::size_t kMaxCalls = 16384;
 
 std::shared_ptr<EventLoop> loop_of(const objects::Config& config, const Groups& groups) {
   for (const auto& [name, group] : groups.all()) {
@@ -22,7 +22,8 @@ objects::Groups open_groups(const objects::Config& config, const Groups& groups)
     node::Session& session = served.host->session();
     open.emplace(
         name, objects::Group{&session.group(), session.streaming_context({}, {}), session.region(),
-                             session.call_timeout(), session.with_primary().has_value()});
+                             session.call_timeout(), session.with_primary().has_value(),
+                             &session.stores().replicas().failures()});
   }
   return open;
 }
@@ -44,15 +45,17 @@ Task<http::Endpoint> S3Endpoint::listen(const config::S3Config& config) {
                                     .max_connections = config.max_connections,
                                     .certificate_file = config.certificate_file,
                                     .key_file = config.key_file};
-  co_return co_await engine_.call(node::deferred([&]() -> Result<http::Endpoint> {
+  const auto start = [&]() -> Result<http::Endpoint> {
     GODWIT_CHECK(gateway_->listen(options));
     return gateway_->server().endpoint();
-  }));
+  };
+  GODWIT_CO_TRY(address_, co_await engine_.call(node::deferred(start)));
+  co_return address_;
 }
 
 Task<void> S3Endpoint::set_keys(const std::vector<objects::AccessKey>& keys) {
   return engine_.call(node::deferred([this, &keys] {
-    gateway_->set_keys(keys);
+    gateway_->registry().keys().configure(keys);
     return Result<void>();
   }));
 }
@@ -69,9 +72,9 @@ Task<void> S3Endpoint::renew_certificate(const http::TlsOptions& own) {
 
 asio::awaitable<void> S3Endpoint::close(Duration grace) {
   if (!engine_.refuse_calls()) co_return;
-  // `stop` may destroy the gateway: earlier calls to it never suspend, so they have finished.
   const auto stop = [&]() -> Task<void> {
     co_await gateway_->stop(grace);
+    GODWIT_CO_CHECK(co_await engine_.wait_until_idle(Context(engine_.world())));
     gateway_.reset();
     co_return Result<void>();
   };

@@ -21,7 +21,16 @@ class S3Endpoint {
 
   /// Starts listening. Errors: see `http::listen`.
   [[nodiscard]] Task<http::Endpoint> listen(const config::S3Config& config);
-  /// Replaces the access keys for subsequent requests.
+  /// REQUIRES: `listen` has succeeded.
+  [[nodiscard]] const http::Endpoint& address() const { return address_; }
+  /// Runs `work(registry, args...)` on the gateway's thread. May be called on any event loop.
+  /// See `node::Host::call`.
+  template <class Work, class... Args>
+  [[nodiscard]] node::TaskOf<Work, objects::Registry, Args...> call(Work work, Args&... args) {
+    return engine_.call(
+        node::deferred([this, work, &args...] { return work(gateway_->registry(), args...); }));
+  }
+  /// Replaces the configured access keys for subsequent requests.
   [[nodiscard]] Task<void> set_keys(const std::vector<objects::AccessKey>& keys);
   [[nodiscard]] Task<gateway::RequestMetrics> metrics();
   /// See `http::Server::renew_certificate`.
@@ -32,6 +41,7 @@ class S3Endpoint {
 
  private:
   node::Engine engine_;
+  http::Endpoint address_;
   std::optional<gateway::Gateway> gateway_;  ///< used and destroyed on the gateway's thread
 };
 

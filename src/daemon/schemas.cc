@@ -9,6 +9,7 @@
 #include "daemon/drill.h"
 #include "daemon/jobs.h"
 #include "daemon/shapes.h"
+#include "objects/registry.h"
 
 namespace godwit::daemon {
 namespace {
@@ -115,6 +116,12 @@ std::vector<Schema> group_schemas() {
           derive(TargetAck()),
           {"Objects", {{"objects", "[Object]"}, {"more", "boolean"}}},
           derive(ListEntry()),
+          {"Usage", {{"objects", "integer"}, {"bytes", "integer"}}},
+          {"Link", {{"url", "string"}}},
+          {"Buckets", {{"buckets", "[Bucket]"}}},
+          derive(objects::BucketInfo()),
+          {"AccessKeys", {{"keys", "[AccessKey]"}}},
+          derive(objects::KeyInfo()),
           derive(JobStatus()),
           derive(TargetJob()),
           {"Added", {{"note", "string"}}},

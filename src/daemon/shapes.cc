@@ -5,6 +5,38 @@
 #include "base/duration.h"
 #include "base/integer.h"
 #include "daemon/postgres_attention.h"
+#include "objects/registry.h"
+
+namespace godwit::objects {
+
+Shape shape_of(const BucketInfo& bucket) {
+  const group::Usage usage = bucket.usage.value_or(group::Usage());
+  const BucketSettings& settings = bucket.settings;
+  return {"Bucket",
+          {{"name", bucket.name},
+           {"group", bucket.location.group},
+           {"prefix", bucket.location.prefix},
+           {"configured", bucket.is_configured, "true if the config file defines the bucket"},
+           {"created", only_if(settings.created != WallTime(), settings.created)},
+           {"objects", only_if(bucket.usage.has_value(), usage.objects), "absent if unknown"},
+           {"bytes", only_if(bucket.usage.has_value(), usage.bytes)},
+           {"max_objects", settings.quota.max_objects, "0: no limit"},
+           {"max_bytes", settings.quota.max_bytes, "0: no limit"}}};
+}
+
+Shape shape_of(const KeyInfo& info, const std::string& new_secret) {
+  return {"AccessKey",
+          {{"name", info.key.id, "the access key ID"},
+           {"secret", if_any(new_secret), "only in the response that generates the secret"},
+           {"configured", info.is_configured, "true if the config file defines the key"},
+           {"read", info.key.read},
+           {"write", info.key.write},
+           {"delete", info.key.remove},
+           {"list", info.key.list},
+           {"error", if_any(info.error), "why this node cannot use the key"}}};
+}
+
+}  // namespace godwit::objects
 
 namespace godwit::daemon {
 

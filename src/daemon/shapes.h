@@ -9,6 +9,16 @@
 #include "node/json_shapes.h"
 #include "patroni/managed_cluster.h"
 
+namespace godwit::objects {
+
+struct BucketInfo;
+struct KeyInfo;
+[[nodiscard]] Shape shape_of(const BucketInfo& bucket);
+/// Omits the key's secret, unless the caller passes the secret as `new_secret`.
+[[nodiscard]] Shape shape_of(const KeyInfo& info, const std::string& new_secret = "");
+
+}  // namespace godwit::objects
+
 // The fields of the API's JSON responses (extending node/json.h), and request argument parsers.
 namespace godwit::daemon {
 

@@ -81,13 +81,15 @@ std::string encode_listed_name(const Request& request, std::string_view name) {
 }
 
 Reply list_buckets(const Call& call) {
-  GODWIT_CO_TRY(const std::vector<ListEntry> buckets, co_await call.buckets.all(call.id));
+  GODWIT_CO_TRY(const std::vector<BucketInfo> buckets, co_await call.buckets.all(call.id));
   XmlWriter xml("ListAllMyBucketsResult");
   add_owner(xml);
   xml.open("Buckets");
-  for (const ListEntry& bucket : buckets) {
-    if (!call.signer.may(Right::any, bucket.key)) continue;
-    xml.open("Bucket").add("Name", bucket.key).add("CreationDate", timestamp(bucket.modified));
+  for (const BucketInfo& bucket : buckets) {
+    if (!call.signer.may_somewhere(Right::any, bucket.name)) continue;
+    xml.open("Bucket")
+        .add("Name", bucket.name)
+        .add("CreationDate", timestamp(bucket.settings.created));
     xml.close();
   }
   co_return call.xml_response(xml.finish());
@@ -96,7 +98,15 @@ Reply list_buckets(const Call& call) {
 Reply create_bucket(const Call& call) {
   // Discard the body, which names a region: a bucket exists in every region that has a replica.
   GODWIT_CO_CHECK(co_await read_document(call));
-  GODWIT_CO_CHECK(co_await call.buckets.create(call.request.bucket, call.id));
+  // Creating an existing bucket succeeds, as in us-east-1. Some clients do so before each upload,
+  // even with a key that may write only below a prefix.
+  S3Result<void> created = check_right(call.signer, Right::write, call.request.bucket, "");
+  if (created) {
+    created = co_await call.buckets.create(call.request.bucket, call.id);
+  } else if (co_await call.bucket()) {
+    created = {};
+  }
+  if (!created && created.error().code != kBucketExists) co_return std::unexpected(created.error());
   http::ServerResponse response = call.response();
   response.headers.add("Location", "/" + call.request.bucket);
   co_return response;
@@ -110,6 +120,7 @@ Reply head_bucket(const Call& call) {
 }
 
 Reply delete_bucket(const Call& call) {
+  GODWIT_CO_CHECK(check_right(call.signer, Right::remove, call.request.bucket, ""));
   GODWIT_CO_CHECK(co_await call.buckets.remove(call.request.bucket, call.id));
   co_return call.response(204);
 }

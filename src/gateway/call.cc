@@ -102,11 +102,10 @@ S3Task<std::optional<Expected>> write_precondition(const Call& call, const Objec
                      "writes support either If-Match or, for puts, If-None-Match: *");
   }
   if (none_match) co_return Expected();
-  const Bucket& bucket = object.bucket;
-  const Context context = bucket.operation_context();
-  auto head = co_await bucket.group->head(context, object.key, bucket.reads);
-  GODWIT_CO_TRY(const Head current, map_error(std::move(head), Code::not_found, kNoSuchKey));
-  if (!matches_etag(*match, current.info.etag)) {
+  const Context context = object.bucket.operation_context();
+  GODWIT_CO_TRY(const auto current,
+                map_error(co_await object.head(context), Code::not_found, kNoSuchKey));
+  if (!matches_etag(*match, current.object.info.etag)) {
     co_return refuse(kPreconditionFailed, "the object's ETag does not match If-Match");
   }
   co_return Expected{current.version};
@@ -115,13 +114,11 @@ S3Task<std::optional<Expected>> write_precondition(const Call& call, const Objec
 S3Task<Receipt> write_object(const Object& object, const transfer::Incoming& body,
                              const WriteOptions& options) {
   const Context context = object.bucket.operation_context(body.size.value_or(0));
-  Result<Receipt> put = co_await object.bucket.group->put(context, object.key, body, options);
-  const bool is_missing = !put && put.error().code() == Code::not_found;
-  if (is_missing && body.uploaded != nullptr) {
-    co_return std::unexpected(S3Error(kNoSuchUpload, put.error()));
+  S3Result<Receipt> put = co_await object.put(context, body, options);
+  if (!put && body.uploaded != nullptr && put.error().to_error().code() == Code::not_found) {
+    co_return std::unexpected(S3Error(kNoSuchUpload, put.error().to_error()));
   }
-  co_return map_error(std::move(put), Code::precondition_failed,
-                      options.expected ? kPreconditionFailed : kUnavailable);
+  co_return put;
 }
 
 S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> range) {
@@ -129,14 +126,13 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
   GODWIT_CO_TRY(const ObjectName name,
                 parse_copy_source(headers.find("x-amz-copy-source").value_or("")));
   call.record.source = fmt::format("{}/{}", name.bucket, name.key);
-  if (!call.signer.may(Right::read, name.bucket)) {
-    co_return refuse(kAccessDenied, fmt::format("the access key may not read '{}'", name.bucket));
-  }
+  GODWIT_CO_CHECK(check_right(call.signer, Right::read, name.bucket, name.key));
   GODWIT_CO_TRY(Bucket bucket, co_await call.buckets.find(name.bucket, call.id));
   GODWIT_CO_TRY(const std::string key, bucket.key_of(name.key));
   bucket.reads.range = range;
   GODWIT_CO_TRY(AdmissionControl::Share stream, call.admission.for_download(call.holder()));
-  auto read = co_await bucket.group->get(bucket.context, key, bucket.reads);
+  const Object object{bucket, key};
+  auto read = co_await object.open(bucket.context, std::nullopt);
   GODWIT_CO_TRY(group::ReadResult source, map_error(std::move(read), Code::not_found, kNoSuchKey));
   if (evaluate_conditions(headers, "x-amz-copy-source-", source.object.info) !=
       ConditionResult::met) {

@@ -60,6 +60,14 @@ struct Route {
 };
 /// Routes a request. Fails with NotImplemented for an unsupported operation, parameter or header.
 [[nodiscard]] S3Result<const Route*> find_route(const Request& request);
+/// Checks that `key` has the route's permission on the object, or on the listed prefix. For other
+/// bucket operations, the permission on any part of the bucket suffices, and the handler checks the
+/// rest. Errors: AccessDenied.
+[[nodiscard]] S3Result<void> authorize(const AccessKey& key, const Route& route,
+                                       const Request& request);
+/// Fails with AccessDenied unless `key` has `right` on all objects that start with `prefix`.
+[[nodiscard]] S3Result<void> check_right(const AccessKey& key, Right right,
+                                         const std::string& bucket, std::string_view prefix);
 
 /// An XML request body, and the reservation of its memory.
 struct Document {
@@ -73,11 +81,7 @@ struct Document {
 /// body, as S3 does.
 [[nodiscard]] Reply reply_when_done(const Call& call, S3Task<std::string> work);
 
-/// The object that a request addresses.
-struct Object {
-  Bucket bucket;
-  std::string key;  ///< includes the bucket's prefix
-};
+/// Returns the object that a request addresses.
 [[nodiscard]] S3Task<Object> resolve_object(const Call& call);
 
 /// Converts a write's `If-Match` or `If-None-Match` to a precondition. `If-Match` costs a HEAD.

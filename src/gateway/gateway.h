@@ -7,6 +7,7 @@
 
 #include "gateway/call.h"
 #include "godwit/log.h"
+#include "objects/registry.h"
 
 namespace godwit::gateway {
 
@@ -29,8 +30,8 @@ class Gateway {
                                     const ServerFactory& make_server = http::listen);
   /// REQUIRES: `listen` has succeeded.
   [[nodiscard]] http::Server& server() { return *server_; }
-  /// Replaces the access keys for subsequent requests.
-  void set_keys(const std::vector<AccessKey>& keys) { authenticator_ = Authenticator(keys); }
+  /// Returns the buckets and access keys. Changes apply to subsequent requests.
+  [[nodiscard]] Registry& registry() { return registry_; }
   /// Sets a function that is called, on the gateway's executor, after each request.
   void observe(std::function<void(const AccessRecord&)> observer) {
     observer_ = std::move(observer);
@@ -53,10 +54,9 @@ class Gateway {
 
   World& world_;
   LogSink& log_;
-  const Config config_;
-  CancelSource stopped_;
+  Registry registry_;
   Authenticator authenticator_;
-  Buckets buckets_;
+  std::uint64_t keys_generation_ = 0;  ///< of the keys in `authenticator_`
   AdmissionControl admission_;
   RateLimit slow_down_lines_{{.per_second = 1, .burst = 10}};
   RequestMetrics metrics_;

@@ -73,7 +73,7 @@ TEST_F(GatewayFailureTest, a_request_in_flight_survives_the_removal_of_its_acces
   const S3Response& copy =
       start({"PUT", "/data/source", "", {{"x-amz-copy-source", "data/source"}, {"if-match", "*"}}});
   advance(1s);
-  gateway_->set_keys({});
+  gateway_->registry().keys().configure({});
   EXPECT_EQ(get("/data/source"), "403 InvalidAccessKeyId");
   join();
   EXPECT_EQ(copy.summary(), "200");

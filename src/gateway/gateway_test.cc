@@ -309,8 +309,9 @@ TEST_F(GatewayTest, each_operation_needs_its_own_right_on_its_own_bucket) {
     const auto buckets = [granted](Right right) {
       return std::vector<std::string>{right == granted ? "da*" : "other"};
     };
-    gateway_->set_keys({{admin_.id, admin_.secret, buckets(Right::read), buckets(Right::write),
-                         buckets(Right::remove), buckets(Right::list)}});
+    gateway_->registry().keys().configure(
+        {{admin_.id, admin_.secret, buckets(Right::read), buckets(Right::write),
+          buckets(Right::remove), buckets(Right::list)}});
     for (const auto& [needed, request] : operations) {
       EXPECT_EQ(send(request).status == 403, needed != granted)
           << request.method << " " << request.target;
@@ -321,7 +322,7 @@ TEST_F(GatewayTest, each_operation_needs_its_own_right_on_its_own_bucket) {
 TEST_F(GatewayTest, a_key_cannot_see_or_copy_from_other_buckets) {
   put("/other/secret", "x");
   const std::string part = create_upload("/data/k") + "&partNumber=1";
-  gateway_->set_keys(
+  gateway_->registry().keys().configure(
       {{.id = admin_.id, .secret = admin_.secret, .read = {"data"}, .write = {"data"}}});
   EXPECT_THAT(send({"GET", "/"}).elements("Name"), ElementsAre("data"));
   EXPECT_EQ(status({"PUT", "/data/k", "", {{"x-amz-copy-source", "other/secret"}}}),

@@ -28,34 +28,9 @@ S3Result<void> map_send_error(const Result<void>& result) {
   return refuse(kRequestTimeout, result.error().message());
 }
 
-S3Task<GetResult> head_of(const Context& context, const Object& object) {
-  const Bucket& bucket = object.bucket;
-  GODWIT_CO_TRY(Head head,
-                map_missing_key(co_await bucket.group->head(context, object.key, bucket.reads)));
-  co_return GetResult{std::move(head.info), nullptr};
-}
-
-/// Opens an object for reading. The body is null if the range is unsatisfiable or the object
-/// changed while being opened. A suffix range costs an extra HEAD, since stores need an offset.
-S3Task<GetResult> open_object(const Context& context, const Object& object,
-                              const std::optional<RequestedRange>& requested) {
-  ReadOptions options = object.bucket.reads;
-  std::optional<Bytes> size;
-  if (requested && requested->first) options.range = ByteRange{*requested->first, requested->size};
-  if (requested && !requested->first) {
-    GODWIT_CO_TRY(GetResult head, co_await head_of(context, object));
-    size = head.info.size;
-    options.range = requested->within(*size);
-    if (!options.range) co_return head;
-  }
-  auto got = co_await object.bucket.group->get(context, object.key, options);
-  if (got) {
-    if (size && got->object.info.size != *size) got->object.body.reset();
-    co_return std::move(got->object);
-  }
-  const bool may_be_unsatisfiable = requested && got.error().code() == Code::invalid_argument;
-  if (may_be_unsatisfiable) co_return co_await head_of(context, object);
-  co_return map_missing_key<GetResult>(fail(std::move(got).error()));
+S3Result<GetResult> object_of(Result<group::ReadResult> read) {
+  GODWIT_TRY(group::ReadResult found, map_missing_key(std::move(read)));
+  return std::move(found.object);
 }
 
 /// Sends the body, holding back the last bytes until the store has verified the whole object. A
@@ -148,13 +123,13 @@ S3Task<std::string> copy_object(const Call& call, const Object& object, WriteOpt
   co_return xml.finish();
 }
 
-S3Task<void> remove_object(const Bucket& bucket, const std::string& name,
+S3Task<void> remove_object(const Call& call, const Bucket& bucket, const std::string& name,
                            const WriteOptions& options) {
-  GODWIT_CO_TRY(const std::string key, bucket.key_of(name));
+  GODWIT_CO_CHECK(check_right(call.signer, Right::remove, call.request.bucket, name));
+  GODWIT_CO_TRY(std::string key, bucket.key_of(name));
+  const Object object{bucket, std::move(key)};
   const Context context = bucket.operation_context();
-  GODWIT_CO_CHECK(map_error(co_await bucket.group->remove(context, key, options),
-                            Code::precondition_failed,
-                            options.expected ? kPreconditionFailed : kUnavailable));
+  GODWIT_CO_CHECK(co_await object.remove(context, options));
   co_return S3Result<void>();
 }
 
@@ -166,11 +141,11 @@ struct DeleteQueue {
   std::size_t next = 0;
 };
 
-asio::awaitable<void> remove_worker(DeleteQueue& queue) {
+asio::awaitable<void> remove_worker(const Call& call, DeleteQueue& queue) {
   const WriteOptions options;
   while (queue.next < queue.keys.size()) {
     const std::size_t i = queue.next++;
-    auto outcome = co_await remove_object(queue.bucket, queue.keys[i], options);
+    auto outcome = co_await remove_object(call, queue.bucket, queue.keys[i], options);
     queue.outcomes[i] = std::move(outcome);
   }
 }
@@ -179,7 +154,7 @@ S3Task<std::string> remove_all(const Call& call, const Bucket& bucket,
                                const DeleteRequest& requested) {
   DeleteQueue queue{bucket, requested.keys, std::vector<S3Result<void>>(requested.keys.size())};
   TaskGroup workers(call.world.executor());
-  for (std::size_t i = 0; i < kConcurrentDeletes; ++i) workers.spawn(remove_worker(queue));
+  for (std::size_t i = 0; i < kConcurrentDeletes; ++i) workers.spawn(remove_worker(call, queue));
   co_await workers.join();
   XmlWriter xml("DeleteResult");
   for (std::size_t i = 0; i < requested.keys.size(); ++i) {
@@ -205,13 +180,14 @@ Reply get_object(const Call& call) {
   call.exchange.set_response_deadline(object.bucket.operation_context().deadline());
   const bool is_head = request.method == "HEAD";
   auto requested = parse_range(request.headers.find("range").value_or(""));
-  auto opening = is_head ? head_of(context, object) : open_object(context, object, requested);
-  GODWIT_CO_TRY(GetResult got, co_await std::move(opening));
+  const auto read = [&] {
+    return is_head ? object.head(context) : object.open(context, requested);
+  };
+  GODWIT_CO_TRY(GetResult got, object_of(co_await read()));
   if (requested && is_if_range_stale(request, got.info)) {
     requested.reset();
     got.body.reset();
-    auto reopening = is_head ? head_of(context, object) : open_object(context, object, requested);
-    GODWIT_CO_TRY(got, co_await std::move(reopening));
+    GODWIT_CO_TRY(got, object_of(co_await read()));
   }
   const ConditionResult conditions = evaluate_conditions(request.headers, "", got.info);
   if (conditions == ConditionResult::failed)
@@ -229,14 +205,13 @@ Reply get_object(const Call& call) {
     size = range->size;
   }
   if (is_head) co_return co_await send_head(call, std::move(response), size);
-  if (!got.body) co_return refuse(kUnavailable, "the object was replaced while being opened");
   co_return co_await send_body(call, std::move(response), *got.body, size);
 }
 
 Reply get_tags(const Call& call) {
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
   const Context context = object.bucket.operation_context();
-  GODWIT_CO_TRY(const GetResult head, co_await head_of(context, object));
+  GODWIT_CO_TRY(const GetResult head, object_of(co_await object.head(context)));
   XmlWriter xml("Tagging");
   xml.open("TagSet");
   for (const auto& [name, value] : head.info.metadata.tags) {
@@ -269,7 +244,7 @@ Reply delete_object(const Call& call) {
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
   WriteOptions options;
   GODWIT_CO_TRY(options.expected, co_await write_precondition(call, object));
-  GODWIT_CO_CHECK(co_await remove_object(object.bucket, call.request.key, options));
+  GODWIT_CO_CHECK(co_await remove_object(call, object.bucket, call.request.key, options));
   co_return call.response(204);
 }
 

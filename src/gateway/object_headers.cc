@@ -17,8 +17,6 @@ namespace {
 
 constexpr Bytes kMaxMetadataSize = 2 * kKiB;
 constexpr std::size_t kMaxTags = 10;
-/// The end of an open range: beyond any object, but small enough not to overflow.
-constexpr Bytes kMaxOffset = Bytes{1} << 62;
 
 /// Removes "aws-chunked" from a Content-Encoding, because the body is stored decoded.
 std::string without_aws_chunked(std::string_view codings) {
@@ -93,24 +91,6 @@ void add_object_headers(const ObjectInfo& object, const Request& request, http::
   if (!metadata.tags.empty()) {
     response.add("x-amz-tagging-count", std::to_string(metadata.tags.size()));
   }
-}
-
-std::optional<ByteRange> RequestedRange::within(Bytes object) const {
-  const Bytes offset = first.value_or(object - std::min(size, object));
-  if (offset >= object) return std::nullopt;
-  return ByteRange{offset, std::min(size, object - offset)};
-}
-
-std::optional<RequestedRange> parse_range(std::string_view text) {
-  constexpr std::string_view kUnit = "bytes=";
-  const std::size_t dash = text.find('-');
-  if (!text.starts_with(kUnit) || dash == std::string_view::npos) return std::nullopt;
-  const auto first = s3::to_size(text.substr(kUnit.size(), dash - kUnit.size()));
-  const auto last = s3::to_size(text.substr(dash + 1));
-  if (dash == kUnit.size() && last) return RequestedRange{std::nullopt, *last};
-  if (!first || (last ? *last < *first : !text.ends_with('-'))) return std::nullopt;
-  const Bytes begin = std::min(*first, kMaxOffset);
-  return RequestedRange{begin, std::min(last.value_or(kMaxOffset), kMaxOffset) - begin + 1};
 }
 
 bool matches_etag(std::string_view list, std::string_view etag) {

@@ -16,18 +16,6 @@ namespace godwit::gateway {
 /// Adds the object's headers to a GET or HEAD response, applying `response-*` query overrides.
 void add_object_headers(const ObjectInfo& object, const Request& request, http::Headers& response);
 
-/// A single byte range from a `Range` header (RFC 9110 §14.1.2).
-struct RequestedRange {
-  std::optional<Bytes> first;  ///< absent for a suffix range (the last `size` bytes)
-  Bytes size = 0;
-
-  /// Clamps the range to an object of `object` bytes. Returns nullopt if it is unsatisfiable.
-  [[nodiscard]] std::optional<ByteRange> within(Bytes object) const;
-};
-/// Parses a `Range` header. Returns nullopt for invalid or multiple ranges; the whole object is
-/// then sent, as in S3.
-[[nodiscard]] std::optional<RequestedRange> parse_range(std::string_view text);
-
 /// Returns true if an `If-Match` or `If-None-Match` value matches `etag`.
 [[nodiscard]] bool matches_etag(std::string_view list, std::string_view etag);
 

@@ -115,4 +115,21 @@ S3Result<const Route*> find_route(const Request& request) {
   return route;
 }
 
+S3Result<void> check_right(const AccessKey& key, Right right, const std::string& bucket,
+                           std::string_view prefix) {
+  if (key.may(right, bucket, prefix)) return {};
+  const char* const scope = key.may_somewhere(right, bucket) ? " outside its prefixes" : "";
+  return refuse(kAccessDenied, fmt::format("the access key '{}' may not {} in '{}'{}", key.id,
+                                           name_of(right), bucket, scope));
+}
+
+S3Result<void> authorize(const AccessKey& key, const Route& route, const Request& request) {
+  if (route.level == Level::service) return {};
+  if (route.right == Right::list) {
+    return check_right(key, route.right, request.bucket, request.parameter("prefix").value_or(""));
+  }
+  if (route.level == Level::bucket && key.may_somewhere(route.right, request.bucket)) return {};
+  return check_right(key, route.right, request.bucket, request.key);
+}
+
 }  // namespace godwit::gateway

@@ -318,7 +318,8 @@ Shape shape_of(const ListEntry& entry) {
           {{"key", entry.key},
            {"size", entry.size},
            {"etag", entry.etag},
-           {"modified", entry.modified}}};
+           {"modified", entry.modified},
+           {"prefix", only_if(entry.is_prefix, true), "the entry is a common prefix"}}};
 }
 
 Shape shape_of(const WriteAtRisk& write) {

@@ -1,5 +1,5 @@
 godwit_add_library(objects
-  SOURCES buckets.cc config.cc listing.cc s3_error.cc
-  DEPS base world store transfer group
-  TESTS listing_test.cc
+  SOURCES access_keys.cc bucket.cc buckets.cc config.cc listing.cc object.cc record_folder.cc s3_error.cc
+  DEPS base world store store_coding transfer replica group
+  TESTS config_test.cc listing_test.cc
   TEST_DEPS store_layers store_memory)

@@ -3,56 +3,41 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <ranges>
+#include <set>
 #include <utility>
 
-#include "store/objects.h"
+#include "world/signal.h"
 
 namespace godwit::objects {
 namespace {
 
-/// Prefix of the empty objects that record which buckets exist. '_' is illegal in bucket names.
-constexpr const char* kMarkerPrefix = "_buckets/";
-constexpr Duration kBucketCacheTtl = std::chrono::seconds(10);
-/// Slowest transfer rate allowed: an operation's timeout grows by its size divided by this rate.
-constexpr Bytes kMinBytesPerSecond = 16 * kKiB;
+/// How long a folder without a record is assumed to exist after a check.
+constexpr Duration kFolderCacheTtl = std::chrono::seconds(10);
 
 std::unexpected<S3Error> no_bucket(const std::string& name) {
   return refuse(kNoSuchBucket, fmt::format("there is no bucket '{}'", name));
 }
 
+RecordFolder::Edit field_edit(Buckets::Edit change) {
+  return [change = std::move(change)](std::optional<std::string>& record) -> Result<void> {
+    GODWIT_TRY(Fields fields, record ? decode_fields(*record) : Fields());
+    change(fields);
+    record = encode_fields(fields);
+    return {};
+  };
+}
+
 }  // namespace
 
-S3Result<std::string> Bucket::key_of(const std::string& key) const {
-  std::string full_key = prefix + key;
-  if (full_key.size() > kLongestKey) {
-    return refuse(kKeyTooLong, fmt::format("keys are limited to {} bytes in this bucket",
-                                           kLongestKey - prefix.size()));
-  }
-  GODWIT_CHECK(check_user_key(full_key));
-  return full_key;
+Buckets::Buckets(World& world, const Config& config, const Groups& groups)
+    : world_(world), config_(config), groups_(groups) {
+  for (const auto& [name, group] : groups) records_.try_emplace(name, group, "buckets");
 }
 
-Context Bucket::operation_context(Bytes size) const {
-  if (timeout == Duration::zero()) return context;
-  return context.with_timeout(timeout + std::chrono::seconds(size / kMinBytesPerSecond));
-}
-
-Task<ListPage> Bucket::list(PageQuery query) const {
-  query.prefix.insert(0, prefix);
-  if (!query.after.empty()) query.after.insert(0, prefix);
-  const OpenListing open = [this](const ListOptions& range) { return group->list(range, reads); };
-  const Context list_context = operation_context();
-  GODWIT_CO_TRY(ListPage page, co_await list_page(list_context, open, query));
-  for (ListEntry& entry : page.entries) entry.key.erase(0, prefix.size());
-  // Hide an object named exactly like the bucket's prefix: its S3 key would be empty.
-  std::erase_if(page.entries, [](const ListEntry& entry) { return entry.key.empty(); });
-  co_return page;
-}
-
-Buckets::Buckets(const Config& config, Groups groups, const CancelToken& stop)
-    : config_(config), groups_(std::move(groups)) {
-  for (Group& group : std::views::values(groups_)) group.context = group.context.with_cancel(stop);
+asio::awaitable<void> Buckets::run() {
+  TaskGroup refreshers(world_.executor());
+  for (auto& [group, records] : records_) refreshers.spawn(records.run());
+  co_await refreshers.join();
 }
 
 S3Result<Bucket> Buckets::resolve(const BucketLocation& location,
@@ -71,71 +56,125 @@ S3Result<Bucket> Buckets::resolve(const BucketLocation& location,
                 .reads_only_committed = group.has_primary};
 }
 
-S3Result<Bucket> Buckets::markers(const std::string& request_id) const {
-  return resolve({config_.new_buckets_in, kMarkerPrefix}, request_id);
+bool Buckets::is_known(const std::string& name) const {
+  return config_.buckets.contains(name) || states_.contains(name);
 }
 
-bool Buckets::is_known(const std::string& name) const {
-  return config_.buckets.contains(name) || seen_.contains(name);
+std::shared_ptr<BucketState> Buckets::state_of(const std::string& name) {
+  std::shared_ptr<BucketState>& state = states_[name];
+  if (!state) state = std::make_shared<BucketState>();
+  return state;
+}
+
+Result<BucketInfo> Buckets::describe(const std::string& name) const {
+  BucketInfo info{.name = name,
+                  .location = config_.location_of(name),
+                  .is_configured = config_.buckets.contains(name)};
+  const auto records = records_.find(info.location.group);
+  if (records == records_.end()) return info;
+  const RecordFolder::Values& values = records->second.values();
+  if (const auto record = values.find(name); record != values.end()) {
+    GODWIT_TRY(info.settings, BucketSettings::parse(record->second));
+  }
+  return info;
+}
+
+S3Task<void> Buckets::check_folder(const std::string& name, const Bucket& bucket) {
+  const auto known = states_.find(name);
+  if (known != states_.end() && world_.mono_now() < known->second->exists_until) {
+    co_return S3Result<void>();
+  }
+  const Context context = bucket.operation_context();
+  const auto listing = bucket.group->list({.prefix = bucket.prefix, .page_size = 1},
+                                          groups_.at(config_.new_buckets_in).latest_reads());
+  const Result<std::vector<ListEntry>> first = co_await listing->next(context);
+  // A group that cannot list, as during a rebuild, may still serve the objects of a known bucket.
+  if (!first && states_.contains(name)) co_return S3Result<void>();
+  GODWIT_CO_CHECK(first);
+  if (first->empty()) {
+    states_.erase(name);
+    co_return no_bucket(name);
+  }
+  const std::shared_ptr<BucketState> state = state_of(name);
+  state->exists_until = world_.mono_now() + kFolderCacheTtl;
+  state->is_implicit = first->front().key != bucket.prefix;
+  co_return S3Result<void>();
 }
 
 S3Task<Bucket> Buckets::find(const std::string& name, const std::string& request_id) {
-  const auto configured = config_.buckets.find(name);
-  if (configured != config_.buckets.end()) co_return resolve(configured->second, request_id);
-  if (config_.new_buckets_in.empty() || !check_bucket_name(name)) co_return no_bucket(name);
-  GODWIT_CO_TRY(Bucket bucket, markers(request_id));
-  const MonoTime now = bucket.context.world().mono_now();
-  const auto seen = seen_.find(name);
-  if (seen == seen_.end() || now - seen->second > kBucketCacheTtl) {
-    const Context context = bucket.operation_context();
-    const auto marker = co_await bucket.group->head(context, bucket.prefix + name, bucket.reads);
-    if (!marker && marker.error().code() == Code::not_found) {
-      seen_.erase(name);
-      co_return no_bucket(name);
-    }
-    GODWIT_CO_CHECK(marker);
-    seen_[name] = now;
+  const BucketLocation location = config_.location_of(name);
+  if (location.group.empty() || !check_bucket_name(name)) co_return no_bucket(name);
+  GODWIT_CO_TRY(Bucket bucket, resolve(location, request_id));
+  RecordFolder& records = records_.at(location.group);
+  if (!records.is_loaded()) GODWIT_CO_CHECK(co_await records.wait_until_loaded());
+  if (!config_.buckets.contains(name) && !records.values().contains(name)) {
+    GODWIT_CO_CHECK(co_await check_folder(name, bucket));
   }
-  bucket.prefix = name + "/";
+  bucket.state = state_of(name);
+  if (!bucket.state->settings || bucket.state->generation != records.generation()) {
+    GODWIT_CO_TRY(BucketInfo described, describe(name));
+    bucket.state->settings = std::make_shared<BucketSettings>(std::move(described.settings));
+    bucket.state->generation = records.generation();
+    if (records.values().contains(name)) bucket.state->exists_until = {};
+  }
   co_return bucket;
 }
 
-S3Task<std::vector<ListEntry>> Buckets::all(const std::string& request_id) const {
-  std::vector<ListEntry> buckets;
-  for (const auto& [name, location] : config_.buckets) buckets.push_back({.key = name});
-  if (config_.new_buckets_in.empty()) co_return buckets;
-  GODWIT_CO_TRY(const Bucket marker_bucket, markers(request_id));
-  PageQuery query;
-  for (bool has_more = true; has_more;) {
-    GODWIT_CO_TRY(const ListPage page, co_await marker_bucket.list(query));
-    for (const ListEntry& entry : page.entries) {
-      if (check_bucket_name(entry.key) && !config_.buckets.contains(entry.key))
-        buckets.push_back(entry);
-      query.after = entry.key;
+S3Task<std::vector<BucketInfo>> Buckets::all(const std::string& request_id) {
+  std::set<std::string> names;
+  for (const auto& [name, location] : config_.buckets) names.insert(name);
+  if (const std::string& home = config_.new_buckets_in; !home.empty()) {
+    GODWIT_CO_TRY(Bucket whole_group, resolve({home}, request_id));
+    whole_group.reads = groups_.at(home).latest_reads();
+    GODWIT_CO_CHECK(co_await records_.at(home).refresh());
+    for (const auto& [name, record] : records_.at(home).values()) names.insert(name);
+    PageQuery query{.delimiter = "/"};
+    for (bool has_more = true; has_more;) {
+      GODWIT_CO_TRY(const ListPage page, co_await whole_group.list(query));
+      for (const ListEntry& entry : page.entries) {
+        const std::string name = entry.key.substr(0, entry.key.size() - 1);
+        if (entry.is_prefix && check_bucket_name(name)) names.insert(name);
+        query.after = entry.key;
+      }
+      has_more = page.is_truncated;
     }
-    has_more = page.is_truncated;
   }
-  std::ranges::sort(buckets, {}, &ListEntry::key);
+  std::vector<BucketInfo> buckets;
+  for (const std::string& name : names) {
+    GODWIT_CO_TRY(buckets.emplace_back(), describe(name));
+  }
   co_return buckets;
 }
 
+S3Task<BucketInfo> Buckets::info(const std::string& name, const std::string& request_id) {
+  GODWIT_CO_TRY(const Bucket bucket, co_await find(name, request_id));
+  GODWIT_CO_TRY(BucketInfo described, describe(name));
+  if (const Result<group::Usage> usage = co_await bucket.usage()) described.usage = *usage;
+  co_return described;
+}
+
 S3Task<void> Buckets::create(const std::string& name, const std::string& request_id) {
-  const auto existing = co_await find(name, request_id);
-  if (existing) co_return S3Result<void>();
-  if (existing.error().code != kNoSuchBucket) co_return std::unexpected(existing.error());
   GODWIT_CO_CHECK(map_error(check_bucket_name(name), Code::invalid_argument, kInvalidBucketName));
-  if (config_.new_buckets_in.empty()) {
-    co_return refuse(
-        kAccessDenied,
-        fmt::format("bucket creation is disabled: add [s3.buckets.{}] to the config", name));
+  const BucketLocation location = config_.location_of(name);
+  if (location.group.empty()) {
+    co_return refuse(kAccessDenied,
+                     fmt::format("bucket creation is disabled: add [s3.buckets.{}] to the config, "
+                                 "or set new_buckets_in in [s3]",
+                                 name));
   }
-  GODWIT_CO_TRY(const Bucket marker_bucket, markers(request_id));
-  const Context context = marker_bucket.operation_context();
-  ViewBody empty_body({});
-  const transfer::Incoming marker{.body = &empty_body, .size = 0};
-  const WriteOptions options;
-  GODWIT_CO_CHECK(
-      co_await marker_bucket.group->put(context, marker_bucket.prefix + name, marker, options));
+  GODWIT_CO_TRY(const Bucket bucket, resolve(location, request_id));
+  RecordFolder& records = records_.at(location.group);
+  if (!config_.buckets.contains(name) && states_.contains(name)) state_of(name)->exists_until = {};
+  // Another node may just have deleted the bucket.
+  if (!config_.buckets.contains(name)) GODWIT_CO_CHECK(co_await records.refresh());
+  const auto existing = co_await find(name, request_id);
+  if (existing)
+    co_return refuse(kBucketExists, fmt::format("the bucket '{}' already exists", name));
+  if (existing.error().code != kNoSuchBucket) co_return std::unexpected(existing.error());
+  GODWIT_CO_CHECK(co_await bucket.put_marker());
+  const auto now = std::chrono::floor<std::chrono::seconds>(world_.wall_now().time_since_epoch());
+  const auto stamp = [&](Fields& fields) { fields["created"] = std::to_string(now.count()); };
+  GODWIT_CO_CHECK(co_await records.update(name, field_edit(stamp)));
   co_return S3Result<void>();
 }
 
@@ -143,16 +182,38 @@ S3Task<void> Buckets::remove(const std::string& name, const std::string& request
   if (config_.buckets.contains(name)) {
     co_return refuse(kAccessDenied, "the bucket is defined in the config: remove it there");
   }
-  GODWIT_CO_TRY(const Bucket bucket, co_await find(name, request_id));
-  const PageQuery first{.max_entries = 1};
-  GODWIT_CO_TRY(const ListPage page, co_await bucket.list(first));
+  GODWIT_CO_TRY(Bucket bucket, co_await find(name, request_id));
+  bucket.reads = groups_.at(config_.new_buckets_in).latest_reads();
+  GODWIT_CO_TRY(const ListPage page, co_await bucket.list({.max_entries = 1}));
   if (!page.entries.empty()) co_return refuse(kBucketNotEmpty, "the bucket is not empty");
   const Context context = bucket.operation_context();
-  const WriteOptions options;
-  const auto removed = co_await bucket.group->remove(context, kMarkerPrefix + name, options);
-  seen_.erase(name);
-  GODWIT_CO_CHECK(removed);
+  GODWIT_CO_CHECK(co_await bucket.group->remove(context, bucket.prefix, {}));
+  const auto erase = [](std::optional<std::string>& record) {
+    record.reset();
+    return Result<void>();
+  };
+  GODWIT_CO_CHECK(co_await records_.at(config_.new_buckets_in).update(name, erase));
+  states_.erase(name);
   co_return S3Result<void>();
+}
+
+S3Task<void> Buckets::edit(const std::string& name, const std::string& request_id, Edit change) {
+  GODWIT_CO_CHECK(co_await find(name, request_id));
+  RecordFolder& records = records_.at(config_.location_of(name).group);
+  GODWIT_CO_CHECK(co_await records.update(name, field_edit(std::move(change))));
+  co_return S3Result<void>();
+}
+
+S3Task<void> Buckets::set_quota(const std::string& name, const std::string& request_id,
+                                std::optional<std::uint64_t> max_objects,
+                                std::optional<Bytes> max_bytes) {
+  if (std::ranges::count(config_.location_of(name).prefix, '/') > 1) {
+    co_return refuse(kInvalidArgument, "a bucket with a nested prefix cannot have a quota");
+  }
+  co_return co_await edit(name, request_id, [&](Fields& fields) {
+    if (max_objects) fields["max_objects"] = std::to_string(*max_objects);
+    if (max_bytes) fields["max_bytes"] = std::to_string(*max_bytes);
+  });
 }
 
 }  // namespace godwit::objects

@@ -1,75 +1,79 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 #include <vector>
 
-#include "group/group_interface.h"
 #include "objects/config.h"
-#include "objects/listing.h"
-#include "objects/s3_error.h"
+#include "objects/object.h"
 
 namespace godwit::objects {
 
-/// A replication group (a set of stores with the same objects) that the gateway serves.
-struct Group {
-  group::GroupInterface* replicas = nullptr;
-  Context context;     ///< has no deadline
-  std::string region;  ///< this node's region
-  Duration timeout{};  ///< per operation, excluding body transfer time; 0 disables it
-  bool has_primary = false;
-};
-using Groups = std::map<std::string, Group>;
-
-/// An S3 bucket resolved to its replication group and key prefix, for the duration of one request.
-struct Bucket {
-  group::GroupInterface* group = nullptr;
-  std::string prefix;
-  Context context;  ///< has no deadline
-  Duration timeout{};
-  ReadOptions reads;  ///< the options for every read
-  /// If true, a read returns a write only once the write has the copies that its mode requires.
-  bool reads_only_committed = false;
-
-  /// Prepends the bucket's prefix to an S3 key. Rejects invalid, reserved and overlong keys.
-  [[nodiscard]] S3Result<std::string> key_of(const std::string& key) const;
-  /// Returns the context for one operation, whose deadline allows for transferring `size` bytes.
-  [[nodiscard]] Context operation_context(Bytes size = 0) const;
-  /// Returns one page of the bucket's listing (see `list_page`), with the bucket's prefix removed.
-  [[nodiscard]] Task<ListPage> list(PageQuery query) const;
+/// A bucket as an operator sees it.
+struct BucketInfo {
+  std::string name;
+  BucketLocation location;
+  bool is_configured = false;  ///< defined in the config file
+  BucketSettings settings;
+  std::optional<group::Usage> usage = {};  ///< absent if not requested, or unknown on this node
 };
 
-/// The set of buckets: those in the config and those created by clients.
+/// The set of buckets: those in the config, and the top-level folders of `new_buckets_in`.
 ///
-/// A client-created bucket is the prefix NAME/ in the group `new_buckets_in`. The empty marker
-/// object `_buckets/NAME` records its existence, so the bucket replicates like any object. Markers
-/// are cached for a few seconds, during which another node may still serve a deleted bucket.
-/// Use only on the event loop thread.
+/// A folder is a bucket while it has any object, so existing data needs no import. The empty object
+/// `NAME/`, the marker, keeps an empty bucket in existence. A write that races with the deletion of
+/// its bucket makes the bucket exist again, and so is never hidden. A bucket's settings are a
+/// system record in the bucket's own group.
+///
+/// Errors of all calls: 503 if the bucket's group is not open; those of the group.
+/// Thread safety: event loop thread only.
 class Buckets {
  public:
-  /// `config` must outlive this object. `groups` must be open. `stop` cancels all operations.
-  Buckets(const Config& config, Groups groups, const CancelToken& stop);
+  using Edit = std::function<void(Fields&)>;
 
-  /// Resolves a bucket name. Errors: NoSuchBucket; 503 if its replication group is not open.
+  /// `config` and `groups` must outlive this object. The groups must be open.
+  Buckets(World& world, const Config& config, const Groups& groups);
+
+  /// Follows the changes of other nodes until the groups' context is cancelled.
+  [[nodiscard]] asio::awaitable<void> run();
+
+  /// Resolves a bucket name, usually without I/O. Errors: NoSuchBucket.
   [[nodiscard]] S3Task<Bucket> find(const std::string& name, const std::string& request_id);
-  /// Lists all buckets by name. `modified` is the creation time of a client-created bucket.
-  [[nodiscard]] S3Task<std::vector<ListEntry>> all(const std::string& request_id) const;
-  /// Creates a bucket. Succeeds if the bucket already exists, as S3 does in us-east-1.
-  [[nodiscard]] S3Task<void> create(const std::string& name, const std::string& request_id);
-  /// Deletes a bucket. Fails if the bucket is not empty or is defined in the config.
-  [[nodiscard]] S3Task<void> remove(const std::string& name, const std::string& request_id);
   /// Returns true if the bucket is configured, or if `find` has found it. Does no I/O.
   [[nodiscard]] bool is_known(const std::string& name) const;
+  /// Lists all buckets by name, without their usage.
+  [[nodiscard]] S3Task<std::vector<BucketInfo>> all(const std::string& request_id);
+  /// Describes a bucket, with its usage. Errors: NoSuchBucket.
+  [[nodiscard]] S3Task<BucketInfo> info(const std::string& name, const std::string& request_id);
+
+  /// Creates a bucket. Errors: InvalidBucketName; BucketAlreadyOwnedByYou; AccessDenied without
+  /// `new_buckets_in`.
+  [[nodiscard]] S3Task<void> create(const std::string& name, const std::string& request_id);
+  /// Deletes a bucket and its settings. Errors: NoSuchBucket; BucketNotEmpty; AccessDenied for a
+  /// configured bucket.
+  [[nodiscard]] S3Task<void> remove(const std::string& name, const std::string& request_id);
+  /// Changes the fields of a bucket's record atomically. Errors: NoSuchBucket.
+  [[nodiscard]] S3Task<void> edit(const std::string& name, const std::string& request_id,
+                                  Edit change);
+  /// Changes the given limits of a bucket's quota. Errors: NoSuchBucket; InvalidArgument for a
+  /// bucket with a nested prefix, whose usage the catalog does not maintain.
+  [[nodiscard]] S3Task<void> set_quota(const std::string& name, const std::string& request_id,
+                                       std::optional<std::uint64_t> max_objects,
+                                       std::optional<Bytes> max_bytes);
 
  private:
   [[nodiscard]] S3Result<Bucket> resolve(const BucketLocation& location,
                                          const std::string& request_id) const;
-  /// Returns a pseudo-bucket that holds one empty object per client-created bucket, named after it.
-  [[nodiscard]] S3Result<Bucket> markers(const std::string& request_id) const;
+  [[nodiscard]] S3Task<void> check_folder(const std::string& name, const Bucket& bucket);
+  [[nodiscard]] Result<BucketInfo> describe(const std::string& name) const;
+  [[nodiscard]] std::shared_ptr<BucketState> state_of(const std::string& name);
 
+  World& world_;
   const Config& config_;
-  Groups groups_;
-  std::map<std::string, MonoTime> seen_;  ///< when each bucket was last known to exist
+  const Groups& groups_;
+  std::map<std::string, RecordFolder> records_;                 ///< by group
+  std::map<std::string, std::shared_ptr<BucketState>> states_;  ///< of the buckets that were found
 };
 
 }  // namespace godwit::objects

@@ -1,7 +1,9 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -12,20 +14,29 @@ namespace godwit::objects {
 
 /// The permission that an S3 operation requires. `any` means that any one of the four suffices.
 enum class Right : std::uint8_t { read, write, remove, list, any };
+inline constexpr std::array kRights{Right::read, Right::write, Right::remove, Right::list};
+/// Returns the permission's name as used in the config.
+[[nodiscard]] const char* name_of(Right right);
 
 /// An S3 access key and its permissions.
 struct AccessKey {
   std::string id;
   std::string secret;  ///< never printed
-  // Bucket name patterns for each permission. A trailing '*' matches any suffix.
+  // The patterns for each permission: BUCKET or BUCKET/PREFIX. A '*' at the end of BUCKET matches
+  // any suffix.
   std::vector<std::string> read = {};
   std::vector<std::string> write = {};
   std::vector<std::string> remove = {};
   std::vector<std::string> list = {};
   std::uint32_t rate_limit = 0;  ///< requests per second; 0: unlimited
 
-  [[nodiscard]] bool may(Right right, std::string_view bucket) const;
+  /// Returns true if the key has `right` on every object of `bucket` that starts with `prefix`.
+  [[nodiscard]] bool may(Right right, std::string_view bucket, std::string_view prefix) const;
+  /// Returns true if the key has `right` on at least a part of `bucket`.
+  [[nodiscard]] bool may_somewhere(Right right, std::string_view bucket) const;
 };
+/// Returns the member that lists the patterns of `right`. REQUIRES: `right` is in `kRights`.
+[[nodiscard]] std::vector<std::string> AccessKey::* patterns_of(Right right);
 
 /// Returns the keys of `wanted` that `current` has too, with only the rights that both grant.
 [[nodiscard]] std::vector<AccessKey> without_new_rights(const std::vector<AccessKey>& current,
@@ -45,9 +56,15 @@ struct Config {
   std::map<std::string, BucketLocation, std::less<>> buckets = {};
   /// The replication group that stores client-created buckets. Empty disables CreateBucket.
   std::string new_buckets_in = {};
+  std::string keys_in = {};         ///< the group that stores the run-time access keys
+  std::string cluster_secret = {};  ///< never printed; empty disables run-time access keys
 
-  /// Returns true if `group` holds a configured bucket or the client-created buckets.
+  /// Returns true if `group` holds buckets or access keys.
   [[nodiscard]] bool uses(const std::string& group) const;
+  /// Returns where a bucket is or would be. The group is empty if the bucket cannot exist.
+  [[nodiscard]] BucketLocation location_of(const std::string& bucket) const;
+  /// Returns the name of the innermost bucket that would contain a group's key, or "".
+  [[nodiscard]] std::string bucket_of(const std::string& group, std::string_view key) const;
 };
 
 /// Validates a bucket name: 3 to 63 lower-case letters, digits, dots and hyphens, starting and
@@ -55,5 +72,9 @@ struct Config {
 [[nodiscard]] Result<void> check_bucket_name(std::string_view name);
 /// Returns true if `bucket` matches a permission pattern of an `AccessKey`.
 [[nodiscard]] bool names_bucket(std::string_view pattern, std::string_view bucket);
+/// Validates a permission pattern. Errors: invalid_argument.
+[[nodiscard]] Result<void> check_pattern(std::string_view pattern);
+/// Returns the pattern for the objects that both patterns name, or nullopt if there are none.
+[[nodiscard]] std::optional<std::string> overlap(std::string_view first, std::string_view second);
 
 }  // namespace godwit::objects

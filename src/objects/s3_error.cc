@@ -55,6 +55,21 @@ std::string client_message(S3Code code, const Error& error) {
 S3Error::S3Error(const Error& error) : S3Error(s3_code_of(error.code()), error) {}
 
 S3Error::S3Error(S3Code s3_code, const Error& error)
-    : code(s3_code), message(client_message(s3_code, error)), cause(error.to_string()) {}
+    : code(s3_code), message(client_message(s3_code, error)), cause(error) {}
+
+Error S3Error::to_error() const {
+  if (cause) return *cause;
+  if (code == kQuotaExceeded) return {Code::no_space, message};
+  switch (code.status) {
+    case 403:
+    case 409:
+    case 412: return {Code::precondition_failed, message};
+    case 404: return {Code::not_found, message};
+    case 500: return {Code::internal, message};
+    case 501: return {Code::unsupported, message};
+    case 503: return {Code::unavailable, message};
+    default: return {Code::invalid_argument, message};
+  }
+}
 
 }  // namespace godwit::objects

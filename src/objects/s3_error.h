@@ -1,6 +1,7 @@
 #pragma once
 
 #include <expected>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -20,6 +21,7 @@ struct S3Code {
 inline constexpr S3Code kAccessDenied{403, "AccessDenied"};
 inline constexpr S3Code kAuthorizationMalformed{400, "AuthorizationHeaderMalformed"};
 inline constexpr S3Code kBadDigest{400, "BadDigest"};
+inline constexpr S3Code kBucketExists{409, "BucketAlreadyOwnedByYou"};
 inline constexpr S3Code kBucketNotEmpty{409, "BucketNotEmpty"};
 inline constexpr S3Code kEntityTooLarge{400, "EntityTooLarge"};
 inline constexpr S3Code kEntityTooSmall{400, "EntityTooSmall"};
@@ -44,6 +46,7 @@ inline constexpr S3Code kNoSuchKey{404, "NoSuchKey"};
 inline constexpr S3Code kNoSuchUpload{404, "NoSuchUpload"};
 inline constexpr S3Code kNotImplemented{501, "NotImplemented"};
 inline constexpr S3Code kPreconditionFailed{412, "PreconditionFailed"};
+inline constexpr S3Code kQuotaExceeded{403, "QuotaExceeded"};  ///< as in Ceph RGW
 inline constexpr S3Code kRequestTimeout{400, "RequestTimeout"};
 inline constexpr S3Code kSha256Mismatch{400, "XAmzContentSHA256Mismatch"};
 inline constexpr S3Code kSignatureMismatch{403, "SignatureDoesNotMatch"};
@@ -61,9 +64,12 @@ struct S3Error {
   S3Error(const Error& error);  // NOLINT(google-explicit-constructor): GODWIT_TRY converts
   S3Error(S3Code s3_code, const Error& error);
 
+  /// Converts back, for an operator, who may see the details.
+  [[nodiscard]] Error to_error() const;
+
   S3Code code;
-  std::string message;     ///< for the client
-  std::string cause = {};  ///< for the server's log; empty if `message` says everything
+  std::string message;              ///< for the client
+  std::optional<Error> cause = {};  ///< for the server's log; absent if `message` says everything
 };
 
 /// A value or an S3 error. `S3Task` is the coroutine form.
@@ -74,6 +80,17 @@ using S3Task = asio::awaitable<S3Result<T>>;
 
 [[nodiscard]] inline std::unexpected<S3Error> refuse(S3Code code, std::string why) {
   return std::unexpected<S3Error>(std::in_place, code, std::move(why));
+}
+
+/// Converts `result` for a front end other than S3.
+template <class T>
+[[nodiscard]] Result<T> to_result(S3Result<T> result) {
+  if (!result) return fail(result.error().to_error());
+  if constexpr (std::is_void_v<T>) {
+    return {};
+  } else {
+    return *std::move(result);
+  }
 }
 
 /// Converts `result`, mapping the error `code` to `s3_code` and other errors by the default rules.

@@ -135,7 +135,7 @@ def test_clients_create_buckets_if_the_config_allows_it(gateway):
     assert s3.get_bucket_location(Bucket="bucket")["LocationConstraint"] == "sgp1"
     assert [bucket["Name"] for bucket in s3.list_buckets()["Buckets"]] == ["bucket"]
     for store in gateway.stores:
-        assert list(gateway.list_store(store)) == ["_buckets/bucket", "bucket/k"]
+        assert list(gateway.list_store(store)) == ["bucket/", "bucket/k"]
     with raises_s3_error(409, "BucketNotEmpty"):
         s3.delete_bucket(Bucket="bucket")
     s3.delete_object(Bucket="bucket", Key="k")

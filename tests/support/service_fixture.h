@@ -35,7 +35,7 @@ class ServiceTest : public testing::Test {
   /// Returns a config with the primary store "a" and the targets "b" and "c".
   [[nodiscard]] std::string base_config() const {
     std::string text = "[node]\ndata_dir = \"" + path("data") + "\"\ndrain = \"5s\"\n" +
-                       "[api]\nlisten = \"127.0.0.1:0\"\n" + api +
+                       node_settings + "[api]\nlisten = \"127.0.0.1:0\"\n" + api +
                        "[log]\nlevel = \"debug\"\nslow = \"" + slow + "\"\nformat = \"" +
                        log_format + "\"\n";
     for (const std::string& name : stores) {
@@ -161,10 +161,11 @@ class ServiceTest : public testing::Test {
     return text.str();
   }
 
-  std::string api;       ///< additional keys of [api]
-  std::string group;     ///< additional keys of the group
-  std::string topology;  ///< if set, a topology without a primary, such as "leaderless"
-  std::string more;      ///< additional config tables
+  std::string node_settings;  ///< more lines for [node]
+  std::string api;            ///< additional keys of [api]
+  std::string group;          ///< additional keys of the group
+  std::string topology;       ///< if set, a topology without a primary, such as "leaderless"
+  std::string more;           ///< additional config tables
   std::vector<std::string> stores{"a", "b", "c"};
   std::string targets = R"({ store = "b" }, { store = "c" })";
   std::string slow = "10s";

@@ -1,0 +1,200 @@
+// The routes for S3 buckets, access keys and presigned links.
+#include <fmt/format.h>
+
+#include "base/text.h"
+#include "daemon/api.h"
+#include "daemon/service.h"
+#include "daemon/shapes.h"
+#include "gateway/presign.h"
+#include "http/url.h"
+
+namespace godwit::daemon {
+namespace {
+
+using objects::Registry;
+using objects::to_result;
+
+/// A route handler that runs on the gateway's thread. It must not use `call.service`.
+using RegistryHandler = Task<Reply> (*)(Registry&, const Call&);
+
+Result<S3Endpoint*> find_endpoint(const Call& call) {
+  if (S3Endpoint* const endpoint = call.service.s3()) return endpoint;
+  if (call.service.config().s3) return fail(Code::unavailable, "the S3 endpoint is not open yet");
+  return fail(Error(Code::precondition_failed, "this daemon has no S3 endpoint")
+                  .with_hint("add [s3] to the config, or use godwit serve"));
+}
+
+/// Runs `handler` on the gateway's thread, and logs a successful change without its secret.
+template <RegistryHandler handler>
+Task<Reply> on_registry(Call& call) {
+  GODWIT_CO_TRY(S3Endpoint* const endpoint, find_endpoint(call));
+  GODWIT_CO_TRY(Reply reply, co_await endpoint->call(handler, call));
+  const http::RequestHead& head = call.exchange.head();
+  if (head.method == "GET") co_return reply;
+  Json state = reply.body;
+  if (state.is_object()) state.erase("secret");
+  call.service.log().write(LogLevel::info, "an operator changed a bucket or an access key",
+                           {{"method", head.method},
+                            {"target", head.target},
+                            {"result", dump(state)},
+                            {"request_id", call.id}});
+  co_return reply;
+}
+
+Task<Reply> list_buckets(Registry& registry, const Call& call) {
+  GODWIT_CO_TRY(auto buckets, to_result(co_await registry.buckets().all(call.id)));
+  for (objects::BucketInfo& bucket : buckets) {
+    // The usage stays unknown if the bucket's group is unavailable.
+    if (auto info = co_await registry.buckets().info(bucket.name, call.id)) bucket = *info;
+  }
+  co_return Reply{.body = {{"buckets", JsonValue(buckets).json}}};
+}
+
+Task<Reply> bucket_reply(Registry& registry, const Call& call, std::string name) {
+  GODWIT_CO_TRY(const auto info, to_result(co_await registry.buckets().info(name, call.id)));
+  co_return Reply{.body = JsonValue(info).json};
+}
+
+Task<Reply> get_bucket(Registry& registry, const Call& call) {
+  return bucket_reply(registry, call, call.path.at("bucket"));
+}
+
+Task<Reply> create_bucket(Registry& registry, const Call& call) {
+  const std::string name = field(call, "name");
+  GODWIT_CO_CHECK(to_result(co_await registry.buckets().create(name, call.id)));
+  co_return co_await bucket_reply(registry, call, name);
+}
+
+Task<Reply> set_quota(Registry& registry, const Call& call) {
+  const auto limit = [&](const char* name) -> std::optional<std::uint64_t> {
+    if (!call.body.contains(name)) return std::nullopt;
+    return call.body[name].get<std::uint64_t>();
+  };
+  GODWIT_CO_CHECK(to_result(co_await registry.buckets().set_quota(
+      call.path.at("bucket"), call.id, limit("max_objects"), limit("max_bytes"))));
+  co_return co_await get_bucket(registry, call);
+}
+
+Task<Reply> delete_bucket(Registry& registry, const Call& call) {
+  GODWIT_CO_CHECK(to_result(co_await registry.buckets().remove(call.path.at("bucket"), call.id)));
+  co_return Reply{.status = 204};
+}
+
+Task<Reply> list_keys(Registry& registry, const Call& /*call*/) {
+  GODWIT_CO_TRY(const auto keys, co_await registry.keys().list());
+  co_return Reply{.body = {{"keys", JsonValue(keys).json}}};
+}
+
+Task<Reply> create_key(Registry& registry, const Call& call) {
+  const std::string secret = field(call, "secret");
+  GODWIT_CO_TRY(const auto info, co_await registry.keys().create(field(call, "name"), secret));
+  co_return Reply{.body = shape_of(info, secret.empty() ? info.key.secret : "").json()};
+}
+
+template <auto edit>
+Task<Reply> edit_rights(Registry& registry, const Call& call) {
+  objects::Grant grant{.pattern = field(call, "pattern")};
+  for (const std::string rights = field(call, "rights"); const auto name : split(rights, ',')) {
+    const auto* const right = std::ranges::find(objects::kRights, name, objects::name_of);
+    if (right == objects::kRights.end()) {
+      co_return fail(Code::invalid_argument,
+                     fmt::format("'{}' is not one of read, write, delete and list", name));
+    }
+    grant.rights.push_back(*right);
+  }
+  GODWIT_CO_TRY(const auto info,
+                co_await (registry.keys().*edit)(call.path.at("access_key"), grant));
+  co_return Reply{.body = JsonValue(info).json};
+}
+
+Task<Reply> revoke_key(Registry& registry, const Call& call) {
+  GODWIT_CO_CHECK(co_await registry.keys().revoke(call.path.at("access_key")));
+  co_return Reply{.status = 204};
+}
+
+Task<Reply> create_link(Call& call) {
+  GODWIT_CO_CHECK(find_group(call));
+  GODWIT_CO_TRY(S3Endpoint* const endpoint, find_endpoint(call));
+  GODWIT_CO_TRY(const auto lifetime, duration_argument("expires", field(call, "expires")));
+  gateway::LinkRequest request{.group = call.path["group"],
+                               .key = field(call, "key"),
+                               .access_key = field(call, "access_key"),
+                               .endpoint = endpoint->address(),
+                               .lifetime = lifetime.value_or(std::chrono::hours(1))};
+  if (call.body.contains("endpoint")) {
+    GODWIT_CO_TRY(const http::Url url, http::parse_url(field(call, "endpoint")));
+    if (url.target != "/") co_return fail(Code::invalid_argument, "the endpoint must have no path");
+    request.endpoint = url.endpoint;
+  }
+  GODWIT_CO_TRY(const std::string url, co_await endpoint->call(gateway::presign_get, request));
+  co_return Reply{.body = {{"url", url}}};
+}
+
+Route change_route(std::string method, std::string path, Handler handler, std::string summary,
+                   std::string response = "", std::vector<Argument> fields = {}) {
+  return {.method = std::move(method),
+          .path = "/api/v1" + path,
+          .access = Access::operate,
+          .handler = handler,
+          .summary = std::move(summary),
+          .response = std::move(response),
+          .input = fields.empty() ? Input::nothing : Input::json,
+          .fields = std::move(fields)};
+}
+
+}  // namespace
+
+std::vector<Route> bucket_routes() {
+  const std::vector<Argument> quota = {
+      {.name = "max_objects", .type = Type::count, .help = "0: no limit; absent: unchanged"},
+      {.name = "max_bytes", .type = Type::count, .help = "0: no limit; absent: unchanged"}};
+  const std::vector<Argument> link = {
+      {.name = "key", .required = true, .help = "the object's key in the group"},
+      {.name = "expires", .help = "validity period, up to 7d (default: 1h)"},
+      {.name = "access_key", .help = "the signing key (default: the first that may read)"},
+      {.name = "endpoint", .help = "the S3 endpoint's public URL (default: from `listen`)"}};
+  return {{.method = "GET",
+           .path = "/api/v1/buckets",
+           .handler = on_registry<list_buckets>,
+           .summary = "Lists the S3 buckets with their usage",
+           .response = "Buckets"},
+          {.method = "GET",
+           .path = "/api/v1/buckets/{bucket}",
+           .handler = on_registry<get_bucket>,
+           .summary = "Returns the usage and the quota of a bucket",
+           .response = "Bucket"},
+          change_route("POST", "/buckets", on_registry<create_bucket>, "Creates a bucket", "Bucket",
+                       {{.name = "name", .required = true, .help = "the bucket's name"}}),
+          change_route("POST", "/buckets/{bucket}/quota", on_registry<set_quota>,
+                       "Changes the quota of a bucket", "Bucket", quota),
+          change_route("DELETE", "/buckets/{bucket}", on_registry<delete_bucket>,
+                       "Deletes an empty bucket"),
+          change_route("POST", "/groups/{group}/links", create_link,
+                       "Returns a presigned S3 URL that downloads an object", "Link", link)};
+}
+
+std::vector<Route> key_routes() {
+  using objects::AccessKeys;
+  const std::vector<Argument> credentials = {
+      {.name = "name", .help = "the access key ID (default: generated)"},
+      {.name = "secret", .help = "an existing secret to import (default: generated)"}};
+  const std::vector<Argument> grant = {
+      {.name = "pattern", .required = true, .help = "BUCKET or BUCKET/PREFIX; BUCKET may end in *"},
+      {.name = "rights", .required = true, .help = "some of read,write,delete,list"}};
+  return {
+      {.method = "GET",
+       .path = "/api/v1/keys",
+       .handler = on_registry<list_keys>,
+       .summary = "Lists the S3 access keys, without their secrets",
+       .response = "AccessKeys"},
+      change_route("POST", "/keys", on_registry<create_key>,
+                   "Creates or imports an access key, without rights", "AccessKey", credentials),
+      change_route("POST", "/keys/{access_key}/allow", on_registry<edit_rights<&AccessKeys::allow>>,
+                   "Adds rights to an access key", "AccessKey", grant),
+      change_route("POST", "/keys/{access_key}/deny", on_registry<edit_rights<&AccessKeys::deny>>,
+                   "Removes rights from an access key", "AccessKey", grant),
+      change_route("DELETE", "/keys/{access_key}", on_registry<revoke_key>,
+                   "Revokes an access key")};
+}
+
+}  // namespace godwit::daemon

@@ -1,0 +1,224 @@
+#include "objects/access_keys.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cctype>
+#include <utility>
+
+#include "base/text.h"
+#include "store/coding/encryption.h"
+#include "world/secret.h"
+
+namespace godwit::objects {
+namespace {
+
+constexpr std::size_t kMaxCredentialLength = 128;
+constexpr std::size_t kMinSecretLength = 16;
+
+/// Derives a record's encryption key. The ID is an input, so a record is valid under one name only.
+coding::MasterKey record_key(const std::string& cluster_secret, const std::string& id) {
+  coding::MasterKey key;
+  key.bytes = hmac_sha256(as_bytes(cluster_secret), as_bytes("access key " + id));
+  return key;
+}
+
+/// Returns a random salt, followed by the encrypted fields.
+std::string encrypt_key(World& world, const std::string& cluster_secret, const AccessKey& key) {
+  Fields fields{{"secret", key.secret}};
+  for (const Right right : kRights) {
+    fields[name_of(right)] = fmt::to_string(fmt::join(key.*patterns_of(right), "\n"));
+  }
+  coding::EncryptionParams params;
+  world.fill_secure_random(params.salt);
+  return std::string(as_text(params.salt)) +
+         coding::encrypt_text(record_key(cluster_secret, key.id), params, encode_fields(fields));
+}
+
+Result<AccessKey> decrypt_key(const std::string& cluster_secret, const std::string& id,
+                              std::string_view record) {
+  coding::EncryptionParams params;
+  const std::string_view salt = record.substr(0, params.salt.size());
+  std::ranges::copy(as_bytes(salt), params.salt.begin());
+  const auto text = coding::decrypt_text(record_key(cluster_secret, id), params,
+                                         as_bytes(record.substr(salt.size())));
+  if (!text) {
+    return fail(Error(Code::corrupted, fmt::format("cannot decrypt the access key '{}'", id))
+                    .with_hint("restore the original cluster_secret, or revoke the key"));
+  }
+  GODWIT_TRY(Fields fields, decode_fields(*text));
+  AccessKey key{.id = id, .secret = fields["secret"]};
+  for (const Right right : kRights) {
+    const std::vector<std::string_view> patterns = split(fields[name_of(right)], '\n');
+    (key.*patterns_of(right)).assign(patterns.begin(), patterns.end());
+  }
+  return key;
+}
+
+bool is_valid_id(std::string_view id) {
+  const auto is_legal = [](unsigned char c) {
+    return std::isalnum(c) != 0 || std::string_view("-_.@").contains(static_cast<char>(c));
+  };
+  return !id.empty() && id.size() <= kMaxCredentialLength && !id.starts_with('.') &&
+         std::ranges::all_of(id, is_legal);
+}
+
+std::unexpected<Error> no_such_access_key(const std::string& id) {
+  return fail(Error(Code::not_found, fmt::format("there is no access key '{}'", id))
+                  .with_hint("see godwit key list"));
+}
+
+Result<void> add_pattern(std::vector<std::string>& patterns, const std::string& named) {
+  if (std::ranges::count(patterns, named) == 0) patterns.push_back(named);
+  return {};
+}
+
+Result<void> remove_pattern(std::vector<std::string>& patterns, const std::string& named) {
+  std::erase_if(patterns, [&](const std::string& own) { return overlap(own, named) == own; });
+  for (const std::string& own : patterns) {
+    if (!overlap(own, named)) continue;
+    return fail(Error(Code::invalid_argument,
+                      fmt::format("the key has this right through the pattern '{}'", own))
+                    .with_hint("deny that pattern, then allow narrower patterns"));
+  }
+  return {};
+}
+
+}  // namespace
+
+AccessKeys::AccessKeys(World& world, const Config& config, const Groups& groups)
+    : world_(world), config_(config), configured_(config.keys) {
+  const auto group = groups.find(config.keys_in);
+  if (!config.cluster_secret.empty() && group != groups.end()) {
+    records_.emplace(group->second, "keys");
+  }
+}
+
+asio::awaitable<void> AccessKeys::run() {
+  if (records_) co_await records_->run();
+}
+
+void AccessKeys::configure(std::vector<AccessKey> keys) {
+  configured_ = std::move(keys);
+  ++reloads_;
+}
+
+bool AccessKeys::is_loaded() const {
+  return config_.cluster_secret.empty() || (records_ && records_->is_loaded());
+}
+
+Task<void> AccessKeys::wait_until_loaded() {
+  if (is_loaded()) co_return Result<void>();
+  GODWIT_CO_TRY(RecordFolder* const folder, records());
+  co_return co_await folder->wait_until_loaded();
+}
+
+std::uint64_t AccessKeys::generation() const {
+  return reloads_ + (records_ && records_->is_loaded() ? records_->generation() : 0);
+}
+
+std::vector<KeyInfo> AccessKeys::snapshot() const {
+  std::vector<KeyInfo> keys;
+  for (const AccessKey& key : configured_) keys.push_back({.key = key, .is_configured = true});
+  if (!records_ || !records_->is_loaded()) return keys;
+  for (const auto& [id, record] : records_->values()) {
+    if (std::ranges::count(configured_, id, &AccessKey::id) > 0) continue;
+    Result<AccessKey> key = decrypt_key(config_.cluster_secret, id, record);
+    keys.push_back(key ? KeyInfo{.key = *std::move(key)}
+                       : KeyInfo{.key = {.id = id}, .error = key.error().to_string()});
+  }
+  return keys;
+}
+
+std::vector<AccessKey> AccessKeys::usable() const {
+  std::vector<AccessKey> keys;
+  for (KeyInfo& info : snapshot()) {
+    if (info.error.empty()) keys.push_back(std::move(info.key));
+  }
+  return keys;
+}
+
+Task<std::vector<KeyInfo>> AccessKeys::list() {
+  if (config_.cluster_secret.empty()) co_return snapshot();
+  GODWIT_CO_TRY(RecordFolder* const folder, records());
+  GODWIT_CO_CHECK(co_await folder->refresh());
+  co_return snapshot();
+}
+
+Result<RecordFolder*> AccessKeys::records() {
+  if (records_) return &*records_;
+  if (!config_.cluster_secret.empty()) {
+    return fail(Code::unavailable,
+                fmt::format("the group '{}', which holds the keys, is not open", config_.keys_in));
+  }
+  return fail(Error(Code::precondition_failed, "run-time access keys need a cluster secret")
+                  .with_hint("set cluster_secret_file in [node] on all nodes, and restart"));
+}
+
+Task<void> AccessKeys::update(const std::string& id, RecordFolder::Edit edit) {
+  if (std::ranges::count(configured_, id, &AccessKey::id) > 0) {
+    co_return fail(Error(Code::precondition_failed,
+                         fmt::format("the access key '{}' is defined in the config", id))
+                       .with_hint("change the key there, and reload"));
+  }
+  if (!is_valid_id(id)) co_return no_such_access_key(id);
+  GODWIT_CO_TRY(RecordFolder* const folder, records());
+  co_return co_await folder->update(id, std::move(edit));
+}
+
+Task<KeyInfo> AccessKeys::create(std::string id, std::string secret) {
+  const AccessKey key{.id = id.empty() ? "GW" + new_secret(world_, 9) : id,
+                      .secret = secret.empty() ? new_secret(world_) : secret};
+  if (!is_valid_id(key.id)) {
+    co_return fail(Error(Code::invalid_argument, fmt::format("'{}' is not a valid key ID", id))
+                       .with_hint("use up to 128 letters, digits and the characters -_.@"));
+  }
+  if (key.secret.size() < kMinSecretLength || key.secret.size() > kMaxCredentialLength) {
+    co_return fail(Code::invalid_argument, "the secret must have 16 to 128 characters");
+  }
+  GODWIT_CO_CHECK(co_await update(key.id, [&](std::optional<std::string>& record) -> Result<void> {
+    if (record) {
+      return fail(Code::precondition_failed, fmt::format("the access key '{}' already exists", id));
+    }
+    if (records_->values().size() >= kMaxKeys) {
+      return fail(Code::precondition_failed, "the limit of 10,000 access keys is reached");
+    }
+    record = encrypt_key(world_, config_.cluster_secret, key);
+    return {};
+  }));
+  co_return KeyInfo{.key = key};
+}
+
+Task<KeyInfo> AccessKeys::edit_rights(std::string id, Grant grant, RightsEdit edit) {
+  GODWIT_CO_CHECK(check_pattern(grant.pattern));
+  if (grant.rights.empty()) {
+    co_return fail(Code::invalid_argument, "name at least one of read, write, delete and list");
+  }
+  AccessKey key;
+  GODWIT_CO_CHECK(co_await update(id, [&](std::optional<std::string>& record) -> Result<void> {
+    if (!record) return no_such_access_key(id);
+    GODWIT_TRY(key, decrypt_key(config_.cluster_secret, id, *record));
+    for (const Right right : grant.rights)
+      GODWIT_CHECK(edit(key.*patterns_of(right), grant.pattern));
+    record = encrypt_key(world_, config_.cluster_secret, key);
+    return {};
+  }));
+  co_return KeyInfo{.key = key};
+}
+
+Task<KeyInfo> AccessKeys::allow(std::string id, Grant grant) {
+  return edit_rights(std::move(id), std::move(grant), add_pattern);
+}
+
+Task<KeyInfo> AccessKeys::deny(std::string id, Grant grant) {
+  return edit_rights(std::move(id), std::move(grant), remove_pattern);
+}
+
+Task<void> AccessKeys::revoke(std::string id) {
+  co_return co_await update(id, [&](std::optional<std::string>& record) -> Result<void> {
+    if (!std::exchange(record, std::nullopt)) return no_such_access_key(id);
+    return {};
+  });
+}
+
+}  // namespace godwit::objects

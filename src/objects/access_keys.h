@@ -1,0 +1,83 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "objects/config.h"
+#include "objects/record_folder.h"
+
+namespace godwit::objects {
+
+/// An access key and its origin.
+struct KeyInfo {
+  AccessKey key;
+  bool is_configured = false;  ///< defined in the config file, and so read-only
+  std::string error = {};      ///< why the key's record is unreadable and the key is rejected
+};
+
+/// Rights on the objects that one pattern names (see `AccessKey`).
+struct Grant {
+  std::string pattern;
+  std::vector<Right> rights;
+};
+
+/// The S3 access keys: those in the config, and those created at run time.
+///
+/// A run-time key is a system record of the group `keys_in`. The whole record is encrypted and
+/// authenticated with the cluster secret, so access to a store neither reveals a secret nor grants
+/// a right. A configured key hides a record with the same ID.
+///
+/// Errors of all changes: precondition_failed without a cluster secret or for a configured key;
+/// those of `RecordFolder::update`. Thread safety: event loop thread only.
+class AccessKeys {
+ public:
+  static constexpr std::size_t kMaxKeys = 10'000;
+
+  /// `config` and `groups` must outlive this object.
+  AccessKeys(World& world, const Config& config, const Groups& groups);
+
+  /// Follows the changes of other nodes until the groups' context is cancelled.
+  [[nodiscard]] asio::awaitable<void> run();
+  /// Replaces the configured keys.
+  void configure(std::vector<AccessKey> keys);
+
+  /// Returns false while `usable` lacks the run-time keys.
+  [[nodiscard]] bool is_loaded() const;
+  /// Waits until `is_loaded`. Errors: unavailable; timed_out.
+  [[nodiscard]] Task<void> wait_until_loaded();
+  /// Returns a number that changes whenever `usable` may have.
+  [[nodiscard]] std::uint64_t generation() const;
+  /// Returns the keys that may sign requests, configured keys first. Does no I/O.
+  [[nodiscard]] std::vector<AccessKey> usable() const;
+  /// Reads all keys from the group, including keys with unreadable records.
+  [[nodiscard]] Task<std::vector<KeyInfo>> list();
+
+  /// Adds a key without rights. Generates an empty `id` or `secret`.
+  /// Errors: invalid_argument; precondition_failed if the ID is taken.
+  [[nodiscard]] Task<KeyInfo> create(std::string id, std::string secret);
+  /// Adds rights to a key. Errors: invalid_argument; not_found.
+  [[nodiscard]] Task<KeyInfo> allow(std::string id, Grant grant);
+  /// Removes the rights that a key has within `grant.pattern`. Errors: not_found; invalid_argument
+  /// if the key would keep a right through a wider pattern.
+  [[nodiscard]] Task<KeyInfo> deny(std::string id, Grant grant);
+  /// Deletes a key, which also invalidates its presigned URLs. Errors: not_found.
+  [[nodiscard]] Task<void> revoke(std::string id);
+
+ private:
+  using RightsEdit = Result<void> (*)(std::vector<std::string>& patterns, const std::string& named);
+
+  [[nodiscard]] std::vector<KeyInfo> snapshot() const;
+  [[nodiscard]] Result<RecordFolder*> records();
+  [[nodiscard]] Task<void> update(const std::string& id, RecordFolder::Edit edit);
+  [[nodiscard]] Task<KeyInfo> edit_rights(std::string id, Grant grant, RightsEdit edit);
+
+  World& world_;
+  const Config& config_;
+  std::vector<AccessKey> configured_;
+  std::uint64_t reloads_ = 0;
+  std::optional<RecordFolder> records_;  ///< absent without a cluster secret or an open group
+};
+
+}  // namespace godwit::objects

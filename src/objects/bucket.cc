@@ -1,0 +1,110 @@
+#include "objects/bucket.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/integer.h"
+#include "store/objects.h"
+
+namespace godwit::objects {
+namespace {
+
+/// Slowest transfer rate allowed: an operation's timeout grows by its size divided by this rate.
+constexpr Bytes kMinBytesPerSecond = 16 * kKiB;
+
+S3Result<void> check_quota(const Quota& quota, group::Usage used, group::Usage growth) {
+  const auto exceeds = [](std::uint64_t limit, std::uint64_t before, std::uint64_t more) {
+    return limit > 0 && more > limit - std::min(limit, before);
+  };
+  if (exceeds(quota.max_objects, used.objects, growth.objects)) {
+    return refuse(kQuotaExceeded,
+                  fmt::format("the bucket's quota of {} objects is reached", quota.max_objects));
+  }
+  if (exceeds(quota.max_bytes, used.bytes, growth.bytes)) {
+    return refuse(kQuotaExceeded,
+                  "the write would exceed the bucket's quota of " + format_bytes(quota.max_bytes));
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<BucketSettings> BucketSettings::parse(std::string_view record) {
+  GODWIT_TRY(Fields fields, decode_fields(record));
+  const auto number = [&](const char* name) {
+    return parse_integer<std::uint64_t>(fields[name]).value_or(0);
+  };
+  return BucketSettings{
+      .created = WallTime(std::chrono::seconds(static_cast<std::uint32_t>(number("created")))),
+      .quota = {.max_objects = number("max_objects"), .max_bytes = number("max_bytes")}};
+}
+
+S3Result<std::string> Bucket::key_of(const std::string& key) const {
+  std::string full_key = prefix + key;
+  if (full_key.size() > kLongestKey) {
+    return refuse(kKeyTooLong, fmt::format("keys are limited to {} bytes in this bucket",
+                                           kLongestKey - prefix.size()));
+  }
+  GODWIT_CHECK(check_key(key));
+  GODWIT_CHECK(check_user_key(full_key));
+  return full_key;
+}
+
+Context Bucket::operation_context(Bytes size) const {
+  if (timeout == Duration::zero()) return context;
+  return context.with_timeout(timeout + std::chrono::seconds(size / kMinBytesPerSecond));
+}
+
+Task<ListPage> Bucket::list(PageQuery query) const {
+  query.prefix.insert(0, prefix);
+  if (query.prefix.starts_with(kOwnKeys)) co_return ListPage();
+  // Starting after the prefix also skips the bucket's marker, whose S3 key would be empty.
+  query.after.insert(0, prefix);
+  const OpenListing open = [this](const ListOptions& range) { return group->list(range, reads); };
+  const Context list_context = operation_context();
+  GODWIT_CO_TRY(ListPage page, co_await list_page(list_context, open, query));
+  for (ListEntry& entry : page.entries) entry.key.erase(0, prefix.size());
+  co_return page;
+}
+
+Task<group::Usage> Bucket::usage() const {
+  const Context usage_context = operation_context();
+  co_return co_await group->local_view().usage(usage_context, prefix);
+}
+
+S3Task<Reservation> Bucket::reserve(const std::string& key, std::optional<Bytes> size) const {
+  const Quota quota = state ? state->settings->quota : Quota();
+  if (quota == Quota()) co_return Reservation();
+  if (!size) co_return refuse(kMissingLength, "a bucket with a quota needs the object's size");
+  // Note the earlier reservations before reading the usage. A write that ends in between is then
+  // counted twice, and never missed.
+  const group::Usage earlier = state->reserved;
+  const Bytes held = std::min(*size, quota.max_bytes);
+  state->reserved = {earlier.objects + 1, earlier.bytes + held};
+  Reservation reservation(nullptr, [shared = state, held](void*) {
+    shared->reserved = {shared->reserved.objects - 1, shared->reserved.bytes - held};
+  });
+  GODWIT_CO_TRY(const group::Usage stored, co_await usage());
+  const group::Usage used{stored.objects + earlier.objects, stored.bytes + earlier.bytes};
+  const S3Result<void> fits_as_new = check_quota(quota, used, {1, *size});
+  if (fits_as_new) co_return reservation;
+  const Context head_context = operation_context();
+  const Result<Head> replaced = co_await group->head(head_context, key, reads);
+  if (!replaced && replaced.error().code() == Code::not_found) GODWIT_CO_CHECK(fits_as_new);
+  GODWIT_CO_CHECK(replaced);
+  GODWIT_CO_CHECK(check_quota(quota, used, {0, *size - std::min(*size, replaced->info.size)}));
+  co_return reservation;
+}
+
+Task<void> Bucket::put_marker() const {
+  const Context put_context = operation_context();
+  ViewBody empty({});
+  const transfer::Incoming marker{.body = &empty, .size = 0, .s3_etag = true};
+  GODWIT_CO_CHECK(co_await group->put(put_context, prefix, marker, {}));
+  if (state) state->is_implicit = false;
+  co_return Result<void>();
+}
+
+}  // namespace godwit::objects

@@ -1,0 +1,71 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "group/local_view.h"
+#include "objects/listing.h"
+#include "objects/record_folder.h"
+#include "objects/s3_error.h"
+
+namespace godwit::objects {
+
+/// Limits on the current objects of a bucket. 0 means no limit.
+struct Quota {
+  std::uint64_t max_objects = 0;
+  Bytes max_bytes = 0;
+  bool operator==(const Quota&) const = default;
+};
+
+/// The parsed system record of a bucket. A bucket without a record has the default settings.
+struct BucketSettings {
+  WallTime created{};  ///< 0 if unknown
+  Quota quota;
+
+  /// Errors: corrupted.
+  [[nodiscard]] static Result<BucketSettings> parse(std::string_view record);
+};
+
+/// The state that all requests for one bucket share on this node.
+struct BucketState {
+  std::shared_ptr<const BucketSettings> settings;
+  std::uint64_t generation = 0;  ///< of the records from which `settings` was parsed
+  group::Usage reserved;         ///< by writes in flight
+  MonoTime exists_until{};       ///< when the existence of a folder must be checked again
+  bool is_implicit = false;      ///< the bucket is a folder without a marker (see `Buckets`)
+};
+
+/// Holds a write's share of a quota until destroyed. Null if the bucket has no quota.
+using Reservation = std::shared_ptr<void>;
+
+/// A bucket resolved to its replication group and key prefix, for the duration of one request.
+/// Thread safety: event loop thread only.
+struct Bucket {
+  group::GroupInterface* group = nullptr;
+  std::string prefix;
+  Context context;  ///< has no deadline
+  Duration timeout{};
+  ReadOptions reads;  ///< the options for every read
+  /// If true, a read returns a write only once the write has the copies that its mode requires.
+  bool reads_only_committed = false;
+  /// Null if this value stands for a whole group, as in the HTTP API, instead of an S3 bucket.
+  std::shared_ptr<BucketState> state = {};
+
+  /// Prepends the bucket's prefix to an S3 key. Rejects invalid, reserved and overlong keys.
+  [[nodiscard]] S3Result<std::string> key_of(const std::string& key) const;
+  /// Returns the context for one operation, whose deadline allows for transferring `size` bytes.
+  [[nodiscard]] Context operation_context(Bytes size = 0) const;
+  /// Returns one page of the bucket's listing (see `list_page`), with the bucket's prefix removed.
+  [[nodiscard]] Task<ListPage> list(PageQuery query) const;
+  /// Counts the bucket's current objects in this node's catalogs.
+  [[nodiscard]] Task<group::Usage> usage() const;
+  /// Checks that the quota has room for `size` bytes under `key`, which includes the prefix. An
+  /// overwrite needs room only for its growth. Errors: QuotaExceeded; MissingContentLength.
+  [[nodiscard]] S3Task<Reservation> reserve(const std::string& key,
+                                            std::optional<Bytes> size) const;
+  /// Writes the empty object named `prefix`, which keeps an empty bucket in existence.
+  [[nodiscard]] Task<void> put_marker() const;
+};
+
+}  // namespace godwit::objects

@@ -1,0 +1,42 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "objects/bucket.h"
+
+namespace godwit::objects {
+
+/// A single byte range from a `Range` header (RFC 9110 §14.1.2).
+struct RequestedRange {
+  std::optional<Bytes> first;  ///< absent for a suffix range (the last `size` bytes)
+  Bytes size = 0;
+
+  /// Clamps the range to an object of `object` bytes. Returns nullopt if it is unsatisfiable.
+  [[nodiscard]] std::optional<ByteRange> within(Bytes object) const;
+};
+/// Parses a `Range` header. Returns nullopt for invalid or multiple ranges; the whole object is
+/// then sent, as in S3.
+[[nodiscard]] std::optional<RequestedRange> parse_range(std::string_view text);
+
+/// The object that a client's request addresses. Every front end reads and writes through this
+/// type. Errors: those of `GroupInterface`. Thread safety: event loop thread only.
+struct Object {
+  Bucket bucket;
+  std::string key;  ///< from `Bucket::key_of`, so valid and with the bucket's prefix
+
+  /// Returns the object's attributes, with a null body.
+  [[nodiscard]] Task<group::ReadResult> head(const Context& context) const;
+  /// Opens the object or a range of it. The body is null if the range is unsatisfiable. A suffix
+  /// range costs an extra HEAD, since stores need an offset.
+  [[nodiscard]] Task<group::ReadResult> open(const Context& context,
+                                             std::optional<RequestedRange> range) const;
+  /// Writes the object. Fails with QuotaExceeded before reading a body that exceeds the quota.
+  [[nodiscard]] S3Task<Receipt> put(const Context& context, const transfer::Incoming& body,
+                                    const WriteOptions& options) const;
+  /// Deletes the object. Succeeds if the object does not exist.
+  [[nodiscard]] S3Task<Receipt> remove(const Context& context, const WriteOptions& options) const;
+};
+
+}  // namespace godwit::objects

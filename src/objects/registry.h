@@ -1,0 +1,51 @@
+#pragma once
+
+#include <utility>
+
+#include "objects/access_keys.h"
+#include "objects/buckets.h"
+#include "world/signal.h"
+
+namespace godwit::objects {
+
+/// Owns a node's buckets and access keys, and the tasks that keep them current.
+/// Thread safety: event loop thread only, except for the constructor.
+class Registry {
+ public:
+  /// `groups` are the open groups that `config` uses. They must stay open until `stop` returns.
+  Registry(World& world, Config config, Groups groups)
+      : config_(std::move(config)),
+        groups_(std::move(groups)),
+        buckets_(world, config_, groups_),
+        keys_(world, config_, groups_),
+        tasks_(world.executor()) {
+    for (auto& [name, group] : groups_) group.context = group.context.with_cancel(stopped_.token());
+  }
+
+  /// Starts the background tasks. Call once, and await `stop` before destruction.
+  void start() {
+    tasks_.spawn(buckets_.run());
+    tasks_.spawn(keys_.run());
+  }
+  /// Cancels all operations on the buckets and keys, including later operations.
+  void cancel() { stopped_.cancel(); }
+  /// Calls `cancel`, and waits for the background tasks.
+  [[nodiscard]] asio::awaitable<void> stop() {
+    cancel();
+    return tasks_.join();
+  }
+
+  [[nodiscard]] const Config& config() const { return config_; }
+  [[nodiscard]] Buckets& buckets() { return buckets_; }
+  [[nodiscard]] AccessKeys& keys() { return keys_; }
+
+ private:
+  const Config config_;
+  CancelSource stopped_;
+  Groups groups_;
+  Buckets buckets_;
+  AccessKeys keys_;
+  TaskGroup tasks_;
+};
+
+}  // namespace godwit::objects
