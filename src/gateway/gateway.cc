@@ -122,7 +122,7 @@ Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record) {
   GODWIT_CO_CHECK(admission_.for_request(key));
   GODWIT_CO_CHECK(authorize(key, *route, request));
   GODWIT_CO_TRY(const auto payload,
-                Payload::open(exchange, request, signed_request->authenticated));
+                Payload::open(world_, exchange, request, signed_request->authenticated));
   const Call call{world_,
                   registry_.config(),
                   registry_.buckets(),

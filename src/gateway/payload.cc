@@ -72,14 +72,36 @@ class Payload::Checksum {
   Hash hash_;
 };
 
-Payload::Payload(http::Exchange& exchange) : exchange_(exchange), size_(exchange.body_size()) {}
+/// The running hashes that the client asked for.
+struct Payload::Hashes {
+  void update(ByteSpan bytes) {
+    if (md5) md5->update(bytes);
+    if (sha256) sha256->update(bytes);
+    if (checksum) checksum->update(bytes);
+  }
+
+  std::optional<Md5> md5;
+  std::optional<Sha> sha256;
+  std::unique_ptr<Checksum> checksum;
+};
+
+Payload::Payload(World& world, http::Exchange& exchange)
+    : world_(world),
+      exchange_(exchange),
+      size_(exchange.body_size()),
+      hashes_(std::make_shared<Hashes>()) {}
 Payload::~Payload() = default;
 
-S3Result<std::unique_ptr<Payload>> Payload::open(http::Exchange& exchange, const Request& request,
+S3Result<std::unique_ptr<Payload>> Payload::open(World& world, http::Exchange& exchange,
+                                                 const Request& request,
                                                  const Authenticated& authenticated) {
-  std::unique_ptr<Payload> payload(new Payload(exchange));
+  std::unique_ptr<Payload> payload(new Payload(world, exchange));
   GODWIT_CHECK(payload->parse_framing_headers(request, authenticated));
   GODWIT_CHECK(payload->parse_checksum_headers(request));
+  const std::shared_ptr<Hashes>& hashes = payload->hashes_;
+  if (hashes->md5 || hashes->sha256 || hashes->checksum) {
+    payload->hashing_.emplace(world, [hashes](ByteSpan bytes) { hashes->update(bytes); });
+  }
   return payload;
 }
 
@@ -103,7 +125,7 @@ S3Result<void> Payload::parse_framing_headers(const Request& request,
     return refuse(kInvalidArgument,
                   "x-amz-content-sha256 is neither a SHA-256 nor a known keyword");
   }
-  sha256_.emplace(Sha::Kind::sha256);
+  hashes_->sha256.emplace(Sha::Kind::sha256);
   return {};
 }
 
@@ -113,18 +135,18 @@ S3Result<void> Payload::parse_checksum_headers(const Request& request) {
     if (expected_md5_.size() != Md5Digest().size()) {
       return refuse(kInvalidDigest, "Content-MD5 is not a base64-encoded MD5");
     }
-    md5_.emplace();
+    hashes_->md5.emplace();
   }
   for (const auto& [name, value] : request.headers.fields()) {
     const bool is_trailer = name == "x-amz-trailer";
     if (!is_trailer && !is_checksum(name)) continue;
-    if (checksum_) return refuse(kInvalidRequest, "the request has several checksums");
+    if (hashes_->checksum) return refuse(kInvalidRequest, "the request has several checksums");
     if (is_trailer && !chunk_decoder_)
       return refuse(kInvalidRequest, "trailers require aws-chunked");
     has_trailer_ = is_trailer;
     expected_checksum_ = {is_trailer ? lower(value) : name, value};
-    checksum_ = Checksum::of(expected_checksum_.first);
-    if (!checksum_)
+    hashes_->checksum = Checksum::of(expected_checksum_.first);
+    if (!hashes_->checksum)
       return refuse(kNotImplemented, "unsupported checksum " + expected_checksum_.first);
   }
   return {};
@@ -140,7 +162,7 @@ S3Result<Bytes> Payload::size() const {
 std::string Payload::md5() const { return to_hex(as_bytes(expected_md5_)); }
 
 void Payload::add_checksum_header(http::Headers& response) const {
-  if (checksum_) response.add(expected_checksum_.first, expected_checksum_.second);
+  if (has_checksum()) response.add(expected_checksum_.first, expected_checksum_.second);
 }
 
 Task<std::size_t> Payload::read(MutableByteSpan into) {
@@ -155,28 +177,31 @@ Task<std::size_t> Payload::read(MutableByteSpan into) {
       co_return reject({is_timeout ? kRequestTimeout : kIncompleteBody, count.error().message()});
     }
     if (*count == 0) {
+      if (hashing_) co_await hashing_->drain();
       if (auto verified = finish(); !verified) co_return reject(std::move(verified).error());
       break;
     }
-    auto decoded = decode_and_hash(into.first(*count));
+    auto decoded = co_await decode_and_hash(into.first(*count));
     if (!decoded) co_return reject(std::move(decoded).error());
     if (*decoded > 0) co_return *decoded;
   }
   co_return 0;
 }
 
-S3Result<std::size_t> Payload::decode_and_hash(MutableByteSpan bytes) {
+S3Task<std::size_t> Payload::decode_and_hash(MutableByteSpan bytes) {
   if (chunk_decoder_) {
-    GODWIT_TRY(const std::size_t count, chunk_decoder_->decode(bytes));
-    bytes = bytes.first(count);
+    S3Result<std::size_t> count;
+    const auto decode = [&] { count = chunk_decoder_->decode(bytes); };
+    co_await run_on_io_thread(world_, bytes.size(), decode);
+    if (!count) co_return count;
+    bytes = bytes.first(*count);
   }
   bytes_read_ += bytes.size();
-  if (size_ && bytes_read_ > *size_)
-    return refuse(kIncompleteBody, "the body is longer than declared");
-  if (md5_) md5_->update(bytes);
-  if (sha256_) sha256_->update(bytes);
-  if (checksum_) checksum_->update(bytes);
-  return bytes.size();
+  if (size_ && bytes_read_ > *size_) {
+    co_return refuse(kIncompleteBody, "the body is longer than declared");
+  }
+  if (hashing_) co_await hashing_->push(bytes);
+  co_return bytes.size();
 }
 
 S3Result<void> Payload::finish() {
@@ -190,13 +215,13 @@ S3Result<void> Payload::finish() {
   }
   if (size_ && bytes_read_ != *size_)
     return refuse(kIncompleteBody, "the body is shorter than declared");
-  if (sha256_ && sha256_->finish() != expected_sha256_) {
+  if (hashes_->sha256 && hashes_->sha256->finish() != expected_sha256_) {
     return refuse(kSha256Mismatch, "the body does not match x-amz-content-sha256");
   }
-  if (md5_ && as_text(md5_->finish()) != expected_md5_) {
+  if (hashes_->md5 && as_text(hashes_->md5->finish()) != expected_md5_) {
     return refuse(kBadDigest, "the body does not match Content-MD5");
   }
-  if (checksum_ && checksum_->finish() != expected_checksum_.second) {
+  if (hashes_->checksum && hashes_->checksum->finish() != expected_checksum_.second) {
     return refuse(kBadDigest, "the body does not match " + expected_checksum_.first);
   }
   return {};

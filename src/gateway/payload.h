@@ -7,6 +7,7 @@
 #include "gateway/auth.h"
 #include "gateway/chunk_decoder.h"
 #include "http/server.h"
+#include "world/io_threads.h"
 
 namespace godwit::gateway {
 
@@ -15,11 +16,12 @@ namespace godwit::gateway {
 /// the end of a body, so they never keep corrupt data.
 ///
 /// `read` fails with invalid_argument; `refusal` then holds the S3 error. Computes only the hashes
-/// that the client sent. Same threading rules as `http::Exchange`.
+/// that the client sent, on the I/O threads. Same threading rules as `http::Exchange`.
 class Payload final : public Body {
  public:
   /// Validates the headers that describe the body. Does not read the body yet.
-  [[nodiscard]] static S3Result<std::unique_ptr<Payload>> open(http::Exchange& exchange,
+  [[nodiscard]] static S3Result<std::unique_ptr<Payload>> open(World& world,
+                                                               http::Exchange& exchange,
                                                                const Request& request,
                                                                const Authenticated& authenticated);
   ~Payload() override;
@@ -32,7 +34,7 @@ class Payload final : public Body {
   [[nodiscard]] S3Result<Bytes> size() const;
   /// Returns the Content-MD5 in hexadecimal, or "" if the client sent none.
   [[nodiscard]] std::string md5() const;
-  [[nodiscard]] bool has_checksum() const { return checksum_ != nullptr; }
+  [[nodiscard]] bool has_checksum() const { return !expected_checksum_.first.empty(); }
   /// Adds the verified checksum to a response; clients repeat it when they complete a multipart
   /// upload. REQUIRES: the body has been read to its end.
   void add_checksum_header(http::Headers& response) const;
@@ -41,26 +43,26 @@ class Payload final : public Body {
 
  private:
   class Checksum;
+  struct Hashes;
 
-  explicit Payload(http::Exchange& exchange);
+  Payload(World& world, http::Exchange& exchange);
   [[nodiscard]] S3Result<void> parse_framing_headers(const Request& request,
                                                      const Authenticated& authenticated);
   [[nodiscard]] S3Result<void> parse_checksum_headers(const Request& request);
-  [[nodiscard]] S3Result<std::size_t> decode_and_hash(MutableByteSpan bytes);
+  [[nodiscard]] S3Task<std::size_t> decode_and_hash(MutableByteSpan bytes);
   /// Verifies the length and all hashes at the end of the body.
   [[nodiscard]] S3Result<void> finish();
   [[nodiscard]] std::unexpected<Error> reject(S3Error error);
 
+  World& world_;
   http::Exchange& exchange_;
   std::optional<ChunkDecoder> chunk_decoder_;
   std::optional<Bytes> size_;
   Bytes bytes_read_ = 0;
-  // Running hashes, each with its expected digest.
-  std::optional<Md5> md5_;
+  std::shared_ptr<Hashes> hashes_;     ///< belongs to `hashing_` until that pipeline is drained
+  std::optional<IoPipeline> hashing_;  ///< absent if the client sent no hash
   std::string expected_md5_;
-  std::optional<Sha> sha256_;
   std::string expected_sha256_;
-  std::unique_ptr<Checksum> checksum_;
   http::Headers::Field expected_checksum_;
   bool has_trailer_ = false;  ///< the expected checksum arrives in a trailer
   bool has_ended_ = false;

@@ -198,8 +198,8 @@ Task<void> Pool::tunnel(Lease& lease, tcp::socket& socket) {
 Task<void> Pool::secure(Lease& lease, tcp::socket socket) {
   Host& server = *lease->host;
   GODWIT_CO_CHECK(co_await load_tls(server.requested_tls, *server.tls));
-  std::unique_ptr<TlsStream> stream =
-      tls_stream(std::move(socket), *server.tls->context, lease->endpoint.host, server.session);
+  std::unique_ptr<TlsStream> stream = tls_stream(world_, std::move(socket), *server.tls->context,
+                                                 lease->endpoint.host, server.session);
   TlsStream& tls = *stream;
   lease->stream = std::move(stream);
   // If the request was aborted while the TLS files loaded, no stream existed yet. Close it now.

@@ -52,7 +52,9 @@ struct RequestParser::Impl final : beast::basic_parser<true> {
   }
   std::size_t on_body_impl(Text body, Failure& error) override {
     const std::size_t taken = std::min(body.size(), buffer.size() - count);
-    std::copy_n(as_bytes(std::string_view(body)).begin(), taken, buffer.subspan(count).begin());
+    const std::byte* const from = as_bytes(std::string_view(body)).data();
+    // The server may have received the bytes in their final place.
+    if (from != buffer.data() + count) std::copy_n(from, taken, buffer.data() + count);
     count += taken;
     if (taken < body.size()) error = beast::error::need_buffer;
     return taken;

@@ -137,7 +137,7 @@ std::unique_ptr<ServerConnection> AsioServer::make_connection(tcp::socket socket
   auto connection =
       std::make_unique<ServerConnection>(world_, options_, clients_, peer.address().to_string());
   if (tls_) {
-    auto secured = server_tls_stream(std::move(socket), *tls_);
+    auto secured = server_tls_stream(world_, std::move(socket), *tls_);
     connection->secured = secured.get();
     connection->stream = std::move(secured);
   } else {

@@ -151,12 +151,17 @@ Task<std::size_t> ServerConnection::read_more(MonoTime deadline, std::size_t siz
     input.resize(end + size);
   }
   const MutableByteSpan space = std::as_writable_bytes(std::span(input)).subspan(end);
+  GODWIT_CO_TRY(const std::size_t count, co_await read_into(deadline, space));
+  end += count;
+  co_return count;
+}
+
+Task<std::size_t> ServerConnection::read_into(MonoTime deadline, MutableByteSpan into) {
   error_code error;
   expires = deadline;
-  const std::size_t count = co_await stream->read(space, error);
+  const std::size_t count = co_await stream->read(into, error);
   if (!finish_io(error)) co_return fail(Code::timed_out, "timed out reading from the client");
   if (error) co_return fail(Code::unavailable, "the client disconnected: " + error.message());
-  end += count;
   co_return count;
 }
 
@@ -246,6 +251,15 @@ bool ServerExchange::has_body(unsigned status) const {
 Task<std::size_t> ServerExchange::read_piece(MutableByteSpan into, Duration limit) {
   const MonoTime deadline = connection_.world.mono_now() + limit;
   parser_.body_into(into);
+  // A body with a Content-Length has no framing, so large pieces go directly to the caller.
+  const Bytes direct =
+      std::min<Bytes>(into.size(), parser_.length().value_or(received_) - received_);
+  if (direct >= kIdleBufferSize && connection_.unread().empty()) {
+    GODWIT_CO_TRY(const std::size_t count,
+                  co_await connection_.read_into(deadline, into.first(direct)));
+    if (count == 0) co_return fail(Code::invalid_argument, "the body ended too early");
+    GODWIT_CO_CHECK(parser_.put(into.first(count)));
+  }
   while (!parser_.is_done() && parser_.body_count() == 0) {
     const Result<std::size_t> used = parser_.put(connection_.unread());
     // A malformed body is the client's fault: return invalid_argument, not `corrupted`.
@@ -256,11 +270,11 @@ Task<std::size_t> ServerExchange::read_piece(MutableByteSpan into, Duration limi
     if (connection_.unread().size() > connection_.options.max_head) {
       co_return fail(Code::invalid_argument, "a chunk header or the trailer is too long");
     }
-    const auto size = static_cast<std::size_t>(
-        std::clamp<Bytes>(parser_.length().value_or(kReadSize), kIdleBufferSize, kReadSize));
+    const std::size_t size = parser_.length() ? kIdleBufferSize : kReadSize;
     GODWIT_CO_TRY(const std::size_t more, co_await connection_.read_more(deadline, size));
     if (more == 0) co_return fail(Code::invalid_argument, "the body ended too early");
   }
+  received_ += parser_.body_count();
   co_return parser_.body_count();
 }
 

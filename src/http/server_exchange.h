@@ -50,6 +50,8 @@ struct ServerConnection {
   [[nodiscard]] Task<bool> read_head(RequestParser& parser);
   /// Appends up to about `size` bytes to the input buffer. Returns 0 at end of stream.
   [[nodiscard]] Task<std::size_t> read_more(MonoTime deadline, std::size_t size);
+  /// Like `read_more`, but bypasses the input buffer.
+  [[nodiscard]] Task<std::size_t> read_into(MonoTime deadline, MutableByteSpan into);
   [[nodiscard]] Task<void> write(ByteSpan bytes);
   /// Discards incoming data for a limited time. Closing a socket with unread data resets the
   /// connection, and the client could lose the response.
@@ -171,6 +173,7 @@ class ServerExchange final : public Exchange {
   bool omits_body_ = false;    // the response has no body (HEAD, 204, 304)
   bool chunked_ = false;       // the response uses chunked encoding
   Bytes left_ = 0;             // unsent bytes of a response with a known length
+  Bytes received_ = 0;         // bytes of the request body that were read
   bool continued_ = false;     // "100 Continue" was sent
   bool body_aborted_ = false;  // `abort_body` was called
 };

@@ -10,12 +10,11 @@
 #include <boost/asio/ip/address.hpp>
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/ssl/error.hpp>
-#include <boost/asio/ssl/stream.hpp>
-#include <boost/asio/write.hpp>
 #include <cerrno>
 #include <filesystem>
 
 #include "http/tcp_progress.h"
+#include "http/tls_socket.h"
 
 namespace godwit::http {
 namespace {
@@ -23,39 +22,68 @@ namespace {
 using asio::ip::tcp;
 using boost::system::error_code;
 
+/// The operations that are the same for a `tcp::socket` and a `TlsSocket`.
 template <class S, class Base>
-class AsioStream : public Base {
+class SocketStream : public Base {
  public:
   template <class... Args>
-  explicit AsioStream(Args&&... args) : socket_(std::forward<Args>(args)...) {}
-
-  asio::awaitable<std::size_t> read(MutableByteSpan into, error_code& error) override {
-    const asio::mutable_buffer buffer(into.data(), into.size());
-    const std::size_t count =
-        co_await socket_.async_read_some(buffer, asio::redirect_error(asio::use_awaitable, error));
-    // A clean EOF is not an error. EOF without TLS close_notify has another code and still fails.
-    if (error == asio::error::eof) error.clear();
-    co_return count;
-  }
+  explicit SocketStream(Args&&... args) : socket_(std::forward<Args>(args)...) {}
 
   asio::awaitable<std::optional<std::size_t>> read_before(World& world, MonoTime deadline,
                                                           MutableByteSpan into,
                                                           error_code& error) override {
     Alarm alarm(world, deadline, [this] { interrupt(); });
-    const std::size_t count = co_await read(into, error);
+    const std::size_t count = co_await this->read(into, error);
     const bool rung = co_await alarm.stop();
     if (!rung || error != asio::error::operation_aborted) co_return count;
     error.clear();
     co_return std::nullopt;
   }
 
+  bool is_idle_and_open() override {
+    char one = 0;
+    const auto count = ::recv(socket_.native_handle(), &one, 1, MSG_PEEK | MSG_DONTWAIT);
+    return count < 0 && (errno == EAGAIN || errno == EWOULDBLOCK);
+  }
+
+  bool peer_closed() override {
+    pollfd side{.fd = socket_.native_handle(), .events = POLLRDHUP, .revents = 0};
+    return ::poll(&side, 1, 0) > 0;
+  }
+
+  Bytes bytes_moved() override { return tcp_bytes_moved(socket_.native_handle()); }
+
+  void interrupt() override {
+    error_code ignored;
+    socket_.cancel(ignored);
+  }
+
+  void close() override {
+    error_code ignored;
+    socket_.close(ignored);
+  }
+
+ protected:
+  S socket_;
+};
+
+class PlainStream final : public SocketStream<tcp::socket, Stream> {
+ public:
+  using SocketStream::SocketStream;
+
+  asio::awaitable<std::size_t> read(MutableByteSpan into, error_code& error) override {
+    const asio::mutable_buffer buffer(into.data(), into.size());
+    const std::size_t count =
+        co_await socket_.async_read_some(buffer, asio::redirect_error(asio::use_awaitable, error));
+    if (error == asio::error::eof) error.clear();
+    co_return count;
+  }
+
   asio::awaitable<void> write(ByteSpan bytes, error_code& error) override {
-    if constexpr (std::is_same_v<S, tcp::socket>) {
-      // Fast path: most writes fit in the socket buffer. The loop below reports errors.
-      const auto count =
-          ::send(socket_.native_handle(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
-      if (count > 0) bytes = bytes.subspan(static_cast<std::size_t>(count));
-    }
+    // Fast path: most writes fit in the socket buffer. The loop below reports errors.
+    const auto sent =
+        ::send(socket_.native_handle(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (sent > 0) bytes = bytes.subspan(static_cast<std::size_t>(sent));
     // Avoid asio::async_write, which passes at most 64 KiB to the kernel at a time.
     while (!bytes.empty() && !error) {
       const asio::const_buffer buffer(bytes.data(), bytes.size());
@@ -64,33 +92,6 @@ class AsioStream : public Base {
       bytes = bytes.subspan(count);
     }
   }
-
-  bool is_idle_and_open() override {
-    char one = 0;
-    const auto count =
-        ::recv(socket_.lowest_layer().native_handle(), &one, 1, MSG_PEEK | MSG_DONTWAIT);
-    return count < 0 && (errno == EAGAIN || errno == EWOULDBLOCK);
-  }
-
-  bool peer_closed() override {
-    pollfd side{.fd = socket_.lowest_layer().native_handle(), .events = POLLRDHUP, .revents = 0};
-    return ::poll(&side, 1, 0) > 0;
-  }
-
-  Bytes bytes_moved() override { return tcp_bytes_moved(socket_.lowest_layer().native_handle()); }
-
-  void interrupt() override {
-    error_code ignored;
-    socket_.lowest_layer().cancel(ignored);
-  }
-
-  void close() override {
-    error_code ignored;
-    socket_.lowest_layer().close(ignored);
-  }
-
- protected:
-  S socket_;
 };
 
 /// Returns the remedy for a certificate verification error.
@@ -106,6 +107,22 @@ const char* hint_for(long verified) {
   }
 }
 
+class SecureStream : public SocketStream<TlsSocket, TlsStream> {
+ public:
+  using SocketStream::SocketStream;
+
+  asio::awaitable<std::size_t> read(MutableByteSpan into, error_code& error) override {
+    const std::size_t count = co_await socket_.read(into, error);
+    // A clean EOF is not an error. EOF without TLS close_notify has another code and still fails.
+    if (error == asio::error::eof) error.clear();
+    co_return count;
+  }
+
+  asio::awaitable<void> write(ByteSpan bytes, error_code& error) override {
+    return socket_.write(bytes, error);
+  }
+};
+
 /// Returns the index of the SSL ex_data slot that points to the connection's `TlsSession`.
 int session_index() {
   static const int index = SSL_get_ex_new_index(0, nullptr, nullptr, nullptr, nullptr);
@@ -120,20 +137,19 @@ int keep_session(SSL* ssl, SSL_SESSION* given) {
   return 0;
 }
 
-class AsioTlsStream final : public AsioStream<asio::ssl::stream<tcp::socket>, TlsStream> {
+class ClientTlsStream final : public SecureStream {
  public:
-  AsioTlsStream(tcp::socket socket, asio::ssl::context& tls, std::string host, TlsSession& session)
-      : AsioStream(std::move(socket), tls), host_(std::move(host)), session_(session) {}
+  ClientTlsStream(World& world, tcp::socket socket, asio::ssl::context& tls, std::string host,
+                  TlsSession& session)
+      : SecureStream(world, std::move(socket), tls), host_(std::move(host)), session_(session) {}
 
   Task<void> handshake() override {
     expect_name();
     resume();
-    error_code error;
-    co_await socket_.async_handshake(asio::ssl::stream_base::client,
-                                     asio::redirect_error(asio::use_awaitable, error));
+    const error_code error = co_await socket_.handshake(SSL_connect);
     if (!error) co_return Result<void>();
     session_.set(nullptr);
-    SSL* ssl = socket_.native_handle();
+    SSL* ssl = socket_.ssl();
     const bool verifies = SSL_get_verify_mode(ssl) != SSL_VERIFY_NONE;
     const long verified = verifies ? SSL_get_verify_result(ssl) : X509_V_OK;
     const std::string who = fmt::format("TLS with {}: ", host_);
@@ -155,7 +171,7 @@ class AsioTlsStream final : public AsioStream<asio::ssl::stream<tcp::socket>, Tl
  private:
   /// Makes OpenSSL check the host name, so that a mismatch appears in the verification result.
   void expect_name() {
-    SSL* ssl = socket_.native_handle();
+    SSL* ssl = socket_.ssl();
     error_code not_an_address;
     asio::ip::make_address(host_, not_an_address);
     if (!not_an_address) {
@@ -169,10 +185,10 @@ class AsioTlsStream final : public AsioStream<asio::ssl::stream<tcp::socket>, Tl
   }
 
   void resume() {
-    SSL* ssl = socket_.native_handle();
+    SSL* ssl = socket_.ssl();
     SSL_set_ex_data(ssl, session_index(), &session_);
-    if (session_.get() == nullptr) return;
-    SSL_SESSION* copy = SSL_SESSION_dup(session_.get());
+    SSL_SESSION* copy = session_.copy();
+    if (copy == nullptr) return;
     SSL_set_session(ssl, copy);
     SSL_SESSION_free(copy);
   }
@@ -181,14 +197,12 @@ class AsioTlsStream final : public AsioStream<asio::ssl::stream<tcp::socket>, Tl
   TlsSession& session_;
 };
 
-class AsioServerTlsStream final : public AsioStream<asio::ssl::stream<tcp::socket>, TlsStream> {
+class ServerTlsStream final : public SecureStream {
  public:
-  using AsioStream::AsioStream;
+  using SecureStream::SecureStream;
 
   Task<void> handshake() override {
-    error_code error;
-    co_await socket_.async_handshake(asio::ssl::stream_base::server,
-                                     asio::redirect_error(asio::use_awaitable, error));
+    const error_code error = co_await socket_.handshake(SSL_accept);
     if (error) co_return fail(Code::unavailable, "TLS with a client: " + error.message());
     co_return Result<void>();
   }
@@ -260,19 +274,26 @@ asio::awaitable<bool> Alarm::stop() {
 }
 
 std::unique_ptr<Stream> plain_stream(tcp::socket socket) {
-  return std::make_unique<AsioStream<tcp::socket, Stream>>(std::move(socket));
+  return std::make_unique<PlainStream>(std::move(socket));
 }
 
-std::unique_ptr<TlsStream> tls_stream(tcp::socket socket, asio::ssl::context& tls, std::string host,
-                                      TlsSession& session) {
-  return std::make_unique<AsioTlsStream>(std::move(socket), tls, std::move(host), session);
+std::unique_ptr<TlsStream> tls_stream(World& world, tcp::socket socket, asio::ssl::context& tls,
+                                      std::string host, TlsSession& session) {
+  return std::make_unique<ClientTlsStream>(world, std::move(socket), tls, std::move(host), session);
 }
 
-std::unique_ptr<TlsStream> server_tls_stream(tcp::socket socket, asio::ssl::context& tls) {
-  return std::make_unique<AsioServerTlsStream>(std::move(socket), tls);
+std::unique_ptr<TlsStream> server_tls_stream(World& world, tcp::socket socket,
+                                             asio::ssl::context& tls) {
+  return std::make_unique<ServerTlsStream>(world, std::move(socket), tls);
+}
+
+ssl_session_st* TlsSession::copy() const {
+  const std::lock_guard lock(mutex_);
+  return session_ == nullptr ? nullptr : SSL_SESSION_dup(session_);
 }
 
 void TlsSession::set(ssl_session_st* session) {
+  const std::lock_guard lock(mutex_);
   SSL_SESSION_free(session_);
   session_ = session;
 }

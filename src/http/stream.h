@@ -4,6 +4,7 @@
 #include <boost/asio/ssl/context.hpp>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 
@@ -57,18 +58,20 @@ class Stream {
 };
 
 /// The latest TLS session with a server, cached so that the next connection can resume it and skip
-/// certificate verification. Must outlive the streams that use it.
+/// certificate verification. Must outlive the streams that use it. Thread-safe.
 class TlsSession {
  public:
   TlsSession() = default;
   TlsSession(TlsSession&&) = delete;
   ~TlsSession() { set(nullptr); }
 
-  [[nodiscard]] ssl_session_st* get() const { return session_; }
+  /// Returns a copy of the session, which the caller owns, or null if there is no session.
+  [[nodiscard]] ssl_session_st* copy() const;
   /// Takes ownership of one reference to `session`.
   void set(ssl_session_st* session);
 
  private:
+  mutable std::mutex mutex_;
   ssl_session_st* session_ = nullptr;
 };
 
@@ -90,7 +93,7 @@ class TlsStream : public Stream {
                                                                    const TlsOptions& own);
 
 /// Creates the client end of a stream to `host` (name or address). `session` must outlive it.
-[[nodiscard]] std::unique_ptr<TlsStream> tls_stream(asio::ip::tcp::socket socket,
+[[nodiscard]] std::unique_ptr<TlsStream> tls_stream(World& world, asio::ip::tcp::socket socket,
                                                     asio::ssl::context& tls, std::string host,
                                                     TlsSession& session);
 
@@ -99,7 +102,8 @@ class TlsStream : public Stream {
 /// Errors: invalid_argument naming the file.
 [[nodiscard]] Result<std::unique_ptr<asio::ssl::context>> make_server_tls(const TlsOptions& own);
 /// Creates the server end of a stream. May outlive `tls`.
-[[nodiscard]] std::unique_ptr<TlsStream> server_tls_stream(asio::ip::tcp::socket socket,
+[[nodiscard]] std::unique_ptr<TlsStream> server_tls_stream(World& world,
+                                                           asio::ip::tcp::socket socket,
                                                            asio::ssl::context& tls);
 
 /// Returns true if `error` comes from the TLS layer, for example an alert from the peer.

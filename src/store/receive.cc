@@ -37,14 +37,24 @@ Task<std::string> read_exactly(Upload upload) {
 
 Task<std::size_t> Md5Body::read(MutableByteSpan into) {
   GODWIT_CO_TRY(const std::size_t count, co_await inner_.read(into));
-  md5_.update(into.first(count));
+  co_await md5_.update(into.first(count));
   co_return count;
 }
 
 Result<void> Md5Body::rewind() {
   GODWIT_CHECK(inner_.rewind());
-  md5_ = Md5();
+  md5_ = PipelinedHash<Md5>(world_);
   return {};
+}
+
+asio::awaitable<std::string> Md5Body::finish() {
+  Md5* const hash = co_await md5_.drain();
+  co_return to_hex(hash->finish());
+}
+
+asio::awaitable<std::string> HashedUpload::md5_or(std::string otherwise) {
+  if (!hashed_) co_return otherwise;
+  co_return co_await hashed_->finish();
 }
 
 }  // namespace godwit

@@ -23,16 +23,17 @@ Task<std::size_t> MeteredBody::read(MutableByteSpan into) {
   co_return count;
 }
 
-HashingBody::HashingBody(Body& inner, std::optional<Bytes> part_size, std::string expected)
-    : inner_(inner), part_size_(part_size), expected_(std::move(expected)) {}
+HashingBody::HashingBody(World& world, Body& inner, std::optional<Bytes> part_size,
+                         std::string expected)
+    : inner_(inner), expected_(std::move(expected)), hash_(world, {.part_size = part_size}) {}
 
 Task<std::size_t> HashingBody::read(MutableByteSpan into) {
   GODWIT_CO_TRY(const std::size_t count, co_await inner_.read(into));
   if (count > 0) {
-    update(into.first(count));
+    co_await hash_.update(into.first(count));
     co_return count;
   }
-  finish();
+  if (etag_.empty()) etag_ = (co_await hash_.drain())->finish();
   if (!expected_.empty() && etag_ != expected_) {
     co_return fail(
         Error(Code::corrupted,
@@ -53,28 +54,24 @@ Task<void> read_through(Body& body, Bytes& bytes_read) {
   }
 }
 
-void HashingBody::update(ByteSpan bytes) {
+void HashingBody::EtagHash::update(ByteSpan bytes) {
   while (!bytes.empty()) {
-    const Bytes left_in_part = part_size_ ? *part_size_ - in_part_ : bytes.size();
+    const Bytes left_in_part = part_size ? *part_size - in_part : bytes.size();
     const auto now = static_cast<std::size_t>(std::min<Bytes>(left_in_part, bytes.size()));
-    md5_.update(bytes.first(now));
+    md5.update(bytes.first(now));
     bytes = bytes.subspan(now);
-    in_part_ += now;
-    if (part_size_ && in_part_ == *part_size_) {
-      parts_.push_back(to_hex(md5_.finish()));
-      in_part_ = 0;
+    in_part += now;
+    if (part_size && in_part == *part_size) {
+      parts.push_back(to_hex(md5.finish()));
+      in_part = 0;
     }
   }
 }
 
-void HashingBody::finish() {
-  if (!etag_.empty()) return;
-  if (!part_size_) {
-    etag_ = to_hex(md5_.finish());
-    return;
-  }
-  if (in_part_ > 0 || parts_.empty()) parts_.push_back(to_hex(md5_.finish()));
-  etag_ = compose_etag(parts_).value();
+std::string HashingBody::EtagHash::finish() {
+  if (!part_size) return to_hex(md5.finish());
+  if (in_part > 0 || parts.empty()) parts.push_back(to_hex(md5.finish()));
+  return compose_etag(parts).value();
 }
 
 }  // namespace godwit::transfer

@@ -8,6 +8,7 @@
 #include "transfer/bandwidth.h"
 #include "world/body.h"
 #include "world/context.h"
+#include "world/io_threads.h"
 
 namespace godwit::transfer {
 
@@ -31,21 +32,25 @@ class HashingBody final : public Body {
  public:
   /// Computes a multipart ETag for `part_size`, or a plain MD5 if `part_size` is nullopt. An empty
   /// `expected` skips the check.
-  HashingBody(Body& inner, std::optional<Bytes> part_size, std::string expected);
+  HashingBody(World& world, Body& inner, std::optional<Bytes> part_size, std::string expected);
   [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
   /// Returns the ETag. Valid once `read` has returned 0.
   [[nodiscard]] const std::string& etag() const { return etag_; }
 
  private:
-  void update(ByteSpan bytes);
-  void finish();
+  struct EtagHash {
+    void update(ByteSpan bytes);
+    [[nodiscard]] std::string finish();
+
+    std::optional<Bytes> part_size;
+    Md5 md5;
+    Bytes in_part = 0;
+    std::vector<std::string> parts;
+  };
 
   Body& inner_;
-  std::optional<Bytes> part_size_;
   std::string expected_;
-  Md5 md5_;
-  Bytes in_part_ = 0;
-  std::vector<std::string> parts_;
+  PipelinedHash<EtagHash> hash_;
   std::string etag_;
 };
 

@@ -24,7 +24,7 @@ Task<std::string> hash_like(const Context& context, Store& store, const std::str
                             std::optional<Bytes> part_size, Bytes& bytes_read) {
   const GetOptions options;
   GODWIT_CO_TRY(GetResult got, co_await store.get(context, key, options));
-  HashingBody hashing(*got.body, part_size, {});
+  HashingBody hashing(context.world(), *got.body, part_size, {});
   GODWIT_CO_CHECK(co_await read_through(hashing, bytes_read));
   co_return hashing.etag();
 }

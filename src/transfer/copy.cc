@@ -133,7 +133,7 @@ struct Copier::Impl {
     put.etag = guard.target.etag;
     MeteredBody metered(*got.body, context, bandwidth, resources.progress.bytes);
     std::optional<HashingBody> hashing;
-    if (check.hash) hashing.emplace(metered, check.part_size, check.expected);
+    if (check.hash) hashing.emplace(context.world(), metered, check.part_size, check.expected);
     const Upload upload{hashing ? static_cast<Body*>(&*hashing) : &metered, got.info.size};
     GODWIT_CO_TRY(PutResult stored, co_await stores.target.put(context, target_key, upload, put));
     co_return Copied{.source = std::move(got.info), .etag = std::move(stored.etag)};

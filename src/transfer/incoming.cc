@@ -12,6 +12,7 @@
 #include "transfer/part_tries.h"
 #include "transfer/staged_uploads.h"
 #include "world/condition.h"
+#include "world/io_threads.h"
 #include "world/signal.h"
 
 namespace godwit::transfer {
@@ -201,7 +202,8 @@ Task<PutResult> put_body(const Context& context, Store& store, const std::string
   options.content_etag = body.rest.etag;
   if (body.is_whole) {
     if (options.s3_etag && options.content_etag.empty()) {
-      options.content_etag = to_hex(md5(as_bytes(body.begun)));
+      const auto hash = [&] { options.content_etag = to_hex(md5(as_bytes(body.begun))); };
+      co_await run_on_io_thread(context.world(), body.begun.size(), hash);
     }
     ViewBody bytes(as_bytes(body.begun));
     const Upload upload{.body = &bytes, .size = body.begun.size()};

@@ -128,7 +128,7 @@ class PartsCopy {
     if (now.size < source_.size || sent.empty()) co_return replaced();
     const GetOptions first{.range = ByteRange{0, source_.size}, .if_match = {}};
     GODWIT_CO_TRY(GetResult got, co_await get(first));
-    HashingBody hashing(*got.body, plan_.layout.part_size, {});
+    HashingBody hashing(context_.world(), *got.body, plan_.layout.part_size, {});
     Bytes bytes = 0;
     GODWIT_CO_CHECK(co_await read_through(hashing, bytes));
     GODWIT_CO_TRY(const std::string beginning, co_await read_beginning({}));
@@ -324,7 +324,7 @@ class PartsCopy {
   Task<PartInfo> upload_part(std::uint32_t number, Body& body) {
     const Bytes size = plan_.layout.part(number);
     MeteredBody metered(body, context_, params_.bandwidth, params_.resources.progress.bytes);
-    HashingBody hashing(metered, std::nullopt, {});
+    HashingBody hashing(context_.world(), metered, std::nullopt, {});
     const Upload part{plan_.hash_parts ? static_cast<Body*>(&hashing) : &metered, size};
     const PartPosition position{number, plan_.layout.offset(number)};
     Result<PartInfo> put = co_await multipart_.put_part(context_, upload_, position, part);

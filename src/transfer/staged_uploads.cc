@@ -189,11 +189,11 @@ Task<PartInfo> StagedUploads::put_part(const Context& context, const UploadId& u
                                        PartPosition position, Upload part) {
   GODWIT_CO_TRY(const Staged staged, co_await open_upload(context, store_, upload));
   const std::string bytes = fmt::format("{}bytes/{}", staged.folder, new_id(context.world()));
-  Md5Body hashed(*part.body);
+  Md5Body hashed(context.world(), *part.body);
   const Upload body{&hashed, part.size};
   const PutOptions options;
   GODWIT_CO_CHECK(co_await store_.put(context, bytes, body, options));
-  PartInfo info{position.number, part.size, hashed.finish()};
+  PartInfo info{position.number, part.size, co_await hashed.finish()};
   Packer record;
   record.add(std::uint64_t{info.number});
   record.add(info.size);

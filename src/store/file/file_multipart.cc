@@ -54,10 +54,10 @@ Task<PartInfo> FileMultipart::receive_part(const Context& context, const UploadI
   };
   const BlockingCall call = change_of_upload(upload, part.size);
   GODWIT_CO_TRY(Uploads::OpenPart open, co_await threads_.run(context, call, std::move(begin)));
-  HashedUpload hashed(part, open.wants_md5);
+  HashedUpload hashed(context.world(), part, open.wants_md5);
   GODWIT_CO_CHECK(co_await receive_into(context, threads_, call, open.file, open.where.offset,
                                         hashed.upload()));
-  open.where.md5 = hashed.md5_or("");
+  open.where.md5 = co_await hashed.md5_or("");
   auto end = [uploads = uploads_, upload, open = std::move(open)] {
     return uploads->end_part(upload, open);
   };

@@ -38,8 +38,8 @@ struct Staged {
 struct OpenObject {
   ObjectInfo info;
   FileStat stat;
-  std::shared_ptr<File> file;
-  std::string head;  // the whole of a small file, or the start of a larger file
+  std::shared_ptr<File> file;  // null if `head` is the whole file, verified to be unchanged
+  std::string head;            // the whole of a small file, or the start of a larger file
 };
 
 Result<std::unique_ptr<OpenObject>> open_file(const Tree& tree, const std::string& key) {
@@ -53,6 +53,7 @@ Result<std::unique_ptr<OpenObject>> open_file(const Tree& tree, const std::strin
     const Bytes max_size = size <= kMaxSingleJobSize ? size : kPrefixLength;
     GODWIT_TRY(object->head, beginning_of(*object->file, object->stat, max_size));
   }
+  if (object->head.size() == size) object->file.reset();
   return object;
 }
 
@@ -237,7 +238,12 @@ class FileStore final : public Driver, public MountPoint {
     GODWIT_CO_TRY(const ByteRange range,
                   located(resolve_range(options, object->info.size), "get", key));
     GetResult result;
-    result.info = object->info;
+    result.info = std::move(object->info);
+    if (!object->file) {
+      object->head.erase(0, range.offset).resize(range.size);
+      result.body = std::make_unique<MemoryBody>(std::move(object->head));
+      co_return result;
+    }
     result.body = std::make_unique<FileBody>(world_, threads_, std::move(object), range,
                                              location_of(*this, "get", key));
     co_return result;
@@ -246,7 +252,7 @@ class FileStore final : public Driver, public MountPoint {
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
     GODWIT_CO_CHECK(check_call(context, "put", key));
-    HashedUpload hashed(upload, options);
+    HashedUpload hashed(context.world(), upload, options);
     if (upload.size <= kMaxSingleJobSize) {
       co_return located(co_await put_small(context, key, hashed, options), "put", key);
     }
@@ -346,7 +352,7 @@ class FileStore final : public Driver, public MountPoint {
   Task<PutResult> put_small(const Context& context, const std::string& key, HashedUpload& hashed,
                             PutOptions options) {
     GODWIT_CO_TRY(std::string bytes, co_await read_exactly(hashed.upload()));
-    options.content_etag = hashed.md5_or(options.content_etag);
+    options.content_etag = co_await hashed.md5_or(options.content_etag);
     auto work = [tree = tree_, key, options = std::move(options), bytes = std::move(bytes),
                  random = world_.random()]() -> Result<PutResult> {
       GODWIT_TRY(StagingFile staged, tree->stage(key, random));
@@ -370,7 +376,7 @@ class FileStore final : public Driver, public MountPoint {
     const BlockingCall next{.traffic = Traffic::writes};
     GODWIT_CO_CHECK(co_await receive_into(
         context, threads_, next, {staged, staged->staging.file.get()}, 0, hashed.upload()));
-    options.content_etag = hashed.md5_or(options.content_etag);
+    options.content_etag = co_await hashed.md5_or(options.content_etag);
     auto work = [staged = std::move(staged), key, options = std::move(options)] {
       return staged->tree->commit(staged->staging, key, options);
     };

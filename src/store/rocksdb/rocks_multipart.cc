@@ -50,10 +50,10 @@ Task<PartInfo> RocksMultipart::receive_part(const Context& context, const Upload
     return tables->uploads.find(upload);
   };
   GODWIT_CO_TRY(const UploadRow row, co_await access_.run(std::move(find)));
-  HashedUpload hashed(part, row.like_s3.has_value());
+  HashedUpload hashed(context.world(), part, row.like_s3.has_value());
   GODWIT_CO_TRY(PendingBody pending, co_await access_.receive(context, hashed.upload()));
   HeaderDefaults defaults = access_.defaults();
-  defaults.token = hashed.md5_or(defaults.token);
+  defaults.token = co_await hashed.md5_or(defaults.token);
   auto commit = [upload, position, pending = std::move(pending),
                  defaults](const std::shared_ptr<Tables>& tables) mutable {
     auto part_info = tables->uploads.commit(upload, position.number, pending, defaults);

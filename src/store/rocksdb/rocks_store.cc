@@ -163,13 +163,13 @@ class RocksStore final : public Driver, public MountPoint {
  private:
   Task<PutResult> store(const Context& context, const std::string& key, Upload upload,
                         const PutOptions& options) {
-    HashedUpload hashed(upload, options);
+    HashedUpload hashed(context.world(), upload, options);
     GODWIT_CO_TRY(PendingBody pending, co_await access_.receive(context, hashed.upload()));
     Put put{.key = root_ + key,
             .pending = std::move(pending),
             .options = options,
             .defaults = access_.defaults()};
-    put.options.content_etag = hashed.md5_or(options.content_etag);
+    put.options.content_etag = co_await hashed.md5_or(options.content_etag);
     co_return co_await commits_.put(std::move(put));
   }
 

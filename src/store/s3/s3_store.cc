@@ -294,9 +294,11 @@ class S3Store final : public Store {
     const bool hashes = may_resolve || (capabilities_.put_returns_md5 && !checks_bodies());
     const MonoTime began = context.world().mono_now();
     std::optional<Md5Body> hashed;
-    if (hashes && token.empty() && call.body != nullptr) call.body = &hashed.emplace(*call.body);
+    if (hashes && token.empty() && call.body != nullptr) {
+      call.body = &hashed.emplace(context.world(), *call.body);
+    }
     Result<http::Response> response = co_await client_.send(context, call);
-    if (hashed) token = hashed->finish();
+    if (hashed) token = co_await hashed->finish();
     if (response) {
       std::string stored = unquote(response->headers.find("ETag").value_or(""));
       const bool is_verified = !capabilities_.put_returns_md5 || token.empty() || stored == token;

@@ -25,6 +25,7 @@ namespace godwit {
 namespace {
 
 constexpr std::size_t kCopyBuffer = 256 * kKiB;
+constexpr Bytes kWritebackWindow = 2 * kMiB;
 
 Code code_of(int number) {
   switch (number) {
@@ -176,6 +177,7 @@ class RealFile final : public File {
   }
 
   Result<void> write_at(Bytes offset, ByteSpan bytes) override {
+    const Bytes begin = offset;
     while (!bytes.empty()) {
       const ssize_t count = uninterrupted(
           [&] { return ::pwrite(fd(), bytes.data(), bytes.size(), static_cast<off_t>(offset)); });
@@ -183,6 +185,7 @@ class RealFile final : public File {
       offset += static_cast<Bytes>(count);
       bytes = bytes.subspan(static_cast<std::size_t>(count));
     }
+    start_writeback(begin, offset);
     return {};
   }
 
@@ -274,6 +277,14 @@ class RealFile final : public File {
   }
 
  private:
+  /// Sends the windows that a write of [begin, end) has completed to the disk, without waiting. The
+  /// disk then works while more data arrives, and `sync`, which reports any error, has little left.
+  void start_writeback(Bytes begin, Bytes end) const {
+    const auto from = static_cast<off_t>(begin - begin % kWritebackWindow);
+    const auto to = static_cast<off_t>(end - end % kWritebackWindow);
+    if (from < to) ::sync_file_range(fd(), from, to - from, SYNC_FILE_RANGE_WRITE);
+  }
+
   /// Returns true if errno shows that the process or file system cannot make the requested change.
   static bool is_not_permitted() {
     return errno == EPERM || errno == EINVAL || errno == EOPNOTSUPP;

@@ -57,6 +57,7 @@ struct RealWorld::Impl {
   // The pools are declared last, because queued work may use the other members.
   BlockingPool blocking;
   BlockingPool dedicated;
+  std::optional<BlockingPool> io_threads;  ///< created by the first job
 };
 
 RealWorld::RealWorld(const RealWorldOptions& options) : impl_(std::make_unique<Impl>(options)) {
@@ -137,6 +138,11 @@ void RealWorld::post_blocking(std::move_only_function<void()> work) {
 
 void RealWorld::post_dedicated(std::move_only_function<void()> work) {
   impl_->dedicated.post(std::move(work));
+}
+
+void RealWorld::post_io(std::move_only_function<void()> work) {
+  if (!impl_->io_threads) impl_->io_threads.emplace(RealThread::hardware_threads());
+  impl_->io_threads->post(std::move(work));
 }
 
 Disk& RealWorld::disk() { return impl_->disk; }

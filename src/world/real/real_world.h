@@ -45,6 +45,7 @@ class RealWorld final : public World, public DedicatedThreads {
   [[nodiscard]] Task<void> sleep_until(MonoTime deadline, CancelToken cancel) override;
   void post_blocking(std::move_only_function<void()> work) override;
   void post_dedicated(std::move_only_function<void()> work) override;
+  void post_io(std::move_only_function<void()> work) override;
   [[nodiscard]] Disk& disk() override;
   [[nodiscard]] std::optional<std::string> environment(const std::string& name) override;
 
