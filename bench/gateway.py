@@ -15,9 +15,7 @@ incorrect response aborts the run; a missed goal does not.
 import collections
 import contextlib
 import functools
-import glob
 import hashlib
-import hmac
 import http.client
 import itertools
 import json
@@ -34,6 +32,8 @@ import time
 import urllib.parse
 import uuid
 
+from s3_lab import Cpu, Signer, free_ports, running, running_seaweedfs, share_of_busy_cores, table, wait_for
+
 if len(sys.argv) < 2 or "GODWIT_RGW_DIR" not in os.environ:
     sys.exit(__doc__)
 GODWIT = os.path.abspath(sys.argv[1])
@@ -47,7 +47,6 @@ MIB, GIB = 1 << 20, 1 << 30
 SMALL, LARGE = 4096, 64 * MIB
 CLIENTS, KEYS, IDLE = 16, 1000, 1000
 NOISE = random.Random(1).randbytes(4 * MIB)  # random source of bodies, which no server can compress
-TICK = 1 / os.sysconf("SC_CLK_TCK")
 # Seconds after a server's turn that still count toward its CPU time, because servers keep working
 # after they respond.
 REST = 0.1
@@ -87,65 +86,9 @@ goals = []
 
 # Processes.
 
-def free_ports(count):
-    with contextlib.ExitStack() as held:
-        return [held.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
-
-
-@contextlib.contextmanager
-def running(command, home, **more):
-    with open(f"{home}/log", "w") as log:
-        process = subprocess.Popen(command, cwd=home, **{"stdout": log, "stderr": log, **more})
-    try:
-        yield process
-    except BaseException:
-        with open(f"{home}/log") as log:
-            print(f"{command[0]} logged:\n{log.read()[-1500:]}", file=sys.stderr)
-        raise
-    finally:
-        process.terminate()
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            process.wait(2)
-        process.kill()
-        process.wait()
-
-
-def wait_for(what, holds):
-    deadline = time.monotonic() + 60
-    while time.monotonic() < deadline:
-        with contextlib.suppress(OSError):
-            if holds():
-                return
-        time.sleep(0.1)
-    sys.exit(f"timed out waiting until {what}")
-
-
 def field_of(pid, file, name):
     with open(f"/proc/{pid}/{file}") as lines:
         return next(int(line.split()[1]) for line in lines if line.startswith(name))
-
-
-class Cpu:
-    """A snapshot of the user and kernel CPU time of all threads of some processes."""
-
-    def __init__(self, pids):
-        self.pids, self.threads, self.ticks = pids, {}, 0
-        for pid in pids:
-            for path in glob.glob(f"/proc/{pid}/task/*/schedstat"):
-                with contextlib.suppress(OSError), open(path) as file:
-                    self.threads[path] = int(file.read().split()[0])
-            with open(f"/proc/{pid}/stat") as file:
-                self.ticks += sum(map(int, file.read().rsplit(")", 1)[1].split()[11:13]))
-
-    def seconds_since(self):
-        """Returns the CPU seconds used since the snapshot.
-
-        schedstat has nanosecond precision but omits exited threads. stat includes them but is off
-        by up to 2 ticks.
-        """
-        now = Cpu(self.pids)
-        exact = sum(ran - self.threads.get(path, 0) for path, ran in now.threads.items()) / 1e9
-        return max(exact, (now.ticks - self.ticks - 2 * len(self.pids)) * TICK)
 
 
 def rgw_pids():
@@ -186,24 +129,10 @@ def sha256_of(offset, size):
 
 
 def signed_heads(port, method, paths, size=0):
-    """Yields request heads signed with SigV4 and the body's SHA-256, as SDKs do over plain HTTP.
-
-    botocore would take 30 times as long.
-    """
-    now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
-    scope, key = f"{now[:8]}/us-east-1/s3/aws4_request", f"AWS4{SECRET}".encode()
-    for word in scope.split("/"):
-        key = hmac.digest(key, word.encode(), "sha256")
-    names = "host;x-amz-content-sha256;x-amz-date"
-    length = f"Content-Length: {size}\r\n" if method == "PUT" else ""
+    """Yields request heads signed with SigV4 and the body's SHA-256, as SDKs do over plain HTTP."""
+    signer = Signer(port, KEY, SECRET)
     for number, path in enumerate(paths):
-        body = sha256_of(number * size % len(NOISE), size)
-        request = (f"{method}\n{path}\n\nhost:127.0.0.1:{port}\nx-amz-content-sha256:{body}\nx-amz-date:{now}\n\n"
-                   f"{names}\n{body}")
-        text = f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{hashlib.sha256(request.encode()).hexdigest()}"
-        yield (f"{method} {path} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nx-amz-content-sha256: {body}\r\n"
-               f"x-amz-date: {now}\r\n{length}Authorization: AWS4-HMAC-SHA256 Credential={KEY}/{scope}, "
-               f"SignedHeaders={names}, Signature={hmac.digest(key, text.encode(), 'sha256').hex()}\r\n\r\n").encode()
+        yield signer.head(method, path, size, sha256_of(number * size % len(NOISE), size))
 
 
 class WrongAnswer(Exception):
@@ -326,29 +255,12 @@ def nginx(program, rgw):
 
 @contextlib.contextmanager
 def seaweedfs(program):
-    """Runs SeaweedFS (master, volume server, filer and S3) in one process with default settings."""
-    home = tempfile.mkdtemp(dir=LAB)
-    with open(f"{home}/s3.json", "w") as file:
-        json.dump({"identities": [{"name": "bench", "credentials": [{"accessKey": KEY, "secretKey": SECRET}],
-                                   "actions": ["Admin", "Read", "Write", "List"]}]}, file)
-    names = [f"{part}.port{kind}" for part in ("s3", "master", "volume", "filer") for kind in ("", ".grpc")]
-    ports = free_ports(len(names))
-    command = [program, "-logtostderr", "server", f"-dir={home}", "-ip=127.0.0.1", "-master.telemetry=false",
-               "-master.volumeSizeLimitMB=1024", "-volume.max=32", "-filer", "-s3", f"-s3.config={home}/s3.json",
-               "-s3.port.iceberg=0", f"-s3.localSocket={home}/s3.sock", f"-filer.localSocket={home}/filer.sock",
-               *(f"-{name}={port}" for name, port in zip(names, ports))]
-    try:
-        with running(command, home) as process:
-            server = Server("SeaweedFS", ports[0], "bench", [process.pid])
-            wait_for("SeaweedFS creates a bucket", lambda: server.ask("PUT") == 200)
-            # SeaweedFS fails some PUTs with status 500 while creating its first volumes.
-            wait_for("SeaweedFS accepts writes", lambda: takes_writes(server))
-            yield server
-    finally:
-        # SeaweedFS leaves these sockets behind, and their location is not configurable.
-        for port in ports:
-            for left in glob.glob(f"/tmp/seaweedfs-*-grpc-{port}.sock"):
-                os.remove(left)
+    with running_seaweedfs(program, tempfile.mkdtemp(dir=LAB), KEY, SECRET) as (port, process):
+        server = Server("SeaweedFS", port, "bench", [process.pid])
+        wait_for("SeaweedFS creates a bucket", lambda: server.ask("PUT") == 200)
+        # SeaweedFS fails some PUTs with status 500 while creating its first volumes.
+        wait_for("SeaweedFS accepts writes", lambda: takes_writes(server))
+        yield server
 
 
 def takes_writes(server):
@@ -414,12 +326,6 @@ def compare(work, contenders):
 def words_for(work):
     size = "4 KiB" if work.size == SMALL else f"{work.size // MIB} MiB"
     return f"{work.method} {size}, {work.clients} client{'s' * (work.clients > 1)}"
-
-
-def table(head, rows):
-    for row in head, ["---"] * len(head), *rows:
-        print("| " + " | ".join(row) + " |")
-    print(flush=True)
 
 
 def goal(what, measured=None, target="", is_met=False):
@@ -555,17 +461,6 @@ def memory_case():
 
 
 CASES = {"proxy": proxy_case, "server": server_case, "memory": memory_case}
-
-
-def share_of_busy_cores():
-    def ticks():
-        with open("/proc/stat") as file:
-            fields = list(map(int, file.readline().split()[1:9]))
-        return sum(fields), fields[3] + fields[4]
-    before = ticks()
-    time.sleep(1)
-    whole, idle = (now - then for now, then in zip(ticks(), before))
-    return 1 - idle / whole
 
 
 def main():

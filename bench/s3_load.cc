@@ -6,7 +6,7 @@
 // until none remains or SECONDS have passed. The body of request N is SENT bytes from offset N *
 // SENT of the file BODIES, wrapping around. Any response other than 200 with RECEIVED bytes causes
 // exit status 1. Prints the number of responses, the elapsed seconds, the median and 99th
-// percentile latency in seconds, and the body bytes sent.
+// percentile latency in seconds, and the body bytes sent. All requests must have the same method.
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -173,7 +173,7 @@ class Load {
         std::strtoul(length + kLength.size(), nullptr, 10) != work_.received) {
       fail("unexpected response: " + answer);
     }
-    return end + kEndOfHead.size() + work_.received;
+    return end + kEndOfHead.size() + (work_.heads.starts_with("HEAD ") ? 0 : work_.received);
   }
 
   void print(Seconds took) {
