@@ -12,6 +12,8 @@
 /// The S3 operations. Source: docs.aws.amazon.com, Amazon S3 API Reference, "Actions".
 namespace godwit::gateway {
 
+using objects::Object;  // hides the library type godwit::Object
+
 /// The state of a request that has been authenticated and authorized for its bucket.
 struct Call {
   World& world;
