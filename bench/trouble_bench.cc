@@ -217,7 +217,8 @@ double replicate(const std::string& place, int objects, int refused_in_100) {
   config.name = "bench";
   config.data_dir = place + "/data";
   config.primary = {.name = "primary", .url = "rocksdb://" + place + "/p", .region = "here"};
-  config.targets = {{.name = "target", .url = "file://" + place + "/t", .region = "there"}};
+  config.targets = {
+      {.name = "target", .url = "file://" + place + "/t?escape_keys=no", .region = "there"}};
   const auto store = must(ReplicatedStore::open(config));
   wait_until([&] { return target_of(*store).caught_up; });
   const std::string bytes(4096, 'p');

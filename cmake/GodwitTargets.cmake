@@ -3,8 +3,9 @@
 # The layers of src/, lowest first. A layer may depend only on earlier layers
 # (docs/internals/layers.md).
 set(GODWIT_LAYERS
-  base world kv http store store_memory store_file store_rocksdb store_s3 store_table store_redis
-  store_postgres store_schemes store_layers store_coding clock crdt catalog coordination transfer
+  base world kv http store store_layers store_memory store_escaping store_file store_rocksdb
+  store_s3 store_table store_redis store_postgres store_schemes
+  store_coding clock crdt catalog coordination transfer
   replica group primary repair peers objects gateway node library postgres patroni config daemon cli)
 
 # godwit_add_library(NAME SOURCES file... DEPS layer... [LINK library...]

@@ -8,6 +8,7 @@ import pytest
 from godwit import InvalidArgumentError, NotFoundError
 from godwit.stores.replication import ReplicaTarget, ReviewKind
 from helpers import logged
+from support.daemon import block_key
 from support.wait import eventually
 
 
@@ -47,8 +48,7 @@ def test_conflict_loser_is_restored_and_the_replaced_version_dropped(store, copy
 
 
 def test_dead_letter_can_be_retried(store, copy):
-    (copy / "k").mkdir()
-    (copy / "k" / "in-the-way").write_bytes(b"theirs")
+    block_key(copy, "k")
     store.save(b"ours", id="k")
     eventually(store.review)
     (dead,) = store.review(store="copy")

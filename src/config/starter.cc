@@ -45,10 +45,11 @@ std::string toml_string(const std::string& text) {
   return out.str();
 }
 
-/// Names a store after its directory or bucket. Appending stores does not rename earlier ones.
+/// Names a store after its directory, bucket or service. Appending stores renames no earlier one.
 std::string name_for(const StoreSpec& spec, const std::vector<std::string>& taken) {
   constexpr std::size_t kMaxLength = 40;
   std::string path = spec.name.empty() ? spec.prefix : spec.name;
+  if (path == "*") path = spec.options.contains("endpoint") ? spec.options.at("endpoint") : "s3";
   while (path.ends_with('/')) path.pop_back();
   std::string base = path.substr(path.rfind('/') + 1, kMaxLength);
   std::ranges::replace_if(base, [](unsigned char c) { return std::isalnum(c) == 0; }, '-');

@@ -38,10 +38,14 @@ std::vector<Holder> holders_of(const config::DetectConfig& detect, const S3Event
                                bool& has_bucket) {
   std::vector<Holder> holders;
   for (const auto& [name, store] : detect.places) {
-    if (store.scheme != "s3" || store.name != event.bucket) continue;
+    const bool is_whole_service = store.name == "*";
+    if (store.scheme != "s3" || (store.name != event.bucket && !is_whole_service)) continue;
     has_bucket = true;
     for (const std::string& key : event.keys) {
-      if (auto inner = key_in_store(store, key)) holders.push_back({name, *std::move(inner)});
+      std::optional<std::string> inner = key_in_store(store, key);
+      if (!inner) continue;
+      if (is_whole_service && !key.starts_with(".godwit/")) inner->insert(0, event.bucket + "/");
+      holders.push_back({name, *std::move(inner)});
     }
   }
   return holders;

@@ -59,6 +59,7 @@ TEST_F(ReviewTest, a_dead_letter_says_why_and_is_delivered_by_a_retry) {
   targets = R"({ store = "b", max_retry_attempts = 1 })";
   open();
   write("b/k/in-the-way", "theirs");
+  write("b/.godwit/escaped", "blocks the escaped name too");
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "ours").status, 200U);
   const Json item = review_items(1).at(0);
   EXPECT_EQ(item["id"], "dead_letter/b/k");

@@ -334,6 +334,8 @@ TEST_F(ManagerTest, a_job_that_fails_says_why) {
   write_to_primary("dir", "x");
   fs::create_directories(path("b/dir/sub"));
   std::ofstream(path("b/dir/sub/file")) << "in the way";
+  fs::create_directories(path("b/.godwit"));
+  std::ofstream(path("b/.godwit/escaped")) << "blocks the escaped name too";
   const auto failed = manager_->replicate("dir")->wait(kHangLimit);
   ASSERT_FALSE(failed);
   EXPECT_NE(failed.error().code(), Code::timed_out) << failed.error().to_string();

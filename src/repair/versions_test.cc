@@ -233,13 +233,13 @@ TEST_F(OlderVersions, invalid_restore_options_are_rejected) {
   EXPECT_EQ(restore_all({.key = "k", .at = moment()}), "") << "the key has not changed";
 }
 
-TEST_F(OlderVersions, a_write_fails_if_the_replaced_version_cannot_be_kept) {
+TEST_F(OlderVersions, the_longest_key_has_older_versions_too) {
   open();
   const std::string longest(kLongestKey, 'x');
   ASSERT_TRUE(put(longest, "1"));
-  const Error refused = put(longest, "2").error();
-  EXPECT_THAT(refused.to_string(), HasSubstr("keep_versions"));
-  EXPECT_EQ(refused.outcome(), Outcome::not_applied);
+  const WallTime before = moment();
+  ASSERT_TRUE(put(longest, "2"));
+  EXPECT_NE(restore_all({.key = longest, .at = before}), "");
   EXPECT_EQ(get(longest), "1");
 }
 

@@ -200,7 +200,6 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
                                     Peer& peer, const FeedEntry& offer) {
   const catalog::Version& version = *effect.before;
   const std::string copy_key = version_key(held.key(), version_id(version));
-  if (copy_key.size() > kLongestKey) co_return Result<void>();
   HybridTime replaced{offer.position};
   if (!core_.is_target() && predates(offer.record, core_.roles.epoch)) {
     // A former primary's write becomes current only when it reaches another store, so the former

@@ -31,7 +31,6 @@ Task<void> VersionKeeper::retain(const Context& context, const Held& held,
                                  const catalog::Version& version, const std::string& etag,
                                  HybridTime replaced) {
   const std::string copy_key = version_key(held.key(), version_id(version));
-  GODWIT_CO_CHECK(check_key(copy_key));
   GODWIT_CO_TRY(const Held copy, co_await core_.locks.acquire(context, copy_key));
   const LocalWrite write{.time = replaced};
   Fetcher::CopyRequest request{held.key(), version, copy_key, {}};

@@ -4,6 +4,7 @@ godwit_add_library(store
   TESTS store_test.cc)
 add_subdirectory(layers)
 add_subdirectory(memory)
+add_subdirectory(escaping)
 add_subdirectory(file)
 add_subdirectory(rocksdb)
 add_subdirectory(s3)

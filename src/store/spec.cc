@@ -32,6 +32,7 @@ const std::vector<std::string> kOptionNames = {"addressing",
                                                "conditional_put",
                                                "encryption_key_file",
                                                "endpoint",
+                                               "escape_keys",
                                                "etag",
                                                "fsync",
                                                "list_version",
@@ -47,7 +48,8 @@ const std::vector<std::string> kOptionNames = {"addressing",
                                                "sse_kms_key_id",
                                                "sslmode",
                                                "storage_class",
-                                               "symlinks"};
+                                               "symlinks",
+                                               "system_bucket"};
 
 bool is_secret(std::string_view name) {
   return std::ranges::find(kSecretOptions, name) != kSecretOptions.end();

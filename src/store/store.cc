@@ -8,6 +8,9 @@
 namespace godwit {
 namespace {
 
+/// The key of an older version contains the object's key, so it may be this much longer.
+constexpr std::size_t kVersionKeyOverhead = 64;
+
 std::unexpected<Error> no_key(const char* why) {
   return fail(Code::invalid_argument, std::string("invalid key: ") + why);
 }
@@ -15,7 +18,9 @@ std::unexpected<Error> no_key(const char* why) {
 }  // namespace
 
 Result<void> check_key(std::string_view key) {
-  if (key.empty() || key.size() > kLongestKey) return no_key("the length must be 1 to 1024 bytes");
+  const std::size_t extra = key.starts_with(".godwit/versions/") ? kVersionKeyOverhead : 0;
+  if (key.empty() || key.size() > kLongestKey + extra)
+    return no_key("the length must be 1 to 1024 bytes");
   if (!is_utf8(key)) return no_key("not UTF-8");
   if (key.find('\0') != std::string_view::npos) return no_key("contains a NUL byte");
   return {};

@@ -22,7 +22,10 @@ from support.wait import eventually
 # The clients write HOT_KEYS keys at a time. Every ROTATION seconds, a new key replaces the oldest
 # key. The old key is still read, so no later write hides a lost, reverted or late write.
 HOT_KEYS, ROTATION = 4, 2.5
-PREFILLED = [*(f"hot-{number}" for number in range(8)), *(f"old-{number}" for number in range(40))]
+# Every second key is not a valid path, or collides with the path of the preceding key.
+ODD_KEYS = ("hot-{}/below", "hot-{}/", "hot-{}/../up", "/hot-{}//x", "hot-{}/" + "long" * 70)
+PREFILLED = [*(f"hot-{number}" for number in range(0, 8, 2)),
+             *(f"old-{number}" for number in range(40))]
 DIRECT = [f"direct-{number}" for number in range(4)]  # Written only past the daemon.
 DIRECT_WRITE_INTERVAL = 1  # Seconds.
 SIZES = (10, 1000, 4000, 4000, 100_000)
@@ -51,6 +54,12 @@ def outcome_of(kind, expected, response):
     return Outcome.NOT_APPLIED if status < 500 else Outcome.UNKNOWN
 
 
+def hot_key(number):
+    if number % 2 == 0:
+        return f"hot-{number}"
+    return ODD_KEYS[number // 2 % len(ODD_KEYS)].format(number - 1)
+
+
 def prefill(store):
     """Writes the objects that a store holds before godwit first starts. Returns their values."""
     values = {key: f"initial-{key}" for key in PREFILLED}
@@ -73,13 +82,13 @@ class RegisterClient(GatewayClient):
 
     def choose(self):
         oldest = int((self.cluster.now() - self.began) / ROTATION)
-        key, dice = f"hot-{oldest + self.rng.randrange(HOT_KEYS)}", self.rng.random()
+        key, dice = hot_key(oldest + self.rng.randrange(HOT_KEYS)), self.rng.random()
         if self.failed_key:  # Write again, as an application would. This write must prevail (G2).
             self.update(self.failed_key, self.rng.choice([Kind.PUT, Kind.PUT, Kind.DELETE]))
         elif dice < 0.05:
             self.read(self.rng.choice(PREFILLED))
         elif dice < 0.15:
-            self.read(f"hot-{self.rng.randrange(oldest + 1)}")
+            self.read(hot_key(self.rng.randrange(oldest + 1)))
         elif dice < 0.5:
             self.read(key)
         elif dice < 0.75:

@@ -1,8 +1,10 @@
 """Direct access to the stores of a group, bypassing the daemon, to inject faults and check data."""
 import contextlib
 import ctypes
+import hashlib
 import os
 import random
+import re
 import shutil
 import subprocess
 import threading
@@ -33,7 +35,9 @@ class DirectoryStore:
         pass
 
     def read(self, key):
-        return read_file(os.path.join(self.data, key))
+        is_path = all(name not in ("", ".", "..") and len(name) < 256 for name in key.split("/"))
+        body = read_file(os.path.join(self.data, key)) if is_path else None
+        return read_file(os.path.join(self.data, escaped_name(key))) if body is None else body
 
     def write(self, key, body):
         """Replaces a top-level file atomically, as rsync does."""
@@ -170,7 +174,7 @@ class BucketStore:
         return None
 
     def read(self, key):
-        found = self.bucket.objects.get(key)
+        found = self.bucket.objects.get(key) or self.bucket.objects.get(escaped_name(key))
         return found and found.body
 
     def write(self, key, body):
@@ -203,12 +207,20 @@ class BucketStore:
             self.bucket.objects = self.backup
 
 
+def escaped_name(key):
+    """Returns the name that src/store/escaping/escaped_name.h defines for a key."""
+    raw = key.encode()
+    segments = re.findall(rb"[^/]{0,79}/|[^/]{1,80}", raw[:200])
+    digest = hashlib.sha256(raw).hexdigest() if len(raw) > 200 else ""
+    return f".godwit/escaped/{'/'.join(segment.hex() for segment in segments)}-{digest}"
+
+
 def read_file(path):
     """Returns the contents of a file, or None if the file does not exist."""
     try:
         with open(path, "rb") as file:
             return file.read()
-    except (FileNotFoundError, NotADirectoryError):
+    except (FileNotFoundError, NotADirectoryError, IsADirectoryError):
         return None
 
 

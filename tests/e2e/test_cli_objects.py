@@ -8,7 +8,7 @@ import shutil
 import pytest
 
 from support.clock import instant_between_writes
-from support.daemon import GROUP, break_store
+from support.daemon import GROUP, block_key, break_store
 from support.wait import eventually
 
 
@@ -57,9 +57,7 @@ def test_prune_removes_old_backups_from_the_targets_too(daemon, tmp_path):
 def test_review_lists_and_resolves_conflicts_and_dead_letters(daemon, tmp_path):
     cli = daemon.configure(group='conflict_resolution = "manual"\n').start().wait_settled().cli
     (tmp_path / "b/both").write_text("theirs")
-    # A directory at the object's path makes every write of that key fail.
-    (tmp_path / "b/dead").mkdir()
-    (tmp_path / "b/dead/obstacle").write_text("theirs")
+    block_key(tmp_path / "b", "dead")
     for key in ("both", "dead"):
         daemon.put(key, b"ours")
 

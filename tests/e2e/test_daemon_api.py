@@ -35,10 +35,12 @@ def test_errors_have_the_right_status_and_a_common_format(daemon, tmp_path):
             ("GET", "/api/v1/groups/nobody", None, 404, "not_found"),
             ("GET", f"{GROUP}/review?store=x", None, 404, "not_found"),
             ("GET", f"{GROUP}/objects/../../etc/passwd", None, 404, "not_found"),
-            ("PUT", f"{GROUP}/objects/../outside", b"1", 400, "invalid_argument"),
+            ("PUT", f"{GROUP}/objects/.godwit/group", b"1", 400, "invalid_argument"),
             ("GET", "/../../etc/passwd", None, 404, "not_found"),
             ("PATCH", GROUP, None, 405, "invalid_argument")]:
         assert_error(daemon.request(method, path, body), status, code)
+    daemon.put("../outside")
+    assert not (daemon.home / "outside").exists()
     assert daemon.stop() == 0
     assert "Bearer" not in daemon.log()
 

@@ -15,7 +15,7 @@ from urllib.parse import quote
 import pytest
 
 from support.browser import ENTER, ESCAPE, SPACE, Page, open_browser
-from support.daemon import GROUP
+from support.daemon import GROUP, block_key
 from support.ports import reserve_port
 from support.programs import require
 from support.wait import eventually
@@ -94,8 +94,7 @@ def make_conflict(daemon, key="k"):
 
 def make_dead_letter(daemon, key):
     """Writes `key` while a non-empty directory of that name blocks the copy in the target b."""
-    (daemon.home / "b" / key).mkdir(parents=True)
-    (daemon.home / "b" / key / "in-the-way").write_text("theirs")
+    block_key(daemon.home / "b", key)
     daemon.put(key, BODY)
     eventually(lambda: key in review_keys(daemon, "dead_letter"))
 

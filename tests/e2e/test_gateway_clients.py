@@ -36,6 +36,18 @@ for page in paginator.paginate(Bucket="bucket", Prefix="boto3/", MaxKeys=2):
         s3.download_file("bucket", entry["Key"], path, Config=config)
 """
 
+PYARROW_SCRIPT = """
+import sys, pyarrow, pyarrow.dataset, pyarrow.fs
+s3 = pyarrow.fs.S3FileSystem(endpoint_override=sys.argv[1], region="us-east-1")
+table = pyarrow.table({"n": range(100), "year": [2025, 2026] * 50})
+for _ in range(2):
+    pyarrow.dataset.write_dataset(table, "bucket/sales", filesystem=s3, format="parquet",
+                                  partitioning=["year"], existing_data_behavior="delete_matching")
+stored = pyarrow.dataset.dataset("bucket/sales", filesystem=s3, partitioning=["year"])
+assert stored.to_table().sort_by("n").to_pydict() == table.to_pydict()
+s3.delete_file("bucket/sales/2025/part-0.parquet")
+"""
+
 
 def write_tree(root, files=TREE):
     for name, body in files.items():
@@ -241,3 +253,10 @@ def test_a_backup_survives_the_loss_of_the_primary_and_each_store_restores_it(
         debian.run("restic", "-r", repository, "--no-lock", "--no-cache", "restore", "latest",
                    "--target", f"back-{number}", **credentials_of(ceph.b))
         assert digests_of(tmp_path / f"back-{number}/tree") == digests_of(tmp_path / "tree")
+
+
+def test_pyarrow_writes_a_partitioned_dataset(gateway, recent):
+    recent.run("python3", "-c", PYARROW_SCRIPT, gateway.start().endpoint)
+    for store in gateway.stores:
+        assert list(gateway.list_store(store)) == [
+            "sales/", "sales/2025/", "sales/2026/", "sales/2026/part-0.parquet"]

@@ -1,5 +1,6 @@
 """With a daemon per region, a target acknowledges only the writes that its store holds."""
 import json
+import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -35,7 +36,8 @@ def test_a_write_that_the_primary_loses_is_pushed_or_fails(regions):
 def test_a_key_that_the_targets_reject_is_neither_acknowledged_nor_called_safe(regions):
     for region in reversed(REGIONS):
         regions.launch(region, lambda config: (
-            config.replace("file://", "rocksdb://") if region == "sgp1" else config
+            config.replace("file://", "rocksdb://") if region == "sgp1"
+            else re.sub(r'(file://[^"]*)', r"\1?escape_keys=no", config)
         ).replace("[api]", NO_FAILOVER + "[api]"))
     regions.wait_healthy()
     key = "x" * 300  # Too long for a file name.

@@ -81,6 +81,14 @@ def break_store(directory):
     directory.touch()
 
 
+def block_key(directory, key):
+    """Makes a directory store reject `key`, until the folder of that name is removed."""
+    (directory / key).mkdir(parents=True)
+    (directory / key / "in-the-way").write_text("theirs")
+    (directory / ".godwit").mkdir(exist_ok=True)
+    (directory / ".godwit/escaped").write_text("This file blocks all escaped names.")
+
+
 class Cli:
     """Runs the godwit binary with `home` as its working directory and $HOME."""
 

@@ -86,10 +86,25 @@ class MemoryS3:
             if request.method == "PUT" and not request.key and not request.query:
                 self.buckets.setdefault(request.bucket, Bucket())
                 return Response(200)
+            if not request.bucket:
+                return self._list_buckets()
             try:
+                if request.method == "DELETE" and not request.key and not request.query:
+                    return self._delete_bucket(request.bucket)
                 return self._bucket(request.bucket).execute(request, self._copy_source)
             except S3Error as failure:
                 return error(*failure.args)
+
+    def _list_buckets(self):
+        rows = [_element("Bucket", Name=name, CreationDate=_iso(bucket.created))
+                for name, bucket in sorted(self.buckets.items())]
+        return _xml("ListAllMyBucketsResult", _element("Buckets", *rows))
+
+    def _delete_bucket(self, name):
+        if self._bucket(name).objects:
+            raise S3Error(409, "BucketNotEmpty")
+        del self.buckets[name]
+        return Response(204)
 
     def _bucket(self, name):
         if name not in self.buckets:
@@ -107,6 +122,7 @@ class MemoryS3:
 
 class Bucket:
     def __init__(self):
+        self.created = time.time()
         self.objects = {}  # Object by key.
         self.uploads = {}  # Upload by upload ID.
         self.page_size = 1000  # Maximum number of entries in a listing response.

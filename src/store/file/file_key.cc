@@ -1,5 +1,6 @@
 #include "store/file/file_key.h"
 
+#include "store/escaping/escaped_name.h"
 #include "store/store.h"
 
 namespace godwit::file {
@@ -32,10 +33,21 @@ bool is_reserved(std::string_view key) {
          name != kSystem;
 }
 
+bool is_in_escaped_folder(std::string_view key) {
+  return escaping::is_escaped_name(std::string(key) + "/");
+}
+
 }  // namespace
+
+bool may_be_link(std::string_view key) {
+  constexpr std::string_view kFolder = ".godwit/versions/";
+  static const std::string kEscapedFolder = escaping::escaped_prefix(kFolder);
+  return key.starts_with(kFolder) || key.starts_with(kEscapedFolder);
+}
 
 Result<void> check_key(std::string_view key) {
   GODWIT_CHECK(godwit::check_key(key));
+  if (key.size() > kLongestKey) return refused("the path exceeds 1024 bytes");
   for (std::string_view rest = key;;) {
     const std::size_t slash = rest.find('/');
     const std::string_view element = rest.substr(0, slash);
@@ -45,7 +57,7 @@ Result<void> check_key(std::string_view key) {
     if (slash == std::string_view::npos) break;
     rest.remove_prefix(slash + 1);
   }
-  if (is_reserved(key)) return refused(".godwit/ is reserved");
+  if (is_reserved(key) && !is_in_escaped_folder(key)) return refused(".godwit/ is reserved");
   return {};
 }
 

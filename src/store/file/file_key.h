@@ -10,9 +10,7 @@ namespace godwit::file {
 inline constexpr std::string_view kOwnDirectory = ".godwit";
 
 /// Returns true for the key of an older version, whose file may be a hard link (`Tree::link`).
-[[nodiscard]] inline bool may_be_link(std::string_view key) {
-  return key.starts_with(".godwit/versions/");
-}
+[[nodiscard]] bool may_be_link(std::string_view key);
 
 /// Checks that `key` maps 1:1 to a path under the root: UTF-8, 1 to 1024 bytes, no NUL, and
 /// components of 1 to 255 bytes other than "." and "..". Under ".godwit/", only the keys of higher

@@ -70,7 +70,12 @@ class Walk {
   /// Opens the directory named by the key prefix; if absent, the listing is empty. A missing store
   /// root is an error, unless the store was opened with `missing=empty`.
   Result<void> begin() {
-    if (!root_.empty()) GODWIT_CHECK(check_key(root_.substr(0, root_.size() - 1)));
+    if (!root_.empty()) {
+      const std::string folder = root_.substr(0, root_.size() - 1);
+      GODWIT_CHECK(check_key(folder));
+      GODWIT_TRY(const bool exact, tree_->has_exactly(folder));
+      if (!exact) return {};
+    }
     const Result<void> entered = enter(root_);
     if (entered || entered.error().code() != Code::not_found) return entered;
     GODWIT_CHECK(tree_->check_root());

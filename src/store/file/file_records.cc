@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/checksum.h"
+#include "store/escaping/escaped_name.h"
 #include "store/file/file_key.h"
 
 namespace godwit::file {
@@ -15,7 +16,8 @@ constexpr Bytes kLargestRecord = 64 * kKiB;
 Result<std::optional<Record>> Records::read(const std::string& key, const FileStat& file,
                                             const std::optional<std::string>& attribute) const {
   // The attribute of a hard link describes the file's first name, so the sidecar takes precedence.
-  if (!attribute || may_be_link(key)) {
+  // An escaped file may also have an attribute from the attempt to publish it under its key.
+  if (!attribute || may_be_link(key) || escaping::is_escaped_name(key)) {
     GODWIT_TRY(std::optional<Record> record, read_sidecar(key, file));
     if (record || !attribute) return record;
   }

@@ -8,6 +8,7 @@
 #include "base/checksum.h"
 #include "store/driver.h"
 #include "store/errors.h"
+#include "store/escaping/escaping_store.h"
 #include "store/file/file_copy.h"
 #include "store/file/file_key.h"
 #include "store/file/file_listing.h"
@@ -417,7 +418,8 @@ const std::vector<OptionInfo> kOptions = {
     {.name = "overload",
      .help = "whether excess writes to an overloaded disk `wait`, or are refused (`shed`)",
      .fallback = "wait (shed in the daemon)",
-     .choices = {"wait", "shed"}}};
+     .choices = {"wait", "shed"}},
+    escaping::escape_keys_option()};
 
 Result<std::unique_ptr<Store>> open(World& world, const StoreSpec& spec) {
   const OptionReader options(spec, kOptions);
@@ -435,8 +437,15 @@ Result<std::unique_ptr<Store>> open(World& world, const StoreSpec& spec) {
                                       : SymlinkPolicy::error;
   tree.odd_names = odd_names == "skip" ? OddNames::skip : OddNames::error;
   tree.missing = missing == "empty" ? MissingRoot::empty : MissingRoot::error;
-  return std::make_unique<FileStore>(world, tree, "file://" + spec.prefix,
-                                     overload == "shed" ? OnOverload::shed : OnOverload::wait);
+  GODWIT_TRY(const std::string escapes, options.choice(escaping::kEscapeKeys));
+  tree.collisions = escapes == "yes" ? OnCollision::escape : OnCollision::fail;
+  auto store =
+      std::make_unique<FileStore>(world, tree, "file://" + spec.prefix,
+                                  overload == "shed" ? OnOverload::shed : OnOverload::wait);
+  if (escapes == "no") return store;
+  return escaping::with_escaping(std::move(store), [](std::string_view key) {
+    return check_key(key) ? escaping::KeyFit::always : escaping::KeyFit::never;
+  });
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "store/byte_metadata.h"
+#include "store/escaping/escaped_name.h"
 #include "store/file/file_key.h"
 #include "store/permissions.h"
 
@@ -45,6 +46,16 @@ bool may_fold(std::string_view a, std::string_view b) {
 constexpr const char* kPathConflictHint =
     "remove the conflicting path; sync --delete does so if the path is not in the source";
 
+bool is_collision(const Error& error) { return error.hint() == kPathConflictHint; }
+
+template <class T>
+bool is_missing(const Result<T>& result) {
+  return !result && result.error().code() == Code::not_found;
+}
+
+/// Maximum attempts to publish a file while other writes create and remove parts of its path.
+constexpr int kMaxPublishAttempts = 32;
+
 constexpr std::uint32_t kOwnerBits = 0700;
 constexpr std::uint32_t kPermissionBits = 0777;
 
@@ -56,6 +67,67 @@ Permissions without_setuid(Permissions permissions) {
 
 Links links_of(SymlinkPolicy symlinks) {
   return symlinks == SymlinkPolicy::follow ? Links::follow : Links::refuse;
+}
+
+bool may_escape(const Tree& tree, const std::string& key) {
+  return tree.options().collisions == OnCollision::escape && !escaping::is_escaped_name(key);
+}
+
+/// Returns true if a regular file has exactly the path `key`.
+Result<bool> has_file(const Tree& tree, const std::string& key) {
+  const Result<FileStat> found = tree.disk().stat(tree.path_of(key));
+  if (is_missing(found)) return false;
+  GODWIT_CHECK(found);
+  if (found->type != FileType::regular) return false;
+  return tree.has_exactly(key);
+}
+
+/// Fails with invalid_argument if `key` is a directory or a parent of `key` is not a directory.
+Result<void> check_free(const Tree& tree, const std::string& key) {
+  const auto existing = tree.disk().stat(tree.path_of(key));
+  if (existing && existing->type == FileType::directory) {
+    return fail(
+        Error(
+            Code::invalid_argument,
+            fmt::format("a directory has this name: '{}' cannot be both a file and a prefix", key))
+            .with_hint(kPathConflictHint));
+  }
+  for (std::size_t end = key.find('/'); end != std::string::npos; end = key.find('/', end + 1)) {
+    const std::string above = key.substr(0, end);
+    const auto found = tree.disk().stat(tree.path_of(above));
+    if (!found) break;
+    if (found->type == FileType::directory) continue;
+    return fail(Error(Code::invalid_argument,
+                      fmt::format("'{}' is not a directory and cannot contain objects", above))
+                    .with_hint(kPathConflictHint));
+  }
+  return {};
+}
+
+enum class Name : std::uint8_t { free, taken, taken_in_another_case };
+
+/// Searches the parent directory's listing for the last component of `path`.
+Result<Name> look_up(Disk& disk, const std::string& path) {
+  const Result<std::vector<DirectoryEntry>> entries = disk.list(parent_of(path));
+  if (!entries && entries.error().code() == Code::not_found) return Name::free;
+  if (!entries) return fail(Error(entries.error()));
+  const std::string name = path.substr(path.find_last_of('/') + 1);
+  Name found = Name::free;
+  for (const DirectoryEntry& entry : *entries) {
+    if (entry.name == name) return Name::taken;
+    if (may_fold(entry.name, name)) found = Name::taken_in_another_case;
+  }
+  return found;
+}
+
+/// Creates an owner-only directory, then gives the directory the permissions `model`.
+Result<void> make_directory_like(Disk& disk, const std::string& path, const Permissions& model) {
+  GODWIT_CHECK(disk.make_directory(path, Access::owner_only));
+  GODWIT_TRY(const std::unique_ptr<File> made, disk.open(path, OpenMode::read));
+  Permissions wanted = model;
+  // The owner needs full access to create files in the directory.
+  wanted.mode |= kOwnerBits;
+  return made->set_permissions(wanted);
 }
 
 }  // namespace
@@ -134,7 +206,16 @@ Result<FileStat> Tree::stat(const std::string& key) const {
 }
 
 Result<ObjectInfo> Tree::info(const std::string& key) const {
-  return check_root_on_error(read_info(key));
+  Result<ObjectInfo> found = read_info(key);
+  if (is_missing(found) && may_escape(*this, key)) {
+    Result<ObjectInfo> escaped = read_info(escaping::escaped_name(key));
+    if (escaped) {
+      escaped->key = key;
+      escaping::remove_tail(escaped->metadata);
+    }
+    if (!is_missing(escaped)) return escaped;
+  }
+  return check_root_on_error(std::move(found));
 }
 
 Result<ObjectInfo> Tree::read_info(const std::string& key) const {
@@ -154,6 +235,20 @@ Result<ObjectInfo> Tree::read_info(const std::string& key) const {
 }
 
 Result<OpenedFile> Tree::open(const std::string& key) const {
+  Result<OpenedFile> opened = open_path(key);
+  if (!may_escape(*this, key)) return opened;
+  if (opened) {
+    GODWIT_TRY(const bool exact, has_exactly(key));
+    if (!exact) opened = no_such_object();
+  }
+  if (!is_missing(opened)) return opened;
+  Result<OpenedFile> escaped = open_path(escaping::escaped_name(key));
+  if (is_missing(escaped)) return opened;
+  if (escaped && escaped->record) escaping::remove_tail(escaped->record->metadata);
+  return escaped;
+}
+
+Result<OpenedFile> Tree::open_path(const std::string& key) const {
   // Check the type first, because opening a device can have side effects.
   GODWIT_CHECK(stat(key));
   OpenedFile opened;
@@ -227,20 +322,11 @@ Result<void> Tree::make_directories(const std::string& key, const Tree* model_tr
     const std::string path = end == 0 ? parent_of(path_of("")) : path_of(directory);
     if (disk_.stat(path)) continue;
     const Result<FileStat> model = model_tree->disk().stat(model_tree->path_of(directory));
-    GODWIT_CHECK(model ? make_directory_like(path, model->permissions)
-                       : disk_.make_directory(path, Access::shared));
+    const bool has_model = model && model->type == FileType::directory;
+    GODWIT_CHECK(has_model ? make_directory_like(disk_, path, model->permissions)
+                           : disk_.make_directory(path, Access::shared));
   }
   return {};
-}
-
-/// Creates an owner-only directory, then gives the directory the permissions `model`.
-Result<void> Tree::make_directory_like(const std::string& path, const Permissions& model) const {
-  GODWIT_CHECK(disk_.make_directory(path, Access::owner_only));
-  GODWIT_TRY(const std::unique_ptr<File> made, disk_.open(path, OpenMode::read));
-  Permissions wanted = model;
-  // The owner needs full access to create files in the directory.
-  wanted.mode |= kOwnerBits;
-  return made->set_permissions(wanted);
 }
 
 Result<void> Tree::make_staging_directory() const {
@@ -248,19 +334,6 @@ Result<void> Tree::make_staging_directory() const {
   GODWIT_CHECK(disk_.make_directory(own_path("tmp"), Access::owner_only));
   learn_case(own_path("tmp"));
   return {};
-}
-
-Result<Tree::Name> Tree::look_up(const std::string& path) const {
-  const Result<std::vector<DirectoryEntry>> entries = disk_.list(parent_of(path));
-  if (!entries && entries.error().code() == Code::not_found) return Name::free;
-  if (!entries) return fail(Error(entries.error()));
-  const std::string name = path.substr(path.find_last_of('/') + 1);
-  Name found = Name::free;
-  for (const DirectoryEntry& entry : *entries) {
-    if (entry.name == name) return Name::taken;
-    if (may_fold(entry.name, name)) found = Name::taken_in_another_case;
-  }
-  return found;
 }
 
 // Detects case-insensitivity from the directory listing, since FUSE inode numbers vary by spelling.
@@ -273,8 +346,11 @@ void Tree::learn_case(const std::string& path) const {
     case_ = Case::kept;
     return;
   }
-  const Result<Name> found = look_up(other);
-  if (found) case_ = *found == Name::taken ? Case::kept : Case::folded;
+  // Both spellings lead to a file. They are different files only if the directory lists both.
+  const Result<Name> first = look_up(disk_, path);
+  const Result<Name> second = look_up(disk_, other);
+  if (!first || !second) return;
+  case_ = *first == Name::taken && *second == Name::taken ? Case::kept : Case::folded;
 }
 
 Result<bool> Tree::has_exactly(const std::string& key) const {
@@ -283,7 +359,7 @@ Result<bool> Tree::has_exactly(const std::string& key) const {
     learn_case(path);
     if (case_ == Case::kept) return true;
     if (case_ == Case::folded) {
-      GODWIT_TRY(const Name found, look_up(path));
+      GODWIT_TRY(const Name found, look_up(disk_, path));
       if (found == Name::taken_in_another_case && disk_.stat(path)) return false;
       // If the file was deleted under a name in different case, the kernel still caches this name
       // for a second. An rmdir, although it fails, invalidates the stale cache entry.
@@ -395,30 +471,11 @@ Result<void> Tree::sync_names(std::string directory) const {
   return {};
 }
 
-Result<void> Tree::check_free(const std::string& key) const {
-  const auto existing = disk_.stat(path_of(key));
-  if (existing && existing->type == FileType::directory) {
-    return fail(
-        Error(
-            Code::invalid_argument,
-            fmt::format("a directory has this name: '{}' cannot be both a file and a prefix", key))
-            .with_hint(kPathConflictHint));
-  }
-  for (std::size_t end = key.find('/'); end != std::string::npos; end = key.find('/', end + 1)) {
-    const std::string above = key.substr(0, end);
-    const auto found = disk_.stat(path_of(above));
-    if (!found) break;
-    if (found->type == FileType::directory) continue;
-    return fail(Error(Code::invalid_argument,
-                      fmt::format("'{}' is not a directory and cannot contain objects", above))
-                    .with_hint(kPathConflictHint));
-  }
-  return {};
-}
-
-Result<void> Tree::publish(StagingFile& staged, const std::string& key,
-                           OnExisting on_existing) const {
-  const std::string to = path_of(key);
+/// Gives the staging file the path `key`, unless that path collides with another key.
+Result<void> Tree::claim_path(StagingFile& staged, const std::string& key,
+                              OnExisting on_existing) const {
+  std::unique_lock lock(case_mutex_, std::defer_lock);
+  if (case_ != Case::kept && may_escape(*this, key)) lock.lock();
   GODWIT_TRY(const bool exact, has_exactly(key));
   if (!exact) {
     return fail(
@@ -427,16 +484,24 @@ Result<void> Tree::publish(StagingFile& staged, const std::string& key,
             fmt::format("the file system is case-insensitive: '{}' collides with another key", key))
             .with_hint(kPathConflictHint));
   }
-  Result<void> moved = move_into_place(staged, key, on_existing);
-  if (!moved) {
-    const Code code = moved.error().code();
-    GODWIT_CHECK(check_free(key));
-    // Never return not_found: a caller that is copying would conclude that the source was deleted.
-    if (code == Code::not_found) {
-      return fail(Code::unavailable, parent_of(to) + " was removed concurrently");
-    }
-    return moved;
+  for (int attempt = 0; attempt < kMaxPublishAttempts; ++attempt) {
+    Result<void> moved = move_into_place(staged, key, on_existing);
+    if (moved) return moved;
+    GODWIT_CHECK(check_free(*this, key));
+    if (is_missing(moved)) continue;
+    if (moved.error().code() != Code::precondition_failed) return moved;
+    // The obstacle is either the key's own file, or a colliding path that has since been removed.
+    GODWIT_TRY(const bool exists, has_file(*this, key));
+    if (exists) return moved;
   }
+  // Never return not_found: a caller that is copying would conclude that the source was deleted.
+  return fail(Code::unavailable, parent_of(path_of(key)) + " was removed concurrently");
+}
+
+Result<void> Tree::publish(StagingFile& staged, const std::string& key,
+                           OnExisting on_existing) const {
+  const std::string to = path_of(key);
+  GODWIT_CHECK(claim_path(staged, key, on_existing));
   staged.path.clear();
   if (options_.fsync != Fsync::always) return {};
   Result<void> synced = sync_names(parent_of(to));
@@ -460,6 +525,26 @@ Result<void> Tree::describe(StagingFile& staged, const PutOptions& options, Byte
 
 Result<PutResult> Tree::commit(StagingFile& staged, const std::string& key,
                                const PutOptions& options) const {
+  if (!may_escape(*this, key)) return commit_path(staged, key, options);
+  const std::string name = escaping::escaped_name(key);
+  GODWIT_TRY(bool is_escaped, has_file(*this, name));
+  if (is_escaped) {
+    GODWIT_TRY(const bool is_superseded, has_file(*this, key));
+    if (is_superseded) GODWIT_CHECK(remove_path(name));
+    is_escaped = !is_superseded;
+  }
+  if (!is_escaped) {
+    Result<PutResult> stored = commit_path(staged, key, options);
+    if (stored || !is_collision(stored.error())) return stored;
+  }
+  PutOptions escaped = options;
+  escaping::add_tail(key, escaped.metadata);
+  staged.described = false;
+  return commit_path(staged, name, escaped);
+}
+
+Result<PutResult> Tree::commit_path(StagingFile& staged, const std::string& key,
+                                    const PutOptions& options) const {
   if (options.condition == Condition::matches) {
     return fail(Code::unsupported, "a file store does not support If-Match on a put");
   }
@@ -558,6 +643,18 @@ Result<void> Tree::sync_removal(std::string directory) const {
 }
 
 Result<void> Tree::remove(const std::string& key) const {
+  if (may_escape(*this, key)) {
+    const std::string name = escaping::escaped_name(key);
+    GODWIT_TRY(const bool is_escaped, has_file(*this, name));
+    GODWIT_TRY(const bool is_ordinary, has_file(*this, key));
+    // The escaped file goes first, so that a crash cannot uncover a superseded object. If neither
+    // file exists, an earlier delete of the escaped file may not be durable yet.
+    if (is_escaped || !is_ordinary) GODWIT_CHECK(remove_path(name));
+  }
+  return remove_path(key);
+}
+
+Result<void> Tree::remove_path(const std::string& key) const {
   const Result<FileStat> existing = stat(key);
   if (!existing && existing.error().code() == Code::not_found) {
     // The file is already gone, but an earlier delete may not be durable yet, so sync anyway.

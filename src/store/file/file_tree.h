@@ -32,12 +32,23 @@ enum class MissingRoot : std::uint8_t { error, empty };
 /// How a listing treats file names that are not UTF-8 and therefore cannot be keys.
 enum class OddNames : std::uint8_t { error, skip };
 
+/// How a write treats a key whose path is taken: by a directory, by a file in place of a parent, or
+/// by a name that differs only in case.
+enum class OnCollision : std::uint8_t {
+  fail,
+  /// Publishes the file under the key's escaped name, where the object stays until it is deleted.
+  /// Objects never move, so each write remains one atomic step. If another program creates a file
+  /// at the key's own path, that file takes precedence.
+  escape
+};
+
 struct TreeOptions {
   std::string root;  ///< absolute, with symbolic links resolved and no trailing '/'
   MissingRoot missing = MissingRoot::error;
   Fsync fsync = Fsync::always;
   SymlinkPolicy symlinks = SymlinkPolicy::skip;
   OddNames odd_names = OddNames::error;
+  OnCollision collisions = OnCollision::fail;
 };
 
 class Tree;
@@ -123,9 +134,9 @@ class Tree {
                                       Bytes size) const;
   /// Sets the staging file's metadata, permissions and mtime, syncs as the `Fsync` policy requires,
   /// and atomically publishes the file as `key`. Removes empty directories that are in the way.
-  /// Errors: precondition_failed; no_space; invalid_argument if `key` is a directory, a parent is a
-  /// file, or a name differs only in case on a case-insensitive file system. Never not_found. The
-  /// outcome is unknown if the file is visible but a power loss could still undo the change.
+  /// Errors: precondition_failed; no_space; invalid_argument for `OnCollision::fail`. Never
+  /// not_found. The outcome is unknown if the file is visible but a power loss could still undo the
+  /// change.
   [[nodiscard]] Result<PutResult> commit(StagingFile& staged, const std::string& key,
                                          const PutOptions& options) const;
   /// Publishes the file `source.key` as `key` too, as a hard link with the metadata of `options`.
@@ -141,27 +152,27 @@ class Tree {
   /// Removes the file and any directories that become empty. Fails with Outcome::unknown if the
   /// removal is not durable; a retry makes it durable.
   [[nodiscard]] Result<void> remove(const std::string& key) const;
-
- private:
-  template <class T>
-  [[nodiscard]] Result<T> check_root_on_error(Result<T> result) const;
-  [[nodiscard]] Result<ObjectInfo> read_info(const std::string& key) const;
-  enum class Name : std::uint8_t { free, taken, taken_in_another_case };
-  /// Searches the parent directory's listing for the last component of `path`.
-  [[nodiscard]] Result<Name> look_up(const std::string& path) const;
-  /// Detects, once, whether names are case-insensitive, by probing `path` in the opposite case.
-  void learn_case(const std::string& path) const;
   /// Returns false if a component of `key` exists only in a different case on a case-insensitive
   /// file system. On such a file system, lists every directory on the path.
   [[nodiscard]] Result<bool> has_exactly(const std::string& key) const;
-  /// Fails with invalid_argument if `key` is a directory or a parent of `key` is not a directory.
-  [[nodiscard]] Result<void> check_free(const std::string& key) const;
+
+ private:
+  // These three functions use the path `key`, and never the escaped name.
+  [[nodiscard]] Result<OpenedFile> open_path(const std::string& key) const;
+  [[nodiscard]] Result<PutResult> commit_path(StagingFile& staged, const std::string& key,
+                                              const PutOptions& options) const;
+  [[nodiscard]] Result<void> remove_path(const std::string& key) const;
+  template <class T>
+  [[nodiscard]] Result<T> check_root_on_error(Result<T> result) const;
+  [[nodiscard]] Result<ObjectInfo> read_info(const std::string& key) const;
+  /// Detects, once, whether names are case-insensitive, by probing `path` in the opposite case.
+  void learn_case(const std::string& path) const;
+  [[nodiscard]] Result<void> claim_path(StagingFile& staged, const std::string& key,
+                                        OnExisting on_existing) const;
   [[nodiscard]] Result<void> publish(StagingFile& staged, const std::string& key,
                                      OnExisting on_existing) const;
   /// Creates the root and the parent directories of `key`, if missing.
   [[nodiscard]] Result<void> make_directories(const std::string& key, const Tree* model_tree) const;
-  [[nodiscard]] Result<void> make_directory_like(const std::string& path,
-                                                 const Permissions& model) const;
   [[nodiscard]] bool remove_empty_tree(const std::string& directory) const;
   [[nodiscard]] Result<std::unique_ptr<File>> unnamed(const std::string& key,
                                                       const Tree* model_tree) const;
@@ -187,6 +198,8 @@ class Tree {
   mutable std::atomic<Case> case_ = Case::unknown;
   mutable std::atomic<bool> has_unnamed_ = true;
   mutable std::atomic<std::uint64_t> device_ = 0;  // the root's device; 0 until known
+  /// Makes the check for a name in another case atomic with the creation of a name.
+  mutable std::mutex case_mutex_;
   mutable std::mutex mutex_;
   /// Directories whose entire path is known to be durable.
   mutable std::set<std::string> durable_dirs_;

@@ -83,7 +83,7 @@ Where Client::error_location(const Call& call) const {
   return {.region = config_.region,
           .store = config_.url,
           .operation = call.operation,
-          .key = call.key == nullptr ? std::string() : *call.key};
+          .key = config_.key_label + (call.key == nullptr ? std::string() : *call.key)};
 }
 
 /// Adds the store, operation and key to `error`. Marks a failed read as having changed nothing.

@@ -5,12 +5,14 @@
 #include <algorithm>
 #include <boost/asio/ip/address.hpp>
 
+#include "store/escaping/escaping_store.h"
 #include "store/s3/s3_profile.h"
 
 namespace godwit::s3 {
 namespace {
 
 constexpr const char* kDefaultRegion = "us-east-1";
+constexpr const char* kDefaultSystemBucket = "godwit-system";
 
 Result<void> check_bucket(const std::string& bucket) {
   const bool legal = std::ranges::all_of(bucket, [](unsigned char c) {
@@ -182,7 +184,11 @@ const std::vector<OptionInfo>& option_table() {
       {.name = "sse",
        .help = "`x-amz-server-side-encryption` of new objects, such as AES256 or aws:kms",
        .fallback = "none"},
-      {.name = "sse_kms_key_id", .help = "the key for `sse=aws:kms`", .fallback = "none"}};
+      {.name = "sse_kms_key_id", .help = "the key for `sse=aws:kms`", .fallback = "none"},
+      {.name = "system_bucket",
+       .help = "for `s3://*`: the bucket that holds godwit's own objects",
+       .fallback = kDefaultSystemBucket},
+      escaping::escape_keys_option()};
   return table;
 }
 
@@ -192,7 +198,8 @@ Result<Config> read_config(World& world, const StoreSpec& spec) {
   config.bucket = spec.name;
   config.prefix = spec.prefix;
   config.url = spec.to_url();
-  GODWIT_CHECK(check_bucket(config.bucket));
+  config.system_bucket = options.text("system_bucket").value_or(kDefaultSystemBucket);
+  if (config.bucket != kAllBuckets) GODWIT_CHECK(check_bucket(config.bucket));
   read_profile_name(world, options, config);
   GODWIT_TRY(const Defaults defaults, read_defaults(world, options, config));
   config.region = defaults.region.value_or(kDefaultRegion);

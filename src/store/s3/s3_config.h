@@ -24,10 +24,14 @@ enum class ListOrder : std::uint8_t { unknown, keys, folders };
 /// The origin of the profile name: the default, AWS_PROFILE or the URL option.
 enum class ProfileFrom : std::uint8_t { fallback, environment, option };
 
+/// The bucket name that stands for a whole service.
+inline constexpr std::string_view kAllBuckets = "*";
+
 /// A bucket and its connection settings.
 struct Config {
   http::Endpoint endpoint;
   std::string bucket;
+  std::string system_bucket;  ///< for `kAllBuckets`: the bucket of the keys below `.godwit/`
   std::string prefix;
   std::string region;
   std::string profile;
@@ -44,7 +48,8 @@ struct Config {
   std::string storage_class;
   std::string server_side_encryption;
   std::string kms_key_id;
-  std::string url;  ///< without secrets
+  std::string url;        ///< without secrets
+  std::string key_label;  ///< precedes keys in errors: "BUCKET/" for a bucket of `kAllBuckets`
 };
 
 [[nodiscard]] const std::vector<OptionInfo>& option_table();

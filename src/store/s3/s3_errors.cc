@@ -113,6 +113,8 @@ Error etag_mismatch(const std::string& sent, const std::string& stored) {
       .with_hint("if the service's ETags are not MD5s, set etag=opaque in the URL");
 }
 
+bool is_missing_bucket(const Error& error) { return error.message().starts_with("NoSuchBucket"); }
+
 Error to_error(const ErrorResponse& failure, const http::Headers& headers) {
   const auto row = std::ranges::find(kCodes, failure.code, &ErrorMapping::code);
   const Code code = row != kCodes.end() ? row->error_code : code_of_status(failure.status);

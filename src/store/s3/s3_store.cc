@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "base/checksum.h"
+#include "base/text.h"
 #include "http/url.h"
+#include "store/escaping/escaping_store.h"
 #include "store/etag.h"
 #include "store/receive.h"
 #include "store/s3/s3_chunked_body.h"
@@ -15,6 +17,7 @@
 #include "store/s3/s3_in_doubt.h"
 #include "store/s3/s3_listing.h"
 #include "store/s3/s3_multipart.h"
+#include "store/s3/s3_service.h"
 #include "store/s3/s3_xml.h"
 
 namespace godwit::s3 {
@@ -357,6 +360,54 @@ class S3Store final : public Store {
   StoreIdentity identity_;
 };
 
+/// Returns true if a service that treats keys as paths stores `key` unchanged.
+bool is_plain_path(std::string_view key) {
+  constexpr std::size_t kMaxFileName = 255;
+  // In MinIO, the first key would hide the internal objects, and the suffix stands for a slash.
+  if (key == ".godwit" || key.ends_with("__XLDIR__")) return false;
+  while (!key.empty()) {
+    const std::string_view segment = take_until(key, '/');
+    const bool is_dots = trim(segment) == "." || trim(segment) == "..";
+    if (segment.empty() || segment.size() > kMaxFileName || is_dots) return false;
+  }
+  return true;
+}
+
+escaping::KeyFit fit_of(const Config& config, std::string_view key) {
+  const bool has_bucket = config.bucket != kAllBuckets || address_of(key, config.system_bucket);
+  if (!has_bucket || !check_segments(key) || config.prefix.size() + key.size() > kLongestKey) {
+    return escaping::KeyFit::never;
+  }
+  return is_plain_path(key) ? escaping::KeyFit::always : escaping::KeyFit::if_verbatim;
+}
+
+Result<std::unique_ptr<Store>> open_store(World& world, http::Transport& transport,
+                                          StoreSpec spec) {
+  GODWIT_TRY(const std::string escapes,
+             OptionReader(spec, option_table()).choice(escaping::kEscapeKeys));
+  // Groups add this option themselves, so keep it out of the URL that messages show.
+  spec.options.erase(escaping::kEscapeKeys);
+  GODWIT_TRY(const Config config, read_config(world, spec));
+  std::unique_ptr<Store> store;
+  if (config.bucket == kAllBuckets) {
+    auto open_bucket = [&world, &transport,
+                        spec](const std::string& name) -> Result<std::unique_ptr<Store>> {
+      StoreSpec bucket = spec;
+      bucket.name = name;
+      GODWIT_TRY(Config settings, read_config(world, bucket));
+      // Callers use the URL in an error to determine which store has failed.
+      settings.url = spec.to_url();
+      settings.key_label = name + "/";
+      return std::make_unique<S3Store>(world, transport, settings, bucket);
+    };
+    GODWIT_TRY(store, open_service(world, transport, config, spec, std::move(open_bucket)));
+  } else {
+    store = std::make_unique<S3Store>(world, transport, config, spec);
+  }
+  if (escapes == "no") return store;
+  return escaping::with_escaping(std::move(store), std::bind_front(fit_of, config));
+}
+
 }  // namespace
 
 Client* client_of(Store* store) {
@@ -384,14 +435,14 @@ Task<std::string> presign_get(const Context& context, Store& store, const std::s
 }
 
 SchemeInfo s3_scheme(http::Transport& transport) {
-  const auto open = [&transport](World& world,
-                                 const StoreSpec& spec) -> Result<std::unique_ptr<Store>> {
-    GODWIT_TRY(const Config config, read_config(world, spec));
-    return std::make_unique<S3Store>(world, transport, config, spec);
+  const auto open = [&transport](World& world, const StoreSpec& spec) {
+    return open_store(world, transport, spec);
   };
   return {.scheme = "s3",
           .url = "s3://BUCKET/PREFIX",
-          .description = "A bucket of any service that speaks the S3 API.",
+          .description =
+              "A bucket of any service that speaks the S3 API. `s3://*` is the whole service: the "
+              "first segment of a key names the bucket.",
           .options = option_table(),
           .notes = kCredentialSourcesHelp,
           .open = open};

@@ -277,6 +277,31 @@ Result<UploadsPage> parse_uploads_page(std::string_view xml) {
   return page;
 }
 
+Result<std::map<std::string, WallTime>> parse_bucket_list(std::string_view xml) {
+  std::map<std::string, WallTime> buckets;
+  const auto take_list = [&buckets](XmlReader& reader) {
+    if (reader.name() != "Buckets") return true;
+    while (reader.next() == Event::start) {
+      std::string bucket;
+      WallTime created{};
+      const auto take = [&](std::string_view name, std::string_view raw) {
+        if (name == "Name") return read_text(raw, bucket);
+        return name != "CreationDate" || read_time(raw, created);
+      };
+      if (!read_children(reader, take) || bucket.empty()) return false;
+      buckets[bucket] = created;
+    }
+    return true;
+  };
+  const auto take = [](std::string_view name, std::string_view raw) {
+    return name != "ContinuationToken" || raw.empty();
+  };
+  if (!read_document(xml, "ListAllMyBucketsResult", take_list, take)) {
+    return incomplete("list of buckets");
+  }
+  return buckets;
+}
+
 std::string find_text(std::string_view xml, std::string_view element) {
   XmlReader reader(xml);
   for (;;) {

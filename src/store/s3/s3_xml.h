@@ -38,6 +38,10 @@ struct UploadsPage {
 /// Parses a ListMultipartUploads response. Errors: corrupted.
 [[nodiscard]] Result<UploadsPage> parse_uploads_page(std::string_view xml);
 
+/// Parses a ListBuckets response into names and creation times. Errors: corrupted, also if the
+/// response is only the first page.
+[[nodiscard]] Result<std::map<std::string, WallTime>> parse_bucket_list(std::string_view xml);
+
 /// Returns the text of the first element named `element`, at any depth, or "" if there is none.
 [[nodiscard]] std::string find_text(std::string_view xml, std::string_view element);
 /// Returns the name of the root element, or "" if the input is not XML.

@@ -106,13 +106,13 @@ class Conformance : public testing::TestWithParam<Kind> {
 }  // namespace godwit::conformance
 
 /// Declares a conformance suite and instantiates it for the stores under test.
-#define GODWIT_CONFORMANCE(theme)                                                                \
-  INSTANTIATE_TEST_SUITE_P(                                                                      \
-      Local, theme,                                                                              \
-      testing::Values(Kind::memory, Kind::layers, Kind::file, Kind::rocksdb, Kind::rocksdb_sim,  \
-                      Kind::coded_memory, Kind::coded_file, Kind::sealed_file,                   \
-                      Kind::sealed_layers),                                                      \
-      name_of);                                                                                  \
-  INSTANTIATE_TEST_SUITE_P(Rgw, theme, testing::Values(Kind::s3_a, Kind::s3_b, Kind::s3_signed), \
-                           name_of);                                                             \
+#define GODWIT_CONFORMANCE(theme)                                                                 \
+  INSTANTIATE_TEST_SUITE_P(                                                                       \
+      Local, theme,                                                                               \
+      testing::Values(Kind::memory, Kind::layers, Kind::file, Kind::escaping_file, Kind::rocksdb, \
+                      Kind::rocksdb_sim, Kind::coded_memory, Kind::coded_file, Kind::sealed_file, \
+                      Kind::sealed_layers),                                                       \
+      name_of);                                                                                   \
+  INSTANTIATE_TEST_SUITE_P(Rgw, theme, testing::Values(Kind::s3_a, Kind::s3_b, Kind::s3_signed),  \
+                           name_of);                                                              \
   INSTANTIATE_TEST_SUITE_P(Databases, theme, testing::Values(Kind::postgres, Kind::redis), name_of)

@@ -46,11 +46,11 @@ Result<Opened> open_rocksdb(World& world, std::shared_ptr<kv::Engine> engine) {
   return opened;
 }
 
-Result<Opened> open_file(World& world) {
+Result<Opened> open_file(World& world, const std::string& options) {
   Opened opened;
   opened.directory = new_directory(world);
   std::filesystem::create_directories(opened.directory);
-  GODWIT_TRY(const StoreSpec spec, parse_store_url("file://" + opened.directory, "/"));
+  GODWIT_TRY(const StoreSpec spec, parse_store_url("file://" + opened.directory + options, "/"));
   GODWIT_TRY(opened.store, file::file_scheme().open(world, spec));
   return opened;
 }
@@ -124,6 +124,7 @@ std::string to_string(Kind kind) {
     case Kind::memory: return "memory";
     case Kind::layers: return "layers";
     case Kind::file: return "file";
+    case Kind::escaping_file: return "escaping_file";
     case Kind::rocksdb: return "rocksdb";
     case Kind::rocksdb_sim: return "rocksdb_sim";
     case Kind::coded_memory: return "coded_memory";
@@ -153,7 +154,8 @@ Task<Opened> open_store(Context context, http::Transport& transport, Kind kind) 
   switch (kind) {
     case Kind::memory: opened.store = make_memory_store(context.world(), "m"); break;
     case Kind::layers: opened.store = layered(make_memory_store(context.world(), "m")); break;
-    case Kind::file: co_return open_file(context.world());
+    case Kind::file: co_return open_file(context.world(), "");
+    case Kind::escaping_file: co_return open_file(context.world(), "?escape_keys=yes");
     case Kind::rocksdb:
       co_return open_rocksdb(context.world(), std::make_shared<kv::RocksEngine>());
     case Kind::rocksdb_sim:

@@ -17,6 +17,7 @@ enum class Kind {
   memory,
   layers,  ///< a memory store with injected faults, behind the retry and other wrappers
   file,
+  escaping_file,  ///< a directory store that holds every key, as in a group
   rocksdb,
   rocksdb_sim,    ///< the RocksDB store on the simulated database engine
   coded_memory,   ///< a memory store that compresses even small objects with zstd

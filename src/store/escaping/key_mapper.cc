@@ -1,0 +1,49 @@
+#include "store/escaping/key_mapper.h"
+
+#include "store/escaping/escaped_name.h"
+#include "store/objects.h"
+
+namespace godwit::escaping {
+
+KeyFit KeyMapper::fit(std::string_view key) const {
+  const KeyFit fit = rule_(key);
+  return fit == KeyFit::always || !check_key(key) ? KeyFit::always : fit;
+}
+
+Task<std::string> KeyMapper::name_of(const Context& context, const std::string& key) {
+  const KeyFit fits = fit(key);
+  if (fits == KeyFit::always) co_return key;
+  if (fits == KeyFit::never) co_return escaped_name(key);
+  GODWIT_CO_TRY(const bool verbatim, co_await is_verbatim(context));
+  co_return verbatim ? key : escaped_name(key);
+}
+
+Task<bool> KeyMapper::is_folder_escaped(const Context& context, const std::string& prefix) {
+  const std::string folder = prefix.substr(0, prefix.rfind('/') + 1);
+  if (folder.empty()) co_return false;
+  const std::vector<std::string> samples = {folder, folder + "a"};
+  for (const std::string& key : samples) {
+    GODWIT_CO_TRY(const std::string name, co_await name_of(context, key));
+    if (name == key && check_key(key)) co_return false;
+  }
+  co_return true;
+}
+
+/// Requests the group's marker with a doubled slash. A service that treats keys as paths rejects
+/// the request or finds the marker. The test writes nothing, so it also works on a full store.
+Task<bool> KeyMapper::is_verbatim(const Context& context) {
+  if (is_verbatim_) co_return *is_verbatim_;
+  const std::string marker_key = ".godwit/group";
+  const std::string alias_key = ".godwit//group";
+  // This request proves that the service does not reject all requests.
+  GODWIT_CO_TRY(const auto marker, co_await head_if_exists(context, backend_, marker_key));
+  const auto alias = co_await head_if_exists(context, backend_, alias_key);
+  if (!alias && alias.error().code() != Code::invalid_argument) {
+    co_return std::unexpected(alias.error());
+  }
+  const bool verbatim = alias && !alias->has_value();
+  if (marker || !verbatim) is_verbatim_ = verbatim;
+  co_return verbatim;
+}
+
+}  // namespace godwit::escaping
