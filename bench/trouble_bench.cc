@@ -238,7 +238,8 @@ double replicate(const std::string& place, int objects, int refused_in_100) {
       static_cast<std::uint64_t>(objects) / 100 * static_cast<std::uint64_t>(refused_in_100);
   wait_until([&] {
     const TargetStatus now = target_of(*store);
-    return now.tasks == 0 && now.dead_letters >= dead;
+    return now.dead_letters >= dead &&
+           now.counts.replicated + dead >= static_cast<std::uint64_t>(objects);
   });
   const double rate = objects / seconds_since(begin);
   must(store->close(0s));

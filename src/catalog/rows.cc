@@ -123,7 +123,7 @@ std::string encode(const Entry& entry) {
   const bool is_plain = entry.stored.gap == Gap::none && !has_tail;
   const bool is_new = entry.exists_since == entry.position;
   if (is_plain && !has_epochs(record.versions) && is_new) return packer.take();
-  pack_into(packer, entry.stored.refusal, entry.stored.gap);
+  pack_into(packer, std::string(), entry.stored.gap);
   add_epochs(packer, record.versions);
   pack_into(packer, entry.exists_since);
   if (has_tail) pack_into(packer, entry.stored.part_sizes);
@@ -180,8 +180,8 @@ Result<Entry> decode_entry(std::string_view text) {
       unpack_from(row, record.context, entry.position, entry.stored.size, entry.stored.etag);
   for (const Version& version : record.versions) record.context.raise(version.dot);
   if (has_more(row)) {
-    entry.stored.refusal = row.text();
-    entry.stored.gap = has_more(row) ? static_cast<Gap>(row.number()) : Gap::refused;
+    std::ignore = row.text();  // earlier releases stored the reason for Gap::skipped
+    entry.stored.gap = has_more(row) ? static_cast<Gap>(row.number()) : Gap::skipped;
   }
   read_epochs(row, record.versions);
   entry.exists_since = has_more(row) ? row.number() : entry.position;

@@ -18,7 +18,7 @@
 ///   f POSITION     the change feed: the key that changed at this position
 ///   t POSITION     a tombstone, collected once all peers have read past this position
 ///   i NUMBER       an unfinished write to the store: Intent
-///   x KEY          since when the store has rejected the object: Gap::refused
+///   x KEY          a key that an earlier release did not copy: Gap::skipped
 ///   h KEY          since when an external delete has awaited review: Gap::held
 ///   u SEGMENT/     the user objects whose keys have this first segment: Usage
 ///   c              the result of the store's last comparison: LastComparison
@@ -84,7 +84,7 @@ struct ReplicaState {
   std::optional<Usage> usage = Usage();
   /// For each lagging peer in `read_by`, the position of its oldest unread change. Not persisted.
   std::map<ReplicaId, FeedPosition> missing = {};
-  std::uint64_t refused = 0;  ///< keys whose object the store rejected; not persisted
+  std::uint64_t skipped = 0;  ///< keys with Gap::skipped; not persisted
   std::uint64_t held = 0;     ///< keys whose external delete awaits review; not persisted
   bool operator==(const ReplicaState&) const = default;
 };
@@ -92,7 +92,7 @@ struct ReplicaState {
 /// Why a store has no object for a key although the catalog lists a version of the key.
 enum class Gap : std::uint8_t {
   none,     ///< no gap: the store holds the object
-  refused,  ///< the store cannot hold an object under this key
+  skipped,  ///< only in rows of earlier releases, which skipped the keys that a store rejected
   kept,     ///< deleted externally from this store, and kept in the other stores
   held      ///< like `kept`, until an operator decides whether to propagate the delete
 };
@@ -102,7 +102,6 @@ struct StoredObject {
   Bytes size = 0;
   std::string etag;  ///< empty if unknown, or if there is no object
   Gap gap = Gap::none;
-  std::string refusal = {};  ///< for Gap::refused: the store's error message
   /// The part sizes of the client's multipart upload (transfer::part_sizes_of), or empty if
   /// unknown. Copies use the same sizes, so that they get the same ETag.
   std::vector<Bytes> part_sizes = {};
@@ -162,7 +161,7 @@ inline const std::string kComparisonKey = "c";
 [[nodiscard]] std::string intent_key(std::uint64_t number);
 [[nodiscard]] std::string feed_key(FeedPosition position);
 [[nodiscard]] std::string removed_key(FeedPosition position);
-/// REQUIRES: `gap` is Gap::refused or Gap::held.
+/// REQUIRES: `gap` is Gap::skipped or Gap::held.
 [[nodiscard]] std::string gap_key(Gap gap, std::string_view key);
 /// Returns the range of rows whose keys start with `prefix` and sort after `after`.
 [[nodiscard]] kv::Range rows_below(const std::string& prefix, const std::string& after);

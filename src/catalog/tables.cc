@@ -105,7 +105,7 @@ Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fres
     return {};
   };
   GODWIT_CHECK(for_each_row(database, {.first = intent_key(0), .end = end_of('i')}, load_intent));
-  GODWIT_CHECK(count_gaps(database, Gap::refused, tables.self_.refused));
+  GODWIT_CHECK(count_gaps(database, Gap::skipped, tables.self_.skipped));
   GODWIT_CHECK(count_gaps(database, Gap::held, tables.self_.held));
   const std::map<ReplicaId, FeedPosition> read_by = tables.self_.read_by;
   for (const auto& [peer, position] : read_by) GODWIT_CHECK(tables.find_first_unread(peer));
@@ -322,12 +322,12 @@ Result<void> CatalogTables::keep(RowBatch& changes, const std::string& key, Reco
   return replace(changes, key, old, std::move(record), old.stored);
 }
 
-/// Updates the rows and counts of the missing objects (Gap::refused, Gap::held) that await review.
+/// Updates the rows and counts of the missing objects (Gap::skipped, Gap::held).
 void CatalogTables::update_gap(RowBatch& changes, const std::string& key,
                                const StoredObject& before, const StoredObject& now) {
   if (before.gap == now.gap) return;
-  for (const Gap gap : {Gap::refused, Gap::held}) {
-    std::uint64_t& count = gap == Gap::refused ? self_.refused : self_.held;
+  for (const Gap gap : {Gap::skipped, Gap::held}) {
+    std::uint64_t& count = gap == Gap::skipped ? self_.skipped : self_.held;
     if (before.gap == gap) {
       --count;
       changes.erase(gap_key(gap, key));

@@ -47,6 +47,7 @@ asio::awaitable<Fault> classify(const Context& context, const Member& member,
   if (member.health.health() != Health::healthy) co_return Fault::store;
   const bool is_transient = error.retry() == Retry::later;
   Store& store = member.replica->store();
+  if (replica::is_rejection(store, error)) co_return Fault::rejected;
   if (error.where().store != store.identity().url) {
     co_return is_transient ? Fault::store : Fault::permanent;
   }
@@ -69,13 +70,6 @@ void count_applied(Member& member, Events& events, WallTime now, const catalog::
                  .target = member.name(),
                  .key = offer.key,
                  .message = "this store's write lost a conflict; see `godwit review`"});
-  }
-  if (!applied.refusal.empty()) {
-    ++member.counts.failed;
-    events.emit({.type = EventType::write_failed,
-                 .target = member.name(),
-                 .key = offer.key,
-                 .message = "the store cannot hold the object: " + applied.refusal});
   }
   if (!applied.has_changed_store) return;
   member.counts.bytes += applied.bytes;
@@ -324,8 +318,11 @@ Task<void> Follower::read_page(const Context& context) {
   if (page.is_last && member_.replica->applier().pushes().has_traffic(world_.mono_now())) {
     GODWIT_CO_CHECK(co_await context.sleep(kPushGrace));
   }
-  for (catalog::FeedEntry& offer : page.offers)
+  for (catalog::FeedEntry& offer : page.offers) {
     offer.record.context = seen(offer.record, page.clock);
+    // The delete of an object that never arrived bypasses the queue, but must end its dead letter.
+    if (is_delete(offer) && queue_.failure_of(offer.key) != nullptr) queue_.retry(offer.key);
+  }
   GODWIT_CO_TRY(page.offers, co_await member_.replica->applier().apply_metadata_only(
                                  context, std::move(page.offers)));
   if (peer != peer_.self().id || peer != feed_id_) co_return Result<void>();
@@ -430,7 +427,7 @@ Task<void> Follower::apply(const Context& context, const catalog::FeedEntry& off
   const auto applied = co_await member_.replica->applier().apply(bounded, peer_, offer);
   // The statistics omit godwit's internal keys, and keys that another follower has already copied.
   const bool is_client_key = !offer.key.starts_with(kOwnKeys);
-  const bool was_tried = !applied || applied->has_changed_store || !applied->refusal.empty();
+  const bool was_tried = !applied || applied->has_changed_store;
   if (is_client_key && was_tried) ++member_.counts.attempts;
   if (!applied) co_return std::unexpected(applied.error());
   member_.dead_letters.erase(offer.key);

@@ -46,11 +46,6 @@ struct Member {
   [[nodiscard]] bool is_paused() const { return is_paused_by_group || replica->self().is_paused; }
 };
 
-/// Returns true if the archive entry `name` is an object that the member's store rejected, rather
-/// than the loser of a conflict. Errors: catalog errors.
-[[nodiscard]] Task<bool> is_rejected_object(const Context& context, const Member& member,
-                                            const std::string& name);
-
 /// Updates `member.conflicts`, listing the archive only if it has changed. If the listing fails or
 /// takes longer than `timeout`, the next call tries again.
 [[nodiscard]] asio::awaitable<void> refresh_conflicts(const Context& context, Member& member,

@@ -121,7 +121,7 @@ TEST_F(PushTest, a_store_that_rejects_the_key_does_not_acknowledge) {
   for (const std::string& body : {std::string("small"), large_}) {
     const auto written = run(write("logs//today", body, {}));
     ASSERT_FALSE(written);
-    EXPECT_THAT(written.error().message(), testing::HasSubstr("cannot hold the object"));
+    EXPECT_THAT(written.error().message(), testing::HasSubstr("not a valid file path"));
   }
   const auto receipt = run(write("logs//today", "1", {.mode = Mode::semi_sync}));
   ASSERT_TRUE(receipt);

@@ -123,8 +123,6 @@ class FallbackListing final : public Listing {
       const auto rows = scanner.list(range_, replica::ListFrom::catalog);
       co_return co_await rows->next(context);
     }
-    const std::string folder = range_.prefix.substr(0, range_.prefix.rfind('/') + 1);
-    if (!can_hold(replica.store(), folder + "a")) co_return std::vector<ListEntry>();
     if (!listing_) listing_ = scanner.list(range_, replica::ListFrom::store);
     auto page = co_await listing_->next(context);
     if (!replica.trust().lacks_objects()) co_return page;

@@ -78,7 +78,8 @@ void ReplicationQueue::fail(const Attempt& attempt, const Error& error, Fault fa
     is_store_full_ = error.code() == Code::no_space;
   }
   // If every key fails, the store is unreachable, so pause the whole queue.
-  if (fault != Fault::key && ++consecutive_failures_ >= kMaxConsecutiveFailures)
+  const bool may_affect_all = fault == Fault::store || fault == Fault::permanent;
+  if (may_affect_all && ++consecutive_failures_ >= kMaxConsecutiveFailures)
     pause_until_ = now + kUnreachablePause;
   if (attempt.generation != generation_) return;
   const auto indexed = positions_.find(attempt.offer.key);
@@ -93,6 +94,7 @@ void ReplicationQueue::fail(const Attempt& attempt, const Error& error, Fault fa
   ++failure->tries;
   if (fault != Fault::store || !failure->dead_since) failure->error = error;
   if (fault != Fault::store) ++failure->key_failures;
+  if (fault == Fault::rejected) failure->key_failures = limits_.attempts;
   const bool is_dead = fault == Fault::permanent || failure->key_failures >= limits_.attempts;
   if (is_dead && !failure->dead_since) {
     failure->dead_since = now;

@@ -26,9 +26,10 @@ struct CopyLimits {
 
 /// Why copying a key from a peer to the local store failed, which determines how it is retried.
 enum class Fault : std::uint8_t {
-  store,     ///< a store is unreachable, throttling or full: retry after one second
-  key,       ///< only this key fails: retry with backoff, then list it for review (a dead letter)
-  permanent  ///< a permanent error: list the key for review (a dead letter) immediately
+  store,      ///< a store is unreachable, throttling or full: retry after one second
+  key,        ///< only this key fails: retry with backoff, then list it for review (a dead letter)
+  permanent,  ///< a permanent error: list the key for review (a dead letter) immediately
+  rejected    ///< the store works, but not for this object: a dead letter that is retried rarely
 };
 
 [[nodiscard]] inline bool is_delete(const catalog::FeedEntry& offer) {

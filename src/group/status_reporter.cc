@@ -37,7 +37,7 @@ TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const
                       .last_error = member.health.last_error(),
                       .counts = member.counts,
                       .counted_since = member.counted_since,
-                      .dead_letters = member.replica->self().refused + member.dead_letters.size(),
+                      .dead_letters = member.dead_letters.size(),
                       .in_doubt = member.replica->status().unsettled,
                       .caught_up = trust.incomplete().empty(),
                       .last_comparison = trust.last_comparison(),

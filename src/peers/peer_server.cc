@@ -151,7 +151,6 @@ ReplicaReport PeerServer::current_report(const replica::Replica& replica) const 
                        .objects = self.objects,
                        .bytes = self.bytes,
                        .uncommitted_writes = replica.uncommitted_writes(),
-                       .refused = self.refused,
                        .clock = self.clock,
                        .node = options_.known.own,
                        .report = served_.stores.report_of(replica.name())};
@@ -176,7 +175,6 @@ Task<std::string> PeerServer::execute(const Context& context, replica::Replica& 
   }
   if (call == "take") co_return packed(co_await apply_pushes(context, replica.name(), arguments));
   if (call == "copied") co_return pack(replica.applier().copied_bytes());
-  if (call == "refused") co_return packed(co_await replica.applier().refused_keys());
   if (call == "last") {
     GODWIT_CO_TRY(const auto writer, decode<catalog::ReplicaId>(arguments));
     co_return pack(replica.self().seen_in_records.of(writer));

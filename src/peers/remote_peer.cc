@@ -124,7 +124,6 @@ void RemotePeer::record_report(ReplicaReport report) {
   self_.is_seed = report.is_seed;
   self_.objects = report.objects;
   self_.bytes = report.bytes;
-  self_.refused = report.refused;
   self_.clock = report.clock;
   last_report_ = std::move(report);
   changed_.notify_all();
@@ -147,10 +146,6 @@ Task<replica::Vote> RemotePeer::state_of(const Context& context, const std::stri
 
 Task<Bytes> RemotePeer::copied_bytes(const Context& context) {
   return call<Bytes>(context, "copied", "");
-}
-
-Task<std::vector<catalog::FeedEntry>> RemotePeer::refused_keys(const Context& context) {
-  return call<std::vector<catalog::FeedEntry>>(context, "refused", "");
 }
 
 Task<std::uint64_t> RemotePeer::last_of(const Context& context, catalog::ReplicaId replica) {

@@ -64,7 +64,6 @@ class RemotePeer final : public replica::RemoteReplica {
     return pushes_.send(context, push);
   }
   [[nodiscard]] Task<Bytes> copied_bytes(const Context& context) override;
-  [[nodiscard]] Task<std::vector<catalog::FeedEntry>> refused_keys(const Context& context) override;
   [[nodiscard]] Task<std::uint64_t> last_of(const Context& context,
                                             catalog::ReplicaId replica) override;
   [[nodiscard]] Task<void> acknowledge_feed(const Context& context, catalog::ReplicaId reader,

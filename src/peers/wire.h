@@ -24,7 +24,6 @@
 ///   state    a key                              -> Vote: `Peer::state_of`
 ///   take     a list of Push                     -> a PushResult for each: `RemoteReplica::take`
 ///   copied   nothing                            -> a counter: `Applier::copied_bytes`
-///   refused  nothing                            -> FeedEntry list: `Applier::refused_keys`
 ///   last     a replica ID                       -> a counter: `RemoteReplica::last_of`
 ///   read     the reader's ID and a position     -> nothing: `Peer::acknowledge_feed`
 ///   recheck  a key                              -> nothing: `Peer::recheck`
@@ -95,7 +94,6 @@ struct ReplicaReport {
   std::uint64_t objects = 0;
   Bytes bytes = 0;
   std::size_t uncommitted_writes = 0;
-  std::uint64_t refused = 0;  ///< number of keys whose object the store rejected
   catalog::VersionVector clock = {};
   NodeInfo node = {};
   /// The nodes, each named by a store, for which the sender has recently seen two processes.
@@ -186,8 +184,7 @@ template <class T>
 BOOST_DESCRIBE_STRUCT(NodeInfo, (), (store, process, settings))
 BOOST_DESCRIBE_STRUCT(ReplicaReport, (),
                       (protocol, id, last, is_paused, is_complete, may_vote, has_synced, is_seed,
-                       objects, bytes, uncommitted_writes, refused, clock, node, duplicates,
-                       report))
+                       objects, bytes, uncommitted_writes, clock, node, duplicates, report))
 BOOST_DESCRIBE_STRUCT(Forwarded, (),
                       (state, timeout, key, write, replaced, read, list, move, s3_etag, etag,
                        deadline, keeps_replaced))
@@ -201,8 +198,8 @@ BOOST_DESCRIBE_STRUCT(PushResult, (), (error, holding))
 namespace godwit::catalog {
 BOOST_DESCRIBE_STRUCT(Version, (), (dot, time, epoch, content))
 BOOST_DESCRIBE_STRUCT(Record, (), (versions, context, hidden))
-BOOST_DESCRIBE_ENUM(Gap, none, refused, kept, held)
-BOOST_DESCRIBE_STRUCT(StoredObject, (), (size, etag, gap, refusal, part_sizes))
+BOOST_DESCRIBE_ENUM(Gap, none, skipped, kept, held)
+BOOST_DESCRIBE_STRUCT(StoredObject, (), (size, etag, gap, part_sizes))
 BOOST_DESCRIBE_STRUCT(FeedEntry, (), (key, record, position, stored))
 BOOST_DESCRIBE_STRUCT(FeedPage, (), (offers, end, is_last, clock))
 }  // namespace godwit::catalog

@@ -10,7 +10,6 @@
 #include "base/duration.h"
 #include "group/follower.h"
 #include "group/initial_sync.h"
-#include "primary/refused_keys.h"
 
 namespace godwit::primary {
 namespace {
@@ -138,8 +137,6 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
     GODWIT_CO_CHECK(co_await find_at_risk(context, *to, unreachable, report));
     // A switchover would wait for the missing writes, so none are at risk.
     if (!is_failover) report.at_risk.clear();
-    const Context limited = context.with_deadline(lease_.query_deadline());
-    co_await add_refused_keys(limited, replicas_, *to, report);
     co_return report;
   }
   if (is_failover && lease_.locate_primary().local != nullptr) {
@@ -149,8 +146,6 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
   }
   if (is_failover) GODWIT_CO_CHECK(co_await find_at_risk(context, *to, unreachable, report));
   if (!is_failover) GODWIT_CO_CHECK(co_await drain_to(context, options, *to));
-  const Context limited = context.with_deadline(lease_.query_deadline());
-  co_await add_refused_keys(limited, replicas_, *to, report);
   if (role_.epoch() + 1 != report.epoch) co_return already_promoted(role_.primary());
   GODWIT_CO_CHECK(co_await lease_.promote(context, report.to, options));
   co_return report;

@@ -112,14 +112,8 @@ Task<bool> Jobs::has_arrived(const Context& context, Delivery& delivery, std::ui
   // `state_of` also restores the object if the store has lost it.
   const Context bounded = context.with_timeout(stores_.options().health_check_timeout);
   const auto vote = co_await delivery.target.state_of(bounded, key);
-  if (!vote && vote.error().code() == Code::unsupported) co_return fail(Error(vote.error()));
   if (!vote) co_return false;
-  // The catalog lists the version even if the store rejected the object, so check for a rejection
-  // too. `read_key` returns the versions and the rejection atomically.
   const auto copy = co_await delivery.target.read_key(bounded, key);
-  if (copy && copy->stored.gap == catalog::Gap::refused) {
-    co_return fail(Code::unsupported, "the store cannot hold the object: " + copy->stored.refusal);
-  }
   co_return copy && !is_news(delivery.entry.record, copy->record);
 }
 

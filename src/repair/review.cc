@@ -41,21 +41,18 @@ ReviewItem item_of(ReviewKind kind, const Member& member, const catalog::FeedEnt
           .written = (last == nullptr ? HybridTime{offer.position} : last->time).wall()};
 }
 
-/// Adds to `page` the deletes at `member` that await review, or the objects that it rejected.
-Task<void> add_gaps(const Member& member, ReviewKind kind, const ReviewQuery& query,
-                    ReviewPage& page) {
-  const auto after = resume_point(query, kind, member.name());
+/// Adds to `page` the external deletes at `member` that await review.
+Task<void> add_removals(const Member& member, const ReviewQuery& query, ReviewPage& page) {
+  const auto after = resume_point(query, ReviewKind::removal, member.name());
   if (!after) co_return Result<void>();
-  const bool is_removal = kind == ReviewKind::removal;
-  const catalog::Gap gap = is_removal ? catalog::Gap::held : catalog::Gap::refused;
-  GODWIT_CO_TRY(const auto rows, co_await member.replica->catalog().gaps(gap, *after, query.most));
+  GODWIT_CO_TRY(const auto rows,
+                co_await member.replica->catalog().gaps(catalog::Gap::held, *after, query.most));
   for (const catalog::CatalogRow& row : rows) {
     const catalog::Entry& entry = row.entry;
-    ReviewItem item = item_of(kind, member, {row.key, entry.record, entry.position, entry.stored});
-    item.reason = is_removal ? "deleted externally, beyond most_removals or in a possible restore"
-                             : "the store cannot hold the object: " + entry.stored.refusal;
+    ReviewItem item =
+        item_of(ReviewKind::removal, member, {row.key, entry.record, entry.position, entry.stored});
+    item.reason = "deleted externally, beyond most_removals or in a possible restore";
     item.since = std::max(row.gap_since, HybridTime{entry.position}).wall();
-    item.tries = is_removal ? 0 : 1;
     page.items.push_back(std::move(item));
   }
   co_return Result<void>();
@@ -81,21 +78,9 @@ Task<void> check_reachable(const Context& context, Member& member) {
 
 /// Returns archived versions that lost a conflict, from the name `after` until `limit` are found.
 Task<std::vector<replica::Archived>> conflicts_of(const Context& context, Member& member,
-                                                  std::string after, std::size_t limit) {
+                                                  const std::string& after, std::size_t limit) {
   GODWIT_CO_CHECK(co_await check_reachable(context, member));
-  std::vector<replica::Archived> found;
-  for (bool is_last = false; !is_last && found.size() < limit;) {
-    GODWIT_CO_TRY(auto batch,
-                  co_await replica::list_archive(context, member.replica->store(), after, limit));
-    is_last = batch.size() < limit;
-    for (replica::Archived& archived : batch) {
-      after = archived.name;
-      GODWIT_CO_TRY(const bool is_rejected,
-                    co_await is_rejected_object(context, member, archived.name));
-      if (!is_rejected) found.push_back(std::move(archived));
-    }
-  }
-  co_return found;
+  co_return co_await replica::list_archive(context, member.replica->store(), after, limit);
 }
 
 asio::awaitable<void> add_conflicts(const Context& context, Member& member,
@@ -155,7 +140,7 @@ Task<void> retry_dead_letter(const Context& context, const ReplicaSet& replicas,
     GODWIT_CO_CHECK(co_await follower->retry(context, key));
   }
   if (has_failed) co_return Result<void>();
-  co_return co_await member.replica->reconciler().fill_gap(context, key, catalog::Gap::refused);
+  co_return not_listed(id_of(ReviewKind::dead_letter, member.name() + "/" + key));
 }
 
 /// Writes the archive entry `name` of `keeper` as the newest version of its key, and deletes the
@@ -211,8 +196,7 @@ Task<ReviewPage> review(const Context& context, const Group& stores, const Revie
   ReviewPage page;
   for (Member* const member : members) {
     co_await add_conflicts(context, *member, query, page);
-    GODWIT_CO_CHECK(co_await add_gaps(*member, ReviewKind::dead_letter, query, page));
-    GODWIT_CO_CHECK(co_await add_gaps(*member, ReviewKind::removal, query, page));
+    GODWIT_CO_CHECK(co_await add_removals(*member, query, page));
     if (query.kind.value_or(ReviewKind::dead_letter) != ReviewKind::dead_letter) continue;
     for (ReviewItem& item : dead_letters(context.world(), stores.replicas(), *member)) {
       if (item.id > query.start_after) page.items.push_back(std::move(item));
@@ -249,11 +233,11 @@ Task<void> resolve(const Context& context, group::GroupInterface& group, Group& 
   const std::string key = id.substr(second + 1);
   replica::Replica& replica = *member->replica;
   if (is_retried) co_return co_await retry_dead_letter(context, stores.replicas(), *member, key);
-  if (action == ReviewAction::restore) {
-    co_return co_await replica.reconciler().fill_gap(context, key, catalog::Gap::held);
-  }
   GODWIT_CO_TRY(const catalog::FeedEntry entry, co_await replica.read_key(context, key));
   if (entry.stored.gap != catalog::Gap::held) co_return not_listed(id);
+  if (action == ReviewAction::restore) {
+    co_return co_await replica.reconciler().undo_removal(context, key);
+  }
   co_return co_await replica.reconciler().accept_removal(context, key);
 }
 

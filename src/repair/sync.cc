@@ -85,7 +85,7 @@ class Sync {
     const Member& target = *part.target;
     const Follower& follower = stores_.replicas().follower(target, *part.source);
     report.replicated = copied_to(target) - part.copied_before;
-    report.failed = target.replica->self().refused + follower.queue().dead_letter_count();
+    report.failed = follower.queue().dead_letter_count();
     if (!done) report.pending = follower.backlog() - follower.queue().dead_letter_count();
     const std::uint64_t differed = report.replicated + report.failed + report.pending;
     report.total = std::max({total_, part.scanned, differed});

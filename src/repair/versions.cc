@@ -275,7 +275,7 @@ class Restore {
       // Another program deleted the object from the local store. Copy it back from another store.
       GODWIT_CO_TRY(const catalog::Entry entry, co_await home_.catalog().find_latest(step.key));
       if (!entry.stored.is_removed()) co_return Result<void>();
-      co_return co_await home_.reconciler().fill_gap(context_, step.key, entry.stored.gap);
+      co_return co_await home_.reconciler().undo_removal(context_, step.key);
     }
     const std::string kept = replica::version_key(step.key, step.version->id);
     const ReadOptions from_primary{.preference = ReadPreference::primary};

@@ -111,8 +111,7 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
     if (effect.before == effect.after) co_return applied;
     const auto stored = co_await update_store(context, held, effect, peer, offer);
     if (stored) {
-      applied.refusal = stored->refusal;
-      applied.has_changed_store = applied.refusal.empty();
+      applied.has_changed_store = true;
       applied.bytes = effect.after ? offer.stored.size : 0;
       co_return applied;
     }
@@ -224,40 +223,26 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
   }
   if (version_keeper_.has_expired(replaced)) co_return Result<void>();
   auto kept = co_await version_keeper_.retain(context, held, version, effect.stored.etag, replaced);
-  // If the old version is gone or its copy's key is rejected, skip the copy: no retry can succeed.
-  const bool is_impossible = !kept && (is_not_found(kept) || is_refused(core_.store, kept.error()));
+  // If the old version is gone or the store rejects its copy, skip the copy: no retry can succeed.
+  const bool is_impossible =
+      !kept && (is_not_found(kept) || is_rejection(core_.store, kept.error()));
   co_return is_impossible ? Result<void>() : kept;
 }
 
 Task<Holding> Applier::holding_of(const Push& push) {
   GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(push.entry.key));
   const auto current = core_.winner(entry.record.versions);
-  if (current && entry.stored.gap == catalog::Gap::refused) {
-    co_return fail(Code::unsupported, "the store cannot hold the object: " + entry.stored.refusal);
-  }
   const bool is_recorded = seen(entry.record, core_.catalog.self().clock).covers(push.write);
   const auto hidden = std::ranges::find(entry.record.hidden, push.write, &catalog::Version::dot);
   const bool lost_to_later_epoch =
       hidden != entry.record.hidden.end() && hidden->epoch < epoch_of(entry.record);
-  if (!is_recorded || lost_to_later_epoch || (current && entry.stored.is_removed())) {
+  if (!is_recorded || lost_to_later_epoch || (current && entry.stored.gap != catalog::Gap::none)) {
     co_return fail(Code::unavailable, "the store does not hold the object");
   }
   const bool is_current = current && current->dot == push.write;
   const Holding holding = is_current ? Holding::version : Holding::successor;
   GODWIT_CO_CHECK(check_not_repaired(holding, push.write, core_.lost, core_.options.name));
   co_return holding;
-}
-
-Task<std::vector<FeedEntry>> Applier::refused_keys() const {
-  constexpr std::size_t kMaxKeys = 1000;
-  const std::string start;
-  GODWIT_CO_TRY(auto rows, co_await core_.catalog.gaps(catalog::Gap::refused, start, kMaxKeys));
-  std::vector<FeedEntry> refused;
-  for (catalog::CatalogRow& row : rows) {
-    refused.push_back({std::move(row.key), std::move(row.entry.record), row.entry.position,
-                       std::move(row.entry.stored)});
-  }
-  co_return refused;
 }
 
 asio::awaitable<void> Applier::catch_up(const Context& context, const std::string& key) {

@@ -31,8 +31,6 @@ class Applier {
   /// object for another reason, or a repair may have replaced the write.
   [[nodiscard]] Task<Holding> holding_of(const Push& push);
   [[nodiscard]] PushInbox& pushes() { return core_.pushes; }
-  /// Returns the first 1000 keys whose object the store rejected.
-  [[nodiscard]] Task<std::vector<catalog::FeedEntry>> refused_keys() const;
   /// Fetches each reachable peer's versions of `key` and updates this replica now. Best effort.
   [[nodiscard]] asio::awaitable<void> catch_up(const Context& context, const std::string& key);
   /// Durably records how far a peer's change feed has been applied.

@@ -88,9 +88,7 @@ class CheckedListing final : public Listing {
     if (is_listed && entry->is_prefix) co_return Result<void>();
 
     const Result<Head> head = co_await reader_.head_stored(context, key);
-    // A key that the store has refused to hold is `unsupported`.
-    const bool is_absent =
-        is_not_found(head) || (!head && head.error().code() == Code::unsupported);
+    const bool is_absent = is_not_found(head);
     if (!head && !is_absent) co_return std::unexpected(head.error());
     if (is_listed) entry = page.erase(entry);
     if (is_absent) co_return Result<void>();

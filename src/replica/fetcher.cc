@@ -87,7 +87,7 @@ transfer::Precondition unchanged(const std::optional<std::string>& etag) {
   return {.condition = etag->empty() ? Condition::none : Condition::matches, .etag = *etag};
 }
 
-bool is_refused(const Store& store, const Error& error) {
+bool is_rejection(const Store& store, const Error& error) {
   return error.code() == Code::invalid_argument && error.where().store == store.identity().url;
 }
 
@@ -194,7 +194,8 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
     }
     last = std::move(copied).error();
     // Stop if the local store rejects the key: another source would only mask that error.
-    const bool is_final = last.code() == Code::precondition_failed || is_refused(core_.store, last);
+    const bool is_final =
+        last.code() == Code::precondition_failed || is_rejection(core_.store, last);
     if (is_final || last.outcome() != Outcome::not_applied) break;
   }
   co_return fail(std::move(last).at(location_of(core_.store, "copy", request.key)));

@@ -118,8 +118,8 @@ inline const Fetcher::Source kAnySource{};
 /// Returns the precondition that the object still has `etag`, or is still absent if `etag` is
 /// nullopt. An empty `etag` is unknown, and gives no precondition.
 [[nodiscard]] transfer::Precondition unchanged(const std::optional<std::string>& etag);
-/// Returns true if `error` means that `store` can never hold the object under its key.
-[[nodiscard]] bool is_refused(const Store& store, const Error& error);
+/// Returns true if `error` means that `store` rejects the object itself, as for its size.
+[[nodiscard]] bool is_rejection(const Store& store, const Error& error);
 /// Deletes an object if the precondition `replaced` holds. Succeeds if the object is absent.
 /// Errors: precondition_failed.
 [[nodiscard]] Task<void> remove_replaced(const Context& context, Store& store,

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "replica/archive.h"
-
 namespace godwit::replica {
 namespace {
 
@@ -45,7 +43,6 @@ Task<StoredObject> Installer::install(const Context& context, const Held& held,
                                       const transfer::Precondition& replaced,
                                       const Fetcher::Source& source) {
   const std::string& key = held.key();
-  Store& store = core_.store;
   Result<StoredObject> stored;
   if (version) {
     const Fetcher::CopyRequest request{key, *version, key, replaced};
@@ -54,14 +51,9 @@ Task<StoredObject> Installer::install(const Context& context, const Held& held,
     if (!may_be_local || (!stored && stored.error().outcome() == Outcome::not_applied)) {
       stored = co_await fetcher_.fetch(context, request, source);
     }
-    if (!stored && is_refused(store, stored.error())) {
-      Error refusal = stored.error();
-      stored = co_await handle_refusal(context, request, source, std::move(refusal));
-    }
   } else {
-    const auto removed = co_await remove_replaced(context, store, key, replaced);
-    // A key that the store cannot hold has no object to delete.
-    if (!removed && !is_refused(store, removed.error())) stored = std::unexpected(removed.error());
+    const auto removed = co_await remove_replaced(context, core_.store, key, replaced);
+    if (!removed) stored = std::unexpected(removed.error());
   }
   stored = co_await intents_.end(context, held, std::move(stored));
   if (stored) co_return stored;
@@ -162,64 +154,6 @@ Task<StoredObject> Installer::copy_from_current(const Context& context,
   const Stamp stamp{retained.version.dot, public_version(retained.version, core_.options.region)};
   const Fetcher::CopyRequest request{name->key, *current, retained.key, retained.replaced, stamp};
   co_return co_await fetcher_.copy_own(context, request, entry.stored.etag);
-}
-
-/// Handles a version that the store rejected. A file system cannot hold both "a" and "a/b", so the
-/// file "a" is archived to make room for "a/b", never the reverse. If the store still rejects the
-/// version, archives the version and returns Gap::refused for the catalog to record.
-Task<StoredObject> Installer::handle_refusal(const Context& context,
-                                             const Fetcher::CopyRequest& request,
-                                             const Fetcher::Source& source, Error refusal) {
-  Store& store = core_.store;
-  GODWIT_CO_TRY(const bool has_evicted, co_await evict_parent_file(context, request.key));
-  if (has_evicted) {
-    auto stored = co_await fetcher_.fetch(context, request, source);
-    if (stored || !is_refused(store, stored.error())) co_return stored;
-    refusal = std::move(stored).error();
-  }
-  core_.world.mark("a store cannot hold an object");
-  const auto archived = co_await fetcher_.archive_version(context, request.key, request.version);
-  // An invalid file name is invalid in the archive too. The other stores still hold the object.
-  if (!archived && !is_refused(store, archived.error())) co_return fail(Error(archived.error()));
-  if (request.replaced.condition != Condition::absent) {
-    const auto removed = co_await remove_replaced(context, store, request.key, request.replaced);
-    if (!removed && !is_refused(store, removed.error())) co_return fail(Error(removed.error()));
-  }
-  co_return StoredObject{
-      .size = source.row.size, .gap = catalog::Gap::refused, .refusal = refusal.message()};
-}
-
-/// Archives a file that blocks a parent directory of `key` ("a" for "a/b"). Returns false if none.
-Task<bool> Installer::evict_parent_file(const Context& context, const std::string& key) {
-  if (core_.store.capabilities().check_path == nullptr) co_return false;
-  for (std::size_t end = key.find('/'); end != std::string::npos; end = key.find('/', end + 1)) {
-    const std::string parent = key.substr(0, end);
-    if (parent.empty()) co_return false;
-    const auto file = co_await head_if_exists(context, core_.store, parent);
-    if (!file && is_refused(core_.store, file.error())) co_return false;
-    GODWIT_CO_CHECK(file);
-    if (!*file) continue;
-    GODWIT_CO_CHECK(co_await evict(context, parent));
-    co_return true;
-  }
-  co_return false;
-}
-
-/// Moves the file `key` to the conflict archive, so that a directory can take its name.
-Task<void> Installer::evict(const Context& context, const std::string& key) {
-  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
-  GODWIT_CO_CHECK(co_await intents_.reconcile(context, held));
-  GODWIT_CO_TRY(const auto file, co_await head_if_exists(context, core_.store, key));
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
-  const auto current = core_.winner(state.record.versions);
-  if (!file || !current) co_return Result<void>();
-  GODWIT_CO_CHECK(co_await fetcher_.archive_object(context, *file, archive_key(current->dot, key)));
-  const Record same_versions{.versions = state.record.versions, .context = {}};
-  const std::optional<catalog::Version> no_version;
-  GODWIT_CO_CHECK(co_await intents_.begin_copy(held, same_versions, no_version));
-  const auto removed = co_await remove_one(context, core_.store, key);
-  StoredObject gap{.gap = catalog::Gap::refused, .refusal = "there are objects below its name"};
-  co_return co_await intents_.end_removal(context, held, removed, std::move(gap));
 }
 
 }  // namespace godwit::replica

@@ -12,7 +12,7 @@ class Installer {
       : core_(core), intents_(intents), fetcher_(fetcher), importer_(importer) {}
 
   /// Writes `version` to the store, or deletes the object if `version` is absent, and records the
-  /// result. Returns the object's attributes, with Gap::refused if the store rejects the key.
+  /// result. Returns the object's attributes.
   /// REQUIRES: the catalog has durably logged the intent to write `version` (IntentLog).
   [[nodiscard]] Task<catalog::StoredObject> install(const Context& context, const Held& held,
                                                     const std::optional<catalog::Version>& version,
@@ -36,12 +36,6 @@ class Installer {
                                             const catalog::Dot& lost, const ObjectInfo* object);
   [[nodiscard]] Task<catalog::StoredObject> copy_from_current(const Context& context,
                                                               const Fetcher::CopyRequest& retained);
-  [[nodiscard]] Task<catalog::StoredObject> handle_refusal(const Context& context,
-                                                           const Fetcher::CopyRequest& request,
-                                                           const Fetcher::Source& source,
-                                                           Error refusal);
-  [[nodiscard]] Task<bool> evict_parent_file(const Context& context, const std::string& key);
-  [[nodiscard]] Task<void> evict(const Context& context, const std::string& key);
 
   ReplicaCore& core_;
   IntentLog& intents_;

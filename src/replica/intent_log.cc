@@ -52,7 +52,7 @@ Result<Intent> begin_local(CatalogTables& tables, RowBatch& changes, const std::
 }
 
 Task<StoredObject> send_removal(const Context& context, Store& store, const std::string& key) {
-  if (can_hold(store, key)) GODWIT_CO_CHECK(co_await remove_one(context, store, key));
+  GODWIT_CO_CHECK(co_await remove_one(context, store, key));
   co_return StoredObject();
 }
 
@@ -252,9 +252,8 @@ void IntentLog::record(const Held& held, const Result<StoredObject>& response) {
   core_.catalog.write_behind(std::move(step), std::move(on_commit));
 }
 
-Task<void> IntentLog::end_removal(const Context& context, const Held& held, Result<void> response,
-                                  StoredObject gap) {
-  Result<StoredObject> stored = std::move(gap);
+Task<void> IntentLog::end_removal(const Context& context, const Held& held, Result<void> response) {
+  Result<StoredObject> stored;
   if (!response) stored = std::unexpected(std::move(response).error());
   GODWIT_CO_CHECK(co_await end(context, held, std::move(stored)));
   co_return Result<void>();

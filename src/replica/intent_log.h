@@ -61,9 +61,9 @@ class IntentLog {
   /// durable commit, and is otherwise in doubt.
   [[nodiscard]] Task<catalog::StoredObject> end(const Context& context, const Held& held,
                                                 Result<catalog::StoredObject> response);
-  /// Like `end`, for a delete. If the catalog keeps a version, `gap` says why the object is gone.
+  /// Like `end`, for a delete.
   [[nodiscard]] Task<void> end_removal(const Context& context, const Held& held,
-                                       Result<void> response, catalog::StoredObject gap = {});
+                                       Result<void> response);
   /// Ends a logged write that `error` kept from being sent. Returns `error` as not applied.
   [[nodiscard]] std::unexpected<Error> end_unsent(const Held& held, Error error);
   /// Logs a change already present in the store as a write of this replica in `epoch`. `time` is

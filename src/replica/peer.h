@@ -85,9 +85,6 @@ class RemoteReplica : public Peer {
   [[nodiscard]] virtual Task<Holding> take(const Context& context, const Push& push) = 0;
   /// Returns the remote replica's `Applier::copied_bytes`.
   [[nodiscard]] virtual Task<Bytes> copied_bytes(const Context& context) = 0;
-  /// Returns the remote replica's `Applier::refused_keys`.
-  [[nodiscard]] virtual Task<std::vector<catalog::FeedEntry>> refused_keys(
-      const Context& context) = 0;
   /// Returns the highest write counter of `replica` that the remote replica knows, or 0.
   [[nodiscard]] virtual Task<std::uint64_t> last_of(const Context& context,
                                                     catalog::ReplicaId replica) = 0;

@@ -15,7 +15,6 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
   const GetOptions without_range{.range = {}, .if_match = options.if_match};
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
     auto response = co_await core_.store.get(context, key, merges ? without_range : options);
-    if (!response && !can_hold(core_.store, key)) response = no_such_object();
     if (!response && !is_not_found(response)) {
       // The store may have checked the range or the ETag against a late write.
       if (attempt > 0 || !core_.exposed.contains(key)) co_return std::unexpected(response.error());
@@ -30,10 +29,7 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
       GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_read(context, key, object));
       continue;
     }
-    if (!response) {
-      GODWIT_CO_CHECK(co_await reconciler_.check_refusal(key));
-      co_return std::unexpected(response.error());
-    }
+    if (!response) co_return std::unexpected(response.error());
     ReadResult current{*std::move(response), *std::move(version)};
     if (!merges) co_return current;
     const auto missing = attempt + 1 == kMaxAttempts ? IfMissing::skip : IfMissing::fail;
@@ -61,15 +57,11 @@ Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
   }
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
     auto response = co_await core_.store.head(context, key);
-    if (!response && !can_hold(core_.store, key)) response = no_such_object();
     if (!response && !is_not_found(response)) co_return std::unexpected(response.error());
     ObjectInfo* const object = response ? &*response : nullptr;
     GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
     std::optional<Version> version = identify(key, object, state);
-    if (version && !response) {
-      GODWIT_CO_CHECK(co_await reconciler_.check_refusal(key));
-      co_return std::unexpected(response.error());
-    }
+    if (version && !response) co_return std::unexpected(response.error());
     if (version) co_return Head{*std::move(response), *std::move(version), core_.options.name};
     GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_read(context, key, object));
   }

@@ -41,8 +41,7 @@ std::optional<Version> Reconciler::match(const std::string& key, const ObjectInf
   const auto pending = core_.exposed.contains(key) ? std::nullopt : state.pending;
   if (object == nullptr) {
     const bool stays_removed = state.stored.is_removed() && core_.is_source() && !trust_.copy();
-    const bool is_refused = state.stored.gap == catalog::Gap::refused;
-    const bool matches = pending == kNoObject || stays_removed || is_refused || !expected;
+    const bool matches = pending == kNoObject || stays_removed || !expected;
     return matches ? std::optional(Version()) : std::nullopt;
   }
   const auto stamp = core_.stamp(*object, key);
@@ -138,6 +137,14 @@ Task<ExternalChange> Reconciler::reconcile_system_record(const Context& context,
 Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const Held& held,
                                                    const KeyRecord& record,
                                                    ReconcileOptions options) {
+  if (record.stored.gap == catalog::Gap::skipped && record.expected) {
+    // The store never held the object, except as an entry of the conflict archive.
+    GODWIT_CO_CHECK(
+        co_await installer_.restore(context, held, record.expected, nullptr, kAnySource));
+    const std::string archived = archive_key(record.expected->dot, held.key());
+    core_.report("delete an archived object", co_await remove_one(context, core_.store, archived));
+    co_return ExternalChange::none;
+  }
   const Detection& detection = core_.options.detection;
   const bool is_user_key = !is_version_key(held.key());
   if (options.absence == Absence::ignore && is_user_key) co_return ExternalChange::kept;
@@ -327,31 +334,16 @@ Task<ExternalChange> Reconciler::import_change(const Context& context, const std
   co_return change;
 }
 
-Task<void> Reconciler::check_refusal(const std::string& key) const {
-  if (core_.catalog.self().refused == 0) co_return Result<void>();
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
-  if (state.stored.gap != catalog::Gap::refused) co_return Result<void>();
-  co_return fail(
-      Error(Code::unsupported, "the store cannot hold the object: " + state.stored.refusal)
-          .with_hint("read the object in another region, or write it under another key")
-          .at(location_of(core_.store, "get", key)));
-}
-
-Task<void> Reconciler::fill_gap(const Context& context, const std::string& key, catalog::Gap gap) {
+Task<void> Reconciler::undo_removal(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
   GODWIT_CO_CHECK(co_await intents_.resolve(context, held));
   GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
-  if (entry.stored.gap != gap) {
+  if (!entry.stored.is_removed()) {
     co_return fail(Code::not_found, fmt::format("'{}' is not awaiting review", key));
   }
   const auto expected = core_.winner(entry.record.versions);
   GODWIT_CO_CHECK(co_await installer_.restore(context, held, expected, nullptr, kAnySource));
   GODWIT_CO_CHECK(co_await core_.catalog.find_latest(key));  // waits for the restore's commit
-  GODWIT_CO_CHECK(co_await check_refusal(key));
-  if (expected && gap == catalog::Gap::refused) {
-    const std::string archived = archive_key(expected->dot, key);
-    core_.report("delete an archived object", co_await remove_one(context, core_.store, archived));
-  }
   co_return Result<void>();
 }
 

@@ -56,13 +56,9 @@ class Reconciler {
   /// See ReplicatedStore::import_change.
   [[nodiscard]] Task<ExternalChange> import_change(const Context& context, const std::string& key,
                                                    const ChangeHint& hint);
-  /// Fails with unsupported if `key` has no object because the store rejected the object.
-  [[nodiscard]] Task<void> check_refusal(const std::string& key) const;
 
-  /// Copies a rejected or externally deleted object (see `gap`) into the store. Errors: also
-  /// not_found if the key has no such gap; unsupported if the store rejects the object again.
-  [[nodiscard]] Task<void> fill_gap(const Context& context, const std::string& key,
-                                    catalog::Gap gap);
+  /// Restores an externally deleted object. Errors: also not_found for any other key.
+  [[nodiscard]] Task<void> undo_removal(const Context& context, const std::string& key);
   /// Turns an object's absence from the store into a delete for the whole group.
   /// Errors: also precondition_failed if the object exists or the store may have lost it.
   [[nodiscard]] Task<void> accept_removal(const Context& context, const std::string& key);

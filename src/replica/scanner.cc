@@ -153,9 +153,6 @@ asio::awaitable<void> Scanner::scan_keys(const Context& context, std::vector<std
 }
 
 Task<ExternalChange> Scanner::scan_key(const Context& context, const std::string& key, Scan& scan) {
-  // Retry an object that the store rejected: a file or directory with its name may be gone now.
-  const bool has_refusals = core_.catalog.self().refused > 0;
-  if (has_refusals) (void)co_await reconciler_.fill_gap(context, key, catalog::Gap::refused);
   if (core_.catalog.pending().contains(key)) {
     // A write may hold the key's lock for a long time. Avoid the lock if the store matches the
     // catalog, as it usually does.

@@ -81,7 +81,6 @@ struct Applied {
   bool has_changed_store = false;  ///< the store's object changed
   Bytes bytes = 0;                 ///< bytes copied
   bool has_lost = false;           ///< a write made at this store lost a conflict
-  std::string refusal;             ///< if not empty: why the store rejected the object
 };
 
 /// Receives the number of keys that a scan has processed. An error aborts the scan.

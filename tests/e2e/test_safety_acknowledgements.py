@@ -42,10 +42,10 @@ def test_a_key_that_the_targets_reject_is_neither_acknowledged_nor_called_safe(r
     regions.wait_healthy()
     key = "x" * 300  # Too long for a file name.
     status, body = regions.request("sgp1", "PUT", f"/objects/{key}", b"precious")
-    assert status != 200 and b"cannot hold the object" in body, body
+    assert status != 200 and b"exceeds 255 bytes" in body, body
 
     def keys_at_risk():
-        plan = json.loads(regions.cli("sgp1", "switchover", "nyc3", "--json"))
+        plan = json.loads(regions.cli("sgp1", "failover", "nyc3", "--json"))
         return [write["key"] for write in plan["at_risk"]]
 
     assert eventually(keys_at_risk) == [key]

@@ -14,7 +14,7 @@ inline constexpr std::string_view kOwnDirectory = ".godwit";
 
 /// Checks that `key` maps 1:1 to a path under the root: UTF-8, 1 to 1024 bytes, no NUL, and
 /// components of 1 to 255 bytes other than "." and "..". Under ".godwit/", only the keys of higher
-/// layers are allowed: "group", "candidate", "probes/", "versions/", "conflicts/", "staged/".
+/// layers are allowed, such as "group", "versions/" and "escaped/".
 /// Errors: invalid_argument with the reason.
 [[nodiscard]] Result<void> check_key(std::string_view key);
 

@@ -1,14 +1,14 @@
-// Tests switchovers and failovers to a store that cannot hold some keys.
+// Tests switchovers and failovers to a store that rejects an object.
 #include "store/file/file_store.h"
 #include "support/primary_fixture.h"
 
 namespace godwit::group {
 namespace {
 
-/// The target nyc3 is a directory, which rejects the key "logs//today".
-class RefusedKeysTest : public PrimaryReplicaTest {
+/// The target nyc3 is a directory without `escape_keys`, which rejects the key "logs//today".
+class RejectingTarget : public PrimaryReplicaTest {
  protected:
-  RefusedKeysTest() {
+  RejectingTarget() {
     registry_.add(file::file_scheme());
     StoreSpec directory{.scheme = "file", .name = "nyc3", .prefix = "/nyc3"};
     directory.options["missing"] = "empty";
@@ -30,17 +30,16 @@ class RefusedKeysTest : public PrimaryReplicaTest {
   }
 };
 
-TEST_F(RefusedKeysTest, a_plan_lists_the_keys_that_the_new_primary_cannot_hold) {
+TEST_F(RejectingTarget, a_plan_counts_the_object_that_the_new_primary_lacks) {
   for (const MoveKind kind : {MoveKind::switchover, MoveKind::failover}) {
-    EXPECT_THAT(keys_of(move({.kind = kind, .to = "nyc3", .dry_run = true}).value()),
-                ElementsAre("logs//today"));
-    EXPECT_THAT(keys_of(move({.kind = kind, .to = "fra1", .dry_run = true}).value()), IsEmpty());
+    EXPECT_EQ(move({.kind = kind, .to = "nyc3", .dry_run = true}).value().lacking, 1U);
+    EXPECT_EQ(move({.kind = kind, .to = "fra1", .dry_run = true}).value().lacking, 0U);
   }
 }
 
-TEST_F(RefusedKeysTest, a_completed_switchover_reports_the_keys_too) {
-  EXPECT_THAT(keys_of(move({.kind = MoveKind::switchover, .to = "nyc3"}).value()),
-              ElementsAre("logs//today"));
+TEST_F(RejectingTarget, a_switchover_fails_instead_of_losing_the_object) {
+  EXPECT_FALSE(move({.kind = MoveKind::switchover, .to = "nyc3"}));
+  EXPECT_EQ(get("logs//today"), "1");
 }
 
 }  // namespace

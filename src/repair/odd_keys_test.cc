@@ -1,7 +1,6 @@
-// Tests keys that one store of a group cannot hold.
+// Tests keys that are not valid paths, in groups with directories.
 #include "repair/review.h"
 #include "repair/verify.h"
-#include "replica/archive.h"
 #include "store/file/file_store.h"
 #include "support/group_fixture.h"
 
@@ -12,13 +11,14 @@ using namespace std::chrono_literals;
 using Keys = std::vector<std::string>;
 
 /// A region whose name starts with "files" has a directory store, and any other a memory store.
-class RefusalsTest : public group::GroupFixture {
+class OddKeys : public group::GroupFixture {
  protected:
-  RefusalsTest() { registry_.add(file::file_scheme()); }
+  OddKeys() { registry_.add(file::file_scheme()); }
   std::unique_ptr<Store> store_of(const std::string& region) override {
     if (!region.starts_with("files")) return GroupFixture::store_of(region);
     StoreSpec spec{.scheme = "file", .name = region, .prefix = "/" + region};
     spec.options["missing"] = "empty";
+    spec.options["escape_keys"] = escape_keys_;
     return registry_.open(world_, spec).value();
   }
 
@@ -39,9 +39,19 @@ class RefusalsTest : public group::GroupFixture {
   Keys dead_letters(const std::string& region) {
     return to_review(ReviewKind::dead_letter, region);
   }
+  /// Puts `key` into the state in which earlier releases left a key that the store rejected.
+  Task<void> mark_skipped(replica::Replica& replica, std::string key) {
+    KeyLocks locks(world_);
+    GODWIT_CO_TRY(const KeyLocks::Held held, co_await locks.acquire(context_, key));
+    const catalog::StoredObject gap{.gap = catalog::Gap::skipped};
+    GODWIT_CO_CHECK(co_await replica.importer().record_stored(held, gap));
+    co_return co_await remove_one(context_, replica.store(), key);
+  }
+
+  std::string escape_keys_ = "yes";
 };
 
-TEST_F(RefusalsTest, a_folder_wins_over_a_file_of_the_same_name_and_the_file_is_archived) {
+TEST_F(OddKeys, a_file_and_a_folder_of_the_same_name_are_no_conflict) {
   open({"files1", "files2"});
   EXPECT_TRUE(run(group_->pause("files2")));
   put("files1", "report", "1");
@@ -52,17 +62,13 @@ TEST_F(RefusalsTest, a_folder_wins_over_a_file_of_the_same_name_and_the_file_is_
   put("files1", "later", "1");
   wait(5s);
   for (const TargetStatus& store : group_->status().targets) {
-    EXPECT_EQ(keys(store.name), (Keys{"later", "report/2024.csv", "report/2025.csv"}));
-    EXPECT_EQ(dead_letters(store.name), Keys{"report"});
-    EXPECT_EQ(store.dead_letters, 1U);
-    EXPECT_EQ(store.lag, 0s);
-    EXPECT_EQ(to_review(ReviewKind::conflict, store.name), Keys{}) << "the key is listed only once";
-    Store& files = member(store.name).replica->store();
-    EXPECT_EQ(run(replica::list_archive(context_, files, "", 10))->at(0).key, "report");
+    EXPECT_EQ(keys(store.name), (Keys{"later", "report", "report/2024.csv", "report/2025.csv"}));
+    EXPECT_TRUE(store.caught_up);
+    EXPECT_EQ(to_review(ReviewKind::conflict, store.name), Keys{});
   }
 }
 
-TEST_F(RefusalsTest, an_older_version_with_an_invalid_file_name_blocks_nothing) {
+TEST_F(OddKeys, an_older_version_with_an_invalid_file_name_blocks_nothing) {
   options_.keep_versions = 1h;
   open({"bucket", "files"});
   for (const std::string& key : {std::string("docs/"), std::string(300, 'x') + "/y"}) {
@@ -76,50 +82,46 @@ TEST_F(RefusalsTest, an_older_version_with_an_invalid_file_name_blocks_nothing) 
   EXPECT_EQ(files.tasks, 0U);
 }
 
-TEST_F(RefusalsTest, a_key_that_two_directories_reject_blocks_neither) {
-  options_.keep_versions = 1h;
-  open({"bucket", "files1", "files2"});
-  put("bucket", "folder/", "1");
-  put("bucket", "folder/", "1");
+TEST_F(OddKeys, keys_that_an_earlier_release_skipped_are_copied_and_never_taken_for_deletes) {
+  options_.detection.propagate_removals = true;
+  open({"files1", "files2"});
+  const std::string key = "docs/";
+  put("files1", key, "1");
   wait(5s);
-  for (const TargetStatus& store : group_->status().targets) {
-    EXPECT_EQ(store.tasks, 0U) << store.name;
-    EXPECT_EQ(store.lag, 0s) << store.name;
-  }
+  ASSERT_TRUE(run(mark_skipped(*member("files2").replica, key)));
+  close();
+  group_.reset();
+  open({"files1", "files2"});
+  wait(10s);
+  for (const char* name : {"files1", "files2"}) EXPECT_TRUE(run(store(name).head(context_, key)));
+  EXPECT_EQ(member("files2").replica->self().skipped, 0U);
 }
 
-TEST_F(RefusalsTest, without_a_primary_a_repair_removes_nothing) {
+TEST_F(OddKeys, without_a_primary_a_repair_removes_nothing) {
   open({"a", "b"});
   const FindingSink unused;
   const RepairOptions options{.extra = Extra::remove};
   EXPECT_EQ(run(repair(context_, *group_, "b", options, unused)).error().code(), Code::unsupported);
 }
 
-TEST_F(RefusalsTest, a_key_with_an_invalid_file_name_is_a_dead_letter_until_deleted) {
+TEST_F(OddKeys, rejected_objects_are_dead_letters_until_deleted_and_delay_no_other_key) {
+  escape_keys_ = "no";
   open({"bucket", "files"});
-  const Keys all = {"a", "a/b", "docs/", std::string(300, 'x')};
-  for (const std::string& key : all) put("bucket", key, "1");
   wait(5s);
-  EXPECT_EQ(keys("bucket"), all);
-  EXPECT_EQ(keys("files"), Keys{"a/b"});
-  EXPECT_EQ(dead_letters("files"), (Keys{"a", "docs/", all.back()}));
-  for (const std::string& key : all) put("bucket", key, "1");
-  wait(5s);
-  EXPECT_EQ(dead_letters("files").size(), 3U) << "rewriting the keys adds no dead letters";
-  const TargetStatus files = status("files");
-  EXPECT_EQ(files.lag, 0s);
-  EXPECT_EQ(files.tasks, 0U);
-  EXPECT_EQ(get("a", {.from = "files"}), "unsupported")
-      << "the object exists, but not in this store";
+  Keys rejected;
+  for (int i = 100; i < 190; ++i) rejected.push_back(std::to_string(i) + "/");
+  for (const std::string& key : rejected) put("bucket", key, "1");
+  wait(100ms);
+  put("bucket", "ordinary", "1");
+  wait(100ms);
+  EXPECT_EQ(keys("files"), Keys{"ordinary"});
+  EXPECT_EQ(dead_letters("files"), rejected);
+  EXPECT_EQ(status("files").dead_letters, rejected.size());
+  EXPECT_FALSE(status("files").caught_up);
 
-  remove("docs/");
-  remove(all.back());
-  remove("a/b");
+  for (const std::string& key : rejected) remove(key);
   wait(5s);
-  EXPECT_EQ(dead_letters("files"), Keys{"a"});
-  EXPECT_TRUE(run(resolve(context_, *group_, *group_, "dead_letter/files/a", ReviewAction::retry)));
-  wait(1s);
-  EXPECT_EQ(keys("files"), Keys{"a"});
+  EXPECT_EQ(dead_letters("files"), Keys{});
   EXPECT_TRUE(status("files").caught_up);
 }
 
