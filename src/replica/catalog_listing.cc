@@ -35,8 +35,7 @@ struct PageBuilder {
     if (!folder.empty() && folder <= range.start_after) return skip_prefix(folder);
     const catalog::Version* const version = chosen(policy, entry.record.versions);
     catalog::StoredObject& stored = entry.stored;
-    const bool is_readable = !stored.is_removed() || restores_removed;
-    if (version == nullptr || !is_readable) return {};
+    if (version == nullptr || (stored.is_removed() && !restores_removed)) return {};
     if (folder.empty()) {
       page.push_back(
           {.key = std::string(key), .size = stored.size, .etag = std::move(stored.etag)});

@@ -38,8 +38,7 @@ def test_a_store_error_is_not_mistaken_for_a_missing_object(gateway, primary):
     primary.rules.append(lambda request: is_under_k(request) and refuse(400, "Odd"))
     with raises_s3_error(400, "InvalidRequest", "Odd"):
         gateway.get("k/1")
-    with raises_s3_error(400, "InvalidRequest", "Odd"):
-        gateway.s3.list_objects_v2(Bucket="bucket", Prefix="k/")
+    assert gateway.s3.list_objects_v2(Bucket="bucket", Prefix="k/")["KeyCount"] == 1
 
 
 def test_a_completion_whose_response_is_lost_is_recognized_by_its_etag(gateway, primary, tmp_path):
@@ -68,7 +67,7 @@ def test_each_client_request_causes_one_store_request(gateway, primary):
         assert etag_of(gateway.get(f"k/{size}")) == etag_of(body)
     gateway.s3.list_objects_v2(Bucket="bucket", Prefix="k/", Delimiter="/")
     methods = [request.method for request in primary.requests if is_under_k(request)]
-    assert methods == ["PUT", "GET", "PUT", "GET", "GET"]
+    assert methods == ["PUT", "GET", "PUT", "GET"], "the catalog serves the listing"
 
 
 @pytest.mark.slow

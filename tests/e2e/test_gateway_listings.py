@@ -5,7 +5,8 @@ import subprocess
 import pytest
 
 from support.daemon import GROUP, break_store
-from support.gateway import KEY, MIB, SECRET, noise, raises_s3_error
+from support.fake_s3 import CREDENTIALS, FakeS3
+from support.gateway import KEY, MIB, SECRET, client_of, noise, raises_s3_error
 from support.wait import DEFAULT_TIMEOUT
 
 
@@ -13,7 +14,7 @@ def add_existing_file(gateway):
     path = gateway.home / "dir" / "existing"
     path.parent.mkdir(exist_ok=True)
     path.write_bytes(b"older than godwit")
-    os.utime(path, (1_600_000_000.25, 1_600_000_000.25))
+    os.utime(path, (1_600_000_000.2505, 1_600_000_000.2505))
 
 
 def attributes(gateway):
@@ -57,6 +58,20 @@ def test_clients_cannot_address_system_records(gateway):
         gateway.put(key)
     for method, body in ("PUT", b"x"), ("GET", None), ("DELETE", None):
         assert gateway.daemon.request(method, f"{GROUP}/objects/{key}", body)[0] == 400, method
+
+
+def test_a_bucket_reports_the_same_attributes_as_the_directory_that_it_replaces(gateway):
+    add_existing_file(gateway)
+    with FakeS3() as bucket:
+        gateway.stores["dir2"] = bucket.url()
+        gateway.configure()
+        gateway.daemon.start(env=CREDENTIALS).wait_settled()
+        gateway.s3 = client_of(gateway.endpoint)
+        before = attributes(gateway)
+        gateway.daemon.cli("switchover", "dir2", "--yes")
+        assert attributes(gateway) == before
+        # rclone prefers this metadata to Last-Modified.
+        assert float(gateway.head("existing")["Metadata"]["mtime"]) == 1_600_000_000.25
 
 
 @pytest.mark.tools
