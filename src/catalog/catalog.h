@@ -30,7 +30,7 @@ struct KeyState {
   StoredObject stored;
   std::optional<Dot> pending;         ///< the version that an unfinished write is storing, if any
   Record change = {};                 ///< the new key state if that write succeeds
-  StoredObject expected_object = {};  ///< predicted ETag and part sizes of that write's object
+  StoredObject expected_object = {};  ///< the part sizes of that write's object
   FeedPosition position = 0;          ///< of `record` in the change feed; 0: the key has no row
 };
 /// A key and its catalog entry.

@@ -133,8 +133,7 @@ struct Intent {
   /// The new version (if any) and the versions that it replaces; for a copy, the peer's state.
   Record change;
   Dot stored_dot;  ///< ID of the stored version after the write; counter 0 means no object
-  /// The expected part sizes of an S3 client's object. For a multipart upload also the expected
-  /// ETag, which identifies the object: an upload's metadata is fixed before the write has an ID.
+  /// The expected part sizes of an S3 client's object. The other fields are unused.
   StoredObject expected_object = {};
   /// A cache of the key's catalog row, which cannot change until this write ends. Not persisted.
   std::optional<Entry> entry = {};

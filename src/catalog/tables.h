@@ -32,7 +32,7 @@ struct PendingWrite {
   std::string key;
   std::optional<Dot> stored_dot;
   Record change = {};                 ///< merged into the key's catalog state if the write succeeds
-  StoredObject expected_object = {};  ///< predicted ETag and part sizes of the object
+  StoredObject expected_object = {};  ///< the part sizes of the object
 };
 
 /// The state and the transitions of a replica's catalog: the class `Node` of tests/model/catalog.py

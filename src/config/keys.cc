@@ -523,8 +523,7 @@ Keys<S3Config> s3_keys() {
           "with buckets)"),
       with_check(connections, check_max_connections<T>),
       key("upload_expiry", GODWIT_FIELD(upload_expiry),
-          "incomplete multipart uploads in the stores of the buckets' groups are aborted at this "
-          "age; 0: never")};
+          "incomplete multipart uploads of S3 clients are aborted at this age; 0: never")};
   add_certificate(keys);
   keys.push_back(
       {.info = {.name = kAccessKeys, .values = "tables", .help = "one table per access key id"}});

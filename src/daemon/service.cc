@@ -152,7 +152,7 @@ Task<void> Service::open_s3() {
   auto at = co_await s3_->listen(config);
   if (!at) co_return fail(std::move(at).error().with_context("[s3]"));
   log_.write(LogLevel::info, "listening for S3 clients", {{"address", at->to_string()}});
-  if (config.upload_expiry > Duration::zero()) background_.spawn(upload_expiry_loop());
+  background_.spawn(upload_expiry_loop());
   co_return Result<void>();
 }
 
@@ -187,8 +187,10 @@ std::string Service::access_log_error() const {
 asio::awaitable<void> Service::upload_expiry_loop() {
   const Context context = Context(world_).with_cancel(closing_.token());
   const Duration age = config_.s3->upload_expiry;
-  const Duration interval =
-      std::clamp<Duration>(age / 10, std::chrono::seconds(1), std::chrono::hours(1));
+  Duration interval = std::chrono::hours(1);
+  if (age > Duration::zero()) {
+    interval = std::clamp<Duration>(age / 10, std::chrono::seconds(1), interval);
+  }
   while (co_await context.sleep(interval)) {
     for (const auto& [name, group] : groups_.all()) {
       if (!group.host || !config_.s3->gateway.uses(name)) continue;

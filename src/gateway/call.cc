@@ -10,8 +10,8 @@
 namespace godwit::gateway {
 namespace {
 
-/// Interval between the spaces sent during a slow response. Clients time out after 60 s of silence.
-constexpr Duration kHeartbeatInterval = std::chrono::seconds(10);
+/// Interval between the spaces sent during a slow response. Some SDKs tolerate only 3 s of silence.
+constexpr Duration kHeartbeatInterval = std::chrono::seconds(1);
 /// Maximum XML request size: fits DeleteObjects with 1,000 long keys, or a list of 10,000 parts.
 constexpr Bytes kMaxDocumentSize = 4 * kMiB;
 
@@ -109,16 +109,6 @@ S3Task<std::optional<Expected>> write_precondition(const Call& call, const Objec
     co_return refuse(kPreconditionFailed, "the object's ETag does not match If-Match");
   }
   co_return Expected{current.version};
-}
-
-S3Task<Receipt> write_object(const Object& object, const transfer::Incoming& body,
-                             const WriteOptions& options) {
-  const Context context = object.bucket.operation_context(body.size.value_or(0));
-  S3Result<Receipt> put = co_await object.put(context, body, options);
-  if (!put && body.uploaded != nullptr && put.error().to_error().code() == Code::not_found) {
-    co_return std::unexpected(S3Error(kNoSuchUpload, put.error().to_error()));
-  }
-  co_return put;
 }
 
 S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> range) {

@@ -8,6 +8,7 @@
 #include "gateway/payload.h"
 #include "gateway/xml.h"
 #include "objects/buckets.h"
+#include "objects/uploads.h"
 
 /// The S3 operations. Source: docs.aws.amazon.com, Amazon S3 API Reference, "Actions".
 namespace godwit::gateway {
@@ -19,6 +20,7 @@ struct Call {
   World& world;
   const Config& config;
   Buckets& buckets;
+  Uploads& uploads;
   AdmissionControl& admission;
   http::Exchange& exchange;
   const std::string& id;  ///< request ID
@@ -89,9 +91,6 @@ struct Document {
 /// Converts a write's `If-Match` or `If-None-Match` to a precondition. `If-Match` costs a HEAD.
 [[nodiscard]] S3Task<std::optional<Expected>> write_precondition(const Call& call,
                                                                  const Object& object);
-/// Writes an object. Fails with PreconditionFailed if `options.expected` is not met.
-[[nodiscard]] S3Task<Receipt> write_object(const Object& object, const transfer::Incoming& body,
-                                           const WriteOptions& options);
 /// The opened source object of a copy.
 struct OpenSource {
   GetResult object;

@@ -54,6 +54,7 @@ asio::awaitable<void> Gateway::stop(Duration grace) {
   http::Alarm grace_timer(world_, world_.mono_now() + grace, [this] { registry_.cancel(); });
   co_await server_->stop(grace);
   (void)co_await grace_timer.stop();
+  co_await uploads_.stop();
   co_await registry_.stop();
 }
 
@@ -126,6 +127,7 @@ Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record) {
   const Call call{world_,
                   registry_.config(),
                   registry_.buckets(),
+                  uploads_,
                   admission_,
                   exchange,
                   record.request_id,

@@ -57,6 +57,7 @@ class Gateway {
   Registry registry_;
   Authenticator authenticator_;
   std::uint64_t keys_generation_ = 0;  ///< of the keys in `authenticator_`
+  Uploads uploads_{world_, log_};
   AdmissionControl admission_;
   RateLimit slow_down_lines_{{.per_second = 1, .burst = 10}};
   RequestMetrics metrics_;

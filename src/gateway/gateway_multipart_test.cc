@@ -1,4 +1,5 @@
 // Multipart uploads through a real Gateway.
+#include "objects/uploads_table.h"
 #include "support/gateway_fixture.h"
 
 namespace godwit::gateway {
@@ -116,22 +117,74 @@ TEST_F(GatewayMultipartTest, abort_discards_the_upload_and_a_part_in_flight) {
   EXPECT_THAT(send({"GET", "/data?uploads"}).elements("Key"), IsEmpty());
 }
 
-TEST_F(GatewayMultipartTest, a_repeated_completion_succeeds_until_the_object_is_replaced) {
+TEST_F(GatewayMultipartTest, a_repeated_completion_returns_the_first_response_and_writes_nothing) {
   const std::string upload = create_upload("/data/k");
   const std::string parts = completion_xml({upload_part(upload, 1, "x")});
-  for (int i = 0; i < 2; ++i) {
-    EXPECT_EQ(send({"POST", upload, parts}).element("ETag"), test::multipart_etag({"x"}));
-  }
-  EXPECT_EQ(status({"PUT", "/data/k", "later"}), "200");
-  EXPECT_EQ(status({"POST", upload, parts}), "404 NoSuchUpload");
+  const S3Response& first = start({"POST", upload, parts, {{"if-none-match", "*"}}});
+  const S3Response& concurrent = start({"POST", upload, parts, {{"if-none-match", "*"}}});
+  join();
+  EXPECT_EQ(first.element("ETag"), test::multipart_etag({"x"}));
+  EXPECT_EQ(concurrent.body, first.body);
+  put("/data/k", "later");
+  advance(1min);
+  EXPECT_EQ(send({"POST", upload, parts}).body, first.body);
+  EXPECT_EQ(get("/data/k"), "later");
+  EXPECT_EQ(status({"POST", upload, completion_xml({std::string(32, '0')})}), "404 NoSuchUpload");
+  EXPECT_EQ(status({"DELETE", upload}), "404 NoSuchUpload");
 }
 
-TEST_F(GatewayMultipartTest, an_upload_does_not_survive_a_switchover) {
+TEST_F(GatewayMultipartTest, a_completion_checks_if_match) {
+  const std::string current = send({"PUT", "/data/k", "old"}).header("ETag");
+  const std::string upload = create_upload("/data/k");
+  const std::string parts = completion_xml({upload_part(upload, 1, "x")});
+  EXPECT_EQ(status({"POST", upload, parts, {{"if-match", "other"}}}), "412 PreconditionFailed");
+  EXPECT_EQ(status({"POST", upload, parts, {{"if-match", current}}}), "200");
+}
+
+TEST_F(GatewayMultipartTest, an_upload_survives_a_switchover) {
   const std::string upload = create_upload("/data/k");
   const std::string etag = upload_part(upload, 1, "x");
   ASSERT_TRUE(run(groups_["main"]->move_primary(context_, {.to = "main-target"})));
-  EXPECT_EQ(status({"POST", upload, completion_xml({etag})}), "404 NoSuchUpload");
-  EXPECT_EQ(get("/data/k"), "404 NoSuchKey");
+  EXPECT_EQ(status({"POST", upload, completion_xml({etag})}), "200");
+  EXPECT_EQ(get("/data/k"), "x");
+}
+
+TEST_F(GatewayMultipartTest, a_slow_completion_sends_a_byte_every_second) {
+  const std::string upload = create_upload("/data/k");
+  const std::string parts = completion_xml({upload_part(upload, 1, "x")});
+  faults_.delay = 4500ms;
+  EXPECT_THAT(send({"POST", upload, parts}).body, HasSubstr("   <CompleteMultipartUploadResult"));
+}
+
+TEST_F(GatewayMultipartTest, a_slow_store_does_not_make_large_puts_interrupt_each_other) {
+  faults_.delay = 3s;
+  const S3Request large{.method = "PUT",
+                        .target = "/data/k",
+                        .body = pattern(transfer::kMaxBufferedBody),
+                        .signing = Signing::unsigned_payload};
+  const S3Response& first = start(large);
+  EXPECT_EQ(status(large), "200");
+  join();
+  EXPECT_EQ(first.summary(), "200");
+}
+
+TEST_F(GatewayMultipartTest, the_sweep_deletes_what_a_stopped_gateway_has_left) {
+  upload_part(create_upload("/data/open"), 1, "x");
+  const std::string upload = create_upload("/data/k");
+  EXPECT_EQ(status({"POST", upload, completion_xml({upload_part(upload, 1, "x")})}), "200");
+  stop_gateway(0s);
+  advance(5s);
+  const UploadTable table(
+      {.group = groups_["main"].get(), .context = context_, .has_primary = true});
+  const auto count_parts = [&] {
+    const auto listing = groups_["main"]->list({.prefix = std::string(kPartKeys)}, {});
+    return run(listing->next(context_)).value().size();
+  };
+  EXPECT_EQ(count_parts(), 3U);  // includes the part list
+  EXPECT_EQ(run(table.sweep(0s)).value(), 0U);
+  EXPECT_EQ(count_parts(), 1U);
+  EXPECT_EQ(run(table.sweep(1s)).value(), 1U);
+  EXPECT_EQ(count_parts(), 0U);
 }
 
 }  // namespace

@@ -113,9 +113,10 @@ S3Task<std::string> copy_object(const Call& call, const Object& object, WriteOpt
   body.interrupt = [&bytes] { bytes.is_interrupted = true; };
   GODWIT_CO_TRY(const AdmissionControl::Share admission,
                 co_await call.admission.for_put(call.holder(), body));
-  S3Result<Receipt> written = co_await write_object(object, body, options);
+  S3Result<Receipt> written = co_await call.uploads.put(object, body, options);
   if (!written && bytes.is_interrupted) {
-    co_return refuse(kUnavailable, "a switchover has interrupted the copy: send it again");
+    co_return refuse(kUnavailable,
+                     "a switchover or another write has interrupted the copy: send it again");
   }
   GODWIT_CO_TRY(const Receipt receipt, std::move(written));
   XmlWriter xml("CopyObjectResult");
@@ -236,7 +237,7 @@ Reply put_object(const Call& call) {
   body.interrupt = [&call] { call.exchange.abort_body(); };
   GODWIT_CO_TRY(const AdmissionControl::Share admission,
                 co_await call.admission.for_put(call.holder(), body));
-  GODWIT_CO_TRY(const Receipt receipt, co_await write_object(object, body, options));
+  GODWIT_CO_TRY(const Receipt receipt, co_await call.uploads.put(object, body, options));
   co_return call.upload_response(receipt.etag);
 }
 

@@ -170,7 +170,8 @@ Task<std::size_t> Payload::read(MutableByteSpan into) {
   while (!has_ended_) {
     const Result<std::size_t> count = co_await exchange_.read(into);
     if (!count && count.error().code() == Code::cancelled) {
-      co_return reject({kUnavailable, "a switchover has interrupted the upload: send it again"});
+      co_return reject({kUnavailable,
+                        "a switchover or another write has interrupted the upload: send it again"});
     }
     if (!count) {
       const bool is_timeout = count.error().code() == Code::timed_out;

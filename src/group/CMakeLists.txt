@@ -3,7 +3,7 @@ godwit_add_library(group
           events.cc failure_detector.cc follower.cc group.cc health.cc initial_sync.cc
           key_rw_locks.cc maintenance.cc member.cc ping.cc probe.cc quorum.cc read_path.cc
           replica_set.cc replication_queue.cc startup_check.cc status_reporter.cc status_watch.cc
-          recovery_probe.cc uncopied_reader.cc write_path.cc local_view.cc
+          recovery_probe.cc uncopied_reader.cc write_path.cc local_view.cc streamed_puts.cc
   DEPS base world kv store clock crdt catalog coordination transfer replica
   TESTS conditions_test.cc follower_test.cc group_test.cc large_copy_test.cc late_writes_test.cc
         maintenance_test.cc

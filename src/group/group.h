@@ -41,10 +41,6 @@ class Group final : public GroupInterface {
                                               const ReadOptions& options) override {
     return list_from(reads_.candidates(options), range);
   }
-  [[nodiscard]] Task<UploadStore> uploads(const Context& context,
-                                          const std::string& store) override {
-    return writes_.uploads(context, store);
-  }
   [[nodiscard]] LocalView& local_view() override { return local_view_; }
   [[nodiscard]] GroupStatus status() const override { return reporter_.status(); }
   [[nodiscard]] ReplicationMetrics metrics() const override { return reporter_.metrics(); }

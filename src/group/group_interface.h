@@ -33,15 +33,14 @@ struct ClientWrite {
   replica::WriteGuard guard = {};
   bool keeps_replaced = false;  ///< move the object that a put replaces to the conflict archive
 
-  /// Returns true if the body is streamed rather than buffered, and so can be sent only once.
+  /// Returns true if the body is not buffered, so the write can take long.
   [[nodiscard]] bool is_large() const { return body != nullptr && !body->is_whole; }
-};
-
-/// The store to which clients upload the parts of multipart objects.
-struct UploadStore {
-  std::string store;
-  /// Valid for the lifetime of the group. To complete an upload, `put` a transfer::Uploaded.
-  Multipart* multipart = nullptr;
+  /// Returns the upload that this write completes, or null.
+  [[nodiscard]] const transfer::Uploaded* upload() const {
+    return body == nullptr ? nullptr : body->rest.uploaded;
+  }
+  /// Returns true if the body comes from a stream, and so can be sent only once.
+  [[nodiscard]] bool is_streamed() const { return is_large() && upload() == nullptr; }
 };
 
 /// The operations that clients perform on a group, whatever its topology.
@@ -70,11 +69,6 @@ class GroupInterface {
   /// Creates a listing without performing I/O. The listing must not outlive the group.
   [[nodiscard]] virtual std::unique_ptr<Listing> list(const ListOptions& range,
                                                       const ReadOptions& options) = 0;
-  /// Returns the store that receives multipart uploads: `store`, or if `store` is empty the store
-  /// that now accepts writes. Errors: not_found if `store` no longer accepts writes through this
-  /// node; unsupported if the store does not support multipart uploads.
-  [[nodiscard]] virtual Task<UploadStore> uploads(const Context& context,
-                                                  const std::string& store) = 0;
 
   /// Returns the view of this node's catalogs, which is valid for the lifetime of the group.
   [[nodiscard]] virtual LocalView& local_view() = 0;
@@ -87,14 +81,5 @@ class GroupInterface {
   /// Stops background work. Outstanding replication resumes at the next open.
   [[nodiscard]] virtual Task<void> close() = 0;
 };
-
-/// Returns the error for a multipart upload whose `store` no longer accepts writes.
-[[nodiscard]] inline std::unexpected<Error> upload_elsewhere(const std::string& store) {
-  return fail(
-      Error(
-          Code::not_found,
-          fmt::format("the upload is at {}, which does not accept writes through this node", store))
-          .with_hint("restart the upload"));
-}
 
 }  // namespace godwit::group

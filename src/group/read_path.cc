@@ -79,7 +79,7 @@ bool has_complete_catalog(const Member& member) {
   return self.has_synced && trust.is_known() && !is_outdated && !awaits_import;
 }
 
-/// Lists one replica, omitting keys under ".godwit/" unless the prefix selects system records. If
+/// Lists one replica, omitting keys under ".godwit/" unless the prefix selects records or parts. If
 /// the replica fails, continues on the next replica after the last listed key.
 class FallbackListing final : public Listing {
  public:
@@ -101,7 +101,7 @@ class FallbackListing final : public Listing {
       }
       const bool is_end = page->empty();
       if (!is_end) range_.start_after = page->back().key;
-      if (replica::is_system_key(range_.prefix)) co_return page;
+      if (replica::is_system_or_part_key(range_.prefix)) co_return page;
       std::erase_if(*page, [](const ListEntry& entry) { return entry.key.starts_with(kOwnKeys); });
       if (is_end || !page->empty()) co_return page;
     }

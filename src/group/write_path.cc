@@ -7,6 +7,7 @@
 
 #include "base/suggest.h"
 #include "group/initial_sync.h"
+#include "replica/upload_state.h"
 
 namespace godwit::group {
 namespace {
@@ -49,6 +50,30 @@ Task<Bytes> copied_bytes(const Member& member) {
   co_return member.replica->applier().copied_bytes();
 }
 
+/// Copies the record and the parts of `upload` that the store `to` lacks, as after a failover.
+/// Errors: not_found if no store has one of them; unavailable if an unavailable store might.
+Task<void> fetch_upload(const Context& context, const ReplicaSet& replicas, const Member& to,
+                        const transfer::Uploaded& upload) {
+  std::vector<std::string> keys{replica::upload_record_key(upload.id)};
+  for (const auto& part : upload.parts) keys.push_back(replica::part_key(upload.id, part));
+  for (const std::string& key : keys) {
+    GODWIT_CO_TRY(const bool is_present, co_await to.replica->assembler().has_object(key));
+    if (is_present) continue;
+    Result<void> result = no_such_object();
+    for (replica::Peer* const peer : replicas.peers()) {
+      if (result || peer == to.replica.get()) continue;
+      if (replicas.is_unavailable(*peer)) {
+        result = fail(Code::unavailable, peer->name() + " may hold a part but is unavailable");
+        continue;
+      }
+      auto fetched = co_await to.replica->applier().fetch_if_absent(context, *peer, key);
+      if (!replica::is_not_found(fetched)) result = std::move(fetched);
+    }
+    GODWIT_CO_CHECK(result);
+  }
+  co_return Result<void>();
+}
+
 }  // namespace
 
 Task<Receipt> WritePath::put(const Context& context, const std::string& key,
@@ -59,10 +84,7 @@ Task<Receipt> WritePath::put(const Context& context, const std::string& key,
         Error(Code::invalid_argument, "the time of the write is in the future")
             .with_hint("the time is Unix time and may be ahead by at most max_clock_drift"));
   }
-  GODWIT_CO_TRY(std::vector<Member*> order, candidates(options));
-  if (body.uploaded != nullptr) {
-    std::ranges::partition(order, [&](Member* to) { return to->name() == body.uploaded->store; });
-  }
+  GODWIT_CO_TRY(const std::vector<Member*> order, candidates(options));
   GODWIT_CO_TRY(transfer::PrefetchedBody begun, co_await transfer::prefetch_body(body));
   ClientWrite write{.key = key, .body = &begun, .options = options};
   co_return co_await write_to(context, order, write);
@@ -77,17 +99,6 @@ Task<Receipt> WritePath::remove(const Context& context, const std::string& key,
   GODWIT_CO_TRY(const std::vector<Member*> order, candidates(options));
   ClientWrite write{.key = key, .body = nullptr, .options = options};
   co_return co_await write_to(context, order, write);
-}
-
-Task<UploadStore> WritePath::uploads(const Context& context, const std::string& store) {
-  GODWIT_CO_TRY(std::vector<Member*> order, candidates({}));
-  if (!store.empty()) std::erase_if(order, [&](Member* member) { return member->name() != store; });
-  Result<void> opened = upload_elsewhere(store);
-  for (Member* const member : order) {
-    opened = co_await member->replica->trust().until_open(context);
-    if (opened) co_return UploadStore{member->name(), &member->replica->uploads()};
-  }
-  co_return std::unexpected(opened.error());
 }
 
 /// Returns the stores to try for a write, starting with the store in the write's region (default:
@@ -109,10 +120,21 @@ Result<std::vector<Member*>> WritePath::candidates(const WriteOptions& options) 
 
 Task<Receipt> WritePath::write_to(const Context& context, const std::vector<Member*>& order,
                                   ClientWrite& write) {
+  streamed_.announce(write.key);
+  if (!write.is_streamed() || !write.body->rest.interrupt) return execute(context, order, write);
+  return streamed_.watch(world_, write.key, write.body->rest, execute(context, order, write));
+}
+
+Task<Receipt> WritePath::execute(const Context& context, const std::vector<Member*>& order,
+                                 ClientWrite& write) {
   const MonoTime begun = world_.mono_now();
   const std::string& key = write.key;
   const WriteOptions& options = write.options;
   const bool is_put = write.body != nullptr;
+  if (write.upload() != nullptr) {
+    auto fetched = co_await fetch_upload(context, replicas_, *order.front(), *write.upload());
+    if (!fetched) co_return fail(std::move(fetched).error().with(Outcome::not_applied));
+  }
   GODWIT_CO_TRY(KeyRwLocks::Held lock, co_await lock_key(context, write));
   // Deletes and leaderless puts also supersede the versions that only other stores hold. Other puts
   // leave such versions in place, to be merged on read or resolved by the conflict policy.
@@ -225,10 +247,6 @@ Task<replica::Written> WritePath::attempt(const Context& context, const Member& 
   if (write.body == nullptr) {
     co_return co_await to.replica->remove(context, write.key, options.expected, write.replaced,
                                           write.guard);
-  }
-  const transfer::Uploaded* const uploaded = write.body->rest.uploaded;
-  if (uploaded != nullptr && uploaded->store != to.name()) {
-    co_return upload_elsewhere(uploaded->store);
   }
   const bool is_pushed = options_.mode != Mode::async || options.priority == Priority::urgent ||
                          options.mode.value_or(Mode::async) != Mode::async;

@@ -4,6 +4,7 @@
 #include "group/group_interface.h"
 #include "group/key_rw_locks.h"
 #include "group/quorum.h"
+#include "group/streamed_puts.h"
 
 namespace godwit::group {
 
@@ -32,7 +33,6 @@ class WritePath {
                                   const transfer::Incoming& body, const WriteOptions& options);
   [[nodiscard]] Task<Receipt> remove(const Context& context, const std::string& key,
                                      const WriteOptions& options);
-  [[nodiscard]] Task<UploadStore> uploads(const Context& context, const std::string& store);
 
   /// Writes to the first store in `order` that accepts the write. After a failure,
   /// `write.replaced` includes any version that this call may have stored, so a retry replaces it.
@@ -45,6 +45,8 @@ class WritePath {
   [[nodiscard]] CommitTracker& commits() { return commits_; }
 
  private:
+  [[nodiscard]] Task<Receipt> execute(const Context& context, const std::vector<Member*>& order,
+                                      ClientWrite& write);
   [[nodiscard]] Task<Receipt> resend(const Context& context, const Member& primary,
                                      const std::string& key);
   [[nodiscard]] Result<std::vector<Member*>> candidates(const WriteOptions& options) const;
@@ -71,6 +73,7 @@ class WritePath {
   World& world_ = background_.world();
   const GroupOptions& options_ = replicas_.options();
   CommitTracker commits_{world_, replicas_};
+  StreamedPuts streamed_;
   KeyRwLocks locks_{world_};  ///< exclusive for a conditional write, shared for other writes
 };
 

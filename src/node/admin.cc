@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "node/settings.h"
+#include "objects/uploads_table.h"
 #include "repair/review.h"
 #include "repair/versions.h"
-#include "transfer/gc.h"
 
 namespace godwit::node {
 
@@ -67,31 +67,15 @@ Result<void> renew_nodes(Session& session, const NodeLink& nodes) {
 }
 
 Task<std::uint64_t> expire_uploads(Session& session, Duration age) {
-  struct LastError final : transfer::Observer {
-    void on_event(const transfer::Event& event) override {
-      if (event.error != nullptr) result = std::unexpected(*event.error);
-    }
-    void on_start(const transfer::Progress& /*progress*/) override {}
-    Result<void> result;
-  };
-  constexpr Duration kTimeout = std::chrono::minutes(10);
-  const std::string all_keys;
-  std::uint64_t total = 0;
-  const std::vector<group::Member*> members = session.stores().replicas().members();
-  for (group::Member* const member : members) {
-    const Context context = session.context(kTimeout, "expire-uploads");
-    const FailureLog::Activity activity{"expire incomplete uploads", member->replica->name()};
-    LastError errors;
-    const auto summary = co_await transfer::gc(context, member->replica->store(), all_keys, age,
-                                               transfer::Run::real, errors);
-    if (summary) {
-      total += summary->removed;
-    } else {
-      errors.result = std::unexpected(summary.error());
-    }
-    session.stores().replicas().failures().record(activity, errors.result);
-  }
-  co_return total;
+  constexpr Duration kRequestTimeout = std::chrono::minutes(1);
+  const group::ReplicaSet& replicas = session.stores().replicas();
+  const objects::UploadTable uploads({.group = &session.group(),
+                                      .context = session.streaming_context({}, "expire-uploads"),
+                                      .timeout = kRequestTimeout,
+                                      .has_primary = replicas.roles().has_primary});
+  const Result<std::uint64_t> expired = co_await uploads.sweep(age);
+  replicas.failures().record({"expire incomplete uploads", ""}, expired);
+  co_return expired.value_or(0);
 }
 
 Task<std::vector<StoreProbe>> probe(Session& session) {

@@ -25,8 +25,8 @@ namespace godwit::node {
 [[nodiscard]] Result<void> set_alerts(Session& session, const AlertLimits& alerts);
 [[nodiscard]] Result<void> renew_nodes(Session& session, const NodeLink& nodes);
 [[nodiscard]] Task<std::vector<StoreProbe>> probe(Session& session);
-/// Aborts the multipart uploads at this node's stores that started more than `age` ago. Returns
-/// their number. A store's errors go to the group's `FailureLog`, and from there to its status.
+/// Runs objects::UploadTable::sweep, and returns the number of expired uploads. Errors go to the
+/// group's `FailureLog`, and from there to its status.
 [[nodiscard]] Task<std::uint64_t> expire_uploads(Session& session, Duration age);
 
 // Switchover and failover.

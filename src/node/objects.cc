@@ -14,9 +14,9 @@ ReadOptions with_default_region(const Session& session, ReadOptions options) {
   return options;
 }
 
-/// Rejects the keys of system records, which a group would serve.
+/// Rejects the keys of system records and upload parts, which a group would serve.
 Result<void> check_readable(const std::string& key) {
-  return replica::is_system_key(key) ? check_user_key(key) : Result<void>();
+  return replica::is_system_or_part_key(key) ? check_user_key(key) : Result<void>();
 }
 
 Head take_head(group::ReadResult& read) {

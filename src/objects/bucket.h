@@ -47,8 +47,7 @@ struct Bucket {
   Context context;  ///< has no deadline
   Duration timeout{};
   ReadOptions reads;  ///< the options for every read
-  /// If true, a read returns a write only once the write has the copies that its mode requires.
-  bool reads_only_committed = false;
+  bool has_primary = false;
   /// Null if this value stands for a whole group, as in the HTTP API, instead of an S3 bucket.
   std::shared_ptr<BucketState> state = {};
 

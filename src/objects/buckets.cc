@@ -53,7 +53,7 @@ S3Result<Bucket> Buckets::resolve(const BucketLocation& location,
                 .context = group.context.with_request_id(request_id),
                 .timeout = group.timeout,
                 .reads = {.region = group.region},
-                .reads_only_committed = group.has_primary};
+                .has_primary = group.has_primary};
 }
 
 bool Buckets::is_known(const std::string& name) const {

@@ -7,8 +7,8 @@
 #include "base/checksum.h"
 #include "http/calls.h"
 #include "peers/remote_store.h"
-#include "peers/remote_uploads.h"
 #include "peers/wire.h"
+#include "replica/upload_state.h"
 
 namespace godwit::peers {
 namespace {
@@ -33,18 +33,15 @@ struct ForwardedBody final : Body {
   Bytes bytes_read = 0;
 };
 
-/// Maximum size of the serialized part list of a multipart upload, enough for 10,000 parts.
-constexpr Bytes kMaxUploadedSize = 2 * kMiB;
-
 /// Prepares the body of a put or of an upload completion. The result may refer to `uploaded`.
 Task<transfer::PrefetchedBody> receive_body(const std::string& name, const Forwarded& call,
                                             ForwardedBody& bytes, transfer::Uploaded& uploaded) {
   transfer::Incoming incoming{&bytes, bytes.exchange.body_size(), call.s3_etag, call.etag};
   incoming.interrupt = [&exchange = bytes.exchange] { exchange.abort_body(); };
   if (name == "complete") {
-    GODWIT_CO_TRY(const std::string text, co_await read_all(bytes, kMaxUploadedSize));
-    GODWIT_CO_CHECK(decode_into(text, uploaded));
-    incoming = {.size = uploaded.size(), .uploaded = &uploaded};
+    GODWIT_CO_TRY(const std::string text, co_await read_all(bytes, replica::kMaxUploadStateSize));
+    GODWIT_CO_TRY(uploaded, replica::decode_part_list(text));
+    incoming = {.size = uploaded.size(), .etag = uploaded.etag, .uploaded = &uploaded};
   }
   co_return co_await transfer::prefetch_body(incoming);
 }
@@ -100,14 +97,6 @@ Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, Pri
   const bool is_write = name == "put" || name == "complete" || name == "remove";
   std::string arguments =
       from_base64(exchange.head().headers.find(http::kArgumentsHeader).value_or("")).value_or("");
-  constexpr std::string_view kUploadsPrefix = "uploads/";
-  if (name.starts_with(kUploadsPrefix)) {
-    ForwardedBody bytes(exchange);
-    auto response = serve_upload_call(context, group, name.substr(kUploadsPrefix.size()), arguments,
-                                      {&bytes, exchange.body_size().value_or(0)});
-    co_await http::serve_call(context.world(), exchange, std::move(response), &bytes.is_reading);
-    co_return Result<void>();
-  }
   if (!is_write) {
     GODWIT_CO_TRY(arguments, co_await exchange.read_body(kMaxArgumentsSize));
   }

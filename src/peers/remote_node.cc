@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "peers/remote_uploads.h"
+#include "replica/upload_state.h"
 
 namespace godwit::peers {
 namespace {
@@ -32,7 +32,7 @@ Task<std::string> send_write(const Context& context, const http::RpcClient& node
   const std::string arguments = pack_call(context, std::move(call));
   if (body != nullptr && body->rest.uploaded != nullptr) {
     name = "complete";
-    buffered = uploaded = pack(*body->rest.uploaded);
+    buffered = uploaded = replica::encode_part_list(*body->rest.uploaded);
   } else if (body != nullptr && !body->is_whole) {
     ChainedBody bytes(as_bytes(body->begun), *body->rest.body);
     const Bytes size = body->rest.size.value_or(http::kUnknownSize);
@@ -48,8 +48,7 @@ RemoteNode::RemoteNode(const Transports& transports, const RemoteOptions& option
     : peer_(peer),
       // Use separate connections, so that heartbeats never queue behind copies.
       heartbeats_(transports.nodes, options.node, options.calls() + "primary/", http::Lane::second),
-      calls_(transports.forwarded, options.node, options.calls() + "primary/"),
-      uploads_(make_remote_uploads(calls_, options.name)) {}
+      calls_(transports.forwarded, options.node, options.calls() + "primary/") {}
 
 void RemoteNode::set_token(const std::string& token) {
   heartbeats_.set_token(token);

@@ -41,7 +41,6 @@ class RemoteNode final : public primary::OtherNode {
                                 const std::string& key, const ReadOptions& options) override;
   [[nodiscard]] Task<primary::NewestRecord> newest(const Context& context, const GroupState& state,
                                                    const std::string& key) override;
-  [[nodiscard]] Multipart& uploads() override { return *uploads_; }
   [[nodiscard]] Task<std::vector<ListEntry>> list(const Context& context, const GroupState& state,
                                                   const ListOptions& range) override;
   [[nodiscard]] Task<MoveReport> move_primary(const Context& context, const GroupState& state,
@@ -51,7 +50,6 @@ class RemoteNode final : public primary::OtherNode {
   RemotePeer& peer_;
   http::RpcClient heartbeats_;
   http::RpcClient calls_;
-  std::unique_ptr<Multipart> uploads_;
   bool refuses_ = false;
 };
 

@@ -36,21 +36,13 @@
 ///
 ///   primary/heartbeat  Heartbeat                   -> Heartbeat
 ///   primary/put        body: the object            -> WriteResult
-///   primary/complete   body: Uploaded              -> WriteResult
+///   primary/complete   body: the part list         -> WriteResult
 ///   primary/remove     empty body                  -> WriteResult
 ///   primary/get                                    -> the body, with Head in kInfoHeader
 ///   primary/head                                   -> Head
 ///   primary/newest                                 -> NewestRecord
 ///   primary/list                                   -> a page of ListEntry
 ///   primary/move                                   -> MoveReport
-///
-/// The calls of Multipart for the primary's store take an `UploadCall`:
-///
-///   primary/uploads/create                         -> UploadId
-///   primary/uploads/put_part  body: the part       -> PartInfo
-///   primary/uploads/parts                          -> a list of PartInfo
-///   primary/uploads/abort                          -> nothing
-///   primary/uploads/list                           -> a list of UploadId
 ///
 /// Arguments and responses use the encoding of base/described.h. The descriptions at the end of
 /// this file list the fields that are sent.
@@ -124,14 +116,6 @@ struct Forwarded {
   bool keeps_replaced = false;          ///< see group::ClientWrite
 };
 
-/// The arguments of a multipart call. Each call uses only the fields that it needs.
-struct UploadCall {
-  std::string store;
-  UploadId upload;  ///< only `key` is set for `create`, and for `list`, where it is the prefix
-  Metadata metadata = {};
-  std::uint32_t part = 0;
-};
-
 /// The result of a forwarded write. A write with too few acknowledgements sets both fields.
 struct WriteResult {
   std::optional<Error> error;
@@ -189,7 +173,6 @@ BOOST_DESCRIBE_STRUCT(Forwarded, (),
                       (state, timeout, key, write, replaced, read, list, move, s3_etag, etag,
                        deadline, keeps_replaced))
 BOOST_DESCRIBE_STRUCT(RemoteObjectInfo, (), (info, etag_is_md5))
-BOOST_DESCRIBE_STRUCT(UploadCall, (), (store, upload, metadata, part))
 BOOST_DESCRIBE_STRUCT(WriteResult, (), (error, receipt, should_retry, replaced))
 BOOST_DESCRIBE_STRUCT(PushResult, (), (error, holding))
 
@@ -214,10 +197,6 @@ BOOST_DESCRIBE_STRUCT(SelfReport, (),
                        replicated, bytes, counted_since, is_scanned, sync))
 }  // namespace godwit::replica
 
-namespace godwit::transfer {
-BOOST_DESCRIBE_STRUCT(Uploaded, (), (store, upload, parts))
-}  // namespace godwit::transfer
-
 namespace godwit::primary {
 BOOST_DESCRIBE_STRUCT(ClockReading, (), (process, time))
 BOOST_DESCRIBE_STRUCT(Heartbeat, (),
@@ -237,8 +216,6 @@ BOOST_DESCRIBE_STRUCT(Metadata, (),
 BOOST_DESCRIBE_STRUCT(ObjectInfo, (), (key, size, etag, modified, metadata, parts, part_size))
 BOOST_DESCRIBE_STRUCT(Head, (), (info, version, from))
 BOOST_DESCRIBE_STRUCT(ListEntry, (), (key, size, etag, modified, is_prefix))
-BOOST_DESCRIBE_STRUCT(UploadId, (), (key, id, started))
-BOOST_DESCRIBE_STRUCT(PartInfo, (), (number, size, etag))
 BOOST_DESCRIBE_STRUCT(ByteRange, (), (offset, size))
 BOOST_DESCRIBE_STRUCT(GetOptions, (), (range, if_match))
 BOOST_DESCRIBE_STRUCT(ListOptions, (), (prefix, start_after, end_before, depth, page_size))

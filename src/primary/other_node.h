@@ -74,9 +74,6 @@ class OtherNode {
                                         const std::string& key, const ReadOptions& options) = 0;
   [[nodiscard]] virtual Task<NewestRecord> newest(const Context& context, const GroupState& state,
                                                   const std::string& key) = 0;
-  /// Returns the multipart upload API of the node's store, usable while that store is the primary.
-  /// Completing an upload and copying parts are not supported.
-  [[nodiscard]] virtual Multipart& uploads() = 0;
   /// Returns the first page of a listing.
   [[nodiscard]] virtual Task<std::vector<ListEntry>> list(const Context& context,
                                                           const GroupState& state,

@@ -60,10 +60,6 @@ class PrimaryReplica final : public group::GroupInterface {
                                               const ReadOptions& options) override {
     return reads_.list(range, options);
   }
-  [[nodiscard]] Task<group::UploadStore> uploads(const Context& context,
-                                                 const std::string& store) override {
-    return writes_.uploads(context, store);
-  }
   [[nodiscard]] group::LocalView& local_view() override { return group_->local_view(); }
   [[nodiscard]] GroupStatus status() const override;
   [[nodiscard]] ReplicationMetrics metrics() const override;

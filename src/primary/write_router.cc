@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "primary/write_fence.h"
+#include "replica/upload_state.h"
 
 namespace godwit::primary {
 namespace {
@@ -91,7 +92,7 @@ asio::awaitable<WriteAttempt> WriteRouter::attempt(const Context& context, Membe
   // A retry supersedes a write of unknown outcome, but would evaluate a condition a second time.
   const bool is_harmless = error.outcome() == Outcome::not_applied ||
                            (error.outcome() == Outcome::unknown && !write.options.expected);
-  const bool has_body = !write.is_large() || !fence.has_started();
+  const bool has_body = !write.is_streamed() || !fence.has_started();
   attempt.should_retry = fence.has_rejected();
   if (!attempt.should_retry && is_harmless && has_body) {
     attempt.should_retry = co_await locator_.should_retry(context, error, epoch);
@@ -107,6 +108,10 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
   const CommitGate::Observation observed{.epoch = role_.epoch()};
   const Mode mode = write.options.mode.value_or(node_.group.options().mode);
   GODWIT_CO_CHECK(co_await gate_.admit_write(context, primary, mode));
+  if (!takeover_.is_done() && write.upload() != nullptr) {
+    const std::string record = replica::upload_record_key(write.upload()->id);
+    GODWIT_CO_CHECK(co_await takeover_.fetch(context, primary, record));
+  }
   if (!takeover_.is_done() && write.options.expected) {
     GODWIT_CO_CHECK(co_await takeover_.fetch(context, primary, write.key));
   } else if (!takeover_.is_done()) {
@@ -119,22 +124,15 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
   auto written = co_await node_.group.writes().write_to(context, order, write);
   if (is_watched) node_.detector.client_writes().end(written);
   node_.detector.record_write(primary, written);
-  if (write.body != nullptr) monitor_.record_put(primary, written);
+  // A store that refuses parts may still have room for other writes.
+  if (write.body != nullptr && !write.key.starts_with(kPartKeys))
+    monitor_.record_put(primary, written);
   // A failed condition reveals the key's state, like a read.
   if (!written && write.options.expected && written.error().code() == Code::precondition_failed) {
     GODWIT_CO_CHECK(co_await inherited_.secure(context, primary, write.key));
     GODWIT_CO_CHECK(co_await gate_.confirm_read(context, primary, write.key, observed));
   }
   co_return written;
-}
-
-Task<group::UploadStore> WriteRouter::uploads(const Context& context, const std::string& store) {
-  GODWIT_CO_TRY(const PrimaryLocation primary, co_await locator_.until_serving(context));
-  const std::string name = role_.primary();
-  if (!store.empty() && store != name) co_return group::upload_elsewhere(store);
-  if (primary.remote != nullptr) co_return group::UploadStore{name, &primary.remote->uploads()};
-  node_.detector.record_use();
-  co_return co_await node_.group.uploads(context, name);
 }
 
 }  // namespace godwit::primary

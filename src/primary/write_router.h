@@ -31,8 +31,6 @@ class WriteRouter {
                                                               group::ClientWrite& write,
                                                               std::uint32_t epoch,
                                                               ClockReading deadline);
-  /// See GroupInterface::uploads.
-  [[nodiscard]] Task<group::UploadStore> uploads(const Context& context, const std::string& store);
 
  private:
   [[nodiscard]] Task<PrimaryLocation> until_writable(const Context& context,

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "replica/upload_state.h"
+
 namespace godwit::replica {
 
 using catalog::CatalogTables;
@@ -142,7 +144,8 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const Record& offer
     Effect effect = effect_of(offer, old, tables.self().clock);
     // A retained version that loses to a delete has expired, so it needs no archive entry.
     if (is_version_key(key) && !effect.after) effect.loser.reset();
-    if (is_system_key(key)) effect.loser.reset();  // the row keeps the value
+    if (key.starts_with(kPartKeys)) effect.loser.reset();  // a part can only lose to its deletion
+    if (is_system_key(key)) effect.loser.reset();          // the row keeps the value
     if (effect.loser && effect.loser != archived) {
       effect.is_peer_loser = std::ranges::count(peers, effect.loser->dot.replica) > 0;
     } else if (effect.before == effect.after) {
@@ -188,9 +191,51 @@ Task<StoredObject> Applier::update_store(const Context& context, const Held& hel
     if (!kept) co_return intents_.end_unsent(held, std::move(kept).error());
   }
   const bool is_offered = effect.after == core_.winner(offer.record.versions);
-  const Fetcher::Source source = is_offered ? Fetcher::Source::of(peer, offer) : kAnySource;
+  Fetcher::Source source = is_offered ? Fetcher::Source::of(peer, offer) : kAnySource;
   const auto replaced = unchanged(has_object ? std::optional(effect.stored.etag) : std::nullopt);
-  co_return co_await installer_.install(context, held, effect.after, replaced, source);
+  Result<Fetcher::Assembly> assembly;
+  if (effect.after && !source.part_sizes.empty() && !offer.key.starts_with(kOwnKeys)) {
+    assembly = co_await gather_parts(context, peer, offer.key, effect.after->dot);
+    if (assembly) source.assembly = &*assembly;  // otherwise, the object is copied as usual
+  }
+  auto stored = co_await installer_.install(context, held, effect.after, replaced, source);
+  if (stored && offer.key.starts_with(kPartKeys)) {
+    co_await fetcher_.assembler().update_draft(context, held);
+  }
+  co_return stored;
+}
+
+/// Copies the missing parts of the upload that `write` completed.
+/// Errors: also not_found if `write` completed no upload, or the parts have been deleted.
+Task<Fetcher::Assembly> Applier::gather_parts(const Context& context, Peer& peer,
+                                              const std::string& key, catalog::Dot write) {
+  GODWIT_CO_TRY(ObjectInfo object, co_await peer.store().head(context, key));
+  const auto stamp = core_.stamp(object, key);
+  const auto name = object.metadata.user.find(kPartListMetadata);
+  if (!stamp || stamp->dot != write || name == object.metadata.user.end()) {
+    co_return no_such_object();
+  }
+  const std::string list_key = std::string(kPartKeys) + name->second;
+  GODWIT_CO_CHECK(co_await fetch_if_absent(context, peer, list_key));
+  GODWIT_CO_TRY(const std::string list,
+                co_await fetcher_.assembler().read_state(context, list_key));
+  GODWIT_CO_TRY(transfer::Uploaded upload, decode_part_list(list));
+  if (upload.size() != object.size) co_return no_such_object();
+  for (const transfer::UploadedPart& part : upload.parts) {
+    GODWIT_CO_CHECK(co_await fetch_if_absent(context, peer, part_key(upload.id, part)));
+  }
+  co_return Fetcher::Assembly{std::move(upload), std::move(object)};
+}
+
+Task<void> Applier::fetch_if_absent(const Context& context, Peer& peer, std::string key) {
+  GODWIT_CO_TRY(bool is_present, co_await fetcher_.assembler().has_object(key));
+  if (is_present) co_return Result<void>();
+  GODWIT_CO_TRY(const FeedEntry offer, co_await peer.read_key(context, key));
+  if (offer.record.versions.empty()) co_return no_such_object();
+  GODWIT_CO_CHECK(co_await apply(context, peer, offer));
+  GODWIT_CO_TRY(is_present, co_await fetcher_.assembler().has_object(key));
+  if (!is_present) co_return no_such_object();
+  co_return Result<void>();
 }
 
 /// Keeps a copy of the current version, which the peer's change `offer` replaces.

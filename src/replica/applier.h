@@ -33,6 +33,9 @@ class Applier {
   [[nodiscard]] PushInbox& pushes() { return core_.pushes; }
   /// Fetches each reachable peer's versions of `key` and updates this replica now. Best effort.
   [[nodiscard]] asio::awaitable<void> catch_up(const Context& context, const std::string& key);
+  /// Copies `key` from `peer`, unless this store has an object for the key.
+  /// Errors: also not_found if the store still has no such object.
+  [[nodiscard]] Task<void> fetch_if_absent(const Context& context, Peer& peer, std::string key);
   /// Durably records how far a peer's change feed has been applied.
   [[nodiscard]] Task<void> save_progress(const FeedProgress& progress);
   /// Forgets peers that left the group. If such a peer returns, its feed is read from the start.
@@ -58,6 +61,8 @@ class Applier {
   [[nodiscard]] Task<catalog::StoredObject> update_store(const Context& context, const Held& held,
                                                          const Effect& effect, Peer& peer,
                                                          const catalog::FeedEntry& offer);
+  [[nodiscard]] Task<Fetcher::Assembly> gather_parts(const Context& context, Peer& peer,
+                                                     const std::string& key, catalog::Dot write);
   [[nodiscard]] Task<void> retain_replaced(const Context& context, const Held& held,
                                            const Effect& effect, Peer& peer,
                                            const catalog::FeedEntry& offer);

@@ -28,7 +28,8 @@ struct PageBuilder {
   std::vector<ListEntry> page = {};
 
   kv::WalkStep add(std::string_view key, catalog::Entry& entry) {
-    if (key.starts_with(kOwnKeys) && !is_system_key(range.prefix)) return skip_prefix(kOwnKeys);
+    if (key.starts_with(kOwnKeys) && !is_system_or_part_key(range.prefix))
+      return skip_prefix(kOwnKeys);
     const std::string_view folder = common_prefix(range, key);
     const std::string_view name = folder.empty() ? key : folder;
     if (!range.end_before.empty() && name >= range.end_before) return {.stops = true};

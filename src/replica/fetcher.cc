@@ -10,6 +10,7 @@
 #include "store/etag.h"
 #include "transfer/comparison.h"
 #include "transfer/content_check.h"
+#include "transfer/modified.h"
 
 namespace godwit::replica {
 namespace {
@@ -55,6 +56,17 @@ PushedObject record_object(const ReplicaOptions& options, const Fetcher::CopyReq
   return object;
 }
 
+/// Adds the request's precondition to `options`, or checks it now if the store cannot.
+Task<void> apply_precondition(const Context& context, Store& store,
+                              const Fetcher::CopyRequest& request, PutOptions& options) {
+  if (!can_check(store, request.replaced.condition)) {
+    co_return co_await check_replaced(context, store, request.target_key, request.replaced);
+  }
+  options.condition = request.replaced.condition;
+  options.etag = request.replaced.etag;
+  co_return Result<void>();
+}
+
 /// Writes a pushed object to `store`, with the same checks as a copy from the writer's store.
 Task<catalog::StoredObject> put_pushed(const Context& context, Store& store,
                                        const Fetcher::CopyRequest& request,
@@ -68,12 +80,7 @@ Task<catalog::StoredObject> put_pushed(const Context& context, Store& store,
   PutOptions options{.metadata = object.metadata, .content_etag = object.md5};
   if (store.capabilities().keeps_modified) options.modified = object.modified;
   if (key != request.key) prepare_archive_copy(request.key, options);
-  if (can_check(store, request.replaced.condition)) {
-    options.condition = request.replaced.condition;
-    options.etag = request.replaced.etag;
-  } else {
-    GODWIT_CO_CHECK(co_await check_replaced(context, store, key, request.replaced));
-  }
+  GODWIT_CO_CHECK(co_await apply_precondition(context, store, request, options));
   ViewBody body(as_bytes(object.body));
   const Upload upload{.body = &body, .size = object.body.size()};
   GODWIT_CO_TRY(PutResult stored, co_await store.put(context, key, upload, options));
@@ -163,6 +170,14 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
   if (pushed && !request.stamp) {
     co_return co_await put_pushed(context, core_.store, request, *pushed);
   }
+  if (first.assembly != nullptr) {
+    auto assembled = co_await assemble(context, first, request);
+    if (assembled || assembled.error().outcome() != Outcome::not_applied ||
+        assembled.error().code() == Code::precondition_failed) {
+      co_return assembled;
+    }
+    core_.report("assemble an upload, which is therefore copied", assembled);
+  }
   std::vector<Source> all;
   if (first.replica != nullptr) all.push_back(first);
   if (auto safety_copy = core_.exposed.safety_key(request.key, request.version.dot)) {
@@ -199,6 +214,20 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
     if (is_final || last.outcome() != Outcome::not_applied) break;
   }
   co_return fail(std::move(last).at(location_of(core_.store, "copy", request.key)));
+}
+
+/// Builds the version from the local parts that `source.assembly` lists.
+Task<catalog::StoredObject> Fetcher::assemble(const Context& context, const Source& source,
+                                              const CopyRequest& request) {
+  const auto& [upload, object] = *source.assembly;
+  PutOptions options{.metadata = object.metadata};
+  options.metadata.storage_class.clear();  // a copy gets the default class of its own store
+  if (core_.store.capabilities().keeps_modified) options.modified = transfer::modified_of(object);
+  GODWIT_CO_CHECK(co_await apply_precondition(context, core_.store, request, options));
+  GODWIT_CO_TRY(PutResult put, co_await assembler_.assemble(context, request.target_key, upload,
+                                                            std::move(options)));
+  co_return catalog::StoredObject{
+      .size = object.size, .etag = std::move(put.etag), .part_sizes = source.part_sizes};
 }
 
 Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const CopyRequest& request,

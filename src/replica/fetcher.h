@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "replica/assembler.h"
 #include "replica/rewritten_keys.h"
 #include "replica/store_trust.h"
 #include "store/objects.h"
@@ -26,17 +27,24 @@ class Fetcher {
   /// Returns the limit on copies from other stores, which applies while this replica is a target.
   [[nodiscard]] transfer::BandwidthLimiter& bandwidth() { return bandwidth_; }
   /// Returns the bytes that all copies to this replica have transferred, including unfinished ones.
-  [[nodiscard]] Bytes copied_bytes() const { return copies_.bytes(); }
+  [[nodiscard]] Bytes copied_bytes() const { return copies_.bytes() + assembler_.copied_bytes(); }
+  [[nodiscard]] Assembler& assembler() { return assembler_; }
 
   /// Returns every peer's versions of `key`. Errors: unavailable if any peer does not respond.
   [[nodiscard]] Task<std::vector<catalog::Record>> peer_records(const Context& context,
                                                                 const std::string& key) const;
 
+  /// The result of a multipart upload whose parts are all in this replica's store.
+  struct Assembly {
+    transfer::Uploaded upload;
+    ObjectInfo object;  ///< the attributes of a peer's copy
+  };
   /// A location that is expected to hold a version.
   struct Source {
     Peer* replica = nullptr;
     ListEntry row;
     std::vector<Bytes> part_sizes = {};  ///< part sizes of a multipart object; empty if unknown
+    const Assembly* assembly = nullptr;  ///< if set, `fetch` tries the local parts first
 
     /// Returns the location of the object that `peer` announced in the change feed entry `offer`.
     [[nodiscard]] static Source of(Peer& peer, const catalog::FeedEntry& offer) {
@@ -89,6 +97,8 @@ class Fetcher {
     std::vector<Source> all;
     std::optional<Error> unreachable;  ///< set if an unreachable peer may also hold the version
   };
+  [[nodiscard]] Task<catalog::StoredObject> assemble(const Context& context, const Source& source,
+                                                     const CopyRequest& request);
   [[nodiscard]] Task<Sources> sources(const Context& context, const CopyRequest& request);
   [[nodiscard]] Task<catalog::StoredObject> copy(const Context& context, const Source& source,
                                                  const CopyRequest& request);
@@ -108,6 +118,7 @@ class Fetcher {
   const StoreTrust& trust_;
   transfer::Copies copies_;
   transfer::BandwidthLimiter bandwidth_{core_.world, {}};
+  Assembler assembler_{core_};
   RewrittenKeys rewritten_;
   std::uint64_t archived_ = 0;
 };

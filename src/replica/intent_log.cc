@@ -56,10 +56,6 @@ Task<StoredObject> send_removal(const Context& context, Store& store, const std:
   co_return StoredObject();
 }
 
-/// Returns true if the pending write is a multipart upload's completion. Such an object has no
-/// write ID, so it would pass for another program's write if it arrived after being abandoned.
-bool may_lack_stamp(const catalog::KeyState& state) { return !state.expected_object.etag.empty(); }
-
 }  // namespace
 
 IntentLog::IntentLog(ReplicaCore& core, SafetyCopies& safety_copies, Reconcile reconcile)
@@ -398,7 +394,7 @@ Task<bool> IntentLog::try_resolve(const Context& context, const Held& held, IfUn
   GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   if (state.pending) {
     // Nobody has observed a pending write of an exposed key, so its outcome does not matter.
-    const bool is_unobserved = core_.exposed.contains(key) && !may_lack_stamp(state);
+    const bool is_unobserved = core_.exposed.contains(key);
     bool has_ended = false;
     if (!is_unobserved) {
       GODWIT_CO_TRY(has_ended, co_await finish_if_known(context, held, state));
@@ -428,12 +424,7 @@ Task<bool> IntentLog::finish_if_known(const Context& context, const Held& held,
   GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
   const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
   const Dot& intended = *state.pending;
-  // A multipart upload has no write ID in its metadata, so match its ETag. If the previous object
-  // had the same ETag, a match counts only once the write can no longer arrive.
-  const bool is_expected_object = object && !stamp && !object->etag.empty() &&
-                                  object->etag == state.expected_object.etag &&
-                                  (is_over || object->etag != state.stored.etag);
-  const Dot found = stamp ? stamp->dot : is_expected_object ? intended : kNoObject;
+  const Dot found = stamp ? stamp->dot : kNoObject;
   // A missing object does not prove that the delete ran: the key may have been absent before.
   const bool is_applied = found == intended && (intended != kNoObject || (is_over && !object));
   if (!is_applied && !is_over) co_return false;
@@ -458,7 +449,7 @@ Task<bool> IntentLog::abandon(const Context& context, const Held& held,
                               const catalog::KeyState& state) {
   const std::string& key = held.key();
   const bool can_arrive = core_.world.mono_now() < in_doubt_.at(key);
-  if (may_lack_stamp(state) || (can_arrive && !core_.exposed.has_room(key))) co_return false;
+  if (can_arrive && !core_.exposed.has_room(key)) co_return false;
   if (core_.exposed.contains(key)) co_return co_await log_abandoned(held, state, std::nullopt);
   core_.exposed.expose(key, core_.world.random());
   auto is_abandoned = co_await abandon_first(context, held, state);

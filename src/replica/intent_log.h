@@ -14,7 +14,7 @@ struct LocalWrite {
   catalog::VersionVector replaced = {};  ///< also replace these versions, even if not seen here
   /// If set, replace exactly these versions instead of all known versions.
   std::optional<catalog::VersionVector> merged = {};
-  catalog::StoredObject expected_object = {};  ///< predicted ETag and part sizes
+  catalog::StoredObject expected_object = {};  ///< the part sizes
   WriteGuard guard = {};                       ///< consulted at WriteStage::starting
   catalog::SharedContent content = {};         ///< the attributes that are known in advance
 };

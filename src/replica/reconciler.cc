@@ -27,6 +27,11 @@ std::unexpected<Error> awaits_survey(const Store& store, const std::string& key)
                   .at(location_of(store, "head", key)));
 }
 
+/// Returns true for retained versions and the parts of uploads, which are never overwritten.
+bool is_immutable(std::string_view key) {
+  return is_version_key(key) || key.starts_with(kPartKeys);
+}
+
 }  // namespace
 
 Task<std::optional<Version>> Reconciler::match(const std::string& key, const ObjectInfo* object) {
@@ -62,9 +67,9 @@ std::optional<Version> Reconciler::match(const std::string& key, const ObjectInf
 Task<KeyRecord> Reconciler::key_record(const std::string& key) const {
   GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   const auto expected = core_.winner(state.record.versions);
-  // Saved copies of old versions are immutable, so treat a change as damage, not as a new write.
-  const bool is_at_target = !importer_.accepts_writes() || (expected && is_version_key(key));
-  const bool may_be_external = !is_version_key(key) && !intents_.was_abandoned(key);
+  // Treat a change of an immutable object as damage, not as a new write.
+  const bool is_at_target = !importer_.accepts_writes() || (expected && is_immutable(key));
+  const bool may_be_external = !is_immutable(key) && !intents_.was_abandoned(key);
   co_return KeyRecord{
       .expected = expected,
       .stored = state.stored,
@@ -146,7 +151,7 @@ Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const
     co_return ExternalChange::none;
   }
   const Detection& detection = core_.options.detection;
-  const bool is_user_key = !is_version_key(held.key());
+  const bool is_user_key = !is_immutable(held.key());
   if (options.absence == Absence::ignore && is_user_key) co_return ExternalChange::kept;
   const bool may_predate_promotion =
       core_.is_unscanned_source() && record.expected && record.expected->epoch < core_.roles.epoch;
@@ -278,7 +283,7 @@ Task<ExternalChange> Reconciler::reconcile_object(const Context& context, const 
   // The object appears to be an overwritten version, so replace it. If in doubt, archive the object
   // first, because someone may have written the old content deliberately.
   const bool is_replaced = finding == Finding::replaced_write;
-  if (!is_replaced || !(trust_.copy() || is_version_key(key))) {
+  if (!is_replaced || !(trust_.copy() || is_immutable(key))) {
     const Dot dot = is_replaced ? stamp->dot : dot_of_external(core_.catalog, object);
     GODWIT_CO_CHECK(co_await fetcher_.archive_object(context, object, archive_key(dot, key)));
   }

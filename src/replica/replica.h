@@ -9,7 +9,6 @@
 #include "replica/scanner.h"
 #include "replica/tombstone_collector.h"
 #include "replica/writer.h"
-#include "transfer/staged_uploads.h"
 
 namespace godwit::replica {
 
@@ -72,8 +71,6 @@ class Replica final : public Peer {
   /// Returns the key's versions, once the outcome of any earlier write of the key is known.
   [[nodiscard]] Task<catalog::FeedEntry> read_resolved_key(const Context& context,
                                                            const std::string& key);
-  /// Returns the staging area for the parts of S3 multipart uploads, which `put` then completes.
-  [[nodiscard]] Multipart& uploads() { return staged_.or_native(); }
 
   // Components. The references are valid for the lifetime of this replica.
 
@@ -81,6 +78,7 @@ class Replica final : public Peer {
   [[nodiscard]] catalog::Catalog& catalog() { return *catalog_; }
   [[nodiscard]] StoreTrust& trust() { return trust_; }
   [[nodiscard]] Applier& applier() { return applier_; }
+  [[nodiscard]] Assembler& assembler() { return fetcher_.assembler(); }
   [[nodiscard]] Importer& importer() { return importer_; }
   [[nodiscard]] Reconciler& reconciler() { return reconciler_; }
   [[nodiscard]] Scanner& scanner() { return scanner_; }
@@ -132,7 +130,6 @@ class Replica final : public Peer {
 
   const std::string no_error_ = {};  ///< a local replica is always reachable
   std::unique_ptr<Store> store_;
-  transfer::StagedUploads staged_{*store_};
   std::unique_ptr<catalog::Catalog> catalog_;
   ReplicaCore core_;
   // Each component depends only on earlier members, apart from the constructor's callbacks.

@@ -72,7 +72,7 @@ struct ReplicaCore {
   }
   /// Returns true if versions of `key` are retained when they are replaced.
   [[nodiscard]] bool keeps_versions_of(const std::string& key) const {
-    return options.keep_versions > Duration::zero() && !is_version_key(key) && !is_system_key(key);
+    return options.keep_versions > Duration::zero() && !key.starts_with(kOwnKeys);
   }
   /// Returns the version that the conflict policy selects, or nullopt if `versions` is empty.
   [[nodiscard]] std::optional<catalog::Version> winner(

@@ -63,6 +63,8 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
   GODWIT_CO_CHECK(co_await scan_prefix(context, user_keys, scan));
   if (scan.options.absence == Absence::ignore) scan.options.absence = Absence::import;
   co_await scan_keys(context, scan.removed, scan);
+  const std::string part_keys(kPartKeys);
+  GODWIT_CO_CHECK(co_await scan_prefix(context, part_keys, scan));
   if (core_.keeps_versions_of(user_keys)) {
     const std::string version_keys(kVersionKeys);
     GODWIT_CO_CHECK(co_await scan_prefix(context, version_keys, scan));

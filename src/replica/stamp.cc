@@ -62,12 +62,14 @@ void put_stamp(Metadata& metadata, const Owner& owner, const Stamp& stamp) {
       text += fmt::format(",{:x}.{:x}", dot.replica, dot.counter);
     }
   }
+  metadata.user.erase(kPartListMetadata);  // describes an earlier write
   metadata.user[kStampMetadata] = std::move(text);
   metadata.user[kVersionMetadata] = stamp.version.to_text();
 }
 
 Metadata without_stamp(Metadata metadata) {
   metadata.user.erase(kStampMetadata);
+  metadata.user.erase(kPartListMetadata);
   metadata.user.erase(kVersionMetadata);
   metadata.user.erase("godwit-source");  // written by earlier releases
   return metadata;

@@ -3,6 +3,7 @@
 #include <string_view>
 
 #include "catalog/rows.h"
+#include "store/objects.h"
 
 /// System records are small objects in which godwit keeps its own replicated state, such as
 /// buckets and access keys. They are written, read and listed like other objects, except that:
@@ -22,6 +23,11 @@ inline constexpr Bytes kMaxSystemRecordSize = 64 * kKiB;
 
 [[nodiscard]] inline bool is_system_key(std::string_view key) {
   return key.starts_with(kSystemKeys);
+}
+
+/// Returns true for the internal keys that a group writes and lists on behalf of the object layer.
+[[nodiscard]] inline bool is_system_or_part_key(std::string_view key) {
+  return is_system_key(key) || key.starts_with(kPartKeys);
 }
 
 }  // namespace godwit::replica

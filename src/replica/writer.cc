@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "replica/archive.h"
+#include "store/errors.h"
 #include "store/etag.h"
 #include "transfer/modified.h"
 
@@ -21,12 +22,6 @@ HybridTime exact_time(WallTime time) {
   return {rounded.value + (rest << HybridTime::kCounterBits) / kNanoseconds};
 }
 
-StoredObject expected_object_of(const transfer::PrefetchedBody& body) {
-  const transfer::Uploaded* const uploaded = body.rest.uploaded;
-  return {.etag = uploaded == nullptr ? "" : compose_etag(uploaded->parts).value_or("unknown"),
-          .part_sizes = transfer::part_sizes_of(body)};
-}
-
 /// Writes `body` to the store, and returns the attributes for the catalog.
 Task<StoredObject> store_body(const Context& context, Store& store, const std::string& key,
                               transfer::PrefetchedBody& body, const PutOptions& options) {
@@ -35,6 +30,26 @@ Task<StoredObject> store_body(const Context& context, Store& store, const std::s
   co_return StoredObject{.size = body.is_whole ? body.begun.size() : body.rest.size.value_or(0),
                          .etag = std::move(put.etag),
                          .part_sizes = std::move(part_sizes)};
+}
+
+/// Like `store_body`, for the completion of an upload.
+Task<StoredObject> store_upload(const Context& context, Assembler& assembler,
+                                const std::string& key, const transfer::PrefetchedBody& body,
+                                PutOptions options) {
+  const transfer::Uploaded& upload = *body.rest.uploaded;
+  options.metadata.user[kPartListMetadata] = part_list_key(upload).substr(kPartKeys.size());
+  GODWIT_CO_TRY(PutResult put,
+                co_await assembler.assemble(context, key, upload, std::move(options)));
+  co_return StoredObject{.size = upload.size(),
+                         .etag = std::move(put.etag),
+                         .part_sizes = transfer::part_sizes_of(body)};
+}
+
+/// Returns true if an earlier attempt to complete `upload` has created `object`.
+bool is_result_of(const ObjectInfo& object, const transfer::Uploaded& upload) {
+  const auto list = object.metadata.user.find(kPartListMetadata);
+  return list != object.metadata.user.end() && upload_id_in(list->second) == upload.id &&
+         object.etag == upload.etag;
 }
 
 /// Returns the content of the system record that `request` writes.
@@ -75,7 +90,9 @@ std::shared_ptr<const PushedObject> object_to_push(const ReplicaCore& core,
 
 Task<Written> Writer::put(const Context& context, const std::string& key,
                           const PutRequest& request) {
-  GODWIT_CO_TRY(const Held held, co_await prepare(context, key, request.expected, request.guard));
+  const transfer::Uploaded* const upload = request.body.rest.uploaded;
+  GODWIT_CO_TRY(const Held held,
+                co_await prepare(context, key, request.expected, request.guard, upload));
   if (request.keeps_replaced) GODWIT_CO_CHECK(co_await archive_current(context, held));
   transfer::PrefetchedBody& body = request.body;
   PutOptions options{.metadata = request.metadata};
@@ -95,9 +112,10 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
     if (is_late) co_return Written{.stamp = {.version = version}, .is_superseded = true};
   }
   GODWIT_CO_CHECK(co_await version_keeper_.retain_current(context, held, *write.time));
-  write.expected_object = expected_object_of(body);
+  write.expected_object.part_sizes = transfer::part_sizes_of(body);
   const IntentLog::Send send = [&](const catalog::Intent& intent) {
     put_stamp(options.metadata, core_.options.owner_of(key), intents_.stamp(intent));
+    if (upload != nullptr) return store_upload(context, fetcher_.assembler(), key, body, options);
     return store_body(context, core_.store, key, body, options);
   };
   const auto resend = body.is_whole ? IntentLog::Resend::if_in_doubt : IntentLog::Resend::never;
@@ -108,10 +126,7 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
     co_return written;
   }
   written.object = object_to_push(core_, request, std::move(options.metadata), written);
-  if (body.rest.uploaded == nullptr) co_return written;
-  // S3 fixes a multipart upload's metadata at its start, before the write has an ID. Only the
-  // catalog can identify the object, by its ETag, so fsync the catalog before acknowledging.
-  GODWIT_CO_CHECK(co_await sync_catalog(context, core_.catalog, key));
+  if (key.starts_with(kPartKeys)) co_await fetcher_.assembler().update_draft(context, held);
   co_return written;
 }
 
@@ -124,17 +139,24 @@ Task<Written> Writer::remove(const Context& context, const std::string& key,
   const LocalWrite removal{.replaced = replaced, .guard = std::move(guard)};
   GODWIT_CO_TRY(const catalog::Intent intent, co_await intents_.remove(context, held, removal));
   if (is_system_key(key)) GODWIT_CO_CHECK(co_await sync_catalog(context, core_.catalog, key));
+  if (key.starts_with(kPartKeys)) co_await fetcher_.assembler().update_draft(context, held);
   co_return Written{.stamp = intents_.stamp(intent, time), .etag = {}};
 }
 
 /// Locks the key and checks the precondition `expected`. If the write depends on the current
-/// version, first makes the catalog agree with the store.
+/// version, first makes the catalog agree with the store. `upload` is set for a completion.
 Task<Held> Writer::prepare(const Context& context, const std::string& key,
-                           const std::optional<Expected>& expected, const WriteGuard& guard) {
-  GODWIT_CO_CHECK(is_system_key(key) ? check_key(key) : check_user_key(key));
+                           const std::optional<Expected>& expected, const WriteGuard& guard,
+                           const transfer::Uploaded* upload) {
+  GODWIT_CO_CHECK(is_system_or_part_key(key) ? check_key(key) : check_user_key(key));
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
   GODWIT_CO_TRY(Held held, co_await core_.locks.acquire(context, key));
   if (guard) GODWIT_CO_CHECK(guard(WriteStage::locked));
+  if (upload != nullptr) {
+    // Another completion may have responded already, and later writes must prevail over this one.
+    GODWIT_CO_TRY(const UploadRecord record, co_await fetcher_.assembler().find_upload(upload->id));
+    if (!record.is_open()) co_return no_such_upload();
+  }
   if (!expected && !core_.keeps_versions_of(key) && trust_.is_known()) co_return held;
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
   auto reconciled = co_await reconciler_.reconcile(context, held);
@@ -145,6 +167,7 @@ Task<Held> Writer::prepare(const Context& context, const std::string& key,
   // A late write may have arrived since the key was reconciled.
   if (!version && core_.exposed.contains(key)) co_return core_.in_doubt_error(key);
   if (!object) version.reset();
+  if (object && upload != nullptr && is_result_of(*object, *upload)) co_return held;
   const bool exists_as_expected = object.has_value() == expected->version.has_value();
   if (exists_as_expected && version == expected->version) co_return held;
   co_return fail(

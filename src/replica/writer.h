@@ -32,8 +32,8 @@ class Writer {
 
  private:
   [[nodiscard]] Task<Held> prepare(const Context& context, const std::string& key,
-                                   const std::optional<Expected>& expected,
-                                   const WriteGuard& guard);
+                                   const std::optional<Expected>& expected, const WriteGuard& guard,
+                                   const transfer::Uploaded* upload = nullptr);
   [[nodiscard]] Task<void> archive_current(const Context& context, const Held& held);
   [[nodiscard]] Task<catalog::VersionVector> merge_stored(const Context& context, const Held& held,
                                                           transfer::PrefetchedBody& body,

@@ -10,7 +10,6 @@
 #include "base/checksum.h"
 #include "transfer/part_layout.h"
 #include "transfer/part_tries.h"
-#include "transfer/staged_uploads.h"
 #include "world/condition.h"
 #include "world/io_threads.h"
 #include "world/signal.h"
@@ -159,7 +158,7 @@ Task<PutResult> put_parts(const Context& context, Store& store, const std::strin
 
 Bytes Uploaded::size() const {
   Bytes size = 0;
-  for (const PartInfo& part : parts) size += part.size;
+  for (const UploadedPart& part : parts) size += part.size;
   return size;
 }
 
@@ -172,7 +171,7 @@ std::vector<Bytes> part_sizes_of(const PrefetchedBody& body) {
     return {*incoming.size};
   }
   std::vector<Bytes> sizes;
-  for (const PartInfo& part : incoming.uploaded->parts) sizes.push_back(part.size);
+  for (const UploadedPart& part : incoming.uploaded->parts) sizes.push_back(part.size);
   return part_sizes_of(std::move(sizes));
 }
 
@@ -193,11 +192,6 @@ Task<PrefetchedBody> prefetch_body(const Incoming& incoming) {
 
 Task<PutResult> put_body(const Context& context, Store& store, const std::string& key,
                          PrefetchedBody& body, PutOptions options) {
-  if (const Uploaded* const uploaded = body.rest.uploaded) {
-    StagedUploads staged(store);
-    co_return co_await staged.or_native().complete(context, uploaded->upload, uploaded->parts,
-                                                   options);
-  }
   options.s3_etag = body.rest.s3_etag;
   options.content_etag = body.rest.etag;
   if (body.is_whole) {

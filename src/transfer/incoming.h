@@ -9,11 +9,21 @@
 
 namespace godwit::transfer {
 
-/// The data of a client's multipart upload, whose parts are already in one store.
+/// A part of a client's multipart upload.
+struct UploadedPart {
+  std::uint32_t number = 0;
+  Bytes size = 0;
+  std::string etag = {};    ///< the MD5 of the data
+  std::uint64_t token = 0;  ///< random; distinguishes the attempts to upload the part
+  WallTime modified{};
+};
+
+/// The parts from which a completion creates its object. The parts are objects of the group.
 struct Uploaded {
-  std::string store;  ///< the store's name in the group
-  UploadId upload;
-  std::vector<PartInfo> parts;
+  std::string id;
+  std::uint64_t token = 0;  ///< random; distinguishes the attempts to complete the upload
+  std::string etag = {};    ///< the object's ETag
+  std::vector<UploadedPart> parts = {};
 
   [[nodiscard]] Bytes size() const;
 };
@@ -33,7 +43,8 @@ struct Incoming {
   /// If not empty, `body` is sent in parts of these sizes (see `part_sizes_of`), so that the object
   /// gets the ETag of a multipart upload with the same parts. Requires `size` and `s3_etag`.
   std::vector<Bytes> part_sizes = {};
-  /// If set, makes reads of `body` fail, so that a slow client cannot hold up a switchover.
+  /// If set, makes reads of `body` fail, so that a slow client cannot delay a switchover
+  /// or other writes of the key.
   std::function<void()> interrupt = {};
 };
 
@@ -54,6 +65,7 @@ inline constexpr Bytes kMaxBufferedBody = 8 * kMiB;
 
 /// Writes a body to `store`: in one PUT if buffered or if the ETag must be an MD5, otherwise in
 /// parts as the data arrives, buffering a few parts. A fully buffered body can be written again.
+/// REQUIRES: `body.rest.uploaded` is null.
 /// Errors: as for Store::put; the body's error; invalid_argument on a size mismatch; limit_exceeded
 /// for a large body of unknown length if the store does not support multipart uploads.
 [[nodiscard]] Task<PutResult> put_body(const Context& context, Store& store, const std::string& key,

@@ -110,7 +110,9 @@ class GatewayClient(Client):
             self.connections.pop(daemon).close()
             return begin, self.cluster.now(), None
         status, _, body = response
-        if status == 501 or 300 <= status < 500 and field("Code", body) not in REFUSALS:
+        # A failover of an async group can lose the latest parts of an upload.
+        refusals = REFUSALS if self.copies else {*REFUSALS, "InvalidPart"}
+        if status == 501 or 300 <= status < 500 and field("Code", body) not in refusals:
             self.cluster.violation(f"the valid request {method} {path}?{query} was refused: {body}")
         return begin, self.cluster.now(), response
 

@@ -12,7 +12,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from chaos.cluster import NAMES
-from chaos.gateway_clients import GatewayClient, etag_of, field
+from chaos.gateway_clients import GatewayClient, etag_of, etag_of_parts, field
 from chaos.load import make_body, name_of
 from chaos.rounds import Round
 from support import linearizability
@@ -29,6 +29,7 @@ PREFILLED = [*(f"hot-{number}" for number in range(0, 8, 2)),
 DIRECT = [f"direct-{number}" for number in range(4)]  # Written only past the daemon.
 DIRECT_WRITE_INTERVAL = 1  # Seconds.
 SIZES = (10, 1000, 4000, 4000, 100_000)
+UPLOAD_SHARE = 0.25  # Of the puts.
 
 
 @dataclasses.dataclass(frozen=True)
@@ -46,7 +47,9 @@ def outcome_of(kind, expected, response):
     if response is None:
         return Outcome.UNKNOWN
     status, _, body = response
-    code = field("Code", body) if status >= 300 else None
+    code = field("Code", body) if status >= 300 or kind is Kind.PUT else None
+    if status < 300 and code:  # A slow completion sends the status 200 before it fails.
+        status = 500
     if status < 300 or kind is Kind.GET and code == "NoSuchKey":
         return Outcome.OK
     if expected != ANY and code in ("PreconditionFailed", "NoSuchKey"):
@@ -78,6 +81,7 @@ class RegisterClient(GatewayClient):
         super().__init__(load, name)
         self.home = NAMES[int(name.rpartition("-")[2]) % len(NAMES)]
         self.began = self.cluster.now()
+        self.completed_upload = None  # The key, completion request and ETag of the last upload.
         self.failed_key = None  # The key of the last write, if that write failed.
 
     def choose(self):
@@ -85,6 +89,8 @@ class RegisterClient(GatewayClient):
         key, dice = hot_key(oldest + self.rng.randrange(HOT_KEYS)), self.rng.random()
         if self.failed_key:  # Write again, as an application would. This write must prevail (G2).
             self.update(self.failed_key, self.rng.choice([Kind.PUT, Kind.PUT, Kind.DELETE]))
+        elif self.completed_upload and self.rng.random() < 0.2:
+            self.repeat_completion()
         elif dice < 0.05:
             self.read(self.rng.choice(PREFILLED))
         elif dice < 0.15:
@@ -106,7 +112,8 @@ class RegisterClient(GatewayClient):
             _, headers, body = response
             value = name_of(body)
             # Other ETags, such as those of prefilled files, may differ between the regions.
-            if headers["etag"].strip('"') == etag_of(body) and not value.startswith("initial"):
+            is_s3_etag = headers["etag"].strip('"') in (etag_of(body), etag_of_parts([body]))
+            if is_s3_etag and not value.startswith("initial"):
                 self.seen[key] = value, headers["etag"]
         return self.finish(Operation(Kind.GET, key, value, start=start, end=end), response)
 
@@ -124,9 +131,33 @@ class RegisterClient(GatewayClient):
         self.puts += 1
         value = f"{self.name}-{self.puts}" if kind is Kind.PUT else None
         body = value and make_body(value, self.rng.choice(SIZES))
-        start, end, response = self.send(self.home, kind.name, key, (), body, headers)
+        is_upload = body and self.rng.random() < UPLOAD_SHARE
+        if completion := is_upload and self.send_parts(self.home, key, [body]):
+            time.sleep(self.rng.uniform(0, self.max_pause))  # Lets faults hit open uploads.
+            start, end, response = self.complete(key, completion, etag_of_parts([body]), headers)
+        else:
+            start, end, response = self.send(self.home, kind.name, key, (), body, headers)
         write = self.finish(Operation(kind, key, value, expected, start, end), response)
         self.failed_key = key if write.outcome is Outcome.UNKNOWN else None
+
+    def region(self, _key):
+        return self.home
+
+    def complete(self, key, completion, etag, headers=()):
+        """Sends a completion, and checks that the upload and its parts still exist."""
+        start, end, response = self.send(self.home, "POST", key, *completion, headers)
+        body = response[2] if response else b""
+        if field("ETag", body) == etag:
+            self.completed_upload = key, completion, etag
+        elif field("ETag", body) or field("Code", body) in ("NoSuchUpload", "InvalidPart"):
+            self.cluster.violation(f"upload lost: {key} at {end:.3f}: {body}")
+        return start, end, response
+
+    def repeat_completion(self):
+        """Records no operation, so the history check fails if the repetition has any effect."""
+        self.complete(*self.completed_upload)
+        self.read(self.completed_upload[0])
+        self.completed_upload = None
 
     def finish(self, operation, response):
         """Adds the outcome to an operation, records the operation and returns it."""

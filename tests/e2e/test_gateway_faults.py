@@ -4,6 +4,7 @@ import contextlib
 import time
 
 import pytest
+from botocore.exceptions import ClientError
 
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, break_store, remove_store
 from support.fake_s3 import FakeS3, drop_response, refuse
@@ -41,7 +42,7 @@ def test_a_store_error_is_not_mistaken_for_a_missing_object(gateway, primary):
     assert gateway.s3.list_objects_v2(Bucket="bucket", Prefix="k/")["KeyCount"] == 1
 
 
-def test_a_completion_whose_response_is_lost_is_recognized_by_its_etag(gateway, primary, tmp_path):
+def test_a_completion_whose_response_is_lost_is_recognized_by_its_write_id(gateway, primary, tmp_path):
     completions = []
 
     def drop_from_the_completion_on(request):
@@ -52,7 +53,7 @@ def test_a_completion_whose_response_is_lost_is_recognized_by_its_etag(gateway, 
 
     primary.rules.append(drop_from_the_completion_on)
     parts = [noise(6 * MIB), noise(5 * MIB), b"rest"]
-    with raises_s3_error(503, "ServiceUnavailable"):
+    with pytest.raises(ClientError, match="ServiceUnavailable"):  # The status may be sent early.
         gateway.upload("parts", parts)
     primary.rules.clear()
     eventually((tmp_path / "dir/parts").exists)

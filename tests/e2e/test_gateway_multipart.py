@@ -78,7 +78,7 @@ def test_an_upload_survives_sigkill_and_completes_only_with_valid_parts(gateway)
     assert "Uploads" not in s3.list_multipart_uploads(Bucket="bucket")
 
 
-def test_a_directory_writes_parts_of_equal_size_only_once(gateway, tmp_path):
+def test_a_directory_completes_parts_of_equal_size_without_copying(gateway, tmp_path):
     upload = gateway.start().create_upload("k")
     etags = {number: gateway.upload_part(upload, number, noise(size))
              for number, size in ((2, 5 * MIB), (3, 10), (1, 5 * MIB))}
@@ -90,22 +90,20 @@ def test_a_directory_writes_parts_of_equal_size_only_once(gateway, tmp_path):
 
 
 @with_ceph_as_target_too
-def test_a_part_still_in_flight_does_not_change_the_completed_object(gateway, tmp_path):
+def test_a_part_still_in_flight_does_not_change_the_completed_object(gateway):
     upload, body = gateway.start().create_upload("k"), noise(2 * MIB)
     target = f"/bucket/k?partNumber=1&uploadId={upload['UploadId']}"
     with contextlib.closing(gateway.connect()) as slow:
-        slow.request("PUT", target, bytes(MIB),
-                     {**gateway.sign("PUT", target), "Content-Length": str(2 * MIB)})
-        eventually(lambda: any(data.stat().st_size
-                               for data in tmp_path.glob("dir/.godwit/uploads/*/data")))
+        # The sockets cannot buffer this much, so the store is reading when the call returns.
+        slow.request("PUT", target, bytes(32 * MIB),
+                     {**gateway.sign("PUT", target), "Content-Length": str(33 * MIB)})
         etag = gateway.complete_upload(upload, {1: gateway.upload_part(upload, 1, body)})
         slow.send(bytes(MIB))
         assert slow.getresponse().status == 404
     gateway.assert_replicated("k", body, etag)
 
 
-# The tests below use an encrypting primary, which stores each part as a temporary object and joins
-# the parts on completion.
+# The tests below use an encrypting primary, which joins the parts on completion.
 
 @pytest.fixture
 def encryption(tmp_path):
@@ -145,19 +143,20 @@ def test_a_compressed_primary_accepts_uploads(gateway):
 def test_an_encrypted_bucket_accepts_uploads(gateway, encryption):
     start_with_options(gateway, encryption)
     check_staged_uploads(gateway)
-    staged = gateway.ceph.client.list_objects(Bucket=gateway.ceph_bucket, Prefix=".godwit/staged/")
-    assert "Contents" not in staged
+    eventually(lambda: "Contents" not in gateway.ceph.client.list_objects(
+        Bucket=gateway.ceph_bucket, Prefix=".godwit/parts/"))
 
 
 @pytest.mark.slow
 @with_ceph_as_target_too
-def test_staged_parts_are_encrypted_durable_and_removed_by_abort_or_gc(gateway, godwit, encryption):
+def test_staged_parts_are_encrypted_durable_and_removed_by_abort(gateway, encryption):
     def staged_files():
-        return [path for path in (gateway.home / "dir/.godwit/staged").rglob("*") if path.is_file()]
+        return [path for folder in ("parts", "system/parts")
+                for path in gateway.home.glob(f"dir/.godwit/{folder}/*")]
 
     start_with_options(gateway, f"compression=zstd&{encryption}")
     check_staged_uploads(gateway)
-    assert staged_files() == []
+    eventually(lambda: staged_files() == [])
     body = noise(MIB)
     uploads = {key: gateway.create_upload(key) for key in ("kept", "aborted", "forgotten")}
     for upload in uploads.values():
@@ -177,9 +176,7 @@ def test_staged_parts_are_encrypted_durable_and_removed_by_abort_or_gc(gateway, 
             gateway.upload_part(invalid, 1, b"1")
     gateway.complete_upload(uploads["kept"], {7: etag_of(body)})
     gateway.assert_replicated("kept", body, multipart_etag_of([body]))
-    assert len(staged_files()) == 3
-    godwit("gc", gateway.stores["dir"], "--older-than", "0s")
-    assert staged_files() == []
+    eventually(lambda: len(staged_files()) == 2)  # The data and the record of the forgotten part.
 
 
 @pytest.mark.slow

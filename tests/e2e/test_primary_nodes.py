@@ -197,7 +197,7 @@ def test_a_drill_at_any_daemon_covers_every_store(regions):
     eventually(lambda: "fra1: paused by an operator" in regions.cli("sgp1", "drill"))
 
 
-def test_every_gateway_serves_a_multipart_upload_until_a_failover_ends_it(regions, etcd):
+def test_every_gateway_serves_a_multipart_upload_that_survives_a_failover(regions, etcd):
     ports = {region: reserve_port() for region in REGIONS}
     for region, port in ports.items():
         regions.extra[region] = (f'[s3]\nlisten = "127.0.0.1:{port}"\n'
@@ -215,15 +215,19 @@ def test_every_gateway_serves_a_multipart_upload_until_a_failover_ends_it(region
     nyc3.put_object(Bucket="bucket", Key="large", Body=large)
     with raises_s3_error(400, "BadDigest"):
         nyc3.put_object(Bucket="bucket", Key="large", Body=large[1:], ContentMD5=b64(bytes(16)))
-    upload["UploadId"] = nyc3.create_multipart_upload(**location)["UploadId"]
+    upload["Key"] = "open"
+    upload["UploadId"] = nyc3.create_multipart_upload(Bucket="bucket", Key="open")["UploadId"]
+    sgp1.upload_part(**upload, PartNumber=1, Body=parts[0])
     assert len(fra1.list_multipart_uploads(Bucket="bucket")["Uploads"]) == 1
 
     regions.wait_healthy()
     regions["sgp1"].kill()
     eventually(lambda: regions.put("nyc3", "after") == 200)
-    with raises_s3_error(404, "NoSuchUpload", "sgp1"):
-        nyc3.upload_part(**upload, PartNumber=1, Body=b"late")
+    for number in (2, 3):
+        nyc3.upload_part(**upload, PartNumber=number, Body=parts[number - 1])
+    fra1.complete_multipart_upload(**upload, MultipartUpload={"Parts": uploaded})
     for key, body, etag in (("parts", b"".join(parts), multipart_etag_of(parts)),
+                            ("open", b"".join(parts), multipart_etag_of(parts)),
                             ("large", large, etag_of(large))):
         response = fra1.get_object(Bucket="bucket", Key=key)
         assert (response["ETag"], etag_of(response["Body"].read())) == (etag, etag_of(body))

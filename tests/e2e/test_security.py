@@ -183,10 +183,10 @@ def test_incomplete_uploads_expire(gateway, primary):
 
 def test_an_upload_that_cannot_expire_appears_in_the_status(gateway):
     with with_bucket_as_primary(gateway, s3='upload_expiry = "2s"\n') as s3:
-        s3.rules.append(lambda request: request.method == "DELETE" and "uploadId" in request.query
+        s3.rules.append(lambda request: request.method == "DELETE" and "/uploads/" in request.key
                         and refuse(403, "AccessDenied"))
         gateway.create_upload("k")
-        eventually(lambda: "cannot expire incomplete uploads at s3"
+        eventually(lambda: "cannot expire incomplete uploads"
                    in repr(gateway.daemon.status()["attention"]))
         s3.rules.clear()
         eventually(lambda: not gateway.daemon.status()["attention"])
@@ -250,12 +250,18 @@ def test_a_service_that_miscopies_parts_gets_them_streamed(gateway, key):
         gateway.stores = {name: s3.url(key=f"{name}/") for name in "ab"}
         gateway.configure("a", group='keep_versions = "1d"\n')
         gateway.daemon.start(env=CREDENTIALS).wait_settled()
+        assert gateway.daemon.request("POST", f"{GROUP}/targets/b/pause")[0] == 204
         client, where = client_of(gateway.endpoint), {"Bucket": "bucket", "Key": key}
         where["UploadId"] = client.create_multipart_upload(**where)["UploadId"]
         etag = client.upload_part(**where, PartNumber=1, Body=bytes(9 * MIB))["ETag"]
         client.complete_multipart_upload(
             **where, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
-        eventually(lambda: f"b/{key}" in s3.memory.buckets["bucket"].objects, timeout=30)
+        # Once the upload's parts are gone, the target has to copy the object itself.
+        objects = s3.memory.buckets["bucket"].objects
+        eventually(lambda: not any("/.godwit/parts/" in name for name in list(objects)))
+        copies.clear()
+        assert gateway.daemon.request("POST", f"{GROUP}/targets/b/resume")[0] == 204
+        eventually(lambda: f"b/{key}" in objects, timeout=30)
         assert bool(copies) == (key == "plain")
 
 

@@ -9,7 +9,6 @@ namespace godwit::sim {
 namespace {
 
 constexpr std::string_view kMissingKey = "404 NoSuchKey";
-constexpr std::string_view kMissingUpload = "404 NoSuchUpload";
 constexpr std::string_view kConditionFailed = "412 PreconditionFailed";
 
 std::string object_path(const std::string& key) {
@@ -45,7 +44,7 @@ Task<void> S3Workload::write(test::GatewayClient& client, std::string key, std::
     request = *std::move(completion);
   }
   if (!if_match.empty()) request.headers = {{"if-match", if_match}};
-  auto response = co_await send(client, request, {kMissingKey, kConditionFailed, kMissingUpload});
+  auto response = co_await send(client, request, {kMissingKey, kConditionFailed});
   if (response) {
     if (is_multipart) world_.mark("an S3 multipart upload is completed");
     const std::string etag = is_multipart ? response->element("ETag") : response->header("ETag");
@@ -69,7 +68,7 @@ Task<test::S3Request> S3Workload::upload_part(test::GatewayClient& client, test:
                 co_await send(client, {"POST", put.target + "?uploads"}, {}));
   const std::string upload = put.target + "?uploadId=" + created.element("UploadId");
   put.target = upload + "&partNumber=1";
-  GODWIT_CO_TRY(const test::S3Response part, co_await send(client, put, {kMissingUpload}));
+  GODWIT_CO_TRY(const test::S3Response part, co_await send(client, put, {}));
   co_return test::S3Request{"POST", upload, test::completion_xml({part.header("ETag")})};
 }
 
@@ -84,7 +83,6 @@ Task<test::S3Response> S3Workload::send(test::GatewayClient& client, test::S3Req
   const auto has_code = [&code](std::string_view summary) { return summary.substr(4) == code; };
   const std::string summary = response.summary();
   if (std::ranges::any_of(permitted, has_code)) {
-    if (has_code(kMissingUpload)) world_.mark("an S3 multipart upload is lost with its primary");
     Code meaning = Code::unavailable;
     if (has_code(kMissingKey)) meaning = Code::not_found;
     if (has_code(kConditionFailed)) meaning = Code::precondition_failed;

@@ -17,7 +17,8 @@ namespace godwit::sim {
 ///
 /// A 2xx status means that a write was applied, and a 4xx status that it was not. After a 503 or a
 /// lost response the outcome is unknown. Two more properties are checked here:
-/// - Every response has a status that S3 permits for the request. A 500 is never permitted.
+/// - Every response has a status that S3 permits for the request. A 500 is never permitted, and
+///   neither is the loss of an upload, so the group must not be async.
 /// - Every ETag is the one that S3 would compute, whichever replica serves the object.
 class S3Workload {
  public:

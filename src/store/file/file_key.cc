@@ -17,6 +17,7 @@ std::unexpected<Error> refused(std::string_view why) {
 constexpr std::string_view kGroupMarker = "group";
 constexpr std::string_view kCandidate = "candidate";
 constexpr std::string_view kProbes = "probes";
+constexpr std::string_view kParts = "parts";
 constexpr std::string_view kVersions = "versions";
 constexpr std::string_view kConflicts = "conflicts";
 constexpr std::string_view kStaged = "staged";
@@ -30,7 +31,7 @@ bool is_reserved(std::string_view key) {
   const std::string_view name = rest.substr(1, rest.find('/', 1) - 1);
   if (rest.substr(1) == kGroupMarker || rest.substr(1) == kCandidate) return false;
   return name != kProbes && name != kVersions && name != kConflicts && name != kStaged &&
-         name != kSystem;
+         name != kSystem && name != kParts;
 }
 
 bool is_in_escaped_folder(std::string_view key) {

@@ -15,6 +15,7 @@
 #include "store/file/file_multipart.h"
 #include "store/file/file_receive.h"
 #include "store/file/file_tree.h"
+#include "store/objects.h"
 #include "store/receive.h"
 #include "store/traffic.h"
 
@@ -253,6 +254,12 @@ class FileStore final : public Driver, public MountPoint {
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
     GODWIT_CO_CHECK(check_call(context, "put", key));
+    if (key.starts_with(kPartKeys)) {
+      auto check = [tree = tree_, size = upload.size] {
+        return check_reserve(tree->disk(), tree->own_path(""), size);
+      };
+      GODWIT_CO_CHECK(located(co_await threads_.run(context, {}, std::move(check)), "put", key));
+    }
     HashedUpload hashed(context.world(), upload, options);
     if (upload.size <= kMaxSingleJobSize) {
       co_return located(co_await put_small(context, key, hashed, options), "put", key);

@@ -40,14 +40,6 @@ Result<void> remove_if_there(const Result<void>& removed) {
   return {};
 }
 
-/// Fails if a part would leave less than 5 % of the disk free, or 1 GiB if that is less. Parts may
-/// never be completed, so they must not take the space that all other writes need.
-Result<void> check_reserve(Disk& disk, const std::string& path, Bytes size) {
-  const Result<DiskSpace> space = disk.space(path);
-  if (!space || size + std::min(space->total / 20, kGiB) <= space->free) return {};
-  return fail(Code::no_space, "the disk is too full for the parts of uploads");
-}
-
 /// S3's minimum part size. Only a final part can be smaller, so never infer the part size from one.
 constexpr Bytes kMinStride = 5 * kMiB;
 
@@ -78,6 +70,12 @@ bool are_in_place(const std::vector<PartFile>& parts) {
 }
 
 }  // namespace
+
+Result<void> check_reserve(Disk& disk, const std::string& path, Bytes size) {
+  const Result<DiskSpace> space = disk.space(path);
+  if (!space || size + std::min(space->total / 20, kGiB) <= space->free) return {};
+  return fail(Code::no_space, "the disk is too full for the parts of uploads");
+}
 
 std::string Uploads::path_of(const std::string& id, std::string_view file) const {
   return tree_->own_path("uploads/").append(id).append(file);

@@ -75,4 +75,8 @@ class Uploads {
   std::set<std::string> completing_;
 };
 
+/// Fails if a part would leave less than 5 % of the disk free, or 1 GiB if that is less. Parts may
+/// never be completed, so they must not take the space that all other writes need.
+[[nodiscard]] Result<void> check_reserve(Disk& disk, const std::string& path, Bytes size);
+
 }  // namespace godwit::file

@@ -1,0 +1,277 @@
+#include "objects/uploads.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "objects/uploads_table.h"
+#include "store/etag.h"
+#include "store/receive.h"
+
+namespace godwit::objects {
+namespace {
+
+using replica::UploadRecord;
+using transfer::Uploaded;
+using transfer::UploadedPart;
+
+/// Minimum size of every part except the last, as in S3.
+constexpr Bytes kMinPartSize = 5 * kMiB;
+/// Maximum number of uploads that wait to release their parts. The sweep handles any others.
+constexpr std::size_t kMaxReleases = 1000;
+/// Limits of the growing interval at which a completed upload checks the targets' lag.
+constexpr Duration kFirstReleaseDelay = std::chrono::seconds(1);
+constexpr Duration kMaxReleaseDelay = std::chrono::seconds(30);
+
+std::unexpected<S3Error> no_upload() { return refuse(kNoSuchUpload, "there is no such upload"); }
+
+S3Task<UploadRecord> find_upload(const UploadTable& table, const UploadId& upload) {
+  GODWIT_CO_TRY(auto record, co_await table.find(upload.id));
+  if (!record || record->key != upload.key) co_return no_upload();
+  co_return *std::move(record);
+}
+
+S3Task<void> check_open(const UploadTable& table, const UploadId& upload) {
+  GODWIT_CO_TRY(const UploadRecord record, co_await find_upload(table, upload));
+  if (!record.is_open()) co_return no_upload();
+  co_return S3Result<void>();
+}
+
+/// Writes a part's data under a new key, so that concurrent attempts never wait for each other.
+Task<UploadedPart> write_part_data(const Bucket& bucket, const std::string& id,
+                                   std::uint32_t number, transfer::Incoming body) {
+  World& world = bucket.context.world();
+  UploadedPart part{.number = number, .size = body.size.value_or(0), .token = world.random()};
+  HashedUpload hashed(world, {body.body, part.size}, body.etag.empty());
+  body.body = hashed.upload().body;
+  body.s3_etag = true;
+  const Context context = bucket.operation_context(part.size);
+  const std::string key = replica::part_key(id, part);
+  const WriteOptions options;
+  GODWIT_CO_CHECK(co_await bucket.group->put(context, key, body, options));
+  part.etag = co_await hashed.md5_or(body.etag);
+  part.modified = world.wall_now();
+  co_return part;
+}
+
+/// Validates the client's part list, and returns the parts that the list names.
+S3Task<Uploaded> select_parts(const UploadTable& table, const std::string& id,
+                              const Completion& request) {
+  GODWIT_CO_TRY(auto records,
+                co_await table.read_below(fmt::format("{}{}.", replica::kPartRecords, id)));
+  Uploaded selected{.id = id, .etag = compose_etag(request.parts).value_or("")};
+  for (const PartInfo& wanted : request.parts) {
+    const std::string key = replica::part_record_key(id, wanted.number);
+    Result<UploadedPart> part = replica::decode_part(records[key]);
+    if (!part || part->etag != wanted.etag) {
+      // Unlike a read, a listing can lag after a failover and in a leaderless group.
+      GODWIT_CO_TRY(const auto latest, co_await table.read(key));
+      part = replica::decode_part(latest.value_or(""));
+    }
+    const std::string name = fmt::format("part {}", wanted.number);
+    if (!part || part->etag != wanted.etag) {
+      co_return refuse(kInvalidPart, name + " was not uploaded, or its ETag does not match");
+    }
+    if (part->size < kMinPartSize && &wanted != &request.parts.back()) {
+      co_return refuse(kEntityTooSmall, name + " is under 5 MiB and is not the last part");
+    }
+    selected.parts.push_back(*std::move(part));
+  }
+  if (request.size && request.size != selected.size()) {
+    co_return refuse(kInvalidRequest, "the total size of the parts differs from the declared size");
+  }
+  co_return selected;
+}
+
+/// Writes the part list for the targets, then the object, and then marks the upload as completed.
+/// A store assembles only open uploads, so no other completion takes effect once this call returns.
+S3Task<Receipt> commit_upload(const Bucket& bucket, const std::string& key, Uploaded upload,
+                              const WriteOptions& options) {
+  const UploadTable table(bucket);
+  World& world = bucket.context.world();
+  upload.token = world.random();
+  GODWIT_CO_CHECK(
+      co_await table.write(replica::part_list_key(upload), replica::encode_part_list(upload)));
+  const transfer::Incoming body{.size = upload.size(), .etag = upload.etag, .uploaded = &upload};
+  const Context context = bucket.operation_context(upload.size());
+  const Object object{bucket, key};
+  S3Result<Receipt> written = co_await object.put(context, body, options);
+  if (!written && written.error().to_error().code() == Code::not_found) {
+    co_return refuse(kInvalidPart, "no store holds one of the parts: upload the parts again");
+  }
+  GODWIT_CO_TRY(Receipt receipt, std::move(written));
+  const UploadRecord completed{
+      .key = key, .changed = world.wall_now(), .etag = receipt.etag, .parts_etag = upload.etag};
+  auto marked = co_await table.write(replica::upload_record_key(upload.id),
+                                     replica::encode_upload(completed));
+  if (!marked) co_return fail(std::move(marked).error().with(Outcome::applied));
+  co_return receipt;
+}
+
+S3Task<Receipt> complete_open(const Bucket& bucket, const std::string& id,
+                              const UploadRecord& record, const Completion& request) {
+  const UploadTable table(bucket);
+  GODWIT_CO_TRY(Uploaded upload, co_await select_parts(table, id, request));
+  WriteOptions options{.metadata = record.metadata};
+  if (request.precondition) {
+    auto expected = co_await request.precondition();
+    // An earlier attempt of this completion may have changed the object. Only the store can detect
+    // that, so pass on a condition that fails in any other case.
+    if (!expected && expected.error().code == kPreconditionFailed) expected = Expected{Version()};
+    GODWIT_CO_TRY(options.expected, std::move(expected));
+  }
+  co_return co_await commit_upload(bucket, record.key, std::move(upload), options);
+}
+
+}  // namespace
+
+S3Task<std::string> Uploads::create(const Bucket& bucket, const std::string& key,
+                                    const Metadata& metadata) {
+  const UploadTable table(bucket);
+  std::string id = UploadTable::new_id(world_);
+  const UploadRecord record{.key = key, .metadata = metadata, .changed = world_.wall_now()};
+  GODWIT_CO_CHECK(
+      co_await table.write(replica::upload_record_key(id), replica::encode_upload(record)));
+  co_return id;
+}
+
+S3Task<std::string> Uploads::put_part(const Bucket& bucket, const UploadId& upload,
+                                      std::uint32_t number, transfer::Incoming body) {
+  const UploadTable table(bucket);
+  GODWIT_CO_CHECK(co_await check_open(table, upload));
+  GODWIT_CO_TRY(const UploadedPart part,
+                co_await write_part_data(bucket, upload.id, number, std::move(body)));
+  GODWIT_CO_CHECK(co_await table.write(replica::part_record_key(upload.id, number),
+                                       replica::encode_part(part)));
+  // The upload may have been completed or aborted while the part was in flight.
+  const S3Result<void> open = co_await check_open(table, upload);
+  if (!open && open.error().code == kNoSuchUpload) release_parts(bucket, upload.id);
+  GODWIT_CO_CHECK(open);
+  co_return part.etag;
+}
+
+S3Task<std::string> Uploads::complete(const Bucket& bucket, const UploadId& upload,
+                                      const Completion& request) {
+  const UploadTable table(bucket);
+  GODWIT_CO_TRY(const KeyLocks::Held lock, co_await closing_.acquire(bucket.context, upload.id));
+  GODWIT_CO_TRY(UploadRecord record, co_await find_upload(table, upload));
+  if (record.is_open()) {
+    const S3Result<Receipt> receipt = co_await complete_open(bucket, upload.id, record, request);
+    if (receipt) {
+      release_parts(bucket, upload.id);
+      co_return receipt->etag;
+    }
+    if (receipt.error().code.status >= 500) co_return std::unexpected(receipt.error());
+    // Another node may have completed or aborted the upload meanwhile.
+    GODWIT_CO_TRY(record, co_await find_upload(table, upload));
+    if (record.is_open()) co_return std::unexpected(receipt.error());
+  }
+  if (record.parts_etag != compose_etag(request.parts)) co_return no_upload();
+  co_return record.etag;
+}
+
+S3Task<void> Uploads::abort(const Bucket& bucket, const UploadId& upload) {
+  const UploadTable table(bucket);
+  GODWIT_CO_TRY(const KeyLocks::Held lock, co_await closing_.acquire(bucket.context, upload.id));
+  GODWIT_CO_CHECK(co_await check_open(table, upload));
+  GODWIT_CO_CHECK(co_await table.remove(replica::upload_record_key(upload.id)));
+  release_parts(bucket, upload.id);
+  co_return S3Result<void>();
+}
+
+S3Task<std::vector<UploadedPart>> Uploads::parts(const Bucket& bucket, const UploadId& upload) {
+  const UploadTable table(bucket);
+  GODWIT_CO_CHECK(co_await check_open(table, upload));
+  GODWIT_CO_TRY(const auto records,
+                co_await table.read_below(fmt::format("{}{}.", replica::kPartRecords, upload.id)));
+  std::vector<UploadedPart> parts;
+  for (const auto& [key, text] : records) {
+    GODWIT_CO_TRY(parts.emplace_back(), replica::decode_part(text));
+  }
+  co_return parts;
+}
+
+S3Task<std::vector<UploadId>> Uploads::list(const Bucket& bucket, std::string prefix) {
+  const UploadTable table(bucket);
+  GODWIT_CO_TRY(const auto records,
+                co_await table.read_below(std::string(replica::kUploadRecords)));
+  std::vector<UploadId> uploads;
+  for (const auto& [key, text] : records) {
+    GODWIT_CO_TRY(UploadRecord record, replica::decode_upload(text));
+    if (!record.is_open() || !record.key.starts_with(prefix)) continue;
+    uploads.push_back({std::move(record.key), replica::upload_id_in(key), record.changed});
+  }
+  co_return uploads;
+}
+
+S3Task<Receipt> Uploads::put(const Object& object, const transfer::Incoming& body,
+                             const WriteOptions& options) {
+  const auto& [bucket, key] = object;
+  const bool is_streamed =
+      body.size && body.interrupt && (*body.size >= transfer::kMaxBufferedBody || !body.may_buffer);
+  if (is_streamed && interrupted_.contains(key, world_.mono_now())) {
+    co_return co_await put_staged(bucket, key, body, options);
+  }
+  const Context context = bucket.operation_context(body.size.value_or(0));
+  if (!is_streamed) co_return co_await object.put(context, body, options);
+  bool is_interrupted = false;
+  transfer::Incoming watched = body;
+  watched.interrupt = [&] {
+    is_interrupted = true;
+    body.interrupt();
+  };
+  S3Result<Receipt> written = co_await object.put(context, watched, options);
+  // An interruption at another node looks like any other outage.
+  if (!written && (is_interrupted || written.error().to_error().code() == Code::unavailable)) {
+    interrupted_.add(key, world_.mono_now());
+  }
+  co_return written;
+}
+
+S3Task<Receipt> Uploads::put_staged(const Bucket& bucket, const std::string& key,
+                                    const transfer::Incoming& body, const WriteOptions& options) {
+  GODWIT_CO_TRY(const std::string id, co_await create(bucket, key, options.metadata));
+  const Result<UploadedPart> part = co_await write_part_data(bucket, id, 1, body);
+  S3Result<Receipt> receipt;
+  if (part) {
+    Uploaded upload{.id = id, .etag = part->etag, .parts = {*part}};
+    receipt = co_await commit_upload(bucket, key, std::move(upload), options);
+  } else {
+    receipt = std::unexpected(part.error());
+  }
+  if (!receipt) {
+    const UploadTable table(bucket);
+    const Result<void> aborted = co_await table.remove(replica::upload_record_key(id));
+    failures_.report({"abort a staged put", ""}, aborted);
+  }
+  release_parts(bucket, id);
+  co_return receipt;
+}
+
+/// Deletes the parts of an upload that has ended, in the background.
+void Uploads::release_parts(const Bucket& bucket, const std::string& id) {
+  if (releases_.running() < kMaxReleases) releases_.spawn(release_when_spent(bucket, id));
+}
+
+asio::awaitable<void> Uploads::release_when_spent(Bucket bucket, std::string id) {
+  bucket.context = Context(world_).with_cancel(stopped_.token());
+  const UploadTable table(bucket);
+  const WallTime ended = world_.wall_now();
+  const auto record = co_await table.find(id);
+  bool is_spent = record && !*record;  // no target needs the parts of an aborted upload
+  for (Duration delay = kFirstReleaseDelay; !is_spent;
+       delay = std::min(2 * delay, kMaxReleaseDelay)) {
+    if (!co_await bucket.context.sleep(delay)) co_return;
+    is_spent = table.are_parts_spent(ended);
+  }
+  const Result<void> removed = co_await table.remove_parts(id);
+  if (bucket.context.check()) failures_.report({"delete the parts of an upload yet", ""}, removed);
+}
+
+asio::awaitable<void> Uploads::stop() {
+  stopped_.cancel();
+  co_await releases_.join();
+}
+
+}  // namespace godwit::objects

@@ -1,0 +1,80 @@
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "objects/object.h"
+#include "replica/rewritten_keys.h"
+#include "world/failure_log.h"
+#include "world/key_locks.h"
+#include "world/signal.h"
+
+namespace godwit::objects {
+
+/// A request to complete a multipart upload.
+struct Completion {
+  std::vector<PartInfo> parts;     ///< numbers and ETags, in ascending order
+  std::optional<Bytes> size = {};  ///< the object's size, if the client has declared it
+  /// Returns the write's precondition. May be null. Not called for a repeated completion.
+  std::function<S3Task<std::optional<Expected>>()> precondition = {};
+};
+
+/// Multipart uploads (decision 48). Each step is an ordinary write of the group, so a part is as
+/// durable as an object, and any node can continue an upload.
+///
+/// All keys include the bucket's prefix. An upload ID is valid only together with its key.
+/// Errors of all calls: those of the group; NoSuchUpload if the upload is not open.
+/// Use only on the event loop thread. Await `stop` before closing the groups.
+class Uploads {
+ public:
+  /// Both arguments must outlive this object.
+  Uploads(World& world, LogSink& log) : world_(world), failures_(world, log) {}
+
+  /// Starts an upload, and returns its ID.
+  [[nodiscard]] S3Task<std::string> create(const Bucket& bucket, const std::string& key,
+                                           const Metadata& metadata);
+  /// Stores or replaces a part, and returns its MD5. REQUIRES: `body.size` is set, and `body.etag`
+  /// is empty or an MD5 that the body verifies at its end.
+  [[nodiscard]] S3Task<std::string> put_part(const Bucket& bucket, const UploadId& upload,
+                                             std::uint32_t number, transfer::Incoming body);
+  /// Creates the object, and returns its ETag. For at least an hour, a repetition with the same
+  /// parts returns the same ETag and changes nothing. Additional errors, all of which leave the
+  /// upload open: InvalidPart, EntityTooSmall, InvalidRequest (wrong size), PreconditionFailed,
+  /// QuotaExceeded.
+  [[nodiscard]] S3Task<std::string> complete(const Bucket& bucket, const UploadId& upload,
+                                             const Completion& request);
+  /// Ends the upload. Its parts are deleted in the background.
+  [[nodiscard]] S3Task<void> abort(const Bucket& bucket, const UploadId& upload);
+  /// Returns the upload's parts, ordered by number.
+  [[nodiscard]] static S3Task<std::vector<transfer::UploadedPart>> parts(const Bucket& bucket,
+                                                                         const UploadId& upload);
+  /// Returns the open uploads whose keys start with `prefix`. Reads all uploads of the group.
+  [[nodiscard]] static S3Task<std::vector<UploadId>> list(const Bucket& bucket, std::string prefix);
+
+  /// Writes an object like Object::put. A streamed put is interrupted if its client delays
+  /// other writes of the key (group/streamed_puts.h). The client's retry is therefore staged as an
+  /// upload of one part, which locks the key only after the last byte.
+  [[nodiscard]] S3Task<Receipt> put(const Object& object, const transfer::Incoming& body,
+                                    const WriteOptions& options);
+
+  /// Stops the background deletes, and leaves the rest to UploadTable::sweep.
+  [[nodiscard]] asio::awaitable<void> stop();
+
+ private:
+  [[nodiscard]] S3Task<Receipt> put_staged(const Bucket& bucket, const std::string& key,
+                                           const transfer::Incoming& body,
+                                           const WriteOptions& options);
+  void release_parts(const Bucket& bucket, const std::string& id);
+  [[nodiscard]] asio::awaitable<void> release_when_spent(Bucket bucket, std::string id);
+
+  World& world_;
+  FailureLog failures_;
+  KeyLocks closing_{world_};            ///< serializes the completions and aborts of each upload
+  replica::RewrittenKeys interrupted_;  ///< keys whose streamed put has recently failed
+  CancelSource stopped_;
+  TaskGroup releases_{world_.executor()};
+};
+
+}  // namespace godwit::objects

@@ -1,0 +1,88 @@
+#include "replica/upload_state.h"
+
+#include <fmt/format.h>
+
+#include <charconv>
+
+#include "base/described.h"
+#include "store/packed_metadata.h"
+
+namespace godwit::transfer {
+BOOST_DESCRIBE_STRUCT(UploadedPart, (), (number, size, etag, token, modified))
+BOOST_DESCRIBE_STRUCT(Uploaded, (), (id, token, etag, parts))
+}  // namespace godwit::transfer
+
+namespace godwit::replica {
+namespace {
+
+std::unexpected<Error> damaged_upload() {
+  return fail(Code::corrupted, "cannot decode the state of a multipart upload");
+}
+
+template <class T>
+Result<T> decode_described(std::string_view text) {
+  Unpacker packed(text);
+  T value;
+  if (!unpack_from(packed, value)) return damaged_upload();
+  return value;
+}
+
+}  // namespace
+
+std::string upload_record_key(std::string_view id) {
+  return fmt::format("{}{}", kUploadRecords, id);
+}
+
+std::string part_record_key(std::string_view id, std::uint32_t number) {
+  return fmt::format("{}{}.{:05}", kPartRecords, id, number);
+}
+
+std::string part_key(std::string_view id, const transfer::UploadedPart& part) {
+  return fmt::format("{}{}.{:05}.{:x}", kPartKeys, id, part.number, part.token);
+}
+
+std::string part_list_key(const transfer::Uploaded& upload) {
+  return fmt::format("{}{}.list.{:x}", kPartKeys, upload.id, upload.token);
+}
+
+std::string upload_id_in(std::string_view key) {
+  key.remove_prefix(key.rfind('/') + 1);
+  return std::string(key.substr(0, key.find('.')));
+}
+
+std::uint32_t part_number_in(std::string_view key) {
+  key.remove_prefix(key.find('.', key.rfind('/')) + 1);
+  std::uint32_t number = 0;
+  std::from_chars(key.data(), key.data() + key.size(), number);
+  return number;
+}
+
+std::string encode_upload(const UploadRecord& record) {
+  Packer packer;
+  pack(packer, record.metadata);
+  pack_into(packer, record.key, record.changed, record.etag, record.parts_etag);
+  return packer.take();
+}
+
+std::string encode_part(const transfer::UploadedPart& part) { return pack(part); }
+
+std::string encode_part_list(const transfer::Uploaded& upload) { return pack(upload); }
+
+Result<UploadRecord> decode_upload(std::string_view text) {
+  Unpacker packed(text);
+  UploadRecord record{.key = {}, .metadata = unpack_metadata(packed)};
+  if (!unpack_from(packed, record.key, record.changed, record.etag, record.parts_etag)) {
+    return damaged_upload();
+  }
+  return record;
+}
+
+Result<transfer::UploadedPart> decode_part(std::string_view text) {
+  return decode_described<transfer::UploadedPart>(text);
+}
+
+Result<transfer::Uploaded> decode_part_list(std::string_view text) {
+  return decode_described<transfer::Uploaded>(text);
+}
+
+}  // namespace godwit::replica

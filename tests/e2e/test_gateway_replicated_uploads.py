@@ -1,0 +1,185 @@
+"""Multipart uploads and slow PUTs across stores and daemons."""
+import contextlib
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, break_store
+from support.fake_s3 import CREDENTIALS, FakeS3, refuse
+from support.gateway import (KEY_SECTION, MIB, Gateway, client_of, etag_of, multipart_etag_of,
+                             noise, raises_s3_error)
+from support.regions import REGIONS, Regions
+from support.wait import eventually
+
+PARTS = [noise(5 * MIB), b"rest"]
+BODY, ETAG = b"".join(PARTS), multipart_etag_of(PARTS)
+
+
+def send_parts(gateway, upload):
+    return {number: gateway.upload_part(upload, number, part)
+            for number, part in enumerate(PARTS, 1)}
+
+
+def leftovers(home):
+    """Returns the files of parts and drafts in all directory stores."""
+    return [path for folder in ("parts", "staged", "uploads", "system/parts")
+            for path in home.glob(f"*/.godwit/{folder}/*")]
+
+
+@pytest.fixture
+def bucket(gateway, monkeypatch):
+    """Makes a FakeS3 the store `s3`, next to `dir`."""
+    for name, value in CREDENTIALS.items():
+        monkeypatch.setenv(name, value) if value else monkeypatch.delenv(name, raising=False)
+    with FakeS3() as s3:
+        gateway.stores = {"dir": gateway.stores["dir"], "s3": s3.url()}
+        yield s3
+
+
+@pytest.fixture
+def nodes(make_daemon, etcd):
+    """Starts a semi_sync group with a daemon per region. Returns the Regions and their gateways."""
+    regions = Regions(make_daemon)
+    gateways = [Gateway(regions[region]) for region in REGIONS]
+    for region, each in zip(REGIONS, gateways):
+        regions.extra[region] = (f'[s3]\nlisten = "127.0.0.1:{each.port}"\n'
+                                 f'[s3.buckets.bucket]\ngroup = "documents"\n{KEY_SECTION}')
+        each.s3 = client_of(each.endpoint)
+    regions.start(etcd, group='mode = "semi_sync"\nfailover_detection_window = "20s"\n'
+                  + SLOW_PRIMARY_TOLERANCE)
+    return regions, *gateways
+
+
+@pytest.mark.parametrize("mode", ["async", "semi_sync"])
+def test_an_upload_survives_a_restart_and_a_switchover(gateway, mode):
+    upload = gateway.start(group=f'mode = "{mode}"\nkeep_versions = "1d"\n').create_upload("k")
+    etags = {1: gateway.upload_part(upload, 1, PARTS[0])}
+    gateway.daemon.wait_settled()
+    gateway.crash_and_restart().daemon.wait_settled()
+    gateway.daemon.cli("switchover", "rocks", "--yes")
+    etags[2] = gateway.upload_part(upload, 2, PARTS[1])
+    assert gateway.complete_upload(upload, etags) == ETAG
+    gateway.assert_replicated("k", BODY, ETAG)
+    eventually(lambda: not leftovers(gateway.home))
+    assert not list(gateway.home.glob("*/.godwit/versions/*"))
+
+
+def test_an_upload_survives_the_loss_of_the_primary_store(gateway):
+    upload = gateway.start(group='mode = "semi_sync"\n', failover=True).create_upload("k")
+    etags = send_parts(gateway, upload)
+    break_store(gateway.home / "dir")
+    eventually(lambda: gateway.daemon.status()["primary"] != "dir")
+    assert gateway.complete_upload(upload, etags) == ETAG
+    assert etag_of(gateway.get("k")) == etag_of(BODY)
+
+
+@pytest.mark.parametrize("mode", ["async", "semi_sync"])
+@pytest.mark.parametrize("primary", ["dir", "s3"])
+def test_a_completion_sends_no_data_between_the_stores(gateway, bucket, primary, mode):
+    gateway.start(primary, group=f'mode = "{mode}"\n').upload("k", PARTS)
+    gateway.daemon.wait_settled()
+    transfers = [each for each in bucket.requests if each.key == "k"
+                 and each.method in ("GET", "PUT") and "x-amz-copy-source" not in each.headers]
+    assert transfers == []
+    gateway.assert_replicated("k", BODY, ETAG)
+
+
+def test_a_service_that_cannot_copy_parts_accepts_uploads(gateway, bucket):
+    bucket.rules.append(lambda request: "x-amz-copy-source" in request.headers
+                        and refuse(501, "NotImplemented"))
+    gateway.assert_replicated("k", BODY, gateway.start("s3").upload("k", PARTS))
+
+
+def test_a_target_that_missed_parts_gets_the_object(gateway):
+    upload = gateway.start(group='mode = "semi_sync"\n').create_upload("k")
+    etags = {1: gateway.upload_part(upload, 1, PARTS[0])}
+    assert gateway.daemon.request("POST", f"{GROUP}/targets/dir2/pause")[0] == 204
+    etags[2] = gateway.upload_part(upload, 2, PARTS[1])
+    gateway.complete_upload(upload, etags)
+    eventually(lambda: not list(gateway.home.glob("dir/.godwit/parts/*")))
+    assert gateway.daemon.request("POST", f"{GROUP}/targets/dir2/resume")[0] == 204
+    gateway.assert_replicated("k", BODY, ETAG)
+    eventually(lambda: not leftovers(gateway.home))
+
+
+def test_a_completion_replaces_a_draft_that_gc_has_aborted(gateway, godwit):
+    upload = gateway.start().create_upload("k")
+    etags = send_parts(gateway, upload)
+    godwit("gc", gateway.stores["dir"], "--older-than", "0s")
+    gateway.assert_replicated("k", BODY, gateway.complete_upload(upload, etags))
+
+
+def test_abort_and_expiry_free_all_stores_and_spare_other_uploads(gateway, bucket):
+    direct = client_of(bucket.endpoint)
+    direct.create_multipart_upload(Bucket="bucket", Key="foreign")
+    aborted, expired = gateway.start().create_upload("k"), gateway.create_upload("k")
+    gateway.upload_part(aborted, 1, b"1")
+    gateway.s3.abort_multipart_upload(**aborted)
+    eventually(lambda: not leftovers(gateway.home))
+    gateway.upload_part(expired, 1, b"1")
+    gateway.daemon.kill()
+    gateway.start(s3='upload_expiry = "1s"\n')
+    eventually(lambda: not leftovers(gateway.home))
+    eventually(lambda: "Contents" not in direct.list_objects_v2(Bucket="bucket",
+                                                                Prefix=".godwit/parts/"))
+    with raises_s3_error(404, "NoSuchUpload"):
+        gateway.upload_part(expired, 2, b"2")
+    assert len(direct.list_multipart_uploads(Bucket="bucket")["Uploads"]) == 1
+
+
+def test_clients_cannot_address_parts(gateway):
+    gateway.upload_part(gateway.start().create_upload("k"), 1, b"secret")
+    [part] = gateway.home.glob("dir/.godwit/parts/*")
+    for method in ("GET", "PUT", "DELETE"):
+        key = f".godwit/parts/{part.name}"
+        assert gateway.send_signed(method, f"/bucket/{key}")[0] == 400
+        assert gateway.daemon.request(method, f"{GROUP}/objects/{key}")[0] == 400
+    assert "Contents" not in gateway.s3.list_objects_v2(Bucket="bucket", Prefix=".godwit/parts/")
+    assert gateway.daemon.request("GET", f"{GROUP}/objects?prefix=.godwit/parts/")[1].count(
+        part.name.encode()) == 0
+
+
+def test_daemons_complete_an_upload_once_after_a_restart_of_the_primary(nodes):
+    regions, sgp1, nyc3, fra1 = nodes
+    upload = fra1.create_upload("k")
+    etags = send_parts(fra1, upload)
+    regions["sgp1"].stop()
+    regions.launch("sgp1")
+    regions.wait_healthy()
+    target = f"/bucket/k?uploadId={upload['UploadId']}"
+    rows = "".join(f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>"
+                   for number, etag in etags.items())
+
+    def complete(gateway):
+        status, body = gateway.send_signed(
+            "POST", target, f"<CompleteMultipartUpload>{rows}</CompleteMultipartUpload>",
+            {"if-none-match": "*"})
+        assert status == 200 and ETAG.strip('"') in str(body), body
+
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(complete, (sgp1, nyc3, fra1)))
+    assert etag_of(nyc3.get("k")) == etag_of(BODY)
+    nyc3.put("k", b"later")
+    assert fra1.complete_upload(upload, etags) == ETAG
+    assert fra1.get("k") == b"later"
+
+
+@pytest.mark.parametrize("node", [1, 2], ids=["at-the-primary", "forwarded"])
+def test_a_stalled_put_yields_its_key_and_its_retry_succeeds(nodes, node):
+    gateway, body = nodes[node], noise(32 * MIB)
+
+    def stall_and_overtake():
+        """Returns the status of a PUT that stalls until another PUT has succeeded."""
+        with contextlib.closing(gateway.connect()) as slow:
+            # The sockets cannot buffer this much, so the store is reading when the call returns.
+            slow.request("PUT", "/bucket/k", body[:-1],
+                         {**gateway.sign("PUT", "/bucket/k"), "Content-Length": str(len(body))})
+            gateway.put("k", b"quick")
+            with contextlib.suppress(ConnectionError):
+                slow.send(body[-1:])
+            return slow.getresponse().status
+
+    assert stall_and_overtake() == 503
+    assert gateway.get("k") == b"quick"
+    assert stall_and_overtake() == 200
+    assert gateway.head("k")["ETag"] == etag_of(gateway.get("k")) == etag_of(body)
