@@ -100,6 +100,7 @@ def test_failed_key_is_reported_and_other_keys_are_restored(home, store):
     for id in ("a", "b"):
         store.delete(id)
     store.save(b"no file can have the name of its folder", id="a/in-the-way")
+    Path(home, "first/.godwit/escaped").write_text("This file blocks the escaped name too.")
     with pytest.raises(GodwitError, match="1 of 2 keys were not restored; the first is 'a'"):
         store.restore(prefix="", at=before)
     assert Path(home, "copy/b").read_bytes() == b"old"

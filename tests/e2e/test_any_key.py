@@ -82,3 +82,13 @@ def test_a_service_that_accepts_odd_keys_keeps_their_names(gateway, s3):
     gateway.put("/new", b"new")
     assert objects["group//new"].body == b"new"
     assert_all_stores_hold(gateway, {"old//key": b"old", "/new": b"new"})
+
+
+def test_ceph_keeps_the_names_that_it_accepts_and_holds_all_other_keys(gateway, ceph):
+    gateway.use_ceph(ceph.a)
+    gateway.start("ceph")
+    for key in KEYS:
+        gateway.put(key, key.encode())
+    assert ceph.a.client.get_object(Bucket=gateway.ceph_bucket, Key="a//b")["Body"].read() == b"a//b"
+    assert_all_stores_hold(gateway, {key: key.encode() for key in KEYS})
+    gateway.daemon.cli("jobs", "verify")

@@ -224,25 +224,26 @@ def test_unsupported_operations_return_not_implemented(gateway):
     assert gateway.get("k") == b"unchanged"
 
 
-def test_a_key_that_a_directory_cannot_hold_is_rejected_with_the_reason(gateway):
+def test_an_object_that_the_primary_rejects_fails_with_the_reason(gateway):
+    gateway.stores["dir"] += "?escape_keys=no"
     gateway.start().put("a/b")
-    reason = "a directory has this name"
-    with raises_s3_error(400, "InvalidRequest", reason):
+    with raises_s3_error(400, "InvalidRequest", "a directory has this name"):
         gateway.put("a")
     for key in ("folder/", "../outside", ".godwit/group"):
         with raises_s3_error(400, "InvalidRequest"):
             gateway.put(key)
-    with raises_s3_error(404, "NoSuchKey"):
-        gateway.get("folder/")
-    gateway.s3.delete_object(Bucket="bucket", Key="folder/")
 
 
-def test_a_key_that_no_target_can_hold_does_not_block_a_switchover(gateway):
+def test_an_object_that_the_targets_reject_blocks_no_switchover_once_it_is_purged(gateway):
+    for target in ("dir", "dir2"):
+        gateway.stores[target] += "?escape_keys=no"
     gateway.start("rocks", group='mode = "semi_sync"\nkeep_versions = "1d"\n')
     for _ in range(2):
         with raises_s3_error(503, "ServiceUnavailable"):
             gateway.put("folder/", b"")
     gateway.s3.delete_object(Bucket="bucket", Key="folder/")
+    now = instant_between_writes().isoformat(timespec="milliseconds")
+    gateway.daemon.cli("purge", "--prefix", "folder/", "--before", now, "--yes")
     gateway.daemon.cli("switchover", "dir", "--yes")
 
 

@@ -329,6 +329,7 @@ def test_errors_do_not_name_the_stores(gateway):
             connection.request(method, target, b"", gateway.sign(method, target))
             return re.search("<Message>(.*)</Message>", connection.getresponse().read().decode())[1]
 
+    gateway.stores["dir"] += "?escape_keys=no"
     gateway.start().put("file")
     messages = [message("GET", "/bucket/missing"), message("PUT", "/bucket/file/below")]
     gateway.daemon.kill()
