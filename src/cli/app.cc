@@ -16,6 +16,7 @@ Locations: s3://BUCKET/PREFIX?endpoint=URL&region=R, file:///DIR, a path, rocksd
 memory:NAME, or REMOTE:PREFIX from godwit.toml or rclone.conf. S3 credentials come from the
 environment (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_PROFILE), files or instance metadata,
 never from a URL. Object keys are literal: s3://BUCKET/a%20b is the key 'a%20b'.
+'s3://*?endpoint=URL' is a whole service. GROUP:KEY is an object of a running daemon's group.
 
 Exit codes: 0 success, 1 verify found differences or status found a problem, 2 usage error,
 3 partial success (some objects failed, a listing was aborted or deletes were refused), 4 fatal

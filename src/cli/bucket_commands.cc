@@ -92,7 +92,8 @@ void add_bucket_command(CLI::App& app, ChosenCommand& chosen) {
     command.add_option("BUCKET", a->name, "the bucket's name")->required();
     return command.footer(fmt::format("\nExamples:\n  godwit bucket {} {}", name, example));
   };
-  add("create", "create a bucket", run_bucket_create, "photos");
+  add("create", "create a bucket", run_bucket_create,
+      "photos && godwit bucket quota photos --max-size 1TiB");
   add_service_command(bucket, chosen, a, "list", "list the buckets with their usage",
                       run_bucket_list)
       .footer("\nExamples:\n  godwit bucket list --json");

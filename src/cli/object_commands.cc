@@ -169,8 +169,8 @@ Task<int> run_cat(Session& session, const ObjectArguments& a) {
   co_return co_await print_body(session, *got.body);
 }
 
-/// Returns the source object's metadata. Adds a hint to not_found if the key is a folder.
-Task<ObjectInfo> head_source(Session& session, const OpenObject& object) {
+/// Returns the source object's metadata. Adds `folder_hint` to not_found for a folder.
+Task<ObjectInfo> head_source(Session& session, const OpenObject& object, const char* folder_hint) {
   Result<ObjectInfo> info = co_await object.store->head(session.context(), object.key);
   if (info || info.error().code() != Code::not_found) co_return info;
   ListOptions below;
@@ -179,14 +179,15 @@ Task<ObjectInfo> head_source(Session& session, const OpenObject& object) {
   const std::unique_ptr<Listing> listing = object.store->list(below);
   const auto page = co_await listing->next(session.context());
   if (!page || page->empty()) co_return info;
-  co_return fail(std::move(info).error().with_hint(
-      "this is a folder; use `godwit copy` to copy its contents"));
+  co_return fail(
+      std::move(info).error().with_hint(fmt::format("this is a folder; {}", folder_hint)));
 }
 
 /// Copies one object with the transfer engine, which uses multipart uploads where appropriate.
 Task<void> copy_one(Session& session, const OpenObject& from, const OpenObject& to,
                     const transfer::Annotate* annotate) {
-  GODWIT_CO_TRY(const ObjectInfo info, co_await head_source(session, from));
+  GODWIT_CO_TRY(const ObjectInfo info,
+                co_await head_source(session, from, "use `godwit copy` to copy its contents"));
   const transfer::TransferOptions options;
   transfer::Progress progress;
   transfer::Slots slots(session.world(), std::nullopt);
@@ -357,7 +358,7 @@ Task<int> run_rm(Session& session, const ObjectArguments& a) {
   if (a.recursive) co_return co_await run_rm_tree(session, a);
   GODWIT_CO_TRY(const OpenObject object, open_object(session, a.location));
   // S3 reports success for deleting a missing key. Check first, to catch typos.
-  GODWIT_CO_CHECK(co_await object.store->head(session.context(), object.key));
+  GODWIT_CO_CHECK(co_await head_source(session, object, "use --recursive"));
   std::vector<std::string> keys = {object.key};
   GODWIT_CO_TRY(const std::size_t failed,
                 co_await remove_batch(session, *object.store, std::move(keys), a));

@@ -74,10 +74,11 @@ asio::awaitable<void> Session::run_command(const Command& command, int& exit_cod
 }
 
 Result<Location> Session::locate(const std::string& text, LocationKind kind) {
-  if (config_.remotes.contains(text) && !world_.disk().stat(absolute(text))) {
-    return usage_error(
-        fmt::format("no such file or directory: '{}'", text),
-        fmt::format("write '{0}:' for the remote, or './{0}' for a new directory", text));
+  const bool is_group = std::ranges::count(config_.groups, text) > 0;
+  if ((is_group || config_.remotes.contains(text)) && !world_.disk().stat(absolute(text))) {
+    return usage_error(fmt::format("no such file or directory: '{}'", text),
+                       fmt::format("write '{0}:' for the {1}, or './{0}' for a new directory", text,
+                                   is_group ? "group" : "remote"));
   }
   return parse_location(text, kind, config_, streams_.working_directory);
 }

@@ -59,7 +59,6 @@ Context Bucket::operation_context(Bytes size) const {
 
 Task<ListPage> Bucket::list(PageQuery query) const {
   query.prefix.insert(0, prefix);
-  if (query.prefix.starts_with(kOwnKeys)) co_return ListPage();
   // Starting after the prefix also skips the bucket's marker, whose S3 key would be empty.
   query.after.insert(0, prefix);
   const OpenListing open = [this](const ListOptions& range) { return group->list(range, reads); };

@@ -140,6 +140,8 @@ S3Task<std::string> Uploads::put_part(const Bucket& bucket, const UploadId& uplo
                                       std::uint32_t number, transfer::Incoming body) {
   const UploadTable table(bucket);
   GODWIT_CO_CHECK(co_await check_open(table, upload));
+  // Fail early if even this part exceeds the quota. Only the completion holds a reservation.
+  GODWIT_CO_CHECK(co_await bucket.reserve(upload.key, body.size));
   GODWIT_CO_TRY(const UploadedPart part,
                 co_await write_part_data(bucket, upload.id, number, std::move(body)));
   GODWIT_CO_CHECK(co_await table.write(replica::part_record_key(upload.id, number),

@@ -64,10 +64,13 @@ def test_existing_folders_are_buckets_and_outlive_their_last_object(gateway):
 def test_a_quota_refuses_growth_on_every_write_path(gateway, cli):
     cli("bucket quota bucket --max-size 10")
     cli("bucket quota bucket --max-objects 2")
+    upload = gateway.create_upload("b")
+    parts = {1: gateway.upload_part(upload, 1, b"12345")}
     gateway.put("a", b"123456")
     for write in (lambda: gateway.put("b", b"12345"),
                   lambda: gateway.put("a", b"x" * 11),
-                  lambda: gateway.upload("b", [b"12345"]),
+                  lambda: gateway.upload_part(upload, 2, b"12345"),
+                  lambda: gateway.complete_upload(upload, parts),
                   lambda: gateway.s3.copy_object(Bucket="bucket", Key="b", CopySource="bucket/a")):
         with raises_s3_error(403, "QuotaExceeded", "10 B"):
             write()
@@ -185,6 +188,8 @@ def test_object_commands_work_on_a_group(gateway, cli):
     assert gateway.send("GET", f"{link.path}?{link.query}") == (200, b"hello")
     for line in ("link g:bucket/missing", "rm g:bucket/missing"):
         assert "not_found" in cli(line, expect=4)
+    assert "--recursive" in cli("rm g:bucket/docs", expect=4)
+    assert "for the group" in cli("ls g", expect=2)
     cli("rm g:bucket/top")
     cli("rm -r --yes g:bucket")
     assert cli("bucket info bucket")[0]["objects"] == 0
