@@ -15,6 +15,9 @@ namespace {
 
 constexpr std::size_t kMaxCredentialLength = 128;
 constexpr std::size_t kMinSecretLength = 16;
+/// The record of a revoked key. A deleted record could return if `data_dir` is lost while a store
+/// lags, whereas the newer of two records always wins.
+constexpr std::string_view kRevoked = "revoked";
 
 /// Derives a record's encryption key. The ID is an input, so a record is valid under one name only.
 coding::MasterKey record_key(const std::string& cluster_secret, const std::string& id) {
@@ -122,7 +125,7 @@ std::vector<KeyInfo> AccessKeys::snapshot() const {
   for (const AccessKey& key : configured_) keys.push_back({.key = key, .is_configured = true});
   if (!records_ || !records_->is_loaded()) return keys;
   for (const auto& [id, record] : records_->values()) {
-    if (std::ranges::count(configured_, id, &AccessKey::id) > 0) continue;
+    if (record == kRevoked || std::ranges::count(configured_, id, &AccessKey::id) > 0) continue;
     Result<AccessKey> key = decrypt_key(config_.cluster_secret, id, record);
     keys.push_back(key ? KeyInfo{.key = *std::move(key)}
                        : KeyInfo{.key = {.id = id}, .error = key.error().to_string()});
@@ -163,7 +166,12 @@ Task<void> AccessKeys::update(const std::string& id, RecordFolder::Edit edit) {
   }
   if (!is_valid_id(id)) co_return no_such_access_key(id);
   GODWIT_CO_TRY(RecordFolder* const folder, records());
-  co_return co_await folder->update(id, std::move(edit));
+  co_return co_await folder->update(id, [&](std::optional<std::string>& record) -> Result<void> {
+    if (record == kRevoked) record.reset();
+    GODWIT_CHECK(edit(record));
+    if (!record) record = kRevoked;
+    return {};
+  });
 }
 
 Task<KeyInfo> AccessKeys::create(std::string id, std::string secret) {
@@ -180,7 +188,8 @@ Task<KeyInfo> AccessKeys::create(std::string id, std::string secret) {
     if (record) {
       return fail(Code::precondition_failed, fmt::format("the access key '{}' already exists", id));
     }
-    if (records_->values().size() >= kMaxKeys) {
+    const auto is_active = [](const auto& entry) { return entry.second != kRevoked; };
+    if (std::cmp_greater_equal(std::ranges::count_if(records_->values(), is_active), kMaxKeys)) {
       return fail(Code::precondition_failed, "the limit of 10,000 access keys is reached");
     }
     record = encrypt_key(world_, config_.cluster_secret, key);

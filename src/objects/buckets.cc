@@ -6,6 +6,8 @@
 #include <set>
 #include <utility>
 
+#include "objects/uploads.h"
+#include "objects/uploads_table.h"
 #include "world/signal.h"
 
 namespace godwit::objects {
@@ -186,6 +188,12 @@ S3Task<void> Buckets::remove(const std::string& name, const std::string& request
   bucket.reads = groups_.at(config_.new_buckets_in).latest_reads();
   GODWIT_CO_TRY(const ListPage page, co_await bucket.list({.max_entries = 1}));
   if (!page.entries.empty()) co_return refuse(kBucketNotEmpty, "the bucket is not empty");
+  // The next owner of the name must not find these uploads. The sweep deletes their parts.
+  GODWIT_CO_TRY(const auto uploads, co_await Uploads::list(bucket, bucket.prefix));
+  const UploadTable table(bucket);
+  for (const UploadId& upload : uploads) {
+    GODWIT_CO_CHECK(co_await table.remove(replica::upload_record_key(upload.id)));
+  }
   const Context context = bucket.operation_context();
   GODWIT_CO_CHECK(co_await bucket.group->remove(context, bucket.prefix, {}));
   const auto erase = [](std::optional<std::string>& record) {

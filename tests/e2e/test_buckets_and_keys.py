@@ -155,6 +155,24 @@ def test_keys_are_encrypted_and_are_rebuilt_from_the_stores(gateway, cli):
     cli("key revoke app")
 
 
+def test_a_revocation_survives_the_loss_of_data_dir_while_a_target_lags(gateway, cli):
+    [key] = cli("key create app")
+    cli("targets pause dir2")
+    cli("key revoke app")
+    gateway.daemon.stop()
+    shutil.rmtree(gateway.daemon.data_dir)
+    gateway.start(**OPTIONS)
+    assert [each["name"] for each in cli("key list")] == [KEY]
+    assert cli("key create app")[0]["secret"] != key["secret"]
+
+
+def test_deleting_a_bucket_aborts_its_uploads(gateway, cli):
+    gateway.create_upload("k")
+    cli("bucket delete bucket")
+    cli("bucket create bucket")
+    assert "Uploads" not in gateway.s3.list_multipart_uploads(Bucket="bucket")
+
+
 def test_changes_reach_every_node_even_if_its_own_store_is_down(make_daemon):
     regions = Regions(make_daemon)
     ports = {region: reserve_port() for region in REGIONS}
