@@ -183,7 +183,7 @@ def test_incomplete_uploads_expire(gateway, primary):
 
 def test_an_upload_that_cannot_expire_appears_in_the_status(gateway):
     with with_bucket_as_primary(gateway, s3='upload_expiry = "2s"\n') as s3:
-        s3.rules.append(lambda request: request.method == "DELETE" and "/uploads/" in request.key
+        s3.rules.append(lambda request: "delete" in request.query and b"/uploads/" in request.body
                         and refuse(403, "AccessDenied"))
         gateway.create_upload("k")
         eventually(lambda: "cannot expire incomplete uploads"
@@ -290,8 +290,8 @@ def test_the_id_of_an_internal_upload_does_not_work_with_another_key(gateway):
     daemon = gateway.start().daemon
     with contextlib.closing(daemon.connect()) as api:
         api.request("PUT", f"{GROUP}/objects/secret",
-                    headers={**daemon.authorization(), "Content-Length": 90 * MIB})
-        api.send(bytes(30 * MIB))
+                    headers={**daemon.authorization(), "Transfer-Encoding": "chunked"})
+        api.send(b"%x\r\n" % (90 * MIB) + bytes(30 * MIB))  # An unknown size needs an upload.
         parts = eventually(lambda: list(gateway.home.glob("dir/.godwit/uploads/*/parts")))
         upload_id = f"dir/{parts[0].parent.name}".encode().hex()
         with raises_s3_error(404, "NoSuchUpload"):
