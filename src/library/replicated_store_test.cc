@@ -61,9 +61,10 @@ TEST_F(StoreTest, a_target_can_be_listed) {
   std::size_t count = 0;
   const auto add = [&](const ListEntry&) { return ++count > 0; };
   ASSERT_TRUE(store_->list({}, add, {.from = "b"}));
-  EXPECT_EQ(count, 0U) << "the listing reflects the target's current content";
+  EXPECT_EQ(count, 1U) << "the listing comes from the target's catalog";
+  EXPECT_EQ(store_->get("k", {.from = "b"}).value().body, "x") << "a listed object is readable";
   ASSERT_TRUE(store_->list({}, add, {.preference = ReadPreference::primary}));
-  EXPECT_EQ(count, 1U);
+  EXPECT_EQ(count, 2U);
   const auto refused = store_->list({}, add, {.range = ByteRange{.offset = 0, .size = 1}});
   EXPECT_EQ(refused.error().code(), Code::invalid_argument);
 }
