@@ -142,7 +142,8 @@ TEST_F(ApiTest, invalid_keys_and_arguments_are_refused) {
   open();
   const std::string objects = kGroup + "/objects/";
   EXPECT_TRUE(is_error(ask("PUT", objects + ".godwit/x", "1"), 400, "invalid_argument"));
-  EXPECT_TRUE(is_error(ask("PUT", objects + "..%2F..%2Fx", "1"), 400, "invalid_argument"));
+  EXPECT_EQ(ask("PUT", objects + "..%2Fx", "1").status, 200U) << "the key gets an escaped name";
+  EXPECT_FALSE(std::filesystem::exists(path("x")));
   EXPECT_TRUE(is_error(ask("PUT", objects + "k?mode=synch", "1"), 400, "invalid_argument"));
   EXPECT_TRUE(is_error(ask("PUT", objects + "k?timeout=soon", "1"), 400, "invalid_argument"));
   EXPECT_TRUE(is_error(ask("GET", objects + "k?preference=none"), 400, "invalid_argument"));
