@@ -1,4 +1,5 @@
 """Every store of a group holds every S3 key."""
+import re
 import shutil
 import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
@@ -12,14 +13,21 @@ from support.memory_s3 import Object
 from support.wait import eventually
 
 KEYS = sorted(["folder/", "folder/file", "a", "a/b", "a/b/c", "a//b", "/a", "/", ".", "../up",
-               "x/./y", ".godwit", "é" * 150, "k" * 1024, "k" * 1023 + "/", "plain"])
+               "x/./y", ".godwit", "é" * 150, "k" * 1024, "k" * 1023 + "/", "plain",
+               "plain/xl.meta", "a\\b"])
 
 
 def reject_odd_paths(request):
     """A rule that imitates MinIO."""
     path = "/" + (request.key or request.query.get("prefix", "").rpartition("/")[0])
-    is_odd = "//" in path or any(len(name) > 255 for name in path.encode().split(b"/"))
+    is_odd = "//" in path or any(len(name) > 255 or name == b"xl.meta"
+                                 for name in path.encode().split(b"/"))
     return is_odd and refuse(400, "XMinioInvalidObjectName")
+
+
+def normalize_paths(request):
+    """A rule that imitates SeaweedFS, and ignores a trailing slash."""
+    request.key = re.sub(r"[/\\]+", "/", request.key).strip("/")
 
 
 @pytest.fixture
@@ -73,6 +81,15 @@ def test_odd_keys_and_their_older_versions_survive_the_loss_of_the_catalogs(gate
         assert [version["size"] for version in listed["versions"]] == [len(key.encode()), 3]
     assert_all_stores_hold(gateway, {})
     eventually(lambda: "All is well." in gateway.daemon.cli("status").stdout)
+
+
+def test_keys_stay_distinct_in_a_service_that_normalizes_paths(gateway, s3):
+    s3.rules.append(normalize_paths)
+    start(gateway, "s3")
+    bodies = {key: key.encode() for key in ("t/s", "t\\s", "t//s", "t/s/", "/t/s")}
+    for key, body in bodies.items():
+        gateway.put(key, body)
+    assert_all_stores_hold(gateway, bodies)
 
 
 def test_a_service_that_accepts_odd_keys_keeps_their_names(gateway, s3):

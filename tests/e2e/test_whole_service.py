@@ -78,6 +78,14 @@ def test_keys_without_a_bucket_stay_in_the_system_bucket(group, new):
     assert_is_consistent(group)
 
 
+def test_the_bucket_name_that_minio_reserves_is_escaped(group, new):
+    new.rules.append(lambda request: "//" in request.key and refuse(400, "XMinioInvalidObjectName"))
+    group.put("minio/", b"")
+    group.put("minio/k")
+    assert contents(new) == EXISTING
+    assert_is_consistent(group)
+
+
 def test_a_bucket_that_was_deleted_at_a_target_is_created_again(group, new):
     del new.memory.buckets["empty"]
     group.put("empty/k?mode=async", b"1")

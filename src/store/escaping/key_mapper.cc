@@ -14,14 +14,16 @@ Task<std::string> KeyMapper::name_of(const Context& context, const std::string& 
   const KeyFit fits = fit(key);
   if (fits == KeyFit::always) co_return key;
   if (fits == KeyFit::never) co_return escaped_name(key);
-  GODWIT_CO_TRY(const bool verbatim, co_await is_verbatim(context));
-  co_return verbatim ? key : escaped_name(key);
+  GODWIT_CO_TRY(const OddPaths paths, co_await detect(context));
+  const bool keeps_name =
+      fits == KeyFit::if_verbatim ? paths == OddPaths::kept : paths != OddPaths::normalized;
+  co_return keeps_name ? key : escaped_name(key);
 }
 
 Task<bool> KeyMapper::is_folder_escaped(const Context& context, const std::string& prefix) {
   const std::string folder = prefix.substr(0, prefix.rfind('/') + 1);
   if (folder.empty()) co_return false;
-  const std::vector<std::string> samples = {folder, folder + "a"};
+  const std::vector<std::string> samples = {folder + "a", folder};
   for (const std::string& key : samples) {
     GODWIT_CO_TRY(const std::string name, co_await name_of(context, key));
     if (name == key && check_key(key)) co_return false;
@@ -31,8 +33,8 @@ Task<bool> KeyMapper::is_folder_escaped(const Context& context, const std::strin
 
 /// Requests the group's marker with a doubled slash. A service that treats keys as paths rejects
 /// the request or finds the marker. The test writes nothing, so it also works on a full store.
-Task<bool> KeyMapper::is_verbatim(const Context& context) {
-  if (is_verbatim_) co_return *is_verbatim_;
+Task<KeyMapper::OddPaths> KeyMapper::detect(const Context& context) {
+  if (odd_paths_) co_return *odd_paths_;
   const std::string marker_key = ".godwit/group";
   const std::string alias_key = ".godwit//group";
   // This request proves that the service does not reject all requests.
@@ -41,9 +43,14 @@ Task<bool> KeyMapper::is_verbatim(const Context& context) {
   if (!alias && alias.error().code() != Code::invalid_argument) {
     co_return std::unexpected(alias.error());
   }
-  const bool verbatim = alias && !alias->has_value();
-  if (marker || !verbatim) is_verbatim_ = verbatim;
-  co_return verbatim;
+  if (!alias) {
+    odd_paths_ = OddPaths::rejected;
+  } else if (alias->has_value()) {
+    odd_paths_ = OddPaths::normalized;
+  } else if (marker) {
+    odd_paths_ = OddPaths::kept;
+  }
+  co_return odd_paths_.value_or(OddPaths::kept);
 }
 
 }  // namespace godwit::escaping

@@ -16,7 +16,10 @@ enum class KeyFit : std::uint8_t {
   never,
   /// Only if the service takes keys verbatim, as AWS and Ceph do. MinIO treats keys as paths: it
   /// rejects "a//b", and stores "/a" as "a".
-  if_verbatim
+  if_verbatim,
+  /// Unless the service normalizes paths. SeaweedFS turns a backslash into a slash, and "a/" into a
+  /// directory without a body.
+  unless_normalized
 };
 /// Classifies a key. The result for a key must never change, or its object would be lost.
 using KeyRule = std::function<KeyFit(std::string_view key)>;
@@ -28,7 +31,7 @@ class KeyMapper {
 
   /// Applies the rule, without I/O. An invalid key always fits, so that the backend rejects it.
   [[nodiscard]] KeyFit fit(std::string_view key) const;
-  /// Returns `key` or its escaped name. The first key that fits only `if_verbatim` costs two HEAD
+  /// Returns `key` or its escaped name. The first key that depends on the service costs two HEAD
   /// requests. Errors: those of `Store::head`, except not_found.
   [[nodiscard]] Task<std::string> name_of(const Context& context, const std::string& key);
   /// Returns true if all keys in the deepest folder of `prefix` are escaped. The backend must not
@@ -36,11 +39,13 @@ class KeyMapper {
   [[nodiscard]] Task<bool> is_folder_escaped(const Context& context, const std::string& prefix);
 
  private:
-  [[nodiscard]] Task<bool> is_verbatim(const Context& context);
+  /// How a service handles a key that is not a clean path.
+  enum class OddPaths : std::uint8_t { kept, rejected, normalized };
+  [[nodiscard]] Task<OddPaths> detect(const Context& context);
 
   Store& backend_;
   KeyRule rule_;
-  std::optional<bool> is_verbatim_;
+  std::optional<OddPaths> odd_paths_;
 };
 
 }  // namespace godwit::escaping

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <iterator>
 #include <utility>
 
 #include "store/escaping/escaped_name.h"
@@ -33,11 +34,20 @@ class OrdinaryEntries {
       if (has_ended_) co_return Result<void>();
       listing_ = backend_.list(options_);
     }
-    GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing_->next(context));
-    has_ended_ = page.empty();
-    for (ListEntry& entry : page) {
+    if (names_.empty()) {
+      GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing_->next(context));
+      has_ended_ = page.empty();
+      std::ranges::move(page, std::back_inserter(names_));
+    }
+    for (; !names_.empty(); names_.pop_front()) {
+      ListEntry& entry = names_.front();
       if (is_escaped_name(entry.key) || is_hidden(entry.key, options_)) continue;
-      if (entry.is_prefix || mapper_.fit(entry.key) != KeyFit::never) {
+      bool fits = entry.is_prefix || mapper_.fit(entry.key) == KeyFit::always;
+      if (!fits) {
+        GODWIT_CO_TRY(const std::string name, co_await mapper_.name_of(context, entry.key));
+        fits = name == entry.key;
+      }
+      if (fits) {
         ready.push_back(std::move(entry));
       } else if (options_.left_out) {
         options_.left_out(entry.key, "an object whose name cannot be requested safely");
@@ -51,6 +61,7 @@ class OrdinaryEntries {
   KeyMapper& mapper_;
   const ListOptions& options_;
   std::unique_ptr<Listing> listing_;
+  std::deque<ListEntry> names_;  ///< the rest of the backend's page
   bool has_ended_ = false;
 };
 

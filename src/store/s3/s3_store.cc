@@ -363,22 +363,29 @@ class S3Store final : public Store {
 /// Returns true if a service that treats keys as paths stores `key` unchanged.
 bool is_plain_path(std::string_view key) {
   constexpr std::size_t kMaxFileName = 255;
-  // In MinIO, the first key would hide the internal objects, and the suffix stands for a slash.
-  if (key == ".godwit" || key.ends_with("__XLDIR__")) return false;
+  // In MinIO, this object would hide the folder of the internal objects.
+  if (key == ".godwit") return false;
   while (!key.empty()) {
     const std::string_view segment = take_until(key, '/');
     const bool is_dots = trim(segment) == "." || trim(segment) == "..";
-    if (segment.empty() || segment.size() > kMaxFileName || is_dots) return false;
+    const bool is_reserved_by_minio = segment == "xl.meta" || segment.ends_with("__XLDIR__");
+    if (is_reserved_by_minio || segment.empty() || segment.size() > kMaxFileName || is_dots)
+      return false;
   }
   return true;
 }
 
 escaping::KeyFit fit_of(const Config& config, std::string_view key) {
-  const bool has_bucket = config.bucket != kAllBuckets || address_of(key, config.system_bucket);
+  const bool is_service = config.bucket == kAllBuckets;
+  const bool has_bucket = !is_service || address_of(key, config.system_bucket);
   if (!has_bucket || !check_segments(key) || config.prefix.size() + key.size() > kLongestKey) {
     return escaping::KeyFit::never;
   }
-  return is_plain_path(key) ? escaping::KeyFit::always : escaping::KeyFit::if_verbatim;
+  const bool is_reserved_bucket = is_service && key.starts_with("minio/");
+  if (is_reserved_bucket || !is_plain_path(key)) return escaping::KeyFit::if_verbatim;
+  if (is_service) key.remove_prefix(key.find('/') + 1);
+  return key.ends_with('/') || key.contains('\\') ? escaping::KeyFit::unless_normalized
+                                                  : escaping::KeyFit::always;
 }
 
 Result<std::unique_ptr<Store>> open_store(World& world, http::Transport& transport,
