@@ -207,7 +207,9 @@ def with_bucket_as_primary(gateway, **options):
 def test_dot_segments_never_reach_an_s3_store(gateway):
     with with_bucket_as_primary(gateway) as s3:
         requests = []  # Unlike s3.requests, this list has the bodies of bulk deletes.
-        s3.rules.append(lambda request: requests.append(repr(request)))
+        # The body of a PUT is only data. An upload's record contains the upload's key.
+        s3.rules.append(lambda request: requests.append(
+            repr((request.path, request.headers) if request.method == "PUT" else request)))
         gateway.put("source")
         for key in ("../other", "a/./other", "a%5C..%5Cother", "%2E%2E/other"):
             copy = {"x-amz-copy-source": "bucket/source"}
