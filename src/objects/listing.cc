@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+
 #include "store/objects.h"
 
 namespace godwit::objects {
@@ -43,10 +44,11 @@ Task<ListPage> list_page(const Context& context, const OpenListing& open, const 
   if (query.max_entries == 0 || query.prefix.starts_with(kOwnKeys)) co_return page;
   // Stores support the delimiter '/' natively.
   const bool is_by_level = query.delimiter == "/";
+  const std::size_t max_page_size = std::min(query.max_entries + 1, kMaxPageSize);
   ListOptions range{.prefix = query.prefix,
                     .start_after = is_by_level ? query.after : resume_after(query, query.after),
                     .depth = is_by_level ? Depth::level : Depth::all,
-                    .page_size = std::min(query.max_entries + 1, kMaxPageSize)};
+                    .page_size = max_page_size};
   std::unique_ptr<Listing> listing = open(range);
   while (!page.is_truncated) {
     GODWIT_CO_TRY(std::vector<ListEntry> entries, co_await listing->next(context));
@@ -55,8 +57,8 @@ Task<ListPage> list_page(const Context& context, const OpenListing& open, const 
     if (!is_by_level && !query.delimiter.empty()) {
       // Read fewer keys while whole pages roll up into one common prefix.
       const bool is_one_prefix = resume_after(query, entries.front().key) == range.start_after;
-      range.page_size = is_one_prefix ? std::max(range.page_size / 8, kMinSkippingPage)
-                                      : std::min(range.page_size * 8, kMaxPageSize);
+      const std::size_t wanted = is_one_prefix ? range.page_size / 8 : range.page_size * 8;
+      range.page_size = std::min(std::max(wanted, kMinSkippingPage), max_page_size);
       listing = open(range);
     }
     const auto add = [&](ListEntry& entry) { return add_entry(query, std::move(entry), page); };

@@ -63,5 +63,5 @@ def test_init_writes_the_config_of_serve_and_replaces_no_file(godwit, ports):
 @pytest.mark.parametrize("arguments", [
     ("a", "a"), ("a", "--mode", "semi_sync"), ("a", "--listen", "9000"), ("a", "-c", "x.toml")])
 def test_serve_rejects_bad_arguments_and_creates_no_store(godwit, arguments):
-    godwit("serve", *arguments, expect=2)
+    godwit("serve", *arguments, "--api-listen", "127.0.0.1:0", expect=2)
     assert not (godwit.home / "a").exists()
