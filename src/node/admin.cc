@@ -6,8 +6,28 @@
 #include "objects/uploads_table.h"
 #include "repair/review.h"
 #include "repair/versions.h"
+#include "transfer/gc.h"
 
 namespace godwit::node {
+namespace {
+
+/// Aborts the store's own multipart uploads that are older than `age`. Returns the last error.
+Task<void> abort_native_uploads(const Context& context, Store& store, Duration age) {
+  struct LastError final : transfer::Observer {
+    void on_event(const transfer::Event& event) override {
+      if (event.error != nullptr) result = std::unexpected(*event.error);
+    }
+    void on_start(const transfer::Progress& /*progress*/) override {}
+    Result<void> result;
+  };
+  const std::string all_keys;
+  LastError errors;
+  GODWIT_CO_CHECK(
+      co_await transfer::gc(context, store, all_keys, age, transfer::Run::real, errors));
+  co_return errors.result;
+}
+
+}  // namespace
 
 Task<void> add_target(Session& session, const ReplicaTarget& target) {
   GODWIT_CO_TRY(auto* const group, session.with_primary());
@@ -75,6 +95,16 @@ Task<std::uint64_t> expire_uploads(Session& session, Duration age) {
                                       .has_primary = replicas.roles().has_primary});
   const Result<std::uint64_t> expired = co_await uploads.sweep(age);
   replicas.failures().record({"expire incomplete uploads", ""}, expired);
+  // A crash during a copy leaves a native upload. In an embedded store, all such uploads are
+  // godwit's. In a bucket, they cannot be distinguished from the uploads of other programs.
+  const std::vector<group::Member*> members = replicas.members();
+  for (group::Member* const member : members) {
+    Store& store = member->replica->store();
+    if (age == Duration::zero() || !store.capabilities().no_late_writes) continue;
+    const Context context = session.context(kRequestTimeout, "expire-uploads");
+    const Result<void> aborted = co_await abort_native_uploads(context, store, age);
+    replicas.failures().record({"expire incomplete copies", member->name()}, aborted);
+  }
   co_return expired.value_or(0);
 }
 

@@ -5,6 +5,8 @@
 
 #include "base/described.h"
 #include "store/errors.h"
+#include "store/etag.h"
+#include "store/receive.h"
 #include "world/for_each.h"
 
 namespace godwit::replica {
@@ -24,35 +26,71 @@ bool drafts_early(const Store& store) {
   return store.capabilities().s3_uploads && store.capabilities().no_late_writes;
 }
 
-/// A body that concatenates objects of a store, and adds the bytes read to `counter`.
-class JoinedObjects final : public Body {
+/// The data of a part in a store.
+struct PartSource {
+  std::string key;
+  Bytes size = 0;
+  std::string md5 = {};  ///< empty: not verified
+};
+
+/// A body that concatenates parts, and adds the bytes read to `counter`. A damaged part is deleted
+/// before its last bytes are returned, and is reported as not_found like any other lost part.
+class JoinedParts final : public Body {
  public:
-  JoinedObjects(const Context& context, Store& store, std::deque<std::string> keys, Bytes& counter)
-      : context_(context), store_(store), keys_(std::move(keys)), counter_(counter) {}
+  JoinedParts(const Context& context, Store& store, std::deque<PartSource> parts, Bytes& counter)
+      : context_(context), store_(store), parts_(std::move(parts)), counter_(counter) {
+    std::erase_if(parts_, [](const PartSource& part) { return part.size == 0; });
+  }
 
   Task<std::size_t> read(MutableByteSpan into) override {
-    const GetOptions whole;
-    while (!keys_.empty()) {
-      if (!current_) {
-        GODWIT_CO_TRY(GetResult got, co_await store_.get(context_, keys_.front(), whole));
-        current_ = std::move(got.body);
-      }
-      GODWIT_CO_TRY(const std::size_t count, co_await current_->read(into));
-      counter_ += count;
-      if (count > 0) co_return count;
-      current_.reset();
-      keys_.pop_front();
+    if (parts_.empty()) co_return 0;
+    const PartSource& part = parts_.front();
+    if (!hashed_) {
+      const GetOptions whole;
+      GODWIT_CO_TRY(GetResult got, co_await store_.get(context_, part.key, whole));
+      if (got.info.size != part.size) co_return co_await drop_damaged(part);
+      body_ = std::move(got.body);
+      hashed_.emplace(context_.world(), Upload{body_.get(), part.size}, !part.md5.empty());
+      left_ = part.size;
     }
-    co_return 0;
+    GODWIT_CO_TRY(const std::size_t count, co_await hashed_->upload().body->read(into));
+    counter_ += count;
+    left_ -= count;
+    if (left_ > 0) co_return count;
+    GODWIT_CO_CHECK(co_await expect_end(hashed_->upload()));
+    const std::string actual = co_await hashed_->md5_or("");
+    if (actual != part.md5) co_return co_await drop_damaged(part);
+    hashed_.reset();
+    body_.reset();
+    parts_.pop_front();
+    co_return count;
   }
 
  private:
+  Task<std::size_t> drop_damaged(const PartSource& part) {
+    GODWIT_CO_CHECK(co_await remove_one(context_, store_, part.key));
+    co_return fail(Error(Code::not_found, "the part was damaged, and has been deleted")
+                       .at(location_of(store_, "get", part.key)));
+  }
+
   const Context& context_;
   Store& store_;
-  std::deque<std::string> keys_;
+  std::deque<PartSource> parts_;
   Bytes& counter_;
-  std::unique_ptr<Body> current_;
+  std::unique_ptr<Body> body_;          ///< of the first element of `parts_`
+  std::optional<HashedUpload> hashed_;  ///< reads `body_`
+  Bytes left_ = 0;                      ///< unread bytes of `body_`
 };
+
+/// Reads a part only to check its MD5. Errors: as for JoinedParts.
+Task<void> verify_part(const Context& context, Store& store, PartSource part, Bytes& counter) {
+  JoinedParts body(context, store, {std::move(part)}, counter);
+  std::vector<std::byte> buffer(kMiB);
+  while (true) {
+    GODWIT_CO_TRY(const std::size_t count, co_await body.read(buffer));
+    if (count == 0) co_return Result<void>();
+  }
+}
 
 }  // namespace
 
@@ -100,6 +138,11 @@ Task<void> Assembler::add_part(const Context& context, const Held& upload,
     GODWIT_CO_CHECK(co_await create_draft(context, upload, record->key, options));
   }
   GODWIT_CO_TRY(const ObjectInfo part, co_await core_.store.head(context, source));
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(source));
+  const auto version = core_.winner(entry.record.versions);
+  const std::string original = version && version->content ? version->content->etag : "";
+  // The part may be a copy of a peer's damaged file, so leave it for the completion to verify.
+  if (ContentEtag::parse(original) && original != part.etag) co_return Result<void>();
   co_return co_await copy_part(context, drafts_.at(upload.key()), source, part.size);
 }
 
@@ -110,9 +153,11 @@ Task<PutResult> Assembler::assemble(const Context& context, const std::string& k
   // S3 cannot give a multipart object the plain MD5 that a staged PUT must have as its ETag.
   const bool can_copy = store.capabilities().s3_uploads && upload.etag.contains('-');
   if (!can_copy && !drafts_early(store)) {
-    std::deque<std::string> keys;
-    for (const auto& part : upload.parts) keys.push_back(part_key(upload.id, part));
-    JoinedObjects joined(context, store, std::move(keys), copied_bytes_);
+    std::deque<PartSource> parts;
+    for (const transfer::UploadedPart& part : upload.parts) {
+      parts.push_back({part_key(upload.id, part), part.size, part.etag});
+    }
+    JoinedParts joined(context, store, std::move(parts), copied_bytes_);
     transfer::PrefetchedBody body{.rest = {.body = &joined,
                                            .size = upload.size(),
                                            .s3_etag = !upload.etag.contains('-'),
@@ -139,8 +184,14 @@ Task<PutResult> Assembler::assemble(const Context& context, const std::string& k
 Task<PutResult> Assembler::publish(const Context& context, const transfer::Uploaded& upload,
                                    const PutOptions& options) {
   Draft& draft = drafts_.at(upload.id);
-  const auto copy = [&](std::size_t i) {
-    return copy_part(context, draft, part_key(upload.id, upload.parts[i]), upload.parts[i].size);
+  const auto copy = [&](std::size_t i) -> Task<void> {
+    const transfer::UploadedPart& part = upload.parts[i];
+    const PartSource source{part_key(upload.id, part), part.size, part.etag};
+    // The part may have rested on the disk for days. S3 reports the MD5 of each copy instead.
+    if (drafts_early(core_.store) && draft.parts[part.number].source != source.key) {
+      GODWIT_CO_CHECK(co_await verify_part(context, core_.store, source, copied_bytes_));
+    }
+    co_return co_await copy_part(context, draft, source.key, source.size);
   };
   const std::size_t limit = drafts_early(core_.store) ? 1 : kMaxPartCopies;
   auto copied = co_await for_each_index(core_.world, upload.parts.size(), limit, copy);
@@ -174,7 +225,7 @@ Task<void> Assembler::copy_part(const Context& context, Draft& draft, std::strin
     }
     core_.report("copy a part server-side, which is therefore streamed", copied);
   }
-  JoinedObjects body(context, store, {source}, copied_bytes_);
+  JoinedParts body(context, store, {PartSource{source, size}}, copied_bytes_);
   const Upload data{&body, size};
   GODWIT_CO_TRY(part.info,
                 co_await store.multipart()->put_part(context, draft.native, position, data));

@@ -45,6 +45,17 @@ Task<StoredObject> store_upload(const Context& context, Assembler& assembler,
                          .part_sizes = transfer::part_sizes_of(body)};
 }
 
+/// Copies the parts of `upload` that the store has lost from the other replicas.
+Task<void> restore_parts(const Context& context, KeyLocks& locks, Reconciler& reconciler,
+                         const transfer::Uploaded& upload) {
+  for (const transfer::UploadedPart& part : upload.parts) {
+    const std::string key = part_key(upload.id, part);
+    GODWIT_CO_TRY(const Held held, co_await locks.acquire(context, key));
+    GODWIT_CO_CHECK(co_await reconciler.reconcile(context, held));
+  }
+  co_return Result<void>();
+}
+
 /// Returns true if an earlier attempt to complete `upload` has created `object`.
 bool is_result_of(const ObjectInfo& object, const transfer::Uploaded& upload) {
   const auto list = object.metadata.user.find(kPartListMetadata);
@@ -119,7 +130,16 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
     return store_body(context, core_.store, key, body, options);
   };
   const auto resend = body.is_whole ? IntentLog::Resend::if_in_doubt : IntentLog::Resend::never;
-  GODWIT_CO_TRY(auto done, co_await intents_.execute(context, held, write, send, resend));
+  auto executed = co_await intents_.execute(context, held, write, send, resend);
+  if (upload != nullptr && is_not_found(executed)) {
+    // The catalog lists every part, so the store has lost data that its peers may still hold.
+    core_.report("restore the parts of an upload",
+                 co_await restore_parts(context, core_.locks, reconciler_, *upload));
+    co_return fail(Error(Code::unavailable, "the store had lost a part of the upload")
+                       .with(executed.error().outcome())
+                       .with_hint("repeat the completion"));
+  }
+  GODWIT_CO_TRY(auto done, std::move(executed));
   Written written{.stamp = intents_.stamp(done.intent), .etag = std::move(done.stored.etag)};
   if (is_system_key(key)) {
     GODWIT_CO_CHECK(co_await sync_catalog(context, core_.catalog, key));  // readers use the row

@@ -1,8 +1,11 @@
 """Multipart uploads and slow PUTs across stores and daemons."""
 import contextlib
+import os
+import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from botocore.exceptions import ClientError
 
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, break_store
 from support.fake_s3 import CREDENTIALS, FakeS3, refuse
@@ -107,6 +110,37 @@ def test_a_completion_replaces_a_draft_that_gc_has_aborted(gateway, godwit):
     etags = send_parts(gateway, upload)
     godwit("gc", gateway.stores["dir"], "--older-than", "0s")
     gateway.assert_replicated("k", BODY, gateway.complete_upload(upload, etags))
+
+
+def test_parts_that_the_primary_has_lost_are_restored_for_the_retry(gateway):
+    upload = gateway.start().create_upload("k")
+    etags = send_parts(gateway, upload)
+    for folder in ("parts", "uploads"):
+        shutil.rmtree(gateway.home / "dir/.godwit" / folder)
+    with pytest.raises(ClientError, match="ServiceUnavailable"):
+        gateway.complete_upload(upload, etags)
+    gateway.assert_replicated("k", BODY, gateway.complete_upload(upload, etags))
+
+
+@pytest.mark.parametrize("store", ["dir", "dir2"], ids=["primary", "target"])
+def test_a_damaged_part_never_becomes_an_object(gateway, store):
+    upload = gateway.start().create_upload("k")
+    etags = {1: gateway.upload_part(upload, 1, b"data")}
+    [part] = gateway.home.glob(f"{store}/.godwit/parts/*")
+    before = part.stat()
+    part.write_bytes(b"XXXX")
+    os.utime(part, ns=(before.st_atime_ns, before.st_mtime_ns))
+    gateway.crash_and_restart().daemon.wait_settled()  # Forgets the drafts.
+    if store == gateway.primary:
+        with pytest.raises(ClientError, match="ServiceUnavailable"):
+            gateway.complete_upload(upload, etags)
+    gateway.assert_replicated("k", b"data", gateway.complete_upload(upload, etags))
+
+
+def test_the_leftovers_of_a_crashed_copy_expire_in_a_directory(gateway):
+    gateway.start(s3='upload_expiry = "1s"\n')
+    (gateway.home / "dir2/.godwit/uploads/0123456789abcdef").mkdir(parents=True)
+    eventually(lambda: not leftovers(gateway.home))
 
 
 def test_abort_and_expiry_free_all_stores_and_spare_other_uploads(gateway, bucket):
