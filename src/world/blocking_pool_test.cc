@@ -57,6 +57,15 @@ TEST(BlockingPool, sequential_tasks_use_one_thread_even_after_a_burst) {
   EXPECT_EQ(after.size(), 1U);
 }
 
+TEST(BlockingPool, every_task_of_a_burst_starts_while_the_earlier_tasks_hang) {
+  BlockingPool pool(16);
+  for (int burst = 0; burst < 20; ++burst) {
+    const auto all_started = std::make_shared<std::latch>(16);
+    for (int i = 0; i < 16; ++i) pool.post([all_started] { all_started->arrive_and_wait(); });
+    all_started->wait();
+  }
+}
+
 TEST(BlockingPool, tasks_queue_in_order_when_all_threads_are_busy) {
   std::vector<int> order;
   std::latch go(1);

@@ -21,18 +21,7 @@ void BlockingPool::post(Work work) {
   {
     const std::lock_guard lock(mutex_);
     queue_.push_back(std::move(work));
-    if (!idle_.empty()) {
-      chosen = idle_.back();
-      idle_.pop_back();
-      chosen->is_idle = false;
-    } else if (workers_.size() < max_threads_ && !ended_) {
-      try {
-        start_worker();
-      } catch (const std::system_error&) {
-        // No new thread could start. The existing threads will run the work.
-        if (workers_.empty()) throw;
-      }
-    }
+    chosen = summon_worker();
   }
   // Notify outside the lock, or the worker would wake only to block on the mutex.
   if (chosen != nullptr) chosen->woken.notify_one();
@@ -48,6 +37,28 @@ std::size_t BlockingPool::idle_threads() {
   return idle_.size();
 }
 
+/// Ensures that a worker is on its way to a non-empty queue. Returns the worker to notify, if any.
+/// REQUIRES: `mutex_` is held.
+BlockingPool::Worker* BlockingPool::summon_worker() {
+  if (queue_.empty() || is_worker_coming_) return nullptr;
+  if (!idle_.empty()) {
+    Worker* const chosen = idle_.back();
+    idle_.pop_back();
+    chosen->is_idle = false;
+    is_worker_coming_ = true;
+    return chosen;
+  }
+  if (workers_.size() == max_threads_ || ended_) return nullptr;
+  try {
+    start_worker();
+    is_worker_coming_ = true;
+  } catch (const std::system_error&) {
+    // No new thread could start. The existing threads will run the work.
+    if (workers_.empty()) throw;
+  }
+  return nullptr;
+}
+
 void BlockingPool::start_worker() {
   auto worker = std::make_unique<Worker>();
   worker->thread = RealThread([this, self = worker.get()] { run_worker(*self); });
@@ -56,11 +67,14 @@ void BlockingPool::start_worker() {
 
 void BlockingPool::run_worker(Worker& worker) {
   std::unique_lock lock(mutex_);
+  is_worker_coming_ = false;
   while (true) {
     if (!queue_.empty()) {
       Work work = std::move(queue_.front());
       queue_.pop_front();
+      Worker* const next = summon_worker();
       lock.unlock();
+      if (next != nullptr) next->woken.notify_one();
       work();
       work = nullptr;
       lock.lock();
@@ -70,6 +84,7 @@ void BlockingPool::run_worker(Worker& worker) {
       worker.is_idle = true;
       idle_.push_back(&worker);
       worker.woken.wait(lock, [&] { return !worker.is_idle || ended_; });
+      is_worker_coming_ = false;
     }
   }
 }

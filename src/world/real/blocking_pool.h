@@ -13,7 +13,9 @@
 namespace godwit {
 
 /// A thread pool for blocking work. Threads start on demand. The most recently active idle thread
-/// is woken first, so sequential work stays on one thread with warm caches.
+/// is woken first, so sequential work stays on one thread with warm caches. Threads wake one at a
+/// time, each waking the next before it starts its work, so a burst of short jobs needs few thread
+/// switches, and a job that hangs delays no other job.
 /// Thread-safe, except for the destructor.
 class BlockingPool {
  public:
@@ -40,12 +42,14 @@ class BlockingPool {
     RealThread thread;
   };
 
+  [[nodiscard]] Worker* summon_worker();
   void start_worker();
   void run_worker(Worker& worker);
 
   const std::size_t max_threads_;
   std::mutex mutex_;
   bool ended_ = false;
+  bool is_worker_coming_ = false;  ///< a worker was woken or started, and has not yet run
   std::deque<Work> queue_;
   std::vector<Worker*> idle_;                     ///< idle workers, most recently active last
   std::vector<std::unique_ptr<Worker>> workers_;  ///< declared last, so destroyed first

@@ -461,9 +461,13 @@ Result<std::unique_ptr<File>> RealDisk::open_unnamed(const std::string& director
 }
 
 Result<void> RealDisk::link(File& file, const std::string& path) {
-  const std::string from = fmt::format("/proc/self/fd/{}", dynamic_cast<RealFile&>(file).fd());
+  const int descriptor = dynamic_cast<RealFile&>(file).fd();
   const PathParts to = split_path(path);
   if (to.at == -1) return failed("link", path);
+  if (::linkat(descriptor, "", to.at, to.c_str(), AT_EMPTY_PATH) == 0) return {};
+  if (errno == EEXIST) return failed("link", path);
+  // Before Linux 6.10, an unprivileged process must take the slower way through /proc.
+  const std::string from = fmt::format("/proc/self/fd/{}", descriptor);
   if (::linkat(AT_FDCWD, from.c_str(), to.at, to.c_str(), AT_SYMLINK_FOLLOW) == 0) return {};
   if (errno == ENOENT && !has_proc()) errno = EOPNOTSUPP;
   return failed("link", path);
