@@ -2,10 +2,10 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <functional>
 #include <utility>
 
-#include <algorithm>
 #include "base/utf8.h"
 #include "store/s3/s3_headers.h"
 #include "store/s3/s3_xml.h"
@@ -44,6 +44,19 @@ S3Result<void> read_elements(std::string_view xml, const std::string& root,
   return {};
 }
 
+/// Returns true if `text` has a character that XML must escape.
+bool needs_escaping(std::string_view text) {
+  // The loop has no early exit, so that the compiler vectorises it.
+  unsigned char found = 0;
+  for (const char c : text) {
+    found |= static_cast<unsigned char>(static_cast<unsigned char>(c) < ' ');
+    found |= static_cast<unsigned char>(c == '&');
+    found |= static_cast<unsigned char>(c == '<');
+    found |= static_cast<unsigned char>(c == '>');
+  }
+  return found != 0;
+}
+
 }  // namespace
 
 XmlWriter::XmlWriter(std::string_view root) : open_{root} {
@@ -69,12 +82,7 @@ XmlWriter& XmlWriter::close() {
 }
 
 XmlWriter& XmlWriter::text(std::string_view text) {
-  const auto is_special = [](unsigned char c) {
-    return c < ' ' || c == '&' || c == '<' || c == '>';
-  };
-  const std::string_view plain(text.begin(), std::ranges::find_if(text, is_special));
-  text_ += plain;
-  for (const char c : text.substr(plain.size())) {
+  for (const char c : text) {
     if (c == '&') {
       text_ += "&amp;";
     } else if (c == '<') {
@@ -91,7 +99,20 @@ XmlWriter& XmlWriter::text(std::string_view text) {
 }
 
 XmlWriter& XmlWriter::add(std::string_view name, std::string_view text) {
-  return open(name).text(text).close();
+  if (needs_escaping(text)) return open(name).text(text).close();
+  // A listing has thousands of plain elements, so append each element in one step.
+  const std::size_t start = text_.size();
+  text_.resize(start + 2 * name.size() + text.size() + std::string_view("<></>").size());
+  char* out = text_.data() + start;
+  const auto append = [&](std::string_view piece) { out = std::ranges::copy(piece, out).out; };
+  append("<");
+  append(name);
+  append(">");
+  append(text);
+  append("</");
+  append(name);
+  append(">");
+  return *this;
 }
 
 std::string XmlWriter::finish() {

@@ -61,6 +61,7 @@ Task<ListPage> list_page(const Context& context, const OpenListing& open, const 
       range.page_size = std::min(std::max(wanted, kMinSkippingPage), max_page_size);
       listing = open(range);
     }
+    if (page.entries.empty()) page.entries.reserve(entries.size());
     const auto add = [&](ListEntry& entry) { return add_entry(query, std::move(entry), page); };
     page.is_truncated = !std::ranges::all_of(entries, add) || page.entries.size() == kMaxPageSize;
   }
