@@ -164,5 +164,5 @@ def test_restore_brings_back_a_prefix_in_every_store(daemon, godwit, tmp_path):
     assert "restored 0 objects" in cli(*restore, "--yes").stdout, "a restore is idempotent"
     assert "check the prefix and the time" in cli("restore", "--prefix", "report/", *at).stdout
     assert "use --prefix" in cli("restore", "reports/", *at, expect=4).stderr
-    assert "'g' is a group" in godwit("ls", "g:reports/", expect=2).stderr
+    assert "'g' is a group" in godwit("copy", "g:reports/", "out", expect=2).stderr
     assert "no problems" in cli("jobs", "verify").stdout
