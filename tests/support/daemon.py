@@ -27,7 +27,7 @@ from support.wait import DEFAULT_TIMEOUT, eventually
 # The API path of the group that Daemon.configure() defines.
 GROUP = "/api/v1/groups/g"
 
-# What Daemon.request() raises when the daemon is down or dies during the request.
+# The errors that Daemon.request() raises when the daemon is down or dies during the request.
 CONNECTION_ERRORS = (OSError, http.client.HTTPException)
 
 # Keeps a CPU-starved daemon from mistaking a slow primary for a lost one. A primary that fails
