@@ -153,6 +153,7 @@ Task<void> InitialSync::restart(Member& member) {
   attempts_[&member] = {};
   member.lacks_keys = true;
   GODWIT_CO_CHECK(co_await member.replica->set_sync_stage(replica::SyncStage::copying));
+  member.lacks_keys = true;  // `advance` may have seen the previous stage during the commit
   restarted_.notify_all();
   co_return Result<void>();
 }

@@ -129,6 +129,8 @@ Task<Member*> ReplicaSet::add(const Context& context, ReplicaStore store, Target
               .with_hint("choose another name, or add the target to the config and restart"));
     }
   }
+  // The store may have been changed or replaced while it was outside the group.
+  GODWIT_CO_CHECK(co_await member->replica->trust().forget_contents());
   // Reject a store whose `.godwit/group` names another group. Unreachable stores are checked later.
   const auto marker = co_await member->replica->trust().is_outdated(context);
   if (!marker && marker.error().code() == Code::precondition_failed) {
@@ -136,8 +138,6 @@ Task<Member*> ReplicaSet::add(const Context& context, ReplicaStore store, Target
   }
   has_forgotten_ = false;
   GODWIT_CO_CHECK(co_await forget_former_peers());
-  // The store may have been changed or replaced while it was outside the group.
-  GODWIT_CO_CHECK(co_await member->replica->trust().forget_contents());
   options_.roles[name] = role;
   member->limits = role.limits;
   member->replica->applier().bandwidth().set(role.bandwidth);

@@ -58,6 +58,7 @@ Task<void> StoreTrust::renew(Outdated outdated) {
 }
 
 Task<void> StoreTrust::forget_contents() {
+  is_verify_stale_ = true;
   GODWIT_CO_CHECK(
       co_await core_.catalog.set(&ReplicaState::is_complete, false, kv::Durability::now));
   is_known_ = is_open_ = false;
@@ -67,7 +68,7 @@ Task<void> StoreTrust::forget_contents() {
 Task<void> StoreTrust::verify(const Context& context) {
   if (has_failed_.token().cancelled()) has_failed_ = CancelSource();
   const Context probe = context.with_timeout(core_.options.probe_timeout);
-  has_checked_marker_ = false;
+  has_checked_marker_ = is_verify_stale_ = false;
   const auto checked = co_await identity_.check(probe);
   has_checked_marker_ = checked.has_value();
   refusal_.reset();
@@ -108,7 +109,7 @@ Task<void> StoreTrust::verify(const Context& context) {
   const MonoTime begun = core_.world.mono_now();
   if (!is_unchanged) {
     GODWIT_CO_TRY(const bool is_complete, co_await compare_store(context, continuity));
-    if (!is_complete) co_return Result<void>();
+    if (!is_complete || is_verify_stale_) co_return Result<void>();
   }
   newcomer_.record_comparison(core_.catalog.self());
   set_known();
@@ -151,6 +152,7 @@ Task<bool> StoreTrust::compare_store(const Context& context, Continuity continui
     core_.report("write the first marker", co_await identity_.mark(probe, std::nullopt));
   }
   GODWIT_CO_TRY(Comparison compared, co_await compare_(context, Remedy::refill));
+  if (is_verify_stale_) co_return false;
   set_known();
   if (copy_ && !renewed_ && (is_rolled_back || compared.restored > 0 || !repaired_)) {
     repaired_ = core_.world.mono_now();

@@ -141,6 +141,7 @@ class StoreTrust {
   std::string incomplete_;
   bool lacks_objects_ = false;
   bool has_checked_marker_ = false;
+  bool is_verify_stale_ = false;  ///< the running `verify` began before `forget_contents`
   CancelSource has_failed_;
   std::optional<Error> marker_error_;  ///< why the last read of the marker object failed
 };
