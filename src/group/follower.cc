@@ -100,7 +100,7 @@ asio::awaitable<void> Follower::run(Context context) {
       co_await wakeup_.wait();
       continue;
     }
-    if (feed_id_ != peer_.self().id) begin_feed();
+    if (!is_reading()) begin_feed();
     // Each worker dequeues a key before `spawn` returns, so this loop terminates.
     while (may_start()) tasks_.spawn(work(context));
     if (!is_freeing_space_ && should_free_space()) tasks_.spawn(free_space(context));
@@ -195,16 +195,16 @@ bool Follower::has_all() const {
 }
 
 bool Follower::has_all_up_to(catalog::FeedPosition end) const {
-  if (feed_id_ != peer_.self().id) return saved_position() >= end;
+  if (!is_reading()) return saved_position() >= end;
   return (queue_.empty() ? last_end_ : applied_end_) >= end;
 }
 
 bool Follower::has_read(catalog::FeedPosition position) const {
-  return (feed_id_ == peer_.self().id ? read_position_ : saved_position()) >= position;
+  return (is_reading() ? read_position_ : saved_position()) >= position;
 }
 
 bool Follower::has_tried_up_to(catalog::FeedPosition end) const {
-  if (feed_id_ != peer_.self().id) return saved_position() >= end;
+  if (!is_reading()) return saved_position() >= end;
   return last_end_ >= end && queue_.has_tried_up_to(end);
 }
 
@@ -224,7 +224,6 @@ void Follower::set_retired(bool is_retired) {
   is_retired_ = is_retired;
   feed_id_ = 0;
   clear();
-  last_error_.reset();
   wake();
 }
 
@@ -233,6 +232,7 @@ void Follower::clear() {
     member_.dead_letters.erase(dead.offer.key);
   }
   queue_.clear();
+  last_error_.reset();
 }
 
 bool Follower::covers_peer_clock() const {
@@ -291,14 +291,20 @@ catalog::FeedPosition Follower::saved_position() const {
 
 /// Returns the position in the peer's change feed up to which all changes are applied.
 catalog::FeedPosition Follower::position() const {
-  if (feed_id_ != peer_.self().id) return saved_position();
+  if (!is_reading()) return saved_position();
   const auto oldest = queue_.oldest();
   return oldest ? *oldest - 1 : read_position_;
+}
+
+/// Returns false if the queue and the positions are invalid until the next `begin_feed`.
+bool Follower::is_reading() const {
+  return feed_id_ == peer_.self().id && lost_results_ == member_.replica->applier().lost_results();
 }
 
 /// Starts reading the peer's change feed, from the beginning if the peer has a new replica ID.
 void Follower::begin_feed() {
   feed_id_ = peer_.self().id;
+  lost_results_ = member_.replica->applier().lost_results();
   read_position_ = last_end_ = applied_end_ = deletes_end_ = saved_position();
   clear();
   pending_end_.reset();
@@ -376,9 +382,13 @@ Task<void> Follower::save(const Context& context) {
   next_save_ = world_.mono_now() + kSaveInterval;
   if (is_end || reader.second > saved_position()) {
     const catalog::VersionVector* const clock = is_end ? &pending_end_->clock : nullptr;
-    const replica::FeedProgress progress{
-        .reader = reader.first, .feed = peer, .position = reader.second, .clock = clock};
+    const replica::FeedProgress progress{.reader = reader.first,
+                                         .feed = peer,
+                                         .position = reader.second,
+                                         .clock = clock,
+                                         .lost_results = lost_results_};
     GODWIT_CO_CHECK(co_await member_.replica->applier().save_progress(progress));
+    if (!is_reading()) co_return Result<void>();
     if (is_end) applied_end_ = std::exchange(pending_end_, std::nullopt)->position;
     progressed_.notify_all();
   }

@@ -88,6 +88,7 @@ class Follower {
   [[nodiscard]] bool is_paused() const {
     return is_retired_ || member_.is_stopping || member_.is_paused() || peer_.self().is_paused;
   }
+  [[nodiscard]] bool is_reading() const;
   [[nodiscard]] bool covers_peer_clock() const;
   [[nodiscard]] bool may_start() const;
   [[nodiscard]] bool should_read() const;
@@ -104,6 +105,7 @@ class Follower {
   BusyTime& copy_time_;
   ReplicationQueue queue_;
   catalog::ReplicaId feed_id_ = 0;           ///< the peer's replica ID when reading began
+  std::uint64_t lost_results_ = 0;           ///< `Applier::lost_results` when reading began
   catalog::FeedPosition read_position_ = 0;  ///< how far the peer's change feed was read
   std::optional<FeedEnd> pending_end_;       ///< the catch-up goal: a past end of the change feed
   catalog::FeedPosition last_end_ = 0;       ///< the latest end of the feed that was read

@@ -299,8 +299,10 @@ asio::awaitable<void> Applier::catch_up(const Context& context, const std::strin
 }
 
 Task<void> Applier::save_progress(const FeedProgress& progress) {
-  auto step = [&progress](CatalogTables& tables, RowBatch& /*changes*/) -> Result<void> {
+  auto step = [&](CatalogTables& tables, RowBatch& /*changes*/) -> Result<void> {
     if (tables.self().id != progress.reader) return {};
+    // A version vector that covered an unrecorded write would tell all peers that it was deleted.
+    if (lost_results() != progress.lost_results) return {};
     tables.advance(progress.feed, progress.position, progress.clock);
     return {};
   };

@@ -38,6 +38,9 @@ class Applier {
   [[nodiscard]] Task<void> fetch_if_absent(const Context& context, Peer& peer, std::string key);
   /// Durably records how far a peer's change feed has been applied.
   [[nodiscard]] Task<void> save_progress(const FeedProgress& progress);
+  /// Changes when the catalog may lack a change for which `apply` succeeded. All feeds must then be
+  /// read again from their saved positions, as after a crash.
+  [[nodiscard]] std::uint64_t lost_results() const { return intents_.lost_results(); }
   /// Forgets peers that left the group. If such a peer returns, its feed is read from the start.
   /// REQUIRES: all current peers have reported their IDs.
   [[nodiscard]] Task<void> forget_former_peers();

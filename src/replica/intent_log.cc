@@ -241,6 +241,7 @@ void IntentLog::record(const Held& held, const Result<StoredObject>& response) {
   auto on_commit = [this, key](const Result<void>& committed) {
     --committing_;
     if (committed) return;
+    ++lost_results_;
     // The store has responded, so the write cannot arrive later: its outcome can be checked now.
     mark_in_doubt(key, Duration::zero());
     uncommitted_.insert(key);

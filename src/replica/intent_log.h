@@ -109,6 +109,9 @@ class IntentLog {
   }
   /// Returns the number of finished writes that are not yet committed to the change feed.
   [[nodiscard]] std::size_t uncommitted() const { return committing_ + uncommitted_.size(); }
+  /// Counts the finished writes whose result failed to commit after their caller had returned. The
+  /// count changes only between catalog commits, so a catalog step may read it.
+  [[nodiscard]] std::uint64_t lost_results() const { return lost_results_; }
 
  private:
   enum class IfUnknown : std::uint8_t { wait, abandon };
@@ -140,6 +143,7 @@ class IntentLog {
   std::map<std::string, MonoTime> abandoned_;  ///< when each key's in-doubt write was abandoned
   std::size_t committing_ = 0;                 ///< finished writes whose result is being committed
   std::set<std::string> uncommitted_;          ///< keys whose write result could not be committed
+  std::uint64_t lost_results_ = 0;
 };
 
 }  // namespace godwit::replica

@@ -115,6 +115,8 @@ struct FeedProgress {
   /// The peer's version vector if `position` is the end of the change feed, and otherwise null.
   /// Only at the end does the reader have every write that the vector covers.
   const catalog::VersionVector* clock = nullptr;
+  /// `Applier::lost_results` when reading began. The progress is ignored if the count has changed.
+  std::uint64_t lost_results = 0;
 };
 
 /// A view of a replica's state. Valid until the caller's next suspension point.
