@@ -25,6 +25,9 @@ struct RequestedRange {
 struct Object {
   Bucket bucket;
   std::string key;  ///< from `Bucket::key_of`, so valid and with the bucket's prefix
+  /// The version to read or delete (versions.h). Empty: the current version. Reads of a delete
+  /// marker fail with not_found.
+  std::string version_id = {};
 
   /// Returns the object's attributes, with a null body.
   [[nodiscard]] Task<group::ReadResult> head(const Context& context) const;
@@ -35,7 +38,9 @@ struct Object {
   /// Writes the object. Fails with QuotaExceeded before reading a body that exceeds the quota.
   [[nodiscard]] S3Task<Receipt> put(const Context& context, const transfer::Incoming& body,
                                     const WriteOptions& options) const;
-  /// Deletes the object. Succeeds if the object does not exist.
+  /// Deletes the object, which in a versioned bucket adds a delete marker. With a `version_id`,
+  /// deletes that version or marker permanently, or fails with AccessDenied if it is locked.
+  /// Succeeds if the object or the version does not exist.
   [[nodiscard]] S3Task<Receipt> remove(const Context& context, const WriteOptions& options) const;
 };
 
