@@ -1,4 +1,5 @@
 """Options, markers and shared fixtures for all Python tests. See tests/README.md."""
+import os
 import pathlib
 import shutil
 import sys
@@ -50,6 +51,8 @@ def pytest_collection_modifyitems(config, items):
     for item in items:
         for name in {"ceph", "etcd"}.intersection(getattr(item, "fixturenames", ())):
             item.add_marker(name)
+        if "tool" in getattr(item, "fixturenames", ()):
+            item.add_marker("tools")
     if config.getoption("quick"):
         extended = [item for item in items if any(map(item.get_closest_marker, MARKERS))]
         config.hook.pytest_deselected(items=extended)
@@ -95,6 +98,22 @@ def tmp_path(tmp_path, request):
 def build(pytestconfig):
     """The absolute path of the build folder under test."""
     return pytestconfig.getoption("build").resolve()
+
+
+@pytest.fixture(scope="session")
+def tool():
+    """Returns the path of a program that scripts/setup installs from conda-forge: `tool("mc")`.
+
+    Skips the test if the program is missing. Using this fixture adds the marker `tools`. PATH is
+    not searched, because Debian's `mc` and `docker-compose` are different programs.
+    """
+    cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
+
+    def find(name):
+        return shutil.which(name, path=cache / "godwit/tools/bin") or pytest.skip(
+            f"{name} is not installed: install micromamba, then run scripts/setup")
+
+    return find
 
 
 @pytest.fixture
