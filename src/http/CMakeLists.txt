@@ -1,5 +1,5 @@
 godwit_add_library(http
-  SOURCES calls.cc client.cc connect.cc connection.cc exchange.cc headers.cc login_throttle.cc proxy.cc
+  SOURCES calls.cc certificates.cc client.cc connect.cc connection.cc exchange.cc headers.cc login_throttle.cc proxy.cc
           request_parser.cc response_body.cc response_head.cc server.cc server_exchange.cc sigv4.cc stream.cc
           tcp_progress.cc tls_socket.cc url.cc
   DEPS base world

@@ -236,7 +236,7 @@ Result<Secrets> make_secrets(World& world, const Plan& plan) {
   for (const char* const role : {kSuperuser, kReplicator, kMonitor}) {
     secrets.passwords[role] = new_secret(world);
   }
-  GODWIT_TRY(secrets.ca, make_ca(plan.scope + " CA", world.wall_now()));
+  GODWIT_TRY(secrets.ca, http::make_ca(plan.scope + " CA", world.wall_now()));
   return secrets;
 }
 
@@ -299,12 +299,12 @@ std::vector<SetupFile> files_of(const Plan& plan, std::size_t machine, const Pas
 }
 
 Result<std::vector<SetupFile>> certificate_files(const Plan& plan, std::size_t machine,
-                                                 const Identity& ca, WallTime now) {
+                                                 const http::Identity& ca, WallTime now) {
   std::vector<SetupFile> files{{.path = pem_path(plan, "ca"), .text = ca.certificate}};
   for (const char* const owner : {kEtcdUser, kSuperuser, kMonitor}) {
     // A client of one machine's proxy sees the certificate of another, so each names all machines.
     const std::string name = fmt::format("{} on {}", owner, name_of(plan, machine));
-    GODWIT_TRY(const Identity own, issue_certificate(ca, name, plan.machines, now));
+    GODWIT_TRY(const http::Identity own, http::issue_certificate(ca, name, plan.machines, now));
     files.push_back(
         {.path = pem_path(plan, owner), .owner = owner, .text = own.certificate + own.key});
   }

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "patroni/certificates.h"
+#include "http/certificates.h"
 #include "world/world.h"
 
 // Generates config files for Debian's etcd, Patroni and PostgreSQL packages. Does no I/O.
@@ -34,9 +34,9 @@ inline constexpr const char* kMonitor = "godwit";  ///< the daemon's login role
 /// The secrets that all machines of a cluster share.
 struct Secrets {
   Passwords passwords;
-  Identity ca;
+  http::Identity ca;
 };
-/// Errors: those of `make_ca`.
+/// Errors: those of `http::make_ca`.
 [[nodiscard]] Result<Secrets> make_secrets(World& world, const Plan& plan);
 /// Formats the secrets as a libpq password file (.pgpass), followed by the CA, which libpq ignores.
 [[nodiscard]] std::string secrets_file(const Secrets& secrets);
@@ -56,10 +56,11 @@ struct SetupFile {
 [[nodiscard]] std::vector<SetupFile> files_of(const Plan& plan, std::size_t machine,
                                               const Passwords& passwords);
 /// Returns the CA's certificate, and a new key and certificate for each service on the machine.
-/// Errors: those of `issue_certificate`.
+/// Errors: those of `http::issue_certificate`.
 [[nodiscard]] Result<std::vector<SetupFile>> certificate_files(const Plan& plan,
                                                                std::size_t machine,
-                                                               const Identity& ca, WallTime now);
+                                                               const http::Identity& ca,
+                                                               WallTime now);
 /// Returns the [postgres.SCOPE] section for one machine's godwit.toml.
 [[nodiscard]] std::string config_section(const Plan& plan, std::size_t machine);
 

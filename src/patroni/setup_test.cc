@@ -51,7 +51,7 @@ TEST(Setup, waits_for_a_quorum_where_patroni_can) {
 
 TEST(Setup, reads_the_secrets_that_it_has_written_and_rejects_a_damaged_copy) {
   const Secrets secrets{.passwords = {{kSuperuser, "s"}, {kReplicator, "r"}, {kMonitor, "m"}},
-                        .ca = make_ca("shop CA", WallTime()).value()};
+                        .ca = http::make_ca("shop CA", WallTime()).value()};
   const std::string text = secrets_file(secrets);
   Secrets parsed = parse_secrets(text).value();
   EXPECT_EQ(secrets_file(parsed), text);
@@ -63,7 +63,7 @@ TEST(Setup, reads_the_secrets_that_it_has_written_and_rejects_a_damaged_copy) {
     EXPECT_EQ(file.text.contains("PRIVATE KEY"), !file.owner.empty()) << file.path;
     EXPECT_THAT(file.text, Not(HasSubstr(secrets.ca.key)));
   }
-  parsed.ca.key = make_ca("another CA", WallTime()).value().key;
+  parsed.ca.key = http::make_ca("another CA", WallTime()).value().key;
   EXPECT_EQ(certificate_files(sample(), 0, parsed.ca, WallTime()).error().code(), Code::corrupted);
 }
 

@@ -1,4 +1,4 @@
-#include "patroni/certificates.h"
+#include "http/certificates.h"
 
 #include <fmt/format.h>
 #include <openssl/pem.h>
@@ -7,7 +7,7 @@
 #include <memory>
 #include <utility>
 
-namespace godwit::patroni {
+namespace godwit::http {
 namespace {
 
 template <auto Free>
@@ -103,22 +103,26 @@ Result<Identity> make_ca(const std::string& name, WallTime now) {
 }
 
 Result<Identity> issue_certificate(const Identity& ca, const std::string& name,
-                                   const std::vector<std::string>& addresses, WallTime now) {
+                                   const std::vector<std::string>& hosts, WallTime now) {
   const Certificate issuer(
       PEM_read_bio_X509(buffer_of(ca.certificate).get(), nullptr, nullptr, nullptr));
   const PrivateKey key(PEM_read_bio_PrivateKey(buffer_of(ca.key).get(), nullptr, nullptr, nullptr));
   const bool is_intact = issuer && key && X509_check_private_key(issuer.get(), key.get()) == 1 &&
                          X509_verify(issuer.get(), key.get()) == 1;
   if (!is_intact) return fail(Code::corrupted, "the CA's certificate or key is missing or damaged");
-  const CertificateRequest request{
-      .name = name,
-      .years = 10,
-      .extensions = {{NID_basic_constraints, "critical,CA:FALSE"},
-                     {NID_key_usage, "critical,digitalSignature"},
-                     {NID_ext_key_usage, "serverAuth,clientAuth"},
-                     {NID_subject_alt_name, fmt::format("DNS:localhost,IP:127.0.0.1,IP:{}",
-                                                        fmt::join(addresses, ",IP:"))}}};
+  std::string names = "DNS:localhost,IP:127.0.0.1";
+  for (const std::string& host : hosts) {
+    const bool is_ip =
+        host.contains(':') || host.find_first_not_of("0123456789.") == std::string::npos;
+    names += fmt::format(",{}:{}", is_ip ? "IP" : "DNS", host);
+  }
+  const CertificateRequest request{.name = name,
+                                   .years = 10,
+                                   .extensions = {{NID_basic_constraints, "critical,CA:FALSE"},
+                                                  {NID_key_usage, "critical,digitalSignature"},
+                                                  {NID_ext_key_usage, "serverAuth,clientAuth"},
+                                                  {NID_subject_alt_name, names}}};
   return make_identity(request, issuer.get(), key.get(), now);
 }
 
-}  // namespace godwit::patroni
+}  // namespace godwit::http
