@@ -57,6 +57,7 @@ struct LastComparison {
   VerifyLevel level = VerifyLevel::listing;
 
   [[nodiscard]] bool found_nothing() const { return differ + extra == 0; }
+  bool operator==(const LastComparison&) const = default;
 };
 
 /// The status of one target.

@@ -22,6 +22,7 @@ Voters voters_of(const ReplicaSet& replicas, const Member& primary, Mode mode) {
   Voters voters;
   if (mode == Mode::async) return voters;
   for (const replica::Peer* const peer : replicas.peers()) {
+    if (replicas.standing_of(peer->name()) != Standing::member) continue;
     const bool is_omitted = mode == Mode::sync
                                 ? peer->self().is_paused || replicas.is_fenced(peer->name())
                                 : replicas.role_of(peer->name()).is_read_replica;

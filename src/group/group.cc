@@ -102,6 +102,11 @@ Task<void> Group::add_store(const Context& context, ReplicaStore store, TargetRo
   co_return co_await initial_sync_.restart(*member);
 }
 
+void Group::add_remote(replica::RemoteReplica& remote, TargetRole role) {
+  replicas_.add_remote(remote, std::move(role));
+  replicas_.start_followers(tasks_, background_);
+}
+
 Task<void> Group::set_paused(const std::string& store, bool is_paused) {
   GODWIT_CO_TRY(Member* const member, replicas_.find(store));
   GODWIT_CO_CHECK(co_await member->replica->set_paused(is_paused));

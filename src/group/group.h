@@ -56,6 +56,8 @@ class Group final : public GroupInterface {
 
   /// Adds a local store and starts copying the group's objects to it. Errors: see ReplicaSet::add.
   [[nodiscard]] Task<void> add_store(const Context& context, ReplicaStore store, TargetRole role);
+  /// Starts replicating from another node's replica. See ReplicaSet::add_remote.
+  void add_remote(replica::RemoteReplica& remote, TargetRole role);
   /// Removes a store, keeping its objects. It stays open until `close`. Errors: not_found.
   [[nodiscard]] Task<void> remove_store(const std::string& name) { return replicas_.remove(name); }
   /// Durably pauses or resumes replication to and from `store`. A paused store still accepts

@@ -74,10 +74,12 @@ std::size_t write_quorum_for(const ReplicaSet& replicas, Mode mode) {
   const GroupOptions& options = replicas.options();
   if (mode == Mode::async) return 1;
   if (mode == Mode::semi_sync) return 1 + options.min_sync_replicas;
-  const auto is_paused = [](const replica::Peer* peer) { return peer->self().is_paused; };
-  const auto paused = std::ranges::count_if(replicas.members(), &Member::is_paused) +
-                      std::ranges::count_if(options.remote, is_paused);
-  return std::max<std::size_t>(1, replicas.size() - static_cast<std::size_t>(paused));
+  const auto is_omitted = [&replicas](const replica::Peer* peer) {
+    return peer->self().is_paused || replicas.standing_of(peer->name()) != Standing::member;
+  };
+  const auto omitted = std::ranges::count_if(replicas.members(), &Member::is_paused) +
+                       std::ranges::count_if(options.remote, is_omitted);
+  return std::max<std::size_t>(1, replicas.size() - static_cast<std::size_t>(omitted));
 }
 
 bool quorums_overlap(const ReplicaSet& replicas) {

@@ -159,6 +159,30 @@ Task<void> ReplicaSet::remove(const std::string& store) {
   co_return co_await forget_former_peers();
 }
 
+void ReplicaSet::add_remote(replica::RemoteReplica& remote, TargetRole role) {
+  options_.roles[remote.name()] = std::move(role);
+  options_.remote.push_back(&remote);
+  set_standing(remote.name(), Standing::joining);
+  connect_members();
+}
+
+void ReplicaSet::remove_remote(replica::RemoteReplica& remote) {
+  std::erase(options_.remote, &remote);
+  removed_remote_.push_back(&remote);
+  standings_.erase(remote.name());
+  has_forgotten_ = false;
+  connect_members();
+}
+
+Standing ReplicaSet::standing_of(const std::string& store) const {
+  const auto found = standings_.find(store);
+  return found == standings_.end() ? Standing::member : found->second;
+}
+
+bool is_awaited(const ReplicaSet& replicas, const replica::Peer& peer) {
+  return peer.self().id == 0 && replicas.standing_of(peer.name()) == Standing::joining;
+}
+
 /// Rebuilds the list of local replicas (members), and makes each replicate from all other replicas.
 void ReplicaSet::connect_members() {
   members_.clear();
@@ -192,6 +216,7 @@ void ReplicaSet::start_followers(TaskGroup& tasks, const Context& context) {
 void ReplicaSet::wake_followers() {
   for (Member& member : all_members_) member.replica->wake();
   for (replica::Peer* const peer : options_.remote) peer->wake();
+  for (replica::Peer* const peer : removed_remote_) peer->wake();
 }
 
 Task<void> ReplicaSet::forget_former_peers() {
@@ -267,8 +292,7 @@ Result<Member*> ReplicaSet::find(const std::string& store) const {
   const auto found = std::ranges::find(members_, store, &Member::name);
   if (found != members_.end()) return *found;
   if (std::ranges::find(options_.remote, store, &replica::Peer::name) != options_.remote.end()) {
-    return fail(Error(Code::not_found, fmt::format("another node serves the store '{}'", store))
-                    .with_hint("send the request to the daemon of " + store));
+    return fail(Code::not_found, fmt::format("another node serves the store '{}'", store));
   }
   std::vector<std::string> names;
   for (const replica::Peer* const peer : peers()) names.push_back(peer->name());
@@ -297,8 +321,7 @@ Result<ReplicaSet::Pair> ReplicaSet::pair_of(const std::string& target) const {
   const auto member = find(target);
   const std::vector<replica::Peer*> all = peers();
   if (!member && std::ranges::find(all, target, &replica::Peer::name) != all.end()) {
-    return fail(Error(Code::precondition_failed, member.error().message())
-                    .with_hint(member.error().hint()));
+    return fail(Code::precondition_failed, member.error().message());
   }
   if (!member) return std::unexpected(member.error());
   for (replica::Peer* const peer : all) {

@@ -1,12 +1,17 @@
 #pragma once
 
 #include <deque>
+#include <map>
 #include <set>
 
 #include "group/follower.h"
 #include "group/group_options.h"
 
 namespace godwit::group {
+
+/// The progress of adding or removing another node's replica. Every replica replicates, but only a
+/// `member` acknowledges writes and can be promoted. See node/membership.h.
+enum class Standing : std::uint8_t { member, joining, leaving };
 
 /// The membership of a group: this node's replicas (the members), the replicas of other nodes, and
 /// one Follower from each replica to each member.
@@ -38,6 +43,13 @@ class ReplicaSet {
   [[nodiscard]] Task<Member*> add(const Context& context, ReplicaStore store, TargetRole role);
   /// Removes a local replica and stops replication to and from it. Errors: not_found.
   [[nodiscard]] Task<void> remove(const std::string& store);
+  /// Adds another node's replica as `joining`. Call `start_followers` afterwards. `remote` must
+  /// outlive this object, even if it is removed.
+  void add_remote(replica::RemoteReplica& remote, TargetRole role);
+  /// Removes another node's replica, and stops replicating from it.
+  void remove_remote(replica::RemoteReplica& remote);
+  void set_standing(const std::string& store, Standing standing) { standings_[store] = standing; }
+  [[nodiscard]] Standing standing_of(const std::string& store) const;
   /// Runs the followers that are not running yet in `tasks`, until `context` is cancelled.
   void start_followers(TaskGroup& tasks, const Context& context);
   /// Makes all followers check again whether they are paused or cancelled.
@@ -114,6 +126,8 @@ class ReplicaSet {
   std::unique_ptr<LastMarkers> markers_;
   replica::Roles roles_;
   std::set<std::string> fenced_;
+  std::map<std::string, Standing> standings_;
+  std::vector<replica::RemoteReplica*> removed_remote_;  ///< retired followers still wait on these
   bool is_new_group_ = false;
   std::deque<Member> all_members_;  ///< includes removed members
   std::vector<Member*> members_;
@@ -122,5 +136,8 @@ class ReplicaSet {
   std::size_t started_followers_ = 0;  ///< how many of `all_followers_` are running
   bool has_forgotten_ = false;         ///< `forget_former_peers` has completed
 };
+
+/// Returns true if `peer` is joining and has never responded. It has then acknowledged no write.
+[[nodiscard]] bool is_awaited(const ReplicaSet& replicas, const replica::Peer& peer);
 
 }  // namespace godwit::group

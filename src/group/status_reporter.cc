@@ -26,6 +26,17 @@ void add_sync_progress(const std::optional<SyncProgress>& progress, TargetStatus
   if (status.state == State::active) status.state = State::syncing;
 }
 
+/// Explains why a replica that is being added or removed does not acknowledge writes.
+void add_standing(Standing standing, TargetStatus& status) {
+  if (standing == Standing::member) return;
+  status.caught_up = false;
+  if (standing == Standing::leaving) {
+    status.last_error = "leaving: waits for a reload of all nodes, and for copies of its writes";
+  } else if (status.last_error.empty() && !status.sync) {
+    status.last_error = "joining: waits until all nodes have been reloaded and have reached it";
+  }
+}
+
 }  // namespace
 
 TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const {
@@ -105,6 +116,10 @@ replica::SelfReport StatusReporter::report_of(const std::string& store) const {
   const TargetStatus status = status_of(**found, now);
   // Report when the lag began. The lag itself keeps growing, so every report would be a change.
   const bool is_lagging = status.lag > Duration::zero();
+  std::set<std::string> stores;
+  for (const replica::Peer* const peer : replicas_.peers()) {
+    if (!is_awaited(replicas_, *peer)) stores.insert(peer->name());
+  }
   return {.health = status.health,
           .last_error = status.last_error,
           .caught_up = status.caught_up,
@@ -116,7 +131,9 @@ replica::SelfReport StatusReporter::report_of(const std::string& store) const {
           .bytes = status.counts.bytes,
           .counted_since = status.counted_since,
           .is_scanned = is_scanned(replicas_, **found),
-          .sync = status.sync};
+          .sync = status.sync,
+          .last_comparison = status.last_comparison,
+          .stores = std::move(stores)};
 }
 
 /// Returns the status of a remote replica, from its node's report and from how many local changes
@@ -145,6 +162,8 @@ TargetStatus StatusReporter::status_of(const replica::RemoteReplica& remote, Wal
     status.caught_up = false;
     if (status.last_error.empty()) status.last_error = kNotVoting;
   }
+  add_standing(replicas_.standing_of(remote.name()), status);
+  status.last_comparison = report.last_comparison;
   status.counts.replicated = report.replicated;
   status.counts.bytes = report.bytes;
   if (report.lacks_since != WallTime()) status.lag = std::max(now - report.lacks_since, Duration());

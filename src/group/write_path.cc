@@ -380,6 +380,7 @@ Task<std::vector<AckCollector::Request>> WritePath::ack_requests(
   }
   for (replica::RemoteReplica* const remote : options_.remote) {
     if (remote->self().is_paused) continue;
+    if (replicas_.standing_of(remote->name()) != Standing::member) continue;
     writer.replica->applier().pushes().record_traffic(world_.mono_now());
     add(
         remote->name(), !remote->last_error().empty(),

@@ -63,6 +63,7 @@ Task<void> Session::open(const ReplicationConfig& config) {
     (void)co_await release();  // ignore errors, so that the failure to open is reported
     co_return opened;
   }
+  membership_.emplace(world(), *links_, peers::Served{*stores_, with_primary_});
   group_->events().subscribe([this](const Event& event) { handlers_.push(event); });
   co_return opened;
 }
@@ -172,6 +173,8 @@ Task<void> Session::release() {
     if (first && !result) first = std::move(result);
   };
   released_.cancel();
+  if (membership_) co_await membership_->stop();
+  membership_.reset();
   if (jobs_) co_await jobs_->stop();
   if (links_) co_await links_->stop_listening();
   if (group_) record(co_await group_->close());
@@ -237,7 +240,7 @@ Result<primary::PrimaryReplica*> Session::with_primary() {
   return fail(
       Error(Code::unsupported, "the group has no primary and no targets")
           .with_hint(
-              "all stores accept writes; to change the stores, edit `replicas` and restart"));
+              "all stores accept writes; to change the stores, edit `replicas` in the config"));
 }
 
 }  // namespace godwit::node

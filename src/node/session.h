@@ -12,6 +12,7 @@
 #include "kv/rocks_engine.h"
 #include "node/engine.h"
 #include "node/event_pump.h"
+#include "node/membership.h"
 #include "node/store_opener.h"
 #include "peers/links.h"
 #include "primary/primary_replica.h"
@@ -54,6 +55,7 @@ class Session {
   [[nodiscard]] Result<primary::PrimaryReplica*> with_primary();
   [[nodiscard]] repair::Jobs& jobs() { return *jobs_; }
   [[nodiscard]] peers::Links& links() { return *links_; }
+  [[nodiscard]] Membership& membership() { return *membership_; }
   [[nodiscard]] StoreOpener& opener() { return *opener_; }
   /// Returns the handlers that receive the group's events on their own thread.
   [[nodiscard]] EventPump& handlers() { return handlers_; }
@@ -89,7 +91,8 @@ class Session {
   primary::PrimaryReplica* with_primary_ = nullptr;  ///< `group_`, if it has a primary
   std::unique_ptr<repair::Jobs> jobs_;
   std::unique_ptr<peers::Links> links_;  ///< connections to other nodes
-  EventPump handlers_;                   ///< declared last, so that its thread is joined first
+  std::optional<Membership> membership_;
+  EventPump handlers_;  ///< declared last, so that its thread is joined first
 };
 
 }  // namespace godwit::node

@@ -35,8 +35,7 @@ peers::NodeInfo node_info_of(const ReplicationConfig& config, const Plan& plan) 
     node.settings["min_sync_replicas"] = std::to_string(config.min_sync_replicas);
     node.settings["failover_detection_window"] = format_duration(config.failover.detection_window);
     for (const ReplicaTarget& target : config.targets) {
-      node.settings["is_read_replica of " + target.name] =
-          target.is_read_replica ? "true" : "false";
+      node.settings[read_replica_setting(target.name)] = target.is_read_replica ? "true" : "false";
     }
     node.settings["etcd"] = config.etcd.endpoints.empty() ? "none" : "below " + config.etcd.prefix;
   }

@@ -20,5 +20,9 @@ namespace godwit::node {
 /// Returns the options that all topologies share. Does not set the primary.
 [[nodiscard]] Result<group::GroupOptions> group_options_of(
     const ReplicationConfig& config, const Plan& plan, std::vector<replica::RemoteReplica*> remote);
+/// Returns the name of a target's `is_read_replica` in peers::NodeInfo::settings.
+[[nodiscard]] inline std::string read_replica_setting(const std::string& target) {
+  return "is_read_replica of " + target;
+}
 
 }  // namespace godwit::node

@@ -2,38 +2,71 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 namespace godwit::peers {
 
 Links::Links(World& world, const Transports& transports, NodeInfo own,
              std::vector<RemoteOptions> remote)
-    : world_(world), own_(std::move(own)), tasks_(world.executor()) {
+    : world_(world), transports_(transports), own_(std::move(own)), tasks_(world.executor()) {
   own_.process = std::to_string(world.random());
-  const Context context = Context(world).with_cancel(stopped_.token()).with_request_id("peers");
-  for (RemoteOptions& options : remote) {
-    options.node.from = fmt::format("{} {}", own_.store, own_.process);
-    remote_.push_back(std::make_unique<RemotePeer>(world, transports.nodes, own_, options));
-    nodes_.push_back(std::make_unique<RemoteNode>(transports, options, *remote_.back()));
-    tasks_.spawn(remote_.back()->run(context));
+  for (RemoteOptions& options : remote) add(std::move(options));
+}
+
+RemoteNode& Links::add(RemoteOptions options) {
+  options.node.from = fmt::format("{} {}", own_.store, own_.process);
+  Link& link = links_.emplace_back();
+  link.peer = std::make_unique<RemotePeer>(world_, transports_.nodes, own_, options);
+  link.node = std::make_unique<RemoteNode>(transports_, options, *link.peer);
+  tasks_.spawn(
+      link.peer->run(Context(world_).with_cancel(link.stopped.token()).with_request_id("peers")));
+  if (server_) server_->set_known(known_nodes());
+  return *link.node;
+}
+
+void Links::remove(const std::string& store) {
+  const auto link = std::ranges::find(links_, store, &Link::store);
+  if (link == links_.end()) return;
+  link->stopped.cancel();
+  removed_.splice(removed_.end(), links_, link);
+  if (server_) server_->set_known(known_nodes());
+}
+
+void Links::set_setting(const std::string& name, const std::string& value) {
+  own_.settings[name] = value;
+  if (value.empty()) own_.settings.erase(name);
+  if (server_) server_->set_known(known_nodes());
+}
+
+void Links::set_admin_handler(AdminHandler handler) {
+  if (server_) server_->set_admin_handler(std::move(handler));
+}
+
+Task<std::string> Links::admin(const Context& context, const std::string& store,
+                               const std::string& request) const {
+  const auto link = std::ranges::find(links_, store, &Link::store);
+  if (link == links_.end()) {
+    co_return fail(Code::not_found, fmt::format("no other node serves a store '{}'", store));
   }
+  co_return co_await link->peer->admin(context, request);
 }
 
 std::vector<replica::RemoteReplica*> Links::peers() const {
   std::vector<replica::RemoteReplica*> peers;
-  for (const auto& peer : remote_) peers.push_back(peer.get());
+  for (const Link& link : links_) peers.push_back(link.peer.get());
   return peers;
 }
 
 std::vector<primary::OtherNode*> Links::nodes() const {
   std::vector<primary::OtherNode*> nodes;
-  for (const auto& node : nodes_) nodes.push_back(node.get());
+  for (const Link& link : links_) nodes.push_back(link.node.get());
   return nodes;
 }
 
 KnownNodes Links::known_nodes() const {
   KnownNodes known{.own = own_};
-  for (const auto& peer : remote_) known.others.push_back(peer.get());
+  for (const Link& link : links_) known.others.push_back(link.peer.get());
   return known;
 }
 
@@ -45,8 +78,10 @@ Result<void> Links::listen(PeerServerOptions options, const Served& served) {
 
 Result<void> Links::renew(const http::TlsOptions& own, const std::string& token) {
   if (server_) GODWIT_CHECK(server_->renew(own, token));
-  for (const auto& peer : remote_) peer->set_token(token);
-  for (const auto& node : nodes_) node->set_token(token);
+  for (const Link& link : links_) {
+    link.peer->set_token(token);
+    link.node->set_token(token);
+  }
   return {};
 }
 
@@ -60,7 +95,7 @@ asio::awaitable<void> Links::stop_listening() {
 }
 
 asio::awaitable<void> Links::stop() {
-  stopped_.cancel();
+  for (Link& link : links_) link.stopped.cancel();
   co_await tasks_.join();
 }
 

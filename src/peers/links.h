@@ -1,5 +1,6 @@
 #pragma once
 
+#include <list>
 #include <memory>
 #include <vector>
 
@@ -22,6 +23,17 @@ class Links {
   [[nodiscard]] std::vector<primary::OtherNode*> nodes() const;
   /// Returns the information about this node and its peers that a PeerServer needs.
   [[nodiscard]] KnownNodes known_nodes() const;
+  /// Connects to another node.
+  RemoteNode& add(RemoteOptions options);
+  /// Disconnects from the node of `store`. Pointers to the node and its replica stay valid.
+  void remove(const std::string& store);
+  /// Sets one of the settings that must match on all nodes, or deletes it if `value` is empty.
+  void set_setting(const std::string& name, const std::string& value);
+  /// Sets the handler for the admin requests of other nodes. Does nothing without a server.
+  void set_admin_handler(AdminHandler handler);
+  /// Sends an admin request to the node of `store`. Errors: not_found; see RemotePeer::admin.
+  [[nodiscard]] Task<std::string> admin(const Context& context, const std::string& store,
+                                        const std::string& request) const;
   /// Starts serving the local replicas to other nodes. Errors: as for PeerServer::start.
   [[nodiscard]] Result<void> listen(PeerServerOptions options, const Served& served);
   /// Uses `token` to authenticate requests between nodes from now on, and reloads the certificate.
@@ -35,12 +47,21 @@ class Links {
   [[nodiscard]] asio::awaitable<void> stop();
 
  private:
+  /// The clients for one remote replica.
+  struct Link {
+    std::unique_ptr<RemotePeer> peer;
+    std::unique_ptr<RemoteNode> node;
+    CancelSource stopped;
+
+    [[nodiscard]] const std::string& store() const { return peer->name(); }
+  };
+
   World& world_;
+  const Transports transports_;
   NodeInfo own_;
-  std::vector<std::unique_ptr<RemotePeer>> remote_;
-  std::vector<std::unique_ptr<RemoteNode>> nodes_;
+  std::list<Link> links_;
+  std::list<Link> removed_;
   std::unique_ptr<PeerServer> server_;
-  CancelSource stopped_;
   TaskGroup tasks_;
 };
 

@@ -114,7 +114,7 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
 Task<void> PeerServer::verify_caller(const Context& context, const http::RequestHead& head,
                                      const std::string& call) const {
   const bool affects_correctness = call == "take" || call == "read" || call == "primary/heartbeat";
-  if (!affects_correctness && call != "self") co_return Result<void>();
+  if (!affects_correctness && call != "self" && call != "admin") co_return Result<void>();
   const std::string from(head.headers.find(http::kFromHeader).value_or(""));
   const std::size_t space = from.find(' ');
   const auto& others = options_.known.others;
@@ -126,7 +126,7 @@ Task<void> PeerServer::verify_caller(const Context& context, const http::Request
     co_return fail(
         Error(Code::invalid_argument,
               fmt::format("the remote node's config does not list '{}'", from.substr(0, space)))
-            .with_hint("add the store to `targets` on all nodes, and restart the nodes"));
+            .with_hint("add the store to `targets` on all nodes, and reload them"));
   }
   // Reject a node whose settings differ, except for its status poll, which reports the mismatch.
   const auto& refusal = (*caller)->refusal();
@@ -162,6 +162,10 @@ ReplicaReport PeerServer::current_report(const replica::Replica& replica) const 
 
 Task<std::string> PeerServer::execute(const Context& context, replica::Replica& replica,
                                       const std::string& call, const std::string& arguments) const {
+  if (call == "admin") {
+    if (!admin_) co_return fail(Code::unavailable, "the node is starting, or is not a daemon");
+    co_return co_await admin_(arguments);
+  }
   if (call == "who") co_return pack(options_.known.own.process);
   if (call == "self") co_return packed(co_await wait_for_change(context, replica, arguments));
   if (call == "list") co_return packed(co_await list_page(context, replica, arguments));

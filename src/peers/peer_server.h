@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -22,6 +23,9 @@ struct Served {
   group::Group& stores;
   primary::PrimaryReplica* with_primary = nullptr;  ///< built on `stores`; null without a primary
 };
+
+/// Executes an admin request of another node. The daemon defines the encoding of both strings.
+using AdminHandler = std::function<Task<std::string>(std::string request)>;
 
 struct PeerServerOptions {
   http::ServerOptions http;
@@ -46,6 +50,8 @@ class PeerServer {
   /// Requires `token` from now on, and reloads the certificate, if any.
   /// Errors: as for http::Server::renew_certificate. Nothing changes on error.
   [[nodiscard]] Result<void> renew(const http::TlsOptions& own, std::string token);
+  void set_known(KnownNodes known) { options_.known = std::move(known); }
+  void set_admin_handler(AdminHandler handler) { admin_ = std::move(handler); }
   /// Handles one request from another node.
   [[nodiscard]] asio::awaitable<void> answer(http::Exchange& exchange);
   /// Waits until no forwarded call is in flight, or until `context` ends.
@@ -71,6 +77,7 @@ class PeerServer {
   World& world_;
   PeerServerOptions options_;
   Served served_;
+  AdminHandler admin_;         ///< null in the library, and while the daemon starts
   std::size_t forwarded_ = 0;  ///< forwarded calls in flight
   ConditionVariable forwarded_call_ended_;
   std::unique_ptr<http::Server> server_;

@@ -75,6 +75,9 @@ class RemotePeer final : public replica::RemoteReplica {
   [[nodiscard]] bool has_duplicate() const override;
   [[nodiscard]] bool has_met_duplicate() const override;
 
+  /// Passes `request` to the node's AdminHandler. Errors: those of http::RpcClient::send.
+  [[nodiscard]] Task<std::string> admin(const Context& context, const std::string& request) const;
+
   /// Checks that `process` is the process that responds at the node's URL.
   /// Errors: precondition_failed if another process responds there; the errors of the request.
   [[nodiscard]] Task<void> verify_process(const Context& context, const std::string& process);

@@ -28,6 +28,7 @@
 ///   read     the reader's ID and a position     -> nothing: `Peer::acknowledge_feed`
 ///   recheck  a key                              -> nothing: `Peer::recheck`
 ///   list     ListOptions                        -> a page of ListEntry
+///   admin    opaque bytes                       -> opaque bytes: `AdminHandler`
 ///   head     a key                              -> RemoteObjectInfo
 ///   get      a key and GetOptions               -> the body, with RemoteObjectInfo in kInfoHeader
 ///
@@ -194,7 +195,7 @@ BOOST_DESCRIBE_STRUCT(Push, (), (from, epoch, write, entry, object))
 BOOST_DESCRIBE_STRUCT(Vote, (), (record, missing))
 BOOST_DESCRIBE_STRUCT(SelfReport, (),
                       (health, last_error, caught_up, tasks, lacks_since, in_doubt, dead_letters,
-                       replicated, bytes, counted_since, is_scanned, sync))
+                       replicated, bytes, counted_since, is_scanned, sync, last_comparison, stores))
 }  // namespace godwit::replica
 
 namespace godwit::primary {
@@ -232,6 +233,7 @@ BOOST_DESCRIBE_STRUCT(MoveOptions, (), (kind, to, dry_run, patience))
 BOOST_DESCRIBE_STRUCT(WriteAtRisk, (), (key, version, removal))
 BOOST_DESCRIBE_STRUCT(SyncProgress, (),
                       (objects, total_objects, bytes, total_bytes, is_total_known, time_left))
+BOOST_DESCRIBE_STRUCT(LastComparison, (), (when, by, compared, differ, extra, prefix, level))
 BOOST_DESCRIBE_STRUCT(MoveReport, (),
                       (from, to, epoch, kind, lacking, backfilled, at_risk, exact, sync))
 

@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <list>
 #include <tuple>
 #include <utility>
 
@@ -37,6 +38,7 @@ struct Neighbour {
   MonoTime vouches_until{};  ///< until when the node cannot find this node dead
   MonoTime follows_until{};  ///< until when the node has promised not to start a failover
   int refusals = 0;          ///< consecutive refused connections
+  bool is_removed = false;
 
   [[nodiscard]] const std::string& store() const { return node->replica().name(); }
 };
@@ -59,8 +61,8 @@ class MultiNodeLease final : public PrimaryLease {
 
   /// Sends heartbeats, and renews the lease while this node is the primary.
   asio::awaitable<void> run(Context context) override {
-    TaskGroup heartbeats(world_.executor());
-    for (Neighbour& other : others_) heartbeats.spawn(send_heartbeats(context, other));
+    running_.emplace(context);
+    for (Neighbour& other : others_) heartbeats_.spawn(send_heartbeats(context, other));
     while (context.check()) {
       const std::uint32_t epoch = role_.epoch();
       const Result<void> renewed = co_await renew(context);
@@ -68,7 +70,7 @@ class MultiNodeLease final : public PrimaryLease {
       role_.availability().notify_all();
       if (epoch == role_.epoch()) co_await role_.sleep(context, kRenewalInterval);
     }
-    co_await heartbeats.join();
+    co_await heartbeats_.join();
   }
 
   // Which node may serve the primary.
@@ -209,12 +211,17 @@ class MultiNodeLease final : public PrimaryLease {
   /// Blocks a failover if unreachable nodes may be the only holders of acknowledged writes.
   Result<void> check_quorum(const StoreNames& unreachable) const override {
     const group::GroupOptions& options = replicas_.options();
+    StoreNames missing = unreachable;
+    std::size_t targets = others_.size();
+    for (const Neighbour& other : others_) {
+      if (is_awaited(replicas_, other.node->replica())) targets -= missing.erase(other.store());
+    }
     const bool may_hide_writes =
-        options.mode == Mode::semi_sync && unreachable.size() >= options.min_sync_replicas;
-    if (2 * unreachable.size() < others_.size() && !may_hide_writes) return {};
+        options.mode == Mode::semi_sync && missing.size() >= options.min_sync_replicas;
+    if (2 * missing.size() < targets && !may_hide_writes) return {};
     return fail(
         Code::unavailable,
-        *unreachable.begin() + " is also unreachable and may hold writes that no other store has");
+        *missing.begin() + " is also unreachable and may hold writes that no other store has");
   }
 
   MonoTime query_deadline() const override { return world_.mono_now() + kQueryTimeout; }
@@ -225,9 +232,23 @@ class MultiNodeLease final : public PrimaryLease {
     return end_epoch(context, role_.state(), to, options.kind);
   }
 
+  void set_nodes(const std::vector<OtherNode*>& nodes) override {
+    for (auto next = others_.begin(); next != others_.end();) {
+      const auto other = next++;
+      other->is_removed = std::ranges::count(nodes, other->node) == 0;
+      if (other->is_removed) removed_.splice(removed_.end(), others_, other);
+    }
+    for (OtherNode* const node : nodes) {
+      if (std::ranges::count(others_, node, &Neighbour::node) > 0) continue;
+      others_.push_back({.node = node});
+      heartbeats_.spawn(send_heartbeats(*running_, others_.back()));
+    }
+  }
+
   Result<void> check_targets_may_change() const override {
-    return fail(Error(Code::unsupported, "each store of this group is served by its own daemon")
-                    .with_hint("to add or remove a target, change all configs and restart"));
+    return fail(
+        Error(Code::unsupported, "the config lists the regions of a group with several nodes")
+            .with_hint("edit the config on all nodes, then run `godwit reload --all`"));
   }
 
   asio::awaitable<void> leave(const Context& context,
@@ -255,7 +276,7 @@ class MultiNodeLease final : public PrimaryLease {
   // Heartbeats.
 
   asio::awaitable<void> send_heartbeats(Context context, Neighbour& other) {
-    while (context.check()) {
+    while (context.check() && !other.is_removed) {
       // Keep the rate on a slow link, so that `vouches_until` does not lapse between responses.
       const MonoTime next = world_.mono_now() + kHeartbeatInterval;
       co_await exchange(context, other);
@@ -401,6 +422,7 @@ class MultiNodeLease final : public PrimaryLease {
       const bool is_omitted =
           options.mode == Mode::sync ? is_fenced : replicas_.role_of(name).is_read_replica;
       if (name == primary || is_omitted || peer->self().is_paused) continue;
+      if (replicas_.standing_of(name) != group::Standing::member) continue;
       ++voters;
       if (name != former && node_of(name).is_reachable) ++reachable;
     }
@@ -533,7 +555,10 @@ class MultiNodeLease final : public PrimaryLease {
   Coordinator& coordinator_;
   const bool has_etcd_;
   const std::chrono::seconds ttl_;  ///< the lease period
-  std::vector<Neighbour> others_;
+  std::list<Neighbour> others_;
+  std::list<Neighbour> removed_;    ///< kept, because an exchange may still be in flight
+  std::optional<Context> running_;  ///< the context of `run`
+  TaskGroup heartbeats_{world_.executor()};
   LeaseId lease_ = 0;
   MonoTime lease_until_{};
   MonoTime confirmed_ = MonoTime::min();  ///< when the last successful `confirm` was requested

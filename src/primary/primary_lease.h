@@ -113,7 +113,10 @@ class PrimaryLease {
   /// alive, with Retry::later while its lease may be about to expire.
   [[nodiscard]] virtual Task<void> promote(const Context& context, const std::string& to,
                                            const MoveOptions& options) = 0;
-  /// Checks that targets can be added and removed while the group runs. Errors: unsupported.
+  /// Replaces the other nodes. A removed node must still outlive the lease.
+  /// REQUIRES: `run` has started, and the group has several nodes before and after.
+  virtual void set_nodes(const std::vector<OtherNode*>& nodes) = 0;
+  /// Checks that local targets can be added and removed at run time. Errors: unsupported.
   [[nodiscard]] virtual Result<void> check_targets_may_change() const = 0;
   /// Prepares a planned shutdown. Calls `switch_over` if another node should take over the primary.
   [[nodiscard]] virtual asio::awaitable<void> leave(

@@ -190,6 +190,9 @@ std::string PrimaryMover::objection_to(const replica::Peer& target, const MoveOp
   if (replicas_.role_of(target.name()).is_read_replica) return "is a read replica";
   if (target.self().is_paused || role_.state().paused.contains(target.name())) return "is paused";
   if (unreachable.contains(target.name())) return "is unreachable";
+  const group::Standing standing = replicas_.standing_of(target.name());
+  if (standing == group::Standing::joining) return "is still joining the group";
+  if (standing == group::Standing::leaving) return "is leaving the group";
   const auto member = replicas_.find(target.name());
   if (member && (*member)->health.health() == Health::unhealthy) return "is not healthy";
   const NodeView node = lease_.node_of(target.name());

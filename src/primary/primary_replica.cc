@@ -27,7 +27,7 @@ void apply_pauses(const GroupState& state, ReplicaSet& replicas,
 
 PrimaryRole::Options role_options(const PrimaryReplicaOptions& options, ReplicaSet& replicas) {
   PrimaryRole::Options role{.group = replicas.options().group, .initial_primary = options.first};
-  role.on_change = [&replicas, nodes = options.nodes](const GroupState& state) {
+  role.on_change = [&replicas, &nodes = options.nodes](const GroupState& state) {
     replicas.set_primary(state.primary, state.epoch);
     replicas.set_fenced(state.fenced);
     apply_pauses(state, replicas, nodes);
@@ -220,6 +220,33 @@ Task<void> PrimaryReplica::resume_target(const Context& context, const std::stri
   }
   // A pause at the target's own node is stored there. For a remote target, the error says so.
   co_return co_await group_->resume(target);
+}
+
+void PrimaryReplica::add_node(OtherNode& node) {
+  options_.nodes.push_back(&node);
+  role_.add_store(node.replica().name());
+  apply_pauses(role_.state(), group_->replicas(), options_.nodes);
+  lease_->set_nodes(options_.nodes);
+}
+
+Result<void> PrimaryReplica::remove_node(OtherNode& node) {
+  const std::string& store = node.replica().name();
+  if (store == role_.primary() || role_.is_reconfiguring()) {
+    return fail(Code::precondition_failed, fmt::format("'{}' is or may become the primary", store));
+  }
+  std::erase(options_.nodes, &node);
+  role_.remove_store(store);
+  lease_->set_nodes(options_.nodes);
+  return {};
+}
+
+Task<void> PrimaryReplica::forget_store(const Context& context, const std::string& store) {
+  const PrimaryRole::Edit forget = [&store](GroupState& state) -> Result<void> {
+    state.paused.erase(store);
+    state.fenced.erase(store);
+    return {};
+  };
+  co_return co_await role_.change(context, forget);
 }
 
 Result<void> PrimaryReplica::check_targets_may_change() const {

@@ -83,6 +83,15 @@ class PrimaryReplica final : public group::GroupInterface {
   [[nodiscard]] Task<void> add_target(const Context& context, group::ReplicaStore store,
                                       const group::TargetRole& role);
   [[nodiscard]] Task<void> remove_target(const std::string& target);
+  /// Starts exchanging heartbeats with a new node, which must outlive the group.
+  /// REQUIRES: the group has several nodes, and `stores` has the node's replica.
+  void add_node(OtherNode& node);
+  /// Stops exchanging heartbeats with a node. The caller then removes its replica from `stores`.
+  /// Errors: precondition_failed if the node serves the primary, or might be about to.
+  [[nodiscard]] Result<void> remove_node(OtherNode& node);
+  /// Deletes a removed store's pause and fence from the group state. Errors: coordinator errors.
+  [[nodiscard]] Task<void> forget_store(const Context& context, const std::string& store);
+  [[nodiscard]] NodeView node_of(const std::string& store) const { return lease_->node_of(store); }
   /// Prepares a planned shutdown: if this node is the primary, switches over to another node. Emits
   /// an event if no switchover succeeds before `context` ends.
   [[nodiscard]] asio::awaitable<void> hand_over(const Context& context);
@@ -121,7 +130,7 @@ class PrimaryReplica final : public group::GroupInterface {
   [[nodiscard]] asio::awaitable<void> switch_over_to_stop(const Context& context);
   [[nodiscard]] Result<void> check_targets_may_change() const;
 
-  const PrimaryReplicaOptions options_;
+  PrimaryReplicaOptions options_;
   const std::unique_ptr<group::Group> group_;
   PrimaryRole role_;
   SavedEpoch saved_epoch_;

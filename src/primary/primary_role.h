@@ -38,6 +38,7 @@ class PrimaryRole {
 
   /// Adds a store that may become the primary.
   void add_store(const std::string& store) { options_.stores.insert(store); }
+  void remove_store(const std::string& store) { options_.stores.erase(store); }
 
   /// Adopts `state` if it is newer. Errors: not_found if its primary is not in this node's config.
   Result<void> learn(const GroupState& state);

@@ -65,6 +65,7 @@ class SingleNodeLease final : public PrimaryLease {
                      const MoveOptions& options) override {
     return node_.role.move(context, node_.role.state(), to, options.kind);
   }
+  void set_nodes(const std::vector<OtherNode*>& /*nodes*/) override {}
   Result<void> check_targets_may_change() const override { return {}; }
   asio::awaitable<void> leave(const Context& /*context*/,
                               std::function<asio::awaitable<void>()> /*switch_over*/) override {

@@ -29,10 +29,15 @@ std::deque<Takeover::Source>& Takeover::sources() {
   return sources_;
 }
 
+bool Takeover::is_removed(const Source& source) const {
+  if (source.member != nullptr) return source.member->is_removed;
+  return std::ranges::count(replicas_.options().remote, source.peer) == 0;
+}
+
 /// Returns true if the store `source` may hold an acknowledged write missing from the primary.
 bool Takeover::is_pending(const Source& source) const {
-  const bool is_removed = source.member != nullptr && source.member->is_removed;
-  return !source.is_caught_up && !is_removed && !role_.state().fenced.contains(source.peer->name());
+  return !source.is_caught_up && !is_removed(source) &&
+         !role_.state().fenced.contains(source.peer->name());
 }
 
 bool Takeover::is_queried(const Source& source) const {
@@ -49,8 +54,8 @@ bool Takeover::is_done() {
 std::vector<const replica::Peer*> Takeover::unqueried() {
   std::vector<const replica::Peer*> peers;
   for (const Source& source : sources()) {
-    const bool is_removed = source.member != nullptr && source.member->is_removed;
-    if (!source.is_caught_up && !is_removed && !is_queried(source)) peers.push_back(source.peer);
+    if (!source.is_caught_up && !is_removed(source) && !is_queried(source))
+      peers.push_back(source.peer);
   }
   return peers;
 }
@@ -174,7 +179,7 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
   // A store's change feed may omit objects until the store has passed its first health check.
   const Member* const member = source.member;
   const bool is_unusable =
-      member != nullptr && (member->health.health() == Health::unknown || member->is_removed);
+      is_removed(source) || (member != nullptr && member->health.health() == Health::unknown);
   if (is_unusable) co_return Result<void>();
   const Context limited = context.with_timeout(kSourceTimeout);
   if (source.feed != feed) {

@@ -61,6 +61,7 @@ class Takeover {
   [[nodiscard]] std::deque<Source>& sources();
   [[nodiscard]] Task<void> reconcile_if_renewed(const Context& context, const Member& primary,
                                                 const Source& source, const std::string& key) const;
+  [[nodiscard]] bool is_removed(const Source& source) const;
   [[nodiscard]] bool is_pending(const Source& source) const;
   [[nodiscard]] bool is_queried(const Source& source) const;
   [[nodiscard]] Task<std::optional<catalog::FeedEntry>> query(const Context& context,

@@ -35,8 +35,7 @@ Task<std::uint64_t> Jobs::begin(const Context& context, const std::string& key, 
   GODWIT_CO_CHECK(check_user_key(key));
   replica::Replica& source = *stores_.replicas().home().replica;
   if (source.is_target()) {
-    co_return fail(Error(Code::precondition_failed, "another node serves the primary")
-                       .with_hint("send the request to the primary's daemon"));
+    co_return fail(Code::precondition_failed, "another node serves the primary");
   }
   const Context bounded = context.with_timeout(stores_.options().health_check_timeout);
   GODWIT_CO_TRY(const Head head, co_await source.head(bounded, key));

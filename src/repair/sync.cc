@@ -57,6 +57,7 @@ class Sync {
     replica::Replica& home = *stores_.replicas().home().replica;
     Result<ScanReport> imported;
     if (!home.is_target()) imported = co_await home.scanner().scan(context_, ComparedBy::sync);
+    if (!imported && parts_.empty()) co_return std::unexpected(imported.error());
     if (imported) total_ = imported->total;
     TaskGroup targets(context_.world().executor());
     for (SyncPart& part : parts_) {
@@ -147,7 +148,10 @@ class Sync {
 Task<SyncAllReport> sync(const Context& context, Group& stores, std::string only,
                          const ProgressSink& progress) {
   Sync sync(context, stores, progress);
-  if (!only.empty()) {
+  // With a node per store, the primary's scan is a job of its own, because it runs on another node.
+  const bool is_scan = !stores.options().remote.empty() &&
+                       only == stores.replicas().roles().primary && stores.replicas().find(only);
+  if (!only.empty() && !is_scan) {
     GODWIT_CO_CHECK(stores.replicas().pair_of(only));
     sync.add(only);
   }

@@ -1,8 +1,10 @@
 #pragma once
 
+#include <set>
 #include <string>
 
 #include "catalog/catalog.h"
+#include "godwit/status.h"
 #include "godwit/types.h"
 #include "replica/push.h"
 #include "store/store.h"
@@ -30,6 +32,9 @@ struct SelfReport {
   WallTime counted_since{};
   bool is_scanned = false;                ///< the change feed lists the store's existing objects
   std::optional<SyncProgress> sync = {};  ///< see TargetStatus
+  std::optional<LastComparison> last_comparison = {};
+  /// The stores that the replica's node would consult in a failover. Empty from older releases.
+  std::set<std::string> stores = {};
   bool operator==(const SelfReport&) const = default;
 };
 

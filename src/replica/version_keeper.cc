@@ -62,8 +62,7 @@ Task<PurgeReport> VersionKeeper::purge(const Context& context, const PurgeOption
   const std::string prefix = std::string(kVersionKeys) + options.prefix;
   GODWIT_CO_TRY(const auto rows, co_await core_.catalog.rows(prefix, options.start_after));
   if (core_.is_target()) {
-    co_return fail(Error(Code::precondition_failed, "only the primary deletes older versions")
-                       .with_hint("send the request to the primary's daemon"));
+    co_return fail(Code::precondition_failed, "only the primary deletes older versions");
   }
   PurgeReport report{.error = {}, .next = rows.empty() ? "" : rows.back().key};
   for (const catalog::CatalogRow& row : rows) {
