@@ -50,6 +50,7 @@ struct ListEntry {
   /// The time of the last change to content or attributes, which users cannot set (like ctime).
   /// Reported only by stores where users can set `modified`; otherwise 0.
   WallTime changed{};
+  std::string label = {};  ///< see ObjectInfo::label
 
   bool operator==(const ListEntry&) const = default;
 };
@@ -69,6 +70,8 @@ struct ObjectInfo {
   /// The size of every part except the last, or 0 if the sizes differ. `head` sets this field for a
   /// multipart object if the store reports part sizes, which may cost an extra request.
   std::optional<Bytes> part_size;
+  /// Identifies the version in a bucket with S3 versioning, and is otherwise empty. Opaque.
+  std::string label = {};
 };
 
 }  // namespace godwit

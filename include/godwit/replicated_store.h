@@ -48,6 +48,8 @@ struct WriteOptions {
   Receipt* receipt = nullptr;
   /// A caller-chosen ID that appears in the log lines of slow store calls.
   std::string request_id = {};
+  /// Reserved for the S3 gateway, which passes version IDs and object locks here. Leave it empty.
+  std::string history = {};
 };
 
 struct ReadOptions {

@@ -191,6 +191,7 @@ struct Receipt {
   /// True if a concurrent write was ordered after this write and overwrote it immediately.
   bool superseded = false;
   std::vector<TargetAck> targets;
+  std::string label = {};  ///< of the version or delete marker; see ObjectInfo::label
 };
 
 /// The precondition of a compare-and-set write.

@@ -207,8 +207,8 @@ Task<std::vector<CatalogRow>> Catalog::gaps(Gap gap, const std::string& after,
   co_return co_await threads_->run_to_end(Traffic::reads, std::move(work));
 }
 
-Task<void> Catalog::walk(const std::string& prefix, const std::string& first,
-                         const EntryVisitor& visit) const {
+Task<void> Catalog::walk_table(char table, const std::string& prefix, const std::string& first,
+                               const EntryVisitor& visit) const {
   Result<void> decoded;
   const kv::RowVisitor visit_row = [&](std::string_view key, std::string_view value) {
     Result<Entry> entry = decode_entry(value);
@@ -217,12 +217,12 @@ Task<void> Catalog::walk(const std::string& prefix, const std::string& first,
       return kv::WalkStep{.stops = true};
     }
     kv::WalkStep step = visit(key.substr(1), *entry);
-    if (!step.skip_to.empty()) step.skip_to = record_key(step.skip_to);
+    if (!step.skip_to.empty()) step.skip_to = table + step.skip_to;
     return step;
   };
   auto work = [&]() -> Result<void> {
-    const kv::Range all = rows_below(record_key(prefix), "");
-    return database_->walk(std::max(all.first, record_key(first)), all.end, visit_row);
+    const kv::Range all = rows_below(table + prefix, "");
+    return database_->walk(std::max(all.first, table + first), all.end, visit_row);
   };
   GODWIT_CO_CHECK(co_await threads_->run_to_end(Traffic::reads, std::move(work)));
   co_return decoded;

@@ -106,7 +106,14 @@ class Catalog {
   /// from the key `first` on. All keys are object keys, including kv::WalkStep::skip_to.
   using EntryVisitor = std::function<kv::WalkStep(std::string_view key, Entry& entry)>;
   [[nodiscard]] Task<void> walk(const std::string& prefix, const std::string& first,
-                                const EntryVisitor& visit) const;
+                                const EntryVisitor& visit) const {
+    return walk_table('r', prefix, first, visit);
+  }
+  /// Like `walk`, for the older versions that have a label. All keys come from `history_name`.
+  [[nodiscard]] Task<void> walk_history(const std::string& prefix, const std::string& first,
+                                        const EntryVisitor& visit) const {
+    return walk_table('v', prefix, first, visit);
+  }
   /// Counts the committed user objects below `prefix`. Cost: constant for "" and for a first
   /// segment such as "photos/". Other prefixes need a scan, which fails when `context` ends.
   [[nodiscard]] Task<Usage> usage(const Context& context, const std::string& prefix) const;
@@ -140,6 +147,9 @@ class Catalog {
   [[nodiscard]] Task<void> close();
 
  private:
+  [[nodiscard]] Task<void> walk_table(char table, const std::string& prefix,
+                                      const std::string& first, const EntryVisitor& visit) const;
+
   using Read = std::move_only_function<Result<void>(const CatalogTables&)>;
   struct Batch;
 

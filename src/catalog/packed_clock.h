@@ -26,15 +26,21 @@ struct Packed<catalog::VersionVector> {
 
 template <>
 struct Packed<catalog::SharedContent> {
+  static constexpr std::uint64_t kAbsent = 0;
+  static constexpr std::uint64_t kPlain = 1;
+  static constexpr std::uint64_t kLabelled = 2;
+
   static void add(Packer& packer, const catalog::SharedContent& content) {
-    pack_into(packer, content != nullptr);
-    if (content) pack_into(packer, *content);
+    if (!content) return pack_into(packer, kAbsent);
+    if (content->label.empty()) return pack_into(packer, kPlain, *content);
+    pack_into(packer, kLabelled, *content, content->label);
   }
   [[nodiscard]] static bool read(Unpacker& packed, catalog::SharedContent& content) {
-    if (packed.number() == 0) return true;
+    const std::uint64_t kind = packed.number();
+    if (kind == kAbsent) return true;
     const auto fields = std::make_shared<catalog::Content>();
     content = fields;
-    return unpack_from(packed, *fields);
+    return unpack_from(packed, *fields) && (kind == kPlain || unpack_from(packed, fields->label));
   }
 };
 

@@ -237,6 +237,23 @@ std::string intent_key(std::uint64_t number) { return numbered('i', number); }
 std::string feed_key(FeedPosition position) { return numbered('f', position); }
 std::string removed_key(FeedPosition position) { return numbered('t', position); }
 
+std::string history_name(std::string_view key, std::string_view id) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string name = std::string(key) + '\0';
+  for (const char digit : id) {
+    const std::size_t value = kDigits.find(digit);
+    name += value == std::string_view::npos ? digit : kDigits[kDigits.size() - 1 - value];
+  }
+  return name;
+}
+
+std::string history_key(std::string_view version_key) {
+  version_key.remove_prefix(kVersionKeys.size());
+  const std::string_view key = version_key.substr(0, version_key.rfind(kBeforeVersionId));
+  version_key.remove_prefix(std::min(key.size() + kBeforeVersionId.size(), version_key.size()));
+  return std::string("v").append(history_name(key, version_key));
+}
+
 std::string gap_key(Gap gap, std::string_view key) {
   return std::string(gap == Gap::held ? "h" : "x").append(key);
 }

@@ -23,6 +23,7 @@
 ///   u SEGMENT/     the user objects whose keys have this first segment: Usage
 ///   c              the result of the store's last comparison: LastComparison
 ///   e KEY          abandoned writes that can still change the key: replica/exposed_keys.h
+///   v NAME         a copy of the Entry of an older version that has a label: `history_name`
 namespace godwit::catalog {
 
 /// The schema version. Increment it whenever rows written by an older release would be misread.
@@ -32,6 +33,9 @@ inline constexpr std::uint32_t kFormat = 3;
 /// them.
 inline constexpr std::string_view kInternalKeys = ".godwit/";
 inline constexpr std::string_view kSystemKeys = ".godwit/system/";
+/// An older version has the key kVersionKeys + KEY + kBeforeVersionId + ID.
+inline constexpr std::string_view kVersionKeys = ".godwit/versions/";
+inline constexpr std::string_view kBeforeVersionId = "/~";
 
 /// The number and total size of user objects.
 struct Usage {
@@ -156,6 +160,11 @@ inline const std::string kSelfKey = "s";
 inline const std::string kComparisonKey = "c";
 [[nodiscard]] std::string record_key(std::string_view key);
 [[nodiscard]] std::string exposure_key(std::string_view key);
+/// Returns a name that sorts by `key`, and then from the newest version to the oldest: the key, a
+/// NUL, and `id` with inverted digits. The keys of older versions do not sort this way.
+[[nodiscard]] std::string history_name(std::string_view key, std::string_view id);
+/// Returns the key of the index row for the older version at `version_key`.
+[[nodiscard]] std::string history_key(std::string_view version_key);
 [[nodiscard]] std::string usage_key(std::string_view segment);
 [[nodiscard]] std::string intent_key(std::uint64_t number);
 [[nodiscard]] std::string feed_key(FeedPosition position);

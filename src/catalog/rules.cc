@@ -61,6 +61,12 @@ bool holds(std::span<const Version> versions, const Dot& dot) {
   return std::ranges::find(versions, dot, &Version::dot) != versions.end();
 }
 
+const Version* labelled(const Record& record) {
+  const auto has_label = [](const Version& version) { return !version.label().empty(); };
+  const auto found = std::ranges::find_if(record.versions, has_label);
+  return found == record.versions.end() ? nullptr : &*found;
+}
+
 VersionVector seen(const Record& record, const VersionVector& clock) {
   VersionVector all = clock;
   all.join(record.context);

@@ -71,6 +71,8 @@ struct Content {
   std::string region = {};      ///< where the write was accepted
   VersionVector replaced = {};  ///< the writes that this version replaced
 
+  std::string label = {};  ///< a replica::Label; empty outside buckets with S3 versioning
+
   bool operator==(const Content&) const = default;
 };
 using SharedContent = std::shared_ptr<const Content>;
@@ -82,6 +84,9 @@ struct Version {
   std::uint32_t epoch = kFirstEpoch;  ///< the epoch in which the write was accepted
   SharedContent content = {};         ///< null if unknown; ignored by comparisons
 
+  [[nodiscard]] std::string_view label() const {
+    return content ? std::string_view(content->label) : std::string_view();
+  }
   auto operator<=>(const Version& other) const {
     return std::tie(dot, time, epoch) <=> std::tie(other.dot, other.time, other.epoch);
   }
@@ -102,6 +107,9 @@ struct Record {
 
 /// Returns true if one of `versions` has the ID `dot`.
 [[nodiscard]] bool holds(std::span<const Version> versions, const Dot& dot);
+
+/// Returns a version of `record` that has a label, or null.
+[[nodiscard]] const Version* labelled(const Record& record);
 
 /// Returns the highest epoch of the writes in `record`, including hidden ones, or 0 if it has none.
 [[nodiscard]] std::uint32_t epoch_of(const Record& record);

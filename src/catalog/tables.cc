@@ -375,6 +375,10 @@ Result<void> CatalogTables::put_entry(RowBatch& changes, const std::string& key,
     changed_folders_.emplace(name.substr(0, name.find('/')));
     return {};
   }
+  if (key.starts_with(kVersionKeys)) {
+    if (labelled(old.record) != nullptr) changes.erase(history_key(key));
+    if (labelled(entry.record) != nullptr) changes.put(history_key(key), encode(entry));
+  }
   subtract_from_totals(self_, old);
   add_to_totals(self_, entry);
   const Usage before = usage_of(key, old);

@@ -83,6 +83,11 @@ std::uint64_t LocalView::generation(std::string_view folder) const {
   return sum;
 }
 
+Task<replica::VersioningPolicy> LocalView::versioning(const std::string& key) const {
+  GODWIT_CO_TRY(const auto policy, co_await replicas_.home().replica->policies().find(key));
+  co_return policy.value_or(replica::VersioningPolicy());
+}
+
 Task<Usage> LocalView::usage(const Context& context, const std::string& prefix) const {
   const Member* source = &replicas_.home();
   for (const Member* const member : replicas_.members()) {

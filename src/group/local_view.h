@@ -7,6 +7,7 @@
 
 #include "godwit/version.h"
 #include "replica/system_record.h"
+#include "replica/versioning.h"
 #include "world/context.h"
 
 namespace godwit::group {
@@ -43,6 +44,8 @@ class LocalView {
   /// Counts the user objects below `prefix`; during an initial sync, those recorded so far.
   /// Cost: constant for "" and for a first segment such as "photos/"; otherwise a catalog scan.
   [[nodiscard]] Task<Usage> usage(const Context& context, const std::string& prefix) const;
+  /// Returns the versioning policy for `key`. Usually performs no I/O.
+  [[nodiscard]] Task<replica::VersioningPolicy> versioning(const std::string& key) const;
 
  private:
   const ReplicaSet& replicas_;

@@ -150,6 +150,7 @@ Task<Receipt> WritePath::execute(const Context& context, const std::vector<Membe
     auto written = co_await attempt(bounded, *order[i], write);
     if (written) {
       lock.release();
+      ++counts_.writes_to_primary;
       auto acks = await_acks(context, *order[i], key, *std::move(written), options);
       auto receipt = co_await commits_.track(context, *order[i], key, std::move(acks));
       if (is_put) counts_.write_time.add(world_.mono_now() - begun);
@@ -231,10 +232,43 @@ Task<catalog::VersionVector> WritePath::versions_to_replace(const Context& conte
   co_return versions;
 }
 
+/// Returns the arguments for replica::History. A store in initial sync first copies the versions
+/// that the write depends on.
+Task<replica::HistoryWrite> WritePath::prepare_history(const Context& context, const Member& to,
+                                                       const ClientWrite& write) {
+  replica::HistoryWrite history{.request = replica::HistoryRequest::parse(write.options.history)};
+  if (to.lacks_keys) {
+    GODWIT_CO_TRY(const bool is_versioned, co_await to.replica->policies().is_versioned(write.key));
+    if (is_versioned) GODWIT_CO_CHECK(co_await fetch_uncopied(context, replicas_, to, write.key));
+    if (history.request.needs_history()) GODWIT_CO_CHECK(co_await until_listable(context, to));
+  }
+  if (history.request.needs_history()) {
+    const auto is_fenced = [this](const auto* peer) { return replicas_.is_fenced(peer->name()); };
+    history.has_former_primary = std::ranges::any_of(replicas_.peers(), is_fenced);
+  }
+  const Mode mode = write.options.mode.value_or(options_.mode);
+  if (mode == Mode::async) co_return history;
+  history.commit = [this, &context, &to, mode](const std::string& key) {
+    return commit_step(context, to, key, mode);
+  };
+  co_return history;
+}
+
+/// Waits for the acknowledgements of one step of a write that changes several keys.
+Task<Receipt> WritePath::commit_step(const Context& context, const Member& writer,
+                                     const std::string& key, Mode mode) {
+  const WriteOptions options{.mode = mode};
+  auto acks = await_acks(context, writer, key, replica::Written(), options);
+  auto receipt = co_await commits_.track(context, writer, key, std::move(acks));
+  if (!receipt) co_return fail(std::move(receipt).error().with_hint("repeat the request"));
+  co_return receipt;
+}
+
 /// Tries the write at the store `to`. REQUIRES: the key is locked.
 Task<replica::Written> WritePath::attempt(const Context& context, const Member& to,
                                           const ClientWrite& write) {
   const WriteOptions& options = write.options;
+  GODWIT_CO_TRY(const replica::HistoryWrite history, co_await prepare_history(context, to, write));
   // A condition, or a delete at a primary, must not take an uncopied object for an absent one.
   if (to.lacks_keys &&
       (options.expected || (write.body == nullptr && replicas_.roles().has_primary))) {
@@ -246,7 +280,7 @@ Task<replica::Written> WritePath::attempt(const Context& context, const Member& 
   }
   if (write.body == nullptr) {
     co_return co_await to.replica->remove(context, write.key, options.expected, write.replaced,
-                                          write.guard);
+                                          write.guard, history);
   }
   const bool is_pushed = options_.mode != Mode::async || options.priority == Priority::urgent ||
                          options.mode.value_or(Mode::async) != Mode::async;
@@ -258,7 +292,8 @@ Task<replica::Written> WritePath::attempt(const Context& context, const Member& 
                                     .merges = options.merge,
                                     .keeps_replaced = write.keeps_replaced,
                                     .guard = write.guard,
-                                    .is_pushed = is_pushed};
+                                    .is_pushed = is_pushed,
+                                    .history = history};
   co_return co_await to.replica->put(context, write.key, request);
 }
 
@@ -290,7 +325,6 @@ Task<void> WritePath::catch_up(const Context& context, const Member& to, const s
 Task<Receipt> WritePath::await_acks(const Context& context, const Member& writer,
                                     const std::string& key, replica::Written written,
                                     const WriteOptions& options) {
-  ++counts_.writes_to_primary;
   const Mode mode = options.mode.value_or(options_.mode);
   // A leaderless write always needs the group's write quorum, or a read could miss it.
   const std::size_t min_quorum =
@@ -396,7 +430,8 @@ Task<std::vector<AckCollector::Request>> WritePath::ack_requests(
 Receipt WritePath::receipt_of(const Member& writer, replica::Written written) const {
   Receipt receipt{.version = std::move(written.stamp.version),
                   .etag = std::move(written.etag),
-                  .superseded = written.is_superseded};
+                  .superseded = written.is_superseded,
+                  .label = std::move(written.stamp.label)};
   const auto add_target = [&receipt](const replica::Peer& peer) {
     receipt.targets.push_back({peer.name(), peer.self().is_paused ? Ack::excluded : Ack::pending});
   };

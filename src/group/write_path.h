@@ -53,6 +53,11 @@ class WritePath {
   [[nodiscard]] Task<KeyRwLocks::Held> lock_key(const Context& context, const ClientWrite& write);
   [[nodiscard]] Task<catalog::VersionVector> versions_to_replace(const Context& context,
                                                                  const std::string& key) const;
+  [[nodiscard]] Task<replica::HistoryWrite> prepare_history(const Context& context,
+                                                            const Member& to,
+                                                            const ClientWrite& write);
+  [[nodiscard]] Task<Receipt> commit_step(const Context& context, const Member& writer,
+                                          const std::string& key, Mode mode);
   [[nodiscard]] Task<replica::Written> attempt(const Context& context, const Member& to,
                                                const ClientWrite& write);
   [[nodiscard]] Task<void> catch_up(const Context& context, const Member& to,

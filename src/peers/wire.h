@@ -214,17 +214,18 @@ BOOST_DESCRIBE_STRUCT(Version, (), (epoch, time, region))
 BOOST_DESCRIBE_STRUCT(Metadata, (),
                       (content_type, cache_control, content_disposition, content_encoding,
                        content_language, expires, storage_class, user, tags))
-BOOST_DESCRIBE_STRUCT(ObjectInfo, (), (key, size, etag, modified, metadata, parts, part_size))
+BOOST_DESCRIBE_STRUCT(ObjectInfo, (),
+                      (key, size, etag, modified, metadata, parts, part_size, label))
 BOOST_DESCRIBE_STRUCT(Head, (), (info, version, from))
-BOOST_DESCRIBE_STRUCT(ListEntry, (), (key, size, etag, modified, is_prefix))
+BOOST_DESCRIBE_STRUCT(ListEntry, (), (key, size, etag, modified, is_prefix, label))
 BOOST_DESCRIBE_STRUCT(ByteRange, (), (offset, size))
 BOOST_DESCRIBE_STRUCT(GetOptions, (), (range, if_match))
 BOOST_DESCRIBE_STRUCT(ListOptions, (), (prefix, start_after, end_before, depth, page_size))
 BOOST_DESCRIBE_STRUCT(ReadOptions, (), (at_least, from, range))
 BOOST_DESCRIBE_STRUCT(Expected, (), (version))
-BOOST_DESCRIBE_STRUCT(WriteOptions, (), (metadata, expected, mode, priority))
+BOOST_DESCRIBE_STRUCT(WriteOptions, (), (metadata, expected, mode, priority, history))
 BOOST_DESCRIBE_STRUCT(TargetAck, (), (target, ack))
-BOOST_DESCRIBE_STRUCT(Receipt, (), (version, etag, superseded, targets))
+BOOST_DESCRIBE_STRUCT(Receipt, (), (version, etag, superseded, targets, label))
 BOOST_DESCRIBE_STRUCT(FailoverCount, (), (last, day, that_day))
 BOOST_DESCRIBE_STRUCT(GroupState, (),
                       (epoch, primary, fenced, failovers, failover_is_paused, lease, changes,

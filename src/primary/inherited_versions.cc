@@ -95,9 +95,15 @@ Task<Receipt> InheritedVersions::rewrite(const Context& context, Member& primary
   WriteOptions options{.expected = Expected()};
   transfer::PrefetchedBody body;
   group::ClientWrite write{.key = key, .body = nullptr, .options = options};
-  if (current) {
+  if (current) options.expected->version = current->version;
+  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->policies().is_versioned(key));
+  if (is_versioned || replica::is_version_key(key)) {
+    // An ordinary write would add a version or a delete marker.
+    using replica::HistoryRequest;
+    options.history = HistoryRequest{.action = HistoryRequest::Action::rewrite}.to_text();
+    if (current) current->object.body.reset();
+  } else if (current) {
     const ObjectInfo& info = current->object.info;
-    options.expected->version = current->version;
     options.metadata = replica::without_stamp(info.metadata);
     GODWIT_CO_TRY(const catalog::KeyState state, co_await primary.replica->catalog().find(key));
     const transfer::Incoming incoming{.body = current->object.body.get(),

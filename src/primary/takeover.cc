@@ -17,6 +17,7 @@ constexpr Duration kPollInterval = std::chrono::milliseconds(20);
 /// store added during an epoch is not a source, because it has acknowledged no earlier write.
 std::deque<Takeover::Source>& Takeover::sources() {
   if (std::exchange(epoch_, role_.epoch()) == role_.epoch()) return sources_;
+  fetched_policies_.clear();
   const bool is_primary_remote = lease_.locate_primary().remote != nullptr;
   for (replica::Peer* const peer : replicas_.peers()) {
     if (std::ranges::count(sources_, peer, &Source::peer) > 0) continue;
@@ -141,6 +142,29 @@ Task<std::vector<catalog::Version>> Takeover::fetch(const Context& context, cons
     if (!fetched) co_return fail(std::move(fetched).error().with(Outcome::not_applied));
   }
   co_return skipped;
+}
+
+Task<void> Takeover::fetch_history(const Context& context, const Member& primary,
+                                   const std::string& key, replica::HistoryRequest request) {
+  constexpr std::size_t kMaxRememberedPolicies = 10'000;
+  const std::uint32_t epoch = role_.epoch();
+  const std::vector<std::string> policies = replica::policy_keys_of(key);
+  for (const std::string& policy : policies) {
+    if (fetched_policies_.contains(policy)) continue;
+    GODWIT_CO_CHECK(co_await fetch(context, primary, policy));
+    if (fetched_policies_.size() == kMaxRememberedPolicies) fetched_policies_.clear();
+    if (epoch == role_.epoch()) fetched_policies_.insert(policy);
+  }
+  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->policies().is_versioned(key));
+  if (!is_versioned && !request.needs_history()) co_return Result<void>();
+  GODWIT_CO_CHECK(co_await fetch(context, primary, key));
+  const auto is_awaited = [this](const Source& source) {
+    return is_queried(source) && !source.peer->self().is_paused;
+  };
+  while (is_versioned && request.needs_history() && std::ranges::any_of(sources(), is_awaited)) {
+    GODWIT_CO_CHECK(co_await advanced_.wait(context, world_.mono_now() + kPollInterval));
+  }
+  co_return Result<void>();
 }
 
 Task<catalog::VersionVector> Takeover::versions_of(const Context& context, const Member& primary,

@@ -3,6 +3,7 @@
 #include <deque>
 #include <limits>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -44,6 +45,10 @@ class Takeover {
   [[nodiscard]] Task<std::vector<catalog::Version>> fetch(
       const Context& context, const Member& primary, const std::string& key,
       Bytes max_size = std::numeric_limits<Bytes>::max());
+  /// Fetches the versioning policies for `key`. If the key has versions, also fetches those that
+  /// `request` depends on, which for older versions and locks means waiting for all changes.
+  [[nodiscard]] Task<void> fetch_history(const Context& context, const Member& primary,
+                                         const std::string& key, replica::HistoryRequest request);
   /// Returns the versions of `key` in the other stores, for the next write to replace.
   [[nodiscard]] Task<catalog::VersionVector> versions_of(const Context& context,
                                                          const Member& primary,
@@ -75,9 +80,10 @@ class Takeover {
   ReplicaSet& replicas_;
   PrimaryRole& role_;
   PrimaryLease& lease_;
-  std::optional<std::uint32_t> epoch_;  ///< the epoch that `sources_` describes
-  std::deque<Source> sources_;          ///< one per store ever seen; addresses are stable
-  ConditionVariable advanced_;          ///< notified after each step of `run`
+  std::optional<std::uint32_t> epoch_;      ///< the epoch that `sources_` describes
+  std::deque<Source> sources_;              ///< one per store ever seen; addresses are stable
+  ConditionVariable advanced_;              ///< notified after each step of `run`
+  std::set<std::string> fetched_policies_;  ///< in this epoch
 };
 
 }  // namespace godwit::primary

@@ -112,6 +112,10 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
     const std::string record = replica::upload_record_key(write.upload()->id);
     GODWIT_CO_CHECK(co_await takeover_.fetch(context, primary, record));
   }
+  if (!takeover_.is_done()) {
+    const auto request = replica::HistoryRequest::parse(write.options.history);
+    GODWIT_CO_CHECK(co_await takeover_.fetch_history(context, primary, write.key, request));
+  }
   if (!takeover_.is_done() && write.options.expected) {
     GODWIT_CO_CHECK(co_await takeover_.fetch(context, primary, write.key));
   } else if (!takeover_.is_done()) {

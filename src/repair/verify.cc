@@ -398,6 +398,9 @@ Task<RepairReport> repair(const Context& context, Group& stores, std::string tar
         {"repair the system records", target},
         co_await pair.target.replica->scanner().scan_system_records(context));
   }
+  if (pair.target.replica->trust().is_open()) {
+    GODWIT_CO_CHECK(co_await pair.target.replica->scanner().scan_history(context, options.prefix));
+  }
   const VerifyOptions settings{
       .level = options.level, .prefix = options.prefix, .progress = options.progress};
   VerifyRun run(context, stores, pair, settings, &options, sink);

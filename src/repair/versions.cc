@@ -30,7 +30,7 @@ std::optional<ObjectVersion> older_version(const catalog::CatalogRow& row) {
   auto name = replica::parse_version_key(row.key);
   // Several stores may have kept the version. The first to do so knows best when it was replaced.
   const auto* const kept = chosen(ConflictPolicy::first_write_wins, row.entry.record.versions);
-  if (!name || kept == nullptr) return std::nullopt;
+  if (!name || kept == nullptr || replica::Label::of(*kept).is_marker) return std::nullopt;
   return ObjectVersion{.key = std::move(name->key),
                        .id = std::move(name->id),
                        .size = row.entry.stored.size,
@@ -322,7 +322,8 @@ Task<std::vector<ObjectVersion>> versions_of(const Context& context, const Group
     const std::string id = replica::version_id(*current);
     // A failed overwrite may have saved the current version as an older version. List it only once.
     std::erase_if(all, [&id](const ObjectVersion& version) { return version.id == id; });
-    all.push_back({key, id, now.stored.size, current->time.wall(), std::nullopt});
+    all.push_back(
+        {key, id, now.stored.size, replica::Label::of(*current).written().wall(), std::nullopt});
   }
   // Sort by when each version was current. A write's own time can mislead after a failover.
   std::ranges::reverse(all);
@@ -347,8 +348,13 @@ const ObjectVersion* version_at(const std::vector<ObjectVersion>& versions, Wall
 
 Task<RestoreReport> restore(const Context& context, GroupInterface& group, Group& stores,
                             const RestoreOptions& options) {
-  const Duration keep = stores.options().keep_versions;
-  GODWIT_CO_CHECK(check_restore(options, keep, context.world().wall_now()));
+  const WallTime now = context.world().wall_now();
+  replica::PolicyCache& policies = stores.replicas().home().replica->policies();
+  const std::string example = options.is_prefix ? options.key + "*" : options.key;
+  GODWIT_CO_TRY(const bool is_versioned, co_await policies.is_versioned(example));
+  // S3 versioning keeps versions without a time limit.
+  const Duration keep = is_versioned ? now.time_since_epoch() : stores.options().keep_versions;
+  GODWIT_CO_CHECK(check_restore(options, keep, now));
   GODWIT_CO_CHECK(check_accepts_copies(stores.replicas().home()));
   GODWIT_CO_CHECK(co_await stores.replicas().home().replica->trust().until_known(context));
   Restore restore(context, group, stores, options);

@@ -184,10 +184,8 @@ Task<bool> Applier::adopt_if_equal(const Context& context, const Effect& effect,
 Task<StoredObject> Applier::update_store(const Context& context, const Held& held,
                                          const Effect& effect, Peer& peer, const FeedEntry& offer) {
   const bool has_object = effect.before && !effect.stored.is_removed();
-  // A hidden version was never current at the primary that replaced it. It goes to the conflict
-  // archive, and not into the key's history.
-  if (has_object && core_.keeps_versions_of(offer.key) && !effect.hides_before) {
-    auto kept = co_await retain_replaced(context, held, effect, peer, offer);
+  if (has_object && !offer.key.starts_with(kOwnKeys)) {
+    auto kept = co_await save_replaced(context, held, effect, peer, offer);
     if (!kept) co_return intents_.end_unsent(held, std::move(kept).error());
   }
   const bool is_offered = effect.after == core_.winner(offer.record.versions);
@@ -236,6 +234,37 @@ Task<void> Applier::fetch_if_absent(const Context& context, Peer& peer, std::str
   GODWIT_CO_TRY(is_present, co_await fetcher_.assembler().has_object(key));
   if (!is_present) co_return no_such_object();
   co_return Result<void>();
+}
+
+/// Saves the current version as S3 versioning or `keep_versions` requires.
+Task<void> Applier::save_replaced(const Context& context, const Held& held, const Effect& effect,
+                                  Peer& peer, const FeedEntry& offer) {
+  const catalog::Version& version = *effect.before;
+  GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(offer.key));
+  const bool has_successor_label = effect.after && !effect.after->label().empty();
+  // Between two objects without labels, the write may predate the bucket's versioning.
+  if (version.label().empty() && !has_successor_label && (effect.after || !is_versioned)) {
+    // A hidden version was never current at the primary that replaced it. It goes to the conflict
+    // archive, and not into the key's history.
+    if (!core_.keeps_versions_of(offer.key) || effect.hides_before) co_return Result<void>();
+    co_return co_await retain_replaced(context, held, effect, peer, offer);
+  }
+  const std::string copy_key = version_key(offer.key, version_id(version));
+  GODWIT_CO_TRY(const catalog::Entry own_copy, co_await core_.catalog.find_latest(copy_key));
+  if (own_copy.position != 0) co_return Result<void>();
+  GODWIT_CO_TRY(const FeedEntry peer_copy, co_await peer.read_key(context, copy_key));
+  if (peer_copy.position != 0) {
+    GODWIT_CO_CHECK(co_await apply(context, peer, peer_copy));
+    co_return Result<void>();
+  }
+  // The primary has saved or deleted the version, unless the primary never saw the version, or
+  // another program overwrote the object there.
+  const bool was_unseen = effect.loser == effect.before && !version.label().empty();
+  if (!was_unseen && (!effect.after || has_successor_label)) co_return Result<void>();
+  const HybridTime replaced{offer.position};
+  auto kept =
+      co_await version_keeper_.add_to_history(context, held, version, effect.stored.etag, replaced);
+  co_return is_not_found(kept) ? Result<void>() : kept;
 }
 
 /// Keeps a copy of the current version, which the peer's change `offer` replaces.

@@ -66,6 +66,9 @@ class Applier {
                                                          const catalog::FeedEntry& offer);
   [[nodiscard]] Task<Fetcher::Assembly> gather_parts(const Context& context, Peer& peer,
                                                      const std::string& key, catalog::Dot write);
+  [[nodiscard]] Task<void> save_replaced(const Context& context, const Held& held,
+                                         const Effect& effect, Peer& peer,
+                                         const catalog::FeedEntry& offer);
   [[nodiscard]] Task<void> retain_replaced(const Context& context, const Held& held,
                                            const Effect& effect, Peer& peer,
                                            const catalog::FeedEntry& offer);

@@ -41,6 +41,9 @@ class CheckedListing final : public Listing {
   // Both functions return the next page, and set `suspects` to the keys that it may misrepresent.
 
   Task<Entries> read_catalog(const Context& context, std::set<std::string>& suspects) {
+    if (range_.prefix.starts_with(kHistoryKeys)) {
+      co_return co_await reader_.list_versions(context, range_);
+    }
     GODWIT_CO_TRY(suspects, co_await reader_.settle_catalog(context));
     GODWIT_CO_TRY(Entries page, co_await list_catalog(context, core_, range_));
     for (const ListEntry& entry : page) {

@@ -35,6 +35,12 @@ bool may_be_source_change(const Error& error) {
   return error.code() == Code::precondition_failed || error.code() == Code::not_found;
 }
 
+/// Returns true if `request` writes an older version, or makes an older version current again.
+bool is_history_copy(const Fetcher::CopyRequest& request) {
+  return is_version_key(request.target_key) ||
+         (is_version_key(request.key) && !request.target_key.starts_with(kOwnKeys));
+}
+
 /// Checks a precondition with a HEAD, for stores without conditional writes.
 Task<void> check_replaced(const Context& context, Store& store, const std::string& key,
                           const transfer::Precondition& replaced) {
@@ -264,7 +270,7 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
     is_other = !is_stamped(info) && (info.etag != source.row.etag || is_late);
     return !is_other;
   };
-  const bool is_retained_version = is_version_key(request.target_key);
+  const bool is_retained_version = is_history_copy(request);
   const transfer::Annotate annotate = [&](const ObjectInfo& info, PutOptions& copy) {
     if (request.target_key != request.key && !is_retained_version)
       prepare_archive_copy(request.key, copy);
@@ -278,7 +284,7 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
     if (is_stamped(info)) return;
     const Version version = public_version(request.version, source.replica->region());
     put_stamp(copy.metadata, owner,
-              {.dot = request.version.dot, .version = version, .context = {}});
+              {request.version.dot, version, {}, std::string(request.version.label())});
   };
   const transfer::StorePair stores{from, core_.store};
   const bool is_metered = source.replica != &self_ && core_.is_target();

@@ -62,7 +62,7 @@ Task<void> Importer::import_removal(const Held& held) {
 Task<bool> Importer::take_version(const Context& context, const Held& held,
                                   const ObjectInfo& object, const Stamp& stamp, IfLosing action) {
   const std::string& key = held.key();
-  catalog::Content content{.etag = object.etag, .is_rebuilt = true};
+  catalog::Content content{.etag = object.etag, .is_rebuilt = true, .label = stamp.label};
   if (is_system_key(key)) {
     const GetOptions whole;
     GODWIT_CO_TRY(const GetResult got, co_await core_.store.get(context, object.key, whole));

@@ -129,7 +129,8 @@ Task<void> Installer::restore_survivor(const Context& context, const Held& held,
   auto step = [&](catalog::CatalogTables& tables,
                   catalog::RowBatch& changes) -> Result<std::optional<catalog::Intent>> {
     if (tables.intents().contains(key)) return std::nullopt;
-    return tables.begin(changes, key, survivor.time, replaced, survivor.epoch);
+    return tables.begin(changes, key, survivor.time, replaced, survivor.epoch, {},
+                        survivor.label().empty() ? nullptr : survivor.content);
   };
   GODWIT_CO_TRY(const auto intent, co_await core_.catalog.write(step, kv::Durability::now));
   if (!intent) co_return core_.in_doubt_error(key);
@@ -151,7 +152,10 @@ Task<StoredObject> Installer::copy_from_current(const Context& context,
   GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(name->key));
   const auto current = core_.winner(entry.record.versions);
   if (!current || version_id(*current) != name->id) co_return no_such_object();
-  const Stamp stamp{retained.version.dot, public_version(retained.version, core_.options.region)};
+  const Stamp stamp{retained.version.dot,
+                    public_version(retained.version, core_.options.region),
+                    {},
+                    std::string(retained.version.label())};
   const Fetcher::CopyRequest request{name->key, *current, retained.key, retained.replaced, stamp};
   co_return co_await fetcher_.copy_own(context, request, entry.stored.etag);
 }

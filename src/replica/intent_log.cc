@@ -286,7 +286,8 @@ Stamp IntentLog::stamp(const Intent& intent, HybridTime removal_time) const {
   const catalog::Version removal{.dot = *intent.own, .time = removal_time, .epoch = epoch};
   return {.dot = *intent.own,
           .version = public_version(put.empty() ? removal : put.front(), core_.options.region),
-          .context = intent.change.context};
+          .context = intent.change.context,
+          .label = std::string(put.empty() ? "" : put.front().label())};
 }
 
 Task<void> IntentLog::protect_current(const Context& context, const Held& held) {

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "replica/history_listing.h"
+
 namespace godwit::replica {
 
 /// Initial delay before a merged read is retried, to let peers' writes arrive. Doubles each time.
@@ -72,7 +74,7 @@ Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
 std::optional<Version> Reader::identify(const std::string& key, ObjectInfo* object,
                                         const catalog::KeyState& state) const {
   std::optional<Version> matched = reconciler_.match(key, object, state);
-  if (!matched || object == nullptr || is_version_key(key)) return matched;
+  if (!matched || object == nullptr) return matched;
   const catalog::Version* version = chosen(core_.options.policy, state.record.versions);
   const auto stamp = state.pending ? core_.stamp(*object, key) : std::nullopt;
   if (stamp && stamp->dot == state.pending) {
@@ -80,6 +82,9 @@ std::optional<Version> Reader::identify(const std::string& key, ObjectInfo* obje
       const auto written = std::ranges::find(record->versions, stamp->dot, &catalog::Version::dot);
       if (written != record->versions.end()) version = &*written;
     }
+  }
+  if (is_version_key(key) && version != nullptr && version->label().empty()) {
+    version = labelled(state.record);
   }
   if (version != nullptr) set_public_attributes(*object, *version);
   return matched;
@@ -92,6 +97,19 @@ Task<std::set<std::string>> Reader::settle_catalog(const Context& context) const
     if (!drained) GODWIT_CO_CHECK(context.check());
   }
   co_return intents_.in_doubt_keys();
+}
+
+Task<std::vector<ListEntry>> Reader::list_versions(const Context& context,
+                                                   const ListOptions& range) {
+  GODWIT_CO_CHECK(co_await trust_.until_known(context));
+  GODWIT_CO_TRY(const std::set<std::string> in_doubt, co_await settle_catalog(context));
+  const std::string_view names = std::string_view(range.prefix).substr(kHistoryKeys.size());
+  for (const std::string& key : in_doubt) {
+    const auto older = parse_version_key(key);
+    if (!(older ? older->key : key).starts_with(names.substr(0, names.find('\0')))) continue;
+    GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, key));
+  }
+  co_return co_await list_history(core_, range);
 }
 
 /// Reads a system record from the catalog. Uses the store only if the row may be outdated.

@@ -31,6 +31,10 @@ class Reader {
   [[nodiscard]] Task<catalog::Record> record_of(const std::string& key, Pending pending) const;
   /// Returns this replica's response to a quorum read: the key's versions, checked at the store.
   [[nodiscard]] Task<Vote> vote(const Context& context, const std::string& key);
+  /// Returns the next page of kHistoryKeys, which includes every acknowledged write.
+  /// Errors: also unavailable while the catalog is being built.
+  [[nodiscard]] Task<std::vector<ListEntry>> list_versions(const Context& context,
+                                                           const ListOptions& range);
 
   /// Waits until the catalog's rows include every acknowledged write, except for the keys that this
   /// call returns. Those keys have in-doubt writes, so only `head_stored` knows their state.

@@ -67,8 +67,10 @@ std::optional<Version> Reconciler::match(const std::string& key, const ObjectInf
 Task<KeyRecord> Reconciler::key_record(const std::string& key) const {
   GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   const auto expected = core_.winner(state.record.versions);
-  // Treat a change of an immutable object as damage, not as a new write.
-  const bool is_at_target = !importer_.accepts_writes() || (expected && is_immutable(key));
+  GODWIT_CO_TRY(const auto policy, co_await core_.policies.find(key));
+  const bool is_fixed = is_immutable(key) || (policy && policy->has_lock);
+  // Treat a change of an immutable or lockable object as damage, not as a new write.
+  const bool is_at_target = !importer_.accepts_writes() || (expected && is_fixed);
   const bool may_be_external = !is_immutable(key) && !intents_.was_abandoned(key);
   co_return KeyRecord{
       .expected = expected,
@@ -151,7 +153,9 @@ Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const
     co_return ExternalChange::none;
   }
   const Detection& detection = core_.options.detection;
-  const bool is_user_key = !is_immutable(held.key());
+  // Only a delete by ID removes a version of a bucket with S3 versioning.
+  GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(held.key()));
+  const bool is_user_key = !is_immutable(held.key()) && !is_versioned;
   if (options.absence == Absence::ignore && is_user_key) co_return ExternalChange::kept;
   const bool may_predate_promotion =
       core_.is_unscanned_source() && record.expected && record.expected->epoch < core_.roles.epoch;
@@ -357,6 +361,12 @@ Task<void> Reconciler::accept_removal(const Context& context, const std::string&
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
   GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
   if (object) co_return fail(Code::precondition_failed, fmt::format("'{}' was written again", key));
+  GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(key));
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
+  if (is_versioned && !entry.stored.is_removed()) {
+    GODWIT_CO_CHECK(co_await reconcile(context, held));  // restores the object instead
+    co_return Result<void>();
+  }
   GODWIT_CO_TRY(const bool is_intact, co_await trust_.is_intact(context));
   if (!is_intact) {
     co_return fail(Code::precondition_failed,

@@ -55,8 +55,9 @@ class Replica final : public Peer {
   [[nodiscard]] Task<Written> remove(const Context& context, const std::string& key,
                                      const std::optional<Expected>& expected,
                                      const catalog::VersionVector& replaced = {},
-                                     const WriteGuard& guard = {}) {
-    return writer_.remove(context, key, expected, replaced, guard);
+                                     const WriteGuard& guard = {},
+                                     const HistoryWrite& history = {}) {
+    return writer_.remove(context, key, expected, replaced, guard, history);
   }
   [[nodiscard]] Task<ReadResult> get(const Context& context, const std::string& key,
                                      const GetOptions& options) {
@@ -80,6 +81,7 @@ class Replica final : public Peer {
   [[nodiscard]] Applier& applier() { return applier_; }
   [[nodiscard]] Assembler& assembler() { return fetcher_.assembler(); }
   [[nodiscard]] Importer& importer() { return importer_; }
+  [[nodiscard]] PolicyCache& policies() { return core_.policies; }
   [[nodiscard]] Reconciler& reconciler() { return reconciler_; }
   [[nodiscard]] Scanner& scanner() { return scanner_; }
   [[nodiscard]] VersionKeeper& version_keeper() { return version_keeper_; }

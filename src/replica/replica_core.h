@@ -9,6 +9,7 @@
 #include "catalog/catalog.h"
 #include "replica/exposed_keys.h"
 #include "replica/peer.h"
+#include "replica/policy_cache.h"
 #include "replica/system_record.h"
 #include "replica/types.h"
 #include "replica/version_key.h"
@@ -41,6 +42,7 @@ struct ReplicaCore {
   /// Covers each version that a repair has replaced, since the replica was opened, because no store
   /// held the version. Being a version vector, it also covers all earlier write IDs.
   catalog::VersionVector lost = {};
+  PolicyCache policies{catalog};
 
   [[nodiscard]] bool is_target() const {
     return roles.has_primary && roles.primary != options.name;

@@ -65,7 +65,7 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
   co_await scan_keys(context, scan.removed, scan);
   const std::string part_keys(kPartKeys);
   GODWIT_CO_CHECK(co_await scan_prefix(context, part_keys, scan));
-  if (core_.keeps_versions_of(user_keys)) {
+  if (core_.keeps_versions_of(user_keys) || !core_.policies.is_empty()) {
     const std::string version_keys(kVersionKeys);
     GODWIT_CO_CHECK(co_await scan_prefix(context, version_keys, scan));
   }
@@ -99,6 +99,15 @@ Task<void> Scanner::scan_system_records(const Context& context, Scan& scan) {
   GODWIT_CO_CHECK(co_await scan_prefix(context, prefix, scan));
   if (scan.result.missing_reason.empty()) records_scanned_by_ = id;
   co_return Result<void>();
+}
+
+Task<void> Scanner::scan_history(const Context& context, const std::string& prefix) {
+  if (core_.policies.is_empty()) co_return Result<void>();
+  Scan scan;
+  const std::string version_keys = std::string(kVersionKeys) + prefix;
+  GODWIT_CO_CHECK(co_await scan_prefix(context, version_keys, scan));
+  if (scan.result.missing_reason.empty()) co_return Result<void>();
+  co_return fail(Code::unavailable, scan.result.missing_reason);
 }
 
 Task<void> Scanner::scan_prefix(const Context& context, const std::string& prefix, Scan& scan) {

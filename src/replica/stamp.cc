@@ -65,12 +65,15 @@ void put_stamp(Metadata& metadata, const Owner& owner, const Stamp& stamp) {
   metadata.user.erase(kPartListMetadata);  // describes an earlier write
   metadata.user[kStampMetadata] = std::move(text);
   metadata.user[kVersionMetadata] = stamp.version.to_text();
+  metadata.user.erase(kLabelMetadata);
+  if (!stamp.label.empty()) metadata.user[kLabelMetadata] = stamp.label;
 }
 
 Metadata without_stamp(Metadata metadata) {
   metadata.user.erase(kStampMetadata);
   metadata.user.erase(kPartListMetadata);
   metadata.user.erase(kVersionMetadata);
+  metadata.user.erase(kLabelMetadata);
   metadata.user.erase("godwit-source");  // written by earlier releases
   return metadata;
 }
@@ -86,6 +89,8 @@ std::optional<Stamp> stamp_of(const Metadata& metadata, const Owner& owner) {
   Stamp stamp{.dot = parser.dot(), .version = *std::move(version)};
   while (parser.take(',')) stamp.context.raise(parser.dot());
   if (!parser.is_complete() || stamp.dot.counter == 0) return std::nullopt;
+  const auto label = metadata.user.find(kLabelMetadata);
+  if (label != metadata.user.end()) stamp.label = Label::parse(label->second).to_text();
   return stamp;
 }
 

@@ -8,6 +8,7 @@
 #include "catalog/rules.h"
 #include "godwit/object.h"
 #include "godwit/version.h"
+#include "replica/versioning.h"
 
 namespace godwit::replica {
 
@@ -16,6 +17,8 @@ inline constexpr const char* kStampMetadata = "godwit-write";
 /// The user metadata key that names the part list from which that write assembled the object. The
 /// value is a key without the prefix kPartKeys.
 inline constexpr const char* kPartListMetadata = "godwit-parts";
+/// The user metadata key that holds the version's Label.
+inline constexpr const char* kLabelMetadata = "godwit-label";
 
 /// Identifies the write that created an object. Stored in the object's metadata, so that a catalog
 /// can be rebuilt from the objects alone.
@@ -24,6 +27,7 @@ struct Stamp {
   Version version;  ///< time and region of the write
   /// IDs of the writes that this write replaced. Empty if there are too many for the metadata.
   catalog::VersionVector context;
+  std::string label = {};  ///< see catalog::Content::label
   bool operator==(const Stamp&) const = default;
 };
 
@@ -38,6 +42,11 @@ template <class Object>
 void set_public_attributes(Object& object, const catalog::Version& version) {
   object.modified = version.time.wall();
   if (version.content && !version.content->etag.empty()) object.etag = version.content->etag;
+  object.label = version.label();
+  if (object.label.empty()) return;
+  const Label label = Label::parse(object.label);
+  object.modified = label.written().wall();
+  if (!label.etag.empty()) object.etag = label.etag;
 }
 
 /// The group and key for which a write ID in object metadata is valid. External tools can copy an

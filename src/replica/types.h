@@ -94,6 +94,14 @@ enum class WriteStage : std::uint8_t {
 /// Stops a write by returning an error, before the store is touched. May be null.
 using WriteGuard = std::function<Result<void>(WriteStage)>;
 
+/// The arguments of a write that matter only in a bucket with S3 versioning. See History.
+struct HistoryWrite {
+  HistoryRequest request = {};
+  /// Waits until as many stores as the write's mode requires hold the state of a key. May be null.
+  std::function<Task<Receipt>(const std::string& key)> commit = {};
+  bool has_former_primary = false;  ///< a former primary may hold writes that this store lacks
+};
+
 /// The arguments of `Writer::put`.
 struct PutRequest {
   transfer::PrefetchedBody& body;
@@ -105,6 +113,7 @@ struct PutRequest {
   bool keeps_replaced = false;           ///< archive the stored object before replacing it
   WriteGuard guard = {};
   bool is_pushed = false;  ///< the write will be pushed; see Written::object
+  HistoryWrite history = {};
 };
 
 /// How far a replica has applied a peer's change feed.

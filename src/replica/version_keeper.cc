@@ -5,13 +5,21 @@
 namespace godwit::replica {
 namespace {
 
-/// Returns true if `entry` holds a retained version that was replaced at `time` or earlier.
+/// Returns true if `entry` holds a version without a label that was replaced at `time` or earlier.
 bool was_replaced_by(const catalog::Entry& entry, WallTime time) {
+  if (labelled(entry.record) != nullptr) return false;
   const auto* const last = chosen(ConflictPolicy::last_write_wins, entry.record.versions);
   return last != nullptr && last->time.wall() <= time;
 }
 
 }  // namespace
+
+catalog::SharedContent content_of_copy(const catalog::Version& version, Label label) {
+  catalog::Content content = version.content ? *version.content : catalog::Content();
+  if (label.etag.empty()) label.etag = content.etag;
+  content.label = label.to_text();
+  return std::make_shared<const catalog::Content>(std::move(content));
+}
 
 Task<void> VersionKeeper::retain_current(const Context& context, const Held& held,
                                          HybridTime time) {
@@ -29,10 +37,10 @@ Task<void> VersionKeeper::retain_current(const Context& context, const Held& hel
 
 Task<void> VersionKeeper::retain(const Context& context, const Held& held,
                                  const catalog::Version& version, const std::string& etag,
-                                 HybridTime replaced) {
+                                 HybridTime replaced, catalog::SharedContent content) {
   const std::string copy_key = version_key(held.key(), version_id(version));
   GODWIT_CO_TRY(const Held copy, co_await core_.locks.acquire(context, copy_key));
-  const LocalWrite write{.time = replaced};
+  const LocalWrite write{.time = replaced, .content = std::move(content)};
   Fetcher::CopyRequest request{held.key(), version, copy_key, {}};
   const IntentLog::Send send = [&](const catalog::Intent& intent) {
     request.stamp = intents_.stamp(intent);
@@ -42,6 +50,24 @@ Task<void> VersionKeeper::retain(const Context& context, const Held& held,
       co_await intents_.execute(context, copy, write, send, IntentLog::Resend::if_in_doubt));
   core_.world.mark("what is replaced is kept as an older version");
   co_return Result<void>();
+}
+
+Task<void> VersionKeeper::add_to_history(const Context& context, const Held& held,
+                                         const catalog::Version& version, const std::string& etag,
+                                         HybridTime replaced) {
+  Label label = Label::of(version);
+  if (label.is_null) {
+    // Every write of another program is a null version, but only one version can have that name.
+    const catalog::Catalog::EntryVisitor visit = [&label](std::string_view, catalog::Entry& entry) {
+      const Label older = Label::of(*labelled(entry.record));
+      label.is_null = !older.is_null || older.id == label.id;
+      return kv::WalkStep{.stops = older.is_null};
+    };
+    const std::string prefix = catalog::history_name(held.key(), "");
+    GODWIT_CO_CHECK(co_await core_.catalog.walk_history(prefix, prefix, visit));
+  }
+  const catalog::SharedContent content = content_of_copy(version, std::move(label));
+  co_return co_await retain(context, held, version, etag, replaced, content);
 }
 
 Task<void> VersionKeeper::expire_versions(const Context& context) {

@@ -6,7 +6,11 @@
 
 namespace godwit::replica {
 
+/// Returns the content for a copy of `version` that has `label` and keeps the version's ETag.
+[[nodiscard]] catalog::SharedContent content_of_copy(const catalog::Version& version, Label label);
+
 /// Keeps copies of overwritten and deleted objects for the period `keep_versions` (version_key.h).
+/// Copies with a Label belong to S3 versioning: they never expire, and `purge` skips them.
 class VersionKeeper {
  public:
   VersionKeeper(ReplicaCore& core, StoreTrust& trust, IntentLog& intents, Fetcher& fetcher)
@@ -18,7 +22,11 @@ class VersionKeeper {
   /// Saves a copy of `version`, whose object has `etag`. The copy gets the timestamp `replaced`.
   [[nodiscard]] Task<void> retain(const Context& context, const Held& held,
                                   const catalog::Version& version, const std::string& etag,
-                                  HybridTime replaced);
+                                  HybridTime replaced, catalog::SharedContent content = {});
+  /// Like `retain`, but gives the copy a label.
+  [[nodiscard]] Task<void> add_to_history(const Context& context, const Held& held,
+                                          const catalog::Version& version, const std::string& etag,
+                                          HybridTime replaced);
   /// Returns true if a version overwritten at the time `replaced` is older than `keep_versions`.
   [[nodiscard]] bool has_expired(HybridTime replaced) const {
     return replaced.wall() + core_.options.keep_versions <= core_.world.wall_now();

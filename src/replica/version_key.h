@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "catalog/rules.h"
+#include "catalog/rows.h"
 
 /// Retained versions are ordinary objects of the group, so they are replicated, repaired and
 /// deleted like any other. Their keys are `.godwit/versions/KEY/~ID`. The timestamp of such an
@@ -17,12 +17,13 @@
 ///   30 days later, the primary deletes the retained version, and the targets follow.
 namespace godwit::replica {
 
-inline constexpr std::string_view kVersionKeys = ".godwit/versions/";
+using catalog::kVersionKeys;
 
 [[nodiscard]] inline bool is_version_key(std::string_view key) {
   return key.starts_with(kVersionKeys);
 }
-/// Returns TIME-REPLICA in hexadecimal. IDs are identical in every region and sort by time.
+/// Returns TIME-REPLICA in hexadecimal. IDs are identical in every region and sort by time. A
+/// version with a Label keeps the ID of its first write.
 [[nodiscard]] std::string version_id(const catalog::Version& version);
 /// Returns the key of a retained version, or with an empty `id` the prefix of all versions of
 /// `key`. The tilde distinguishes versions from keys nested under `key`.

@@ -71,6 +71,9 @@ enum class Versioning : std::uint8_t { off, enabled, suspended };
 
 /// The retention of a new version that specifies none. At most one of the periods is nonzero.
 struct DefaultRetention {
+  static constexpr std::uint32_t kMaxDays = 36'500;
+  static constexpr std::uint32_t kMaxYears = 100;
+
   RetentionMode mode = RetentionMode::none;
   std::uint32_t days = 0;
   std::uint32_t years = 0;
@@ -123,6 +126,7 @@ struct HistoryRequest {
                                               WallTime now);
 
 inline constexpr std::string_view kPolicyFolder = "versioning";
+inline constexpr std::size_t kMaxPolicyPrefix = 200;  ///< in bytes
 /// Returns the key of the policy for `prefix`, which is "" or a first segment such as "photos/".
 [[nodiscard]] std::string policy_key(std::string_view prefix);
 /// Returns the keys of the policies that can apply to `key`, starting with the whole group's.

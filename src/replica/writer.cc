@@ -13,6 +13,10 @@ namespace {
 
 using catalog::StoredObject;
 
+Result<void> check_writable_key(const std::string& key) {
+  return is_system_or_part_key(key) ? check_key(key) : check_user_key(key);
+}
+
 /// Converts `time` to a hybrid timestamp. The logical counter holds the fraction of a millisecond,
 /// so that two writes within one millisecond stay ordered.
 HybridTime exact_time(WallTime time) {
@@ -101,6 +105,7 @@ std::shared_ptr<const PushedObject> object_to_push(const ReplicaCore& core,
 
 Task<Written> Writer::put(const Context& context, const std::string& key,
                           const PutRequest& request) {
+  GODWIT_CO_CHECK(check_writable_key(key));
   const transfer::Uploaded* const upload = request.body.rest.uploaded;
   GODWIT_CO_TRY(const Held held,
                 co_await prepare(context, key, request.expected, request.guard, upload));
@@ -122,7 +127,8 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
     const Version version{.epoch = 1, .time = *write.time, .region = core_.options.region};
     if (is_late) co_return Written{.stamp = {.version = version}, .is_superseded = true};
   }
-  GODWIT_CO_CHECK(co_await version_keeper_.retain_current(context, held, *write.time));
+  History history(history_, context, held, request.history, write);
+  GODWIT_CO_CHECK(co_await history.begin_put());
   write.expected_object.part_sizes = transfer::part_sizes_of(body);
   const IntentLog::Send send = [&](const catalog::Intent& intent) {
     put_stamp(options.metadata, core_.options.owner_of(key), intents_.stamp(intent));
@@ -145,6 +151,7 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
     GODWIT_CO_CHECK(co_await sync_catalog(context, core_.catalog, key));  // readers use the row
     co_return written;
   }
+  GODWIT_CO_CHECK(co_await history.end_put());
   written.object = object_to_push(core_, request, std::move(options.metadata), written);
   if (key.starts_with(kPartKeys)) co_await fetcher_.assembler().update_draft(context, held);
   co_return written;
@@ -152,15 +159,18 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
 
 Task<Written> Writer::remove(const Context& context, const std::string& key,
                              const std::optional<Expected>& expected,
-                             const catalog::VersionVector& replaced, WriteGuard guard) {
+                             const catalog::VersionVector& replaced, WriteGuard guard,
+                             HistoryWrite options) {
+  // A rewrite changes nothing that a client can see, so it may also address an older version.
+  const bool is_rewrite = options.request.action == HistoryRequest::Action::rewrite;
+  if (!is_rewrite || !is_version_key(key)) GODWIT_CO_CHECK(check_writable_key(key));
   GODWIT_CO_TRY(const Held held, co_await prepare(context, key, expected, guard));
-  const HybridTime time = core_.clock.tick(core_.world.wall_now());
-  GODWIT_CO_CHECK(co_await version_keeper_.retain_current(context, held, time));
-  const LocalWrite removal{.replaced = replaced, .guard = std::move(guard)};
-  GODWIT_CO_TRY(const catalog::Intent intent, co_await intents_.remove(context, held, removal));
+  LocalWrite removal{.replaced = replaced, .guard = std::move(guard)};
+  History history(history_, context, held, options, removal);
+  GODWIT_CO_TRY(Written written, co_await history.execute());
   if (is_system_key(key)) GODWIT_CO_CHECK(co_await sync_catalog(context, core_.catalog, key));
   if (key.starts_with(kPartKeys)) co_await fetcher_.assembler().update_draft(context, held);
-  co_return Written{.stamp = intents_.stamp(intent, time), .etag = {}};
+  co_return written;
 }
 
 /// Locks the key and checks the precondition `expected`. If the write depends on the current
@@ -168,7 +178,6 @@ Task<Written> Writer::remove(const Context& context, const std::string& key,
 Task<Held> Writer::prepare(const Context& context, const std::string& key,
                            const std::optional<Expected>& expected, const WriteGuard& guard,
                            const transfer::Uploaded* upload) {
-  GODWIT_CO_CHECK(is_system_or_part_key(key) ? check_key(key) : check_user_key(key));
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
   GODWIT_CO_TRY(Held held, co_await core_.locks.acquire(context, key));
   if (guard) GODWIT_CO_CHECK(guard(WriteStage::locked));

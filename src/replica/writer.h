@@ -1,7 +1,6 @@
 #pragma once
 
-#include "replica/reconciler.h"
-#include "replica/version_keeper.h"
+#include "replica/history.h"
 #include "replica/version_merger.h"
 
 namespace godwit::replica {
@@ -18,17 +17,19 @@ class Writer {
         fetcher_(fetcher),
         merger_(merger),
         reconciler_(reconciler),
-        version_keeper_(version_keeper) {}
+        history_{core, trust, intents, fetcher, reconciler, version_keeper} {}
 
   /// Writes an object durably. Errors: also those of `transfer::put_body`; precondition_failed.
   /// After an error, a fully buffered body can be reused for a put to another replica.
   [[nodiscard]] Task<Written> put(const Context& context, const std::string& key,
                                   const PutRequest& request);
   /// Deletes an object, and succeeds if the key is absent. The delete replaces all locally known
-  /// versions and the versions that `replaced` covers. Errors: also precondition_failed.
+  /// versions and the versions that `replaced` covers. In a bucket with S3 versioning, see
+  /// History::execute. Errors: also precondition_failed.
   [[nodiscard]] Task<Written> remove(const Context& context, const std::string& key,
                                      const std::optional<Expected>& expected,
-                                     const catalog::VersionVector& replaced, WriteGuard guard);
+                                     const catalog::VersionVector& replaced, WriteGuard guard,
+                                     HistoryWrite options);
 
  private:
   [[nodiscard]] Task<Held> prepare(const Context& context, const std::string& key,
@@ -46,7 +47,7 @@ class Writer {
   Fetcher& fetcher_;
   VersionMerger& merger_;
   Reconciler& reconciler_;
-  VersionKeeper& version_keeper_;
+  const History::Components history_;
 };
 
 }  // namespace godwit::replica

@@ -1,0 +1,80 @@
+#include "replica/history_listing.h"
+
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "replica/catalog_listing.h"
+
+namespace godwit::replica {
+namespace {
+
+std::string_view key_in(std::string_view name) { return name.substr(0, name.find('\0')); }
+
+/// Merges current and older versions by catalog::history_name. Runs on the catalog's threads.
+struct HistoryPage {
+  const ListOptions& range;
+  std::map<std::string, ListEntry> entries = {};
+  std::size_t visited = 0;  ///< entries of the current walk
+
+  kv::WalkStep add(std::string_view name, const catalog::Entry& row,
+                   const catalog::Version& version, const Label& label) {
+    const std::string folder(common_prefix(range, name));
+    if (!folder.empty()) name = folder;
+    if (name > range.start_after) {
+      ListEntry entry{.key = std::string(kHistoryKeys).append(name), .is_prefix = !folder.empty()};
+      if (folder.empty()) {
+        entry.size = row.stored.size;
+        entry.etag = row.stored.etag;
+        set_public_attributes(entry, version);
+        entry.label = label.to_text();
+      }
+      entries.try_emplace(std::string(name), std::move(entry));
+      if (++visited >= range.page_size) return {.stops = true};
+    }
+    return {.skip_to = folder.empty() ? "" : folder + '\xff'};
+  }
+};
+
+}  // namespace
+
+Task<std::vector<ListEntry>> list_history(const ReplicaCore& core, ListOptions range) {
+  range.prefix.erase(0, kHistoryKeys.size());
+  range.start_after.erase(0, kHistoryKeys.size());
+  HistoryPage page{range};
+  const std::string first_key(key_in(range.start_after));
+  std::set<std::string, std::less<>> has_latest{first_key};
+  // Read the current versions first. A version that is replaced meanwhile is then in the history.
+  const catalog::Catalog::EntryVisitor add_current = [&](std::string_view key,
+                                                         catalog::Entry& row) {
+    if (key.starts_with(kOwnKeys)) return kv::WalkStep{.skip_to = std::string(kOwnKeys) + '\xff'};
+    if (range.prefix.contains('\0') && key != key_in(range.prefix)) {
+      return kv::WalkStep{.stops = true};
+    }
+    const auto version = core.winner(row.record.versions);
+    if (!version || (row.stored.is_removed() && core.is_source())) return kv::WalkStep();
+    has_latest.emplace(key);
+    Label label = Label::of(*version);
+    label.is_latest = true;
+    const std::string name = catalog::history_name(key, label.id);
+    return name.starts_with(range.prefix) ? page.add(name, row, *version, label) : kv::WalkStep();
+  };
+  const std::string key_prefix(key_in(range.prefix));
+  GODWIT_CO_CHECK(co_await core.catalog.walk(key_prefix, first_key, add_current));
+  page.visited = 0;
+  const catalog::Catalog::EntryVisitor add_older = [&](std::string_view name, catalog::Entry& row) {
+    const catalog::Version& version = *labelled(row.record);
+    Label label = Label::of(version);
+    label.is_latest = label.is_marker && has_latest.emplace(key_in(name)).second;
+    return page.add(name, row, version, label);
+  };
+  GODWIT_CO_CHECK(co_await core.catalog.walk_history(range.prefix, range.start_after, add_older));
+  std::vector<ListEntry> entries;
+  for (auto& [name, entry] : page.entries) {
+    if (entries.size() < range.page_size) entries.push_back(std::move(entry));
+  }
+  co_return entries;
+}
+
+}  // namespace godwit::replica
