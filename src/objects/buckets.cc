@@ -8,6 +8,7 @@
 
 #include "objects/uploads.h"
 #include "objects/uploads_table.h"
+#include "objects/versions.h"
 #include "world/signal.h"
 
 namespace godwit::objects {
@@ -188,6 +189,7 @@ S3Task<void> Buckets::remove(const std::string& name, const std::string& request
   bucket.reads = groups_.at(config_.new_buckets_in).latest_reads();
   GODWIT_CO_TRY(const ListPage page, co_await bucket.list({.max_entries = 1}));
   if (!page.entries.empty()) co_return refuse(kBucketNotEmpty, "the bucket is not empty");
+  GODWIT_CO_CHECK(co_await reset_versioning(bucket));
   // The next owner of the name must not find these uploads. The sweep deletes their parts.
   GODWIT_CO_TRY(const auto uploads, co_await Uploads::list(bucket, bucket.prefix));
   const UploadTable table(bucket);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/integer.h"
+#include "objects/versions.h"
 
 namespace godwit::objects {
 namespace {
@@ -39,6 +40,7 @@ std::optional<RequestedRange> parse_range(std::string_view text) {
 }
 
 Task<group::ReadResult> Object::head(const Context& context) const {
+  if (!version_id.empty()) co_return co_await read_version(context, *this, nullptr);
   GODWIT_CO_TRY(Head found, co_await bucket.group->head(context, key, bucket.reads));
   co_return group::ReadResult{
       {std::move(found.info), nullptr}, std::move(found.version), std::move(found.from)};
@@ -46,6 +48,10 @@ Task<group::ReadResult> Object::head(const Context& context) const {
 
 Task<group::ReadResult> Object::open(const Context& context,
                                      std::optional<RequestedRange> range) const {
+  if (!version_id.empty()) {
+    const ReadBody open_holder = [&](const Object& holder) { return holder.open(context, range); };
+    co_return co_await read_version(context, *this, open_holder);
+  }
   ReadOptions options = bucket.reads;
   if (!range || range->first) {
     if (range) options.range = ByteRange{*range->first, range->size};
@@ -74,6 +80,7 @@ S3Task<Receipt> Object::put(const Context& context, const transfer::Incoming& bo
 S3Task<Receipt> Object::remove(const Context& context, const WriteOptions& options) const {
   // A bucket that exists only through its objects must outlive the last object.
   if (bucket.state && bucket.state->is_implicit) GODWIT_CO_CHECK(co_await bucket.put_marker());
+  if (!version_id.empty()) co_return co_await remove_version(context, *this, options);
   co_return map_write_error(co_await bucket.group->remove(context, key, options), options);
 }
 

@@ -209,7 +209,8 @@ S3Task<std::vector<UploadId>> Uploads::list(const Bucket& bucket, std::string pr
 
 S3Task<Receipt> Uploads::put(const Object& object, const transfer::Incoming& body,
                              const WriteOptions& options) {
-  const auto& [bucket, key] = object;
+  const Bucket& bucket = object.bucket;
+  const std::string& key = object.key;
   const bool is_streamed =
       body.size && body.interrupt && (*body.size >= transfer::kMaxBufferedBody || !body.may_buffer);
   if (is_streamed && interrupted_.contains(key, world_.mono_now())) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -55,6 +56,15 @@ struct VersionPage {
                                               std::string after_id = {});
 /// Returns the version or marker that `object` addresses: by default, the key's latest.
 [[nodiscard]] Task<std::optional<VersionEntry>> find_version(const Object& object);
+/// Opens the object that holds a version.
+using ReadBody = std::function<Task<group::ReadResult>(const Object& holder)>;
+/// Implements `Object::open`, or with a null `open` `Object::head`, for an object with a version
+/// ID.
+[[nodiscard]] Task<group::ReadResult> read_version(const Context& context, const Object& object,
+                                                   ReadBody open);
+/// Implements `Object::remove` for an object with a version ID.
+[[nodiscard]] S3Task<Receipt> remove_version(const Context& context, const Object& object,
+                                             WriteOptions options);
 /// Validates a version ID from a client. Errors: InvalidArgument.
 [[nodiscard]] S3Result<void> check_version_id(std::string_view id);
 

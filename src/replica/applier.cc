@@ -260,7 +260,8 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
   // The primary has saved or deleted the version, unless the primary never saw the version, or
   // another program overwrote the object there.
   const bool was_unseen = effect.loser == effect.before && !version.label().empty();
-  if (!was_unseen && (!effect.after || has_successor_label)) co_return Result<void>();
+  const bool is_external = is_versioned && effect.after && !has_successor_label;
+  if (!was_unseen && !is_external) co_return Result<void>();
   const HybridTime replaced{offer.position};
   auto kept =
       co_await version_keeper_.add_to_history(context, held, version, effect.stored.etag, replaced);
