@@ -246,7 +246,7 @@ TEST(App, prints_each_document_and_the_completions_of_each_shell) {
   }
   EXPECT_NE(run({"reference", "markdown"}).out.find("# godwit sync"), std::string::npos);
   EXPECT_NE(run({"reference", "stores"}).out.find("| `endpoint` | text |"), std::string::npos);
-  EXPECT_NE(run({"reference", "config"}).out.find("| `secret_key_file` |"), std::string::npos);
+  EXPECT_NE(run({"reference", "config"}).out.find("| `secret_key` |"), std::string::npos);
   EXPECT_EQ(run({"reference", "poem"}).code, kUsage);
   for (const char* shell : {"bash", "zsh", "fish"}) {
     EXPECT_NE(run({"completions", shell}).out.find("godwit complete -- "), std::string::npos)

@@ -38,6 +38,9 @@ Task<int> check_config(Session& session, const std::string& file) {
   GODWIT_CO_TRY(config::Config config, config::load_config(session.world(), explicit_path,
                                                            session.streams().working_directory));
   GODWIT_CO_CHECK(config::add_group_of_environment(session.world(), config));
+  for (const std::string& warning : config.warnings) {
+    session.streams().err << "godwit: warning: " << warning << "\n";
+  }
   GODWIT_CO_CHECK(config::check_listen_security(config.api));
   for (const auto& [name, spec] : config.stores) {
     GODWIT_CO_CHECK(check_keys(session.world(), name, spec));

@@ -254,6 +254,20 @@ void add_section(std::string& out, const config::SectionInfo& section) {
   }
 }
 
+constexpr const char* kSecretsSection = R"(
+## Secrets
+
+| value | meaning |
+|---|---|
+| `"env:NAME"` | the environment variable NAME |
+| `"file:PATH"` | the content of a file, without final line breaks |
+| any other text | the secret itself |
+
+A relative path is resolved in systemd's `$CREDENTIALS_DIRECTORY`. Any other file with a secret,
+including a godwit.toml with an inline secret, may allow no more than mode 0640.
+The older keys `KEY_env = "NAME"` and `KEY_file = "PATH"` still work, with a deprecation warning.
+)";
+
 std::string config_page() {
   std::string out =
       heading("godwit.toml", "config") +
@@ -268,6 +282,7 @@ std::string config_page() {
           "`[api]` or `[log]` that the file omits is read from the environment (`{}` is `listen` "
           "of `[api]`). `godwit run --set api.listen=...` overrides both.\n",
           code_list(config::config_search_path()), config::variable_of("api", "listen"));
+  out += kSecretsSection;
   for (const config::SectionInfo& section : config::config_sections()) {
     add_section(out, section);
   }

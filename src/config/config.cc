@@ -63,10 +63,29 @@ std::string text_of(const Value& value) {
   return std::visit(format, value.any);
 }
 
-/// Applies a value and records it in `config.settings`.
+/// Returns the names under which `key` can be set: the deprecated names, then the current name.
 template <class T>
-Result<void> apply_value(const Key<T>& key, const std::string& table, const Value& given, T& into,
-                         Config& config) {
+std::vector<std::string> spellings_of(const Key<T>& key) {
+  const std::string& name = key.info.name;
+  if (!key.secret) return {name};
+  return {name + "_env", name + "_file", name};
+}
+
+template <class T>
+bool is_spelling_of(const std::string& name, const Key<T>& key) {
+  return std::ranges::count(spellings_of(key), name) > 0;
+}
+
+/// Applies a value that was given as `spelling`, and records the value in `config.settings`.
+template <class T>
+Result<void> apply_value(const Key<T>& key, const std::string& spelling, const std::string& table,
+                         Value given, T& into, Config& config) {
+  auto* text = std::get_if<std::string>(&given.any);
+  if (spelling != key.info.name && text != nullptr) {
+    text->insert(0, spelling.ends_with("_env") ? kFromVariable : kFromFile);
+    config.warnings.push_back(fmt::format(R"({}.{} is deprecated; replace it with {} = "{}")",
+                                          table, spelling, key.info.name, *text));
+  }
   GODWIT_CHECK(key.parse(into, given));
   config.settings[fmt::format("{}.{}", table, key.info.name)] =
       key.secret ? key.secret(into) : text_of(given);
@@ -150,7 +169,8 @@ Result<void> Reader::read_table(const toml::node& node, const Keys<T>& keys,
   for (const auto& [toml_key, value] : *table) {
     const std::string name(toml_key.str());
     const std::string quoted = fmt::format("'{}'", name);
-    const auto key = std::ranges::find(keys, name, [](const Key<T>& k) { return k.info.name; });
+    const auto key =
+        std::ranges::find_if(keys, [&](const Key<T>& k) { return is_spelling_of(name, k); });
     if (key == keys.end()) {
       if (const auto hint = removed_key_hint(name)) {
         return error_at(value, fmt::format("{} is no longer a key of {}", quoted, path), *hint);
@@ -161,9 +181,16 @@ Result<void> Reader::read_table(const toml::node& node, const Keys<T>& keys,
     if (!key->parse) continue;
     const auto given = value_of(world_, value);
     if (!given) return error_at(value, quoted + " cannot be a table, a list or a date", "");
-    auto applied = apply_value(*key, path, *given, into, config_);
+    auto applied = apply_value(*key, name, path, *given, into, config_);
     if (!applied) return error_at(value, std::move(applied).error().with_context(quoted));
-    if (key->is_inline_secret) config_.inline_secret = fmt::format("{}.{}", path, name);
+    const bool is_deprecated = name != key->info.name;
+    if (is_deprecated && table->contains(key->info.name)) {
+      config_.warnings.push_back(
+          fmt::format("{}.{} is ignored, because {} is also set", path, key->info.name, name));
+    }
+    const bool is_inline =
+        !is_deprecated && !after_prefix(*given, kFromVariable) && !after_prefix(*given, kFromFile);
+    if (key->is_confidential && is_inline) config_.inline_secret = fmt::format("{}.{}", path, name);
   }
   return {};
 }
@@ -496,7 +523,8 @@ Result<void> Reader::read_access_key(const std::string& name, const toml::node& 
   }
   AccessKeyDraft key{{.id = name}};
   GODWIT_CHECK(read_table(node, access_key_keys(), "s3.keys." + name, key));
-  if (key.secret.empty()) return error_at(node, section + " has no secret", "add secret_key_file");
+  if (key.secret.empty())
+    return error_at(node, section + " has no secret", "add secret_key = \"file:PATH\"");
   std::vector<std::string> patterns;
   for (const objects::Right right : objects::kRights) {
     std::vector<std::string>& granted = key.*objects::patterns_of(right);
@@ -540,12 +568,14 @@ Result<void> apply_environment(World& world, Config& config) {
   const auto apply_section = [&](const std::string& section, const auto& keys,
                                  auto& into) -> Result<void> {
     for (const auto& key : keys) {
-      const std::string variable = variable_of(section, key.info.name);
-      auto found = world.environment(variable);
-      if (!found) continue;
-      auto applied =
-          apply_value(key, section, Value::untyped(world, *std::move(found)), into, config);
-      if (!applied) return fail(std::move(applied).error().with_context("$" + variable));
+      for (const std::string& name : spellings_of(key)) {
+        const std::string variable = variable_of(section, name);
+        auto found = world.environment(variable);
+        if (!found) continue;
+        auto applied =
+            apply_value(key, name, section, Value::untyped(world, *std::move(found)), into, config);
+        if (!applied) return fail(std::move(applied).error().with_context("$" + variable));
+      }
     }
     return {};
   };
@@ -555,18 +585,22 @@ Result<void> apply_environment(World& world, Config& config) {
 Result<void> apply_override(World& world, const Overrides::value_type& given, Config& config) {
   std::vector<std::string> names;
   const std::string quoted = fmt::format("'{}'", given.first);
+  const std::string name = given.first.substr(given.first.find('.') + 1);
+  bool is_known = false;
   const auto apply_if_named = [&](const std::string& section, const auto& keys,
                                   auto& into) -> Result<void> {
     for (const auto& key : keys) {
       names.push_back(fmt::format("{}.{}", section, key.info.name));
-      if (names.back() != given.first) continue;
-      auto applied = apply_value(key, section, Value::untyped(world, given.second), into, config);
+      if (!given.first.starts_with(section + ".") || !is_spelling_of(name, key)) continue;
+      is_known = true;
+      auto applied =
+          apply_value(key, name, section, Value::untyped(world, given.second), into, config);
       if (!applied) return fail(std::move(applied).error().with_context(quoted));
     }
     return {};
   };
   GODWIT_CHECK(for_each_section(config, apply_if_named));
-  if (std::ranges::count(names, given.first) > 0) return {};
+  if (is_known) return {};
   return fail(Error(Code::invalid_argument, quoted + " cannot be set")
                   .with_hint(suggest(given.first, names)));
 }
@@ -626,7 +660,7 @@ Result<void> check_listen_security(const ApiConfig& api) {
   return fail(Error(Code::invalid_argument,
                     fmt::format("api.listen: {} is reachable from other hosts, but no token is set",
                                 api.listen))
-                  .with_hint("set api.operate_token_file, or listen on 127.0.0.1"));
+                  .with_hint("set api.operate_token, or listen on 127.0.0.1"));
 }
 
 std::string generated_token_path(const NodeConfig& node) { return node.data_dir + "/api_token"; }

@@ -103,11 +103,12 @@ TEST(ServiceConfig, secrets_come_from_variables_from_files_and_from_the_text_its
   world.write("credential", "a-token-from-systemd\n");
   world.variables["CREDENTIALS_DIRECTORY"] = world.path("");
   const std::string store = "[stores.a]\nurl = \"s3://bucket\"\n";
-  const auto config = parse_config(world,
-                                   "[api]\noperate_token_file = \"credential\"\n" + store +
-                                       "access_key_env = \"ID\"\nsecret_key_file = \"" +
-                                       world.path("secret") + "\"\nsession_token = \"from-text\"\n",
-                                   "f");
+  const auto config =
+      parse_config(world,
+                   "[api]\noperate_token = \"file:credential\"\n" + store +
+                       "access_key = \"env:ID\"\nsecret_key = \"file:" + world.path("secret") +
+                       "\"\nsession_token = \"from-text\"\n",
+                   "f");
   ASSERT_TRUE(config) << config.error().to_string();
   EXPECT_EQ(config->stores.at("a").secrets,
             (std::map<std::string, std::string>{{"access_key", "from-variable"},
@@ -118,12 +119,16 @@ TEST(ServiceConfig, secrets_come_from_variables_from_files_and_from_the_text_its
   world.variables.erase("CREDENTIALS_DIRECTORY");
   world.variables["EMPTY"] = "";
   world.write("empty", "\n");
-  const std::vector<std::string> broken = {"access_key_env = \"NOT_SET\"",
-                                           "access_key_env = \"EMPTY\"",
-                                           "secret_key_file = \"/nonexistent\"",
-                                           "secret_key_file = \"relative\"",
-                                           "secret_key_file = \"" + world.path("empty") + "\"",
+  const std::vector<std::string> broken = {"access_key = \"env:NOT_SET\"",
+                                           "access_key = \"env:EMPTY\"",
+                                           "secret_key = \"file:/nonexistent\"",
+                                           "secret_key = \"file:relative\"",
+                                           "secret_key = \"file:" + world.path("empty") + "\"",
                                            "secret_key = \"\"",
+                                           "secret_key = \"env:\"",
+                                           "secret_key = \"file:\"",
+                                           "secret_key_env = 5",
+                                           "url_env = \"ID\"",
                                            "secret_key = 5"};
   for (const std::string& key : broken) {
     const auto refused = parse_config(world, store + key, "f");
@@ -133,6 +138,31 @@ TEST(ServiceConfig, secrets_come_from_variables_from_files_and_from_the_text_its
   }
 }
 
+TEST(ServiceConfig, deprecated_secret_keys_have_the_same_effect_and_cause_warnings) {
+  FakeWorld world;
+  world.variables["ID"] = "file:not-resolved-twice";
+  world.variables["CREDENTIALS_DIRECTORY"] = world.path("");
+  world.write("secret", "from-file");
+  const std::string store = "[stores.a]\nurl = 's3://bucket'\n";
+  const auto current =
+      parse_config(world, store + "access_key = 'env:ID'\nsecret_key = 'file:secret'", "f");
+  const auto old =
+      parse_config(world, store + "access_key_env = 'ID'\nsecret_key_file = 'secret'", "f");
+  ASSERT_TRUE(current && old);
+  EXPECT_EQ(old->stores.at("a").secrets, current->stores.at("a").secrets);
+  EXPECT_EQ(old->settings, current->settings) << "converting a config needs no restart";
+  EXPECT_EQ(old->inline_secret + current->inline_secret, "");
+  EXPECT_TRUE(current->warnings.empty());
+  ASSERT_EQ(old->warnings.size(), 2U);
+  EXPECT_EQ(old->warnings[0],
+            R"(stores.a.access_key_env is deprecated; replace it with access_key = "env:ID")");
+  const auto both =
+      parse_config(world, store + "secret_key_file = 'secret'\nsecret_key = 'x'", "f");
+  ASSERT_TRUE(both);
+  EXPECT_EQ(both->stores.at("a").secrets.at("secret_key"), "from-file");
+  EXPECT_TRUE(says(both->warnings.back(), "stores.a.secret_key is ignored"));
+}
+
 TEST(ServiceConfig, a_secret_file_readable_by_others_is_refused_except_systemd_credentials) {
   FakeWorld world;
   for (const char* name : {"token", "secret"}) {
@@ -140,13 +170,13 @@ TEST(ServiceConfig, a_secret_file_readable_by_others_is_refused_except_systemd_c
     std::filesystem::permissions(world.path(name), std::filesystem::perms(0644));
   }
   const std::string todo = " is readable by other users (chmod 600 ";
-  EXPECT_TRUE(says(message_of(world, "[api]\nread_token_file = \"" + world.path("token") + "\"\n"),
-                   "f.toml:2: 'read_token_file': " + world.path("token") + todo));
-  EXPECT_TRUE(says(message_of(world, "[stores.a]\nurl = \"s3://b\"\nsecret_key_file = \"" +
+  EXPECT_TRUE(says(message_of(world, "[api]\nread_token = \"file:" + world.path("token") + "\"\n"),
+                   "f.toml:2: 'read_token': " + world.path("token") + todo));
+  EXPECT_TRUE(says(message_of(world, "[stores.a]\nurl = \"s3://b\"\nsecret_key = \"file:" +
                                          world.path("secret") + "\"\n"),
-                   "f.toml:3: 'secret_key_file': " + world.path("secret") + todo));
+                   "f.toml:3: 'secret_key': " + world.path("secret") + todo));
   world.variables["CREDENTIALS_DIRECTORY"] = world.path("");
-  EXPECT_EQ(message_of(world, "[api]\nread_token_file = \"token\"\n"), "fine");
+  EXPECT_EQ(message_of(world, "[api]\nread_token = \"file:token\"\n"), "fine");
 }
 
 TEST(ServiceConfig, a_private_key_that_others_can_read_is_refused_wherever_it_is_named) {
@@ -436,7 +466,7 @@ TEST(ServiceConfig, settings_from_flags_and_the_environment_are_compared_too) {
   world.write("token", "the-new-token-of-the-api");
   const auto after = parse_config(world, "", "f", flags);
   ASSERT_TRUE(after);
-  for (const char* key : {"api.read_token_file", "api.operate_token_file"}) {
+  for (const char* key : {"api.read_token", "api.operate_token"}) {
     EXPECT_NE(before->settings.at(key), after->settings.at(key)) << key;
   }
 }

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cctype>
 #include <iterator>
-#include <span>
 #include <sstream>
 
 #include "base/suggest.h"
@@ -49,20 +48,17 @@ Key<T> unit_key(const char* name, Duration unit, Field<T, Duration> field, const
 constexpr const char* kRelativePathHelp =
     "; a relative path is resolved in `$CREDENTIALS_DIRECTORY`";
 
-/// Defines the three forms of a secret: NAME_env, NAME_file and NAME.
+/// Defines a key whose value is "env:NAME", "file:PATH" or the secret itself.
 template <class T, class SecretField>
 void add_secret(Keys<T>& keys, const std::string& name, SecretField field,
                 const std::string& what) {
-  const auto add = [&](const char* suffix, SecretSource source, const std::string& help) {
-    const auto parse = [=](T& into, const Value& given) {
-      return read_secret(given, source, field(into));
-    };
-    keys.push_back(
-        {{name + suffix, "text", "", help}, parse, field, source == SecretSource::value});
+  const auto parse = [field](T& into, const Value& given) {
+    return read_secret(given, field(into));
   };
-  add("_env", SecretSource::variable, "name of the environment variable that holds " + what);
-  add("_file", SecretSource::file, fmt::format("a file that holds {}{}", what, kRelativePathHelp));
-  add("", SecretSource::value, what + ", inline; keep the config file private");
+  keys.push_back({.info = {.name = name, .values = "[secret](#secrets)", .help = what},
+                  .parse = parse,
+                  .secret = field,
+                  .is_confidential = true});
 }
 
 /// Rejects a secret that is short enough to guess. A token file has one secret per line.
@@ -82,14 +78,11 @@ Result<void> check_strength(std::string_view secrets) {
 template <class T>
 void add_login_secret(Keys<T>& keys, const std::string& name, Field<T, std::string> field,
                       const std::string& what) {
-  const std::size_t first = keys.size();
   add_secret(keys, name, field, what);
-  for (Key<T>& key : std::span(keys).subspan(first)) {
-    key.parse = [parse = key.parse, field](T& into, const Value& given) -> Result<void> {
-      GODWIT_CHECK(parse(into, given));
-      return check_strength(field(into));
-    };
-  }
+  keys.back().parse = [field](T& into, const Value& given) -> Result<void> {
+    GODWIT_CHECK(read_secret(given, field(into)));
+    return check_strength(field(into));
+  };
 }
 
 /// Defines a config key that names a file. Parsing only checks the file, which is loaded later.
@@ -581,16 +574,16 @@ Keys<StoreDraft> store_keys() {
   // Also pass the store the path of the secret's file, so that the store can reread the secret.
   const auto add_reloadable_secret = [&keys, &secret](const std::string& name,
                                                       const std::string& what) {
-    secret(name, what);
-    Key<T>& in_file = *std::ranges::find(keys, name + "_file", [](auto& k) { return k.info.name; });
-    in_file.info.help += "; changes to the file are picked up automatically";
-    in_file.parse = [parse = in_file.parse, name](T& into, const Value& given) -> Result<void> {
-      GODWIT_CHECK(parse(into, given));
-      return read_path(given, into.secrets[name + "_file"]);
+    secret(name, what + "; changes to a file are picked up automatically");
+    keys.back().parse = [name](T& into, const Value& given) -> Result<void> {
+      GODWIT_CHECK(read_secret(given, into.secrets[name]));
+      const auto file = after_prefix(given, kFromFile);
+      if (!file) return {};
+      return read_path({given.world, *file}, into.secrets[name + "_file"]);
     };
   };
   add_reloadable_secret("access_key", "the access key");
-  keys.back().is_inline_secret = false;  // the access key is only a name
+  keys.back().is_confidential = false;  // the access key is only a name
   add_reloadable_secret("secret_key", "the secret key");
   add_reloadable_secret("session_token", "the session token");
   secret("password", "the password for `postgres:` and `redis:` stores");

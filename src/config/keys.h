@@ -19,7 +19,7 @@ struct Key {
   std::function<Result<void>(T&, const Value&)> parse;
   /// Returns the resolved secret. Null if the key is not a secret.
   std::function<std::string(T&)> secret;
-  bool is_inline_secret = false;  ///< the value is the secret itself
+  bool is_confidential = false;  ///< an inline value requires a private config file
 };
 template <class T>
 using Keys = std::vector<Key<T>>;

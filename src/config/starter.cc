@@ -18,7 +18,7 @@ namespace {
 
 constexpr std::string_view kTemplate = R"([node]
 data_dir = {data_dir}
-cluster_secret_file = {cluster_secret_file}
+cluster_secret = {cluster_secret}
 
 [api]
 listen = {api_listen}
@@ -35,7 +35,7 @@ listen = {s3_listen}
 new_buckets_in = "main"
 
 [s3.keys.{key}]
-secret_key_file = {secret_file}
+secret_key = {secret_key}
 all = ["*"]
 )";
 
@@ -107,14 +107,14 @@ Result<StarterConfig> prepare_starter(World& world, const Starter& starter,
           ? ""
           : fmt::format("keep_versions = {}\n", toml_string(starter.keep_versions));
   result.text = fmt::format(
-      kTemplate, fmt::arg("cluster_secret_file", toml_string(cluster_secret_file)),
+      kTemplate, fmt::arg("cluster_secret", toml_string("file:" + cluster_secret_file)),
       fmt::arg("versions", versions), fmt::arg("data_dir", toml_string(data_dir)),
       fmt::arg("api_listen", toml_string(starter.api_listen)), fmt::arg("stores", stores),
       fmt::arg("primary", names.front()),
       fmt::arg("targets", fmt::to_string(fmt::join(targets, ", "))),
       fmt::arg("mode", toml_string(starter.mode)),
       fmt::arg("s3_listen", toml_string(starter.s3_listen)), fmt::arg("key", Starter::kAccessKey),
-      fmt::arg("secret_file", toml_string(result.secret_file)));
+      fmt::arg("secret_key", toml_string("file:" + result.secret_file)));
   GODWIT_CHECK(create_secret(world, data_dir, result.secret_file));
   GODWIT_CHECK(create_secret(world, data_dir, cluster_secret_file));
   GODWIT_TRY(result.config,

@@ -155,17 +155,22 @@ Result<void> read_units(const Value& value, Duration unit, Duration& into) {
   return {};
 }
 
-Result<void> read_secret(const Value& value, SecretSource source, std::string& into) {
-  std::string text;
-  GODWIT_CHECK(read_value(value, text));
-  if (source == SecretSource::variable) {
-    GODWIT_TRY(into, secret_from_variable(value.world, text));
-  } else if (source == SecretSource::file) {
-    GODWIT_TRY(into, secret_from_file(value.world, text));
-  } else if (text.empty()) {
-    return empty_secret("it");
+std::optional<std::string> after_prefix(const Value& value, std::string_view prefix) {
+  const auto* text = std::get_if<std::string>(&value.any);
+  if (text == nullptr || !text->starts_with(prefix)) return std::nullopt;
+  return text->substr(prefix.size());
+}
+
+Result<void> read_secret(const Value& value, std::string& into) {
+  if (const auto variable = after_prefix(value, kFromVariable)) {
+    if (variable->empty()) return must_be("\"env:NAME\", but the name is missing");
+    GODWIT_TRY(into, secret_from_variable(value.world, *variable));
+  } else if (const auto file = after_prefix(value, kFromFile)) {
+    if (file->empty()) return must_be("\"file:PATH\", but the path is missing");
+    GODWIT_TRY(into, secret_from_file(value.world, *file));
   } else {
-    into = std::move(text);
+    GODWIT_CHECK(read_value(value, into));
+    if (into.empty()) return empty_secret("the value");
   }
   return {};
 }

@@ -4,7 +4,9 @@
 
 #include <concepts>
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <type_traits>
 #include <variant>
 #include <vector>
@@ -56,11 +58,16 @@ template <class E>
 /// Parses a possibly fractional number of `unit`s.
 [[nodiscard]] Result<void> read_units(const Value& value, Duration unit, Duration& into);
 
-/// The location of a secret.
-enum class SecretSource : std::uint8_t { value, variable, file };
-/// Resolves a secret given inline, by variable name or by file name. A relative file name is
-/// resolved against systemd's $CREDENTIALS_DIRECTORY.
-[[nodiscard]] Result<void> read_secret(const Value& value, SecretSource source, std::string& into);
+// The prefixes of a value that names the location of a secret.
+inline constexpr std::string_view kFromVariable = "env:";
+inline constexpr std::string_view kFromFile = "file:";
+
+/// Resolves "env:NAME" or "file:PATH". Any other string is the secret itself. A relative path is
+/// resolved against systemd's $CREDENTIALS_DIRECTORY. Errors: invalid_argument if the secret is
+/// missing or empty, or if other users can read its file.
+[[nodiscard]] Result<void> read_secret(const Value& value, std::string& into);
+/// Returns the rest of `value` if it is a string that starts with `prefix`.
+[[nodiscard]] std::optional<std::string> after_prefix(const Value& value, std::string_view prefix);
 
 /// Resolves a file name as `read_secret` does and checks that the file exists. An empty name is
 /// allowed. Rejects a private key file that other users can read.

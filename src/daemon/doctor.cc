@@ -51,7 +51,7 @@ void check_tokens(const NodeFacts& node, CheckList& checks) {
        .severity = Severity::advice,
        .what = "the API requires no token",
        .why = "every user of this machine can read and remove objects, and move the primary",
-       .todo = "set api.read_token_file and api.operate_token_file"});
+       .todo = "set api.read_token and api.operate_token"});
 }
 
 void check_tls(const NodeFacts& node, CheckList& checks) {

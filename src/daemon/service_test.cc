@@ -261,15 +261,15 @@ TEST_F(ServiceTest, a_store_moved_in_the_config_is_not_added_at_its_old_location
 TEST_F(ServiceTest, a_reload_picks_up_rotated_secrets) {
   write("token", "the-old-token-of-the-api");
   write("key", "old");
-  api = "operate_token_file = \"" + path("token") + "\"\n" +
-        "[stores.other]\nurl = \"s3://bucket\"\naccess_key = \"x\"\nsecret_key_file = \"" +
+  api = "operate_token = \"file:" + path("token") + "\"\n" +
+        "[stores.other]\nurl = \"s3://bucket\"\naccess_key = \"x\"\nsecret_key = \"file:" +
         path("key") + "\"\n";
   open();
   write("token", "the-new-token-of-the-api");
   write("key", "new");
   token = "the-old-token-of-the-api";
   const Response got = ask("POST", "/api/v1/reload");
-  EXPECT_EQ(got.json()["applied"], Json({"api.operate_token_file", "stores.other.secret_key_file"}))
+  EXPECT_EQ(got.json()["applied"], Json({"api.operate_token", "stores.other.secret_key"}))
       << got.body;
   EXPECT_TRUE(got.json()["refused"].empty()) << got.body;
   EXPECT_EQ(ask("GET", kGroup).status, 401U);
@@ -279,7 +279,7 @@ TEST_F(ServiceTest, a_reload_picks_up_rotated_secrets) {
 
 TEST_F(ServiceTest, a_reload_never_allows_remote_access_without_a_token) {
   write("token", "the-operate-token");
-  api = "operate_token_file = \"" + path("token") + "\"\n";
+  api = "operate_token = \"file:" + path("token") + "\"\n";
   auto config = read_config();
   ASSERT_TRUE(config);
   config->api.listen = "0.0.0.0:0";
@@ -291,7 +291,7 @@ TEST_F(ServiceTest, a_reload_never_allows_remote_access_without_a_token) {
   EXPECT_TRUE(mentions(rotating, path("token") + " is empty")) << rotating.body;
   api = "";
   const Response removed = ask("POST", "/api/v1/reload");
-  EXPECT_EQ(removed.json()["refused"][0]["key"], "api.operate_token_file") << removed.body;
+  EXPECT_EQ(removed.json()["refused"][0]["key"], "api.operate_token") << removed.body;
   EXPECT_TRUE(mentions(removed, "0.0.0.0:0 is reachable from other hosts")) << removed.body;
   EXPECT_EQ(ask("GET", kGroup).status, 200U);
   token = "";
@@ -300,12 +300,12 @@ TEST_F(ServiceTest, a_reload_never_allows_remote_access_without_a_token) {
 
 TEST_F(ServiceTest, a_reload_finds_a_renewed_token_that_the_environment_names) {
   write("token", "the-old-token-of-the-api");
-  home_.variables["GODWIT_API_OPERATE_TOKEN_FILE"] = path("token");
+  home_.variables["GODWIT_API_OPERATE_TOKEN"] = "file:" + path("token");
   open();
   write("token", "the-new-token-of-the-api");
   token = "the-old-token-of-the-api";
   const Response got = ask("POST", "/api/v1/reload");
-  EXPECT_EQ(got.json()["applied"], Json({"api.operate_token_file"})) << got.body;
+  EXPECT_EQ(got.json()["applied"], Json({"api.operate_token"})) << got.body;
   EXPECT_EQ(ask("GET", kGroup).status, 401U);
   token = "the-new-token-of-the-api";
   EXPECT_EQ(ask("GET", kGroup).status, 200U);

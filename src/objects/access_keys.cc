@@ -155,7 +155,7 @@ Result<RecordFolder*> AccessKeys::records() {
                 fmt::format("the group '{}', which holds the keys, is not open", config_.keys_in));
   }
   return fail(Error(Code::precondition_failed, "run-time access keys need a cluster secret")
-                  .with_hint("set cluster_secret_file in [node] on all nodes, and restart"));
+                  .with_hint("set cluster_secret in [node] on all nodes, and restart"));
 }
 
 Task<void> AccessKeys::update(const std::string& id, RecordFolder::Edit edit) {

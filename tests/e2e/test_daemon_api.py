@@ -20,7 +20,7 @@ def connect(daemon):
 
 def test_errors_have_the_right_status_and_a_common_format(daemon, tmp_path):
     token_file = write_private(tmp_path / "token", "the-operate-token\n")
-    daemon.configure(api=f'operate_token_file = "{token_file}"\nread_token = "the-reading-token"\n').start()
+    daemon.configure(api=f'operate_token = "file:{token_file}"\nread_token = "the-reading-token"\n').start()
     assert_error(daemon.request("GET", GROUP), 401, "permission_denied")
     daemon.token = "wrong"
     assert_error(daemon.request("GET", GROUP), 401, "permission_denied")

@@ -57,7 +57,7 @@ class Regions:
         text = re.sub(r"(\w+)\.example\.com:7071",
                       lambda match: f"127.0.0.1:{ports[match[1]]}", text)
         text = re.sub("/srv/|/var/lib/", f"{daemon.home}/{region}-", text)
-        text = re.sub("nodes_token_file.*", 'nodes_token = "the-token-of-the-nodes"', text)
+        text = re.sub("nodes_token = .*", 'nodes_token = "the-token-of-the-nodes"', text)
         endpoints = self._etcd_endpoints
         text = re.sub("etcd = .*", f"etcd = {json.dumps(endpoints)}" if endpoints else "", text)
         if re.search("^mode =", self._group, re.MULTILINE):

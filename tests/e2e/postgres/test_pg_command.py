@@ -106,7 +106,7 @@ def test_status_fails_if_etcd_is_unreachable(godwit_pg, servers):
 
 def test_connection_strings_work_although_the_config_is_unreadable(godwit_pg, servers, a):
     config = Path(servers.lab, "godwit.toml")
-    config.write_text('[api]\noperate_token_file = "/nowhere/token"\n')
+    config.write_text('[api]\noperate_token = "file:/nowhere/token"\n')
     assert "healthy" in godwit_pg("status", a.url, "--config", str(config), code=None)
     assert "/nowhere/token" in godwit_pg("status", "shop", "--config", str(config), code=2)
 
