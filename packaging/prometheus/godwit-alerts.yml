@@ -64,7 +64,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.group }}: {{ $labels.target }} lags by {{ $value | humanizeDuration }}"
-          action: "`godwit lag`, `godwit queue {{ $labels.group }}`: is the target unhealthy, paused, or too slow?"
+          action: "`godwit status`, `godwit status --queue {{ $labels.group }}`: is the target unhealthy, paused, or too slow?"
       - alert: GodwitTargetUnhealthy
         expr: godwit_target_health{state="unhealthy"} == 1
         for: 5m

@@ -4,6 +4,7 @@ godwit_add_library(cli
           key_commands.cc link_command.cc locations.cc object_commands.cc output.cc patroni_cluster.cc patroni_commands.cc patroni_view.cc postgres_command.cc postgres_view.cc
           progress_line.cc prune_command.cc reference.cc review_command.cc review_view.cc service_client.cc service_commands.cc
           service_view.cc session.cc setup_command.cc standard_streams.cc sync_commands.cc upkeep_commands.cc version_commands.cc bucket_commands.cc
+          reload_command.cc
   DEPS base world http store store_schemes store_s3 store_layers store_coding transfer
        postgres patroni config daemon
   LINK CLI11::CLI11 nlohmann_json::nlohmann_json

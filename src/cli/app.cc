@@ -113,6 +113,7 @@ int run_command(std::vector<std::string> arguments, const Streams& streams) {
   StandaloneCommand standalone;
   add_daemon_commands(app, standalone);
   add_service_commands(app, chosen);
+  add_reload_command(app, chosen);
   add_review_command(app, chosen);
   add_version_commands(app, chosen);
   add_upkeep_commands(app, chosen);

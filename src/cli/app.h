@@ -35,6 +35,7 @@ using StandaloneCommand = std::function<int(const GlobalOptions&, const Streams&
 void add_daemon_commands(CLI::App& app, StandaloneCommand& chosen);
 /// Adds `status lag queue events targets failover switchover failback`.
 void add_service_commands(CLI::App& app, ChosenCommand& chosen);
+void add_reload_command(CLI::App& app, ChosenCommand& chosen);
 void add_review_command(CLI::App& app, ChosenCommand& chosen);
 /// Adds `versions restore`.
 void add_version_commands(CLI::App& app, ChosenCommand& chosen);

@@ -26,6 +26,7 @@ E enum_from_name(const std::string& name, E last, E fallback) {
 /// Converts an error response to an Error.
 Error error_of(unsigned status, const ServiceClient::Json& reply) {
   if (!reply.is_object()) {
+    if (status == 503) return {Code::unavailable, "the daemon cannot serve requests (HTTP 503)"};
     Error error(Code::corrupted, fmt::format("HTTP {} without a godwit error body", status));
     return std::move(error).with_hint("check that --api points to a godwit daemon");
   }

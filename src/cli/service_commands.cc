@@ -23,6 +23,9 @@ struct ServiceArguments {
   std::string region;
   std::optional<std::uint32_t> priority;
   bool is_read_replica = false;
+  bool lag = false;
+  bool queue = false;
+  bool ready = false;
   bool watch = false;
   bool follow = false;
   bool no_writes = false;
@@ -75,15 +78,6 @@ Task<int> watch_status(Session& session, ServiceClient client, std::string only_
   }
 }
 
-Task<int> run_status(Session& session, const ServiceArguments& a) {
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
-  if (a.watch) co_return co_await watch_status(session, std::move(client), a.service.group);
-  GODWIT_CO_TRY(const ServiceJson groups, co_await fetch_status(client, a.service.group));
-  const StatusView view = status_view(groups);
-  print_status(session, groups, view.text);
-  co_return view.attention.empty() ? kDone : kDifferences;
-}
-
 Task<int> run_lag(Session& session, const ServiceArguments& a) {
   std::optional<Duration> max_lag;
   if (!a.max_lag.empty()) {
@@ -100,6 +94,29 @@ Task<int> run_queue(Session& session, const ServiceArguments& a) {
   GODWIT_CO_TRY(const ServiceJson groups, co_await client.groups());
   print_status(session, groups, queue_view(groups));
   co_return kDone;
+}
+
+/// Asks /readyz, which needs no token. Any failure exits with 1, as container engines require.
+Task<int> run_ready(Session& session, const ServiceArguments& a) {
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
+  client.set_timeout(kRequestTimeout);
+  const Result<ServiceJson> response = co_await client.get("/readyz");
+  const ServiceJson line{{"ready", response.has_value()}};
+  print_result(session, line,
+               response ? "ready\n" : fmt::format("not ready: {}\n", response.error().to_string()));
+  co_return response ? kDone : kDifferences;
+}
+
+Task<int> run_status(Session& session, const ServiceArguments& a) {
+  if (a.ready) co_return co_await run_ready(session, a);
+  if (a.queue) co_return co_await run_queue(session, a);
+  if (a.lag || !a.max_lag.empty()) co_return co_await run_lag(session, a);
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
+  if (a.watch) co_return co_await watch_status(session, std::move(client), a.service.group);
+  GODWIT_CO_TRY(const ServiceJson groups, co_await fetch_status(client, a.service.group));
+  const StatusView view = status_view(groups);
+  print_status(session, groups, view.text);
+  co_return view.attention.empty() ? kDone : kDifferences;
 }
 
 /// Adds a target, which must be a store in the daemon's config.
@@ -230,36 +247,50 @@ Task<int> run_move(Session& session, const ServiceArguments& a) {
   co_return kDone;
 }
 
-void add_views(CLI::App& app, ChosenCommand& chosen) {
+void add_status(CLI::App& app, ChosenCommand& chosen) {
   auto a = std::make_shared<ServiceArguments>();
   CLI::App& status = add_service_command(
       app, chosen, a, "status", "print the status of a daemon's groups and PostgreSQL clusters",
       &run_status);
-  status.add_option("GROUP", a->service.group, "group name (default: all groups)");
-  status.add_flag("-w,--watch", a->watch,
-                  "refresh every two seconds until Ctrl-C, even if the daemon is unreachable");
-  status.footer(
-      "\nExit codes: 0 all is well, 1 something needs attention, 4 the status is "
-      "unavailable.\n\nExamples:\n  godwit status\n"
-      "  godwit status --watch backups\n"
-      "  GODWIT_TOKEN=... godwit status --api https://node:7070 --json");
+  auto* const group =
+      status.add_option("GROUP", a->service.group, "group name (default: all groups)");
+  auto* const watch =
+      status.add_flag("-w,--watch", a->watch,
+                      "refresh every two seconds until Ctrl-C, even if the daemon is unreachable");
+  auto* const lag = status.add_flag("--lag", a->lag, "print only the lag of each target");
+  auto* const max_lag = status.add_option(
+      "--max-lag", a->max_lag,
+      "like --lag, but exit with 1 if a target is syncing, or its lag is unknown or exceeds this "
+      "duration, such as 5m");
+  auto* const queue = status.add_flag("--queue", a->queue, "print only the queue of each target");
+  auto* const ready = status.add_flag(
+      "--ready", a->ready, "exit with 0 if the daemon can serve requests, and otherwise with 1");
+  ready->excludes(group)->excludes(watch)->excludes(queue)->excludes(lag)->excludes(max_lag);
+  watch->excludes(queue)->excludes(lag)->excludes(max_lag);
+  queue->excludes(lag)->excludes(max_lag);
+  status.footer(R"(
+Exit codes: 0 all is well, 1 something needs attention, 4 the status is unavailable.
+--lag and --queue exit with 0 even if something needs attention. Their aliases are `godwit lag` and
+`godwit queue`.
 
-  a = std::make_shared<ServiceArguments>();
-  CLI::App& lag = add_service_command(app, chosen, a, "lag",
-                                      "print the replication lag of each target", &run_lag);
-  lag.add_option("GROUP", a->service.group, "group name (default: all groups)");
-  lag.add_option("--max", a->max_lag,
-                 "exit with 1 if a target is syncing, or its lag is unknown or exceeds this "
-                 "duration, such as 5m");
-  lag.footer("\nExamples:\n  godwit lag\n  godwit lag --max 5m backups || page-somebody");
+Examples:
+  godwit status
+  godwit status --watch backups
+  godwit status --max-lag 5m backups || page-somebody
+  GODWIT_TOKEN=... godwit status --api https://node:7070 --json)");
 
-  a = std::make_shared<ServiceArguments>();
-  CLI::App& queue = add_service_command(app, chosen, a, "queue",
-                                        "print the replication queue of each target", &run_queue);
-  queue.add_option("GROUP", a->service.group, "group name (default: all groups)");
-  queue.footer("\nExamples:\n  godwit queue\n  godwit queue --json backups");
+  // The empty group hides the aliases from the help and the reference.
+  CLI::App& lag_alias =
+      add_service_command(app, chosen, a, "lag", "alias of status --lag", &run_lag);
+  lag_alias.group("")->add_option("GROUP", a->service.group, "group name");
+  lag_alias.add_option("--max", a->max_lag, "the same as status --max-lag");
+  CLI::App& queue_alias =
+      add_service_command(app, chosen, a, "queue", "alias of status --queue", &run_queue);
+  queue_alias.group("")->add_option("GROUP", a->service.group, "group name");
+}
 
-  a = std::make_shared<ServiceArguments>();
+void add_events(CLI::App& app, ChosenCommand& chosen) {
+  auto a = std::make_shared<ServiceArguments>();
   CLI::App& events =
       add_service_command(app, chosen, a, "events", "print the events of a group", &run_events);
   events.add_option("--group", a->service.group,
@@ -332,7 +363,8 @@ void add_moves(CLI::App& app, ChosenCommand& chosen) {
 }  // namespace
 
 void add_service_commands(CLI::App& app, ChosenCommand& chosen) {
-  add_views(app, chosen);
+  add_status(app, chosen);
+  add_events(app, chosen);
   add_targets(app, chosen);
   add_moves(app, chosen);
 }

@@ -115,10 +115,16 @@ Task<Reply> follow_events(Call& call) {
 }
 
 Task<Reply> reload(Call& call) {
-  GODWIT_CO_TRY(const ReloadReport report, co_await call.service.reload());
-  Reply reply{.body = {{"applied", report.applied}, {"refused", Json::array()}}};
+  const bool is_dry_run = call.argument("dry_run") == "true";
+  const ReloadMode mode = is_dry_run ? ReloadMode::dry_run : ReloadMode::apply;
+  GODWIT_CO_TRY(const ReloadReport report, co_await call.service.reload(mode));
+  Reply reply{.body = {{"applied", report.applied},
+                       {"refused", Json::array()},
+                       {"warnings", report.warnings},
+                       {"dry_run", is_dry_run}}};
   for (const ReloadReport::Refused& refused : report.refused) {
-    reply.body["refused"].push_back({{"key", refused.key}, {"why", refused.why}});
+    reply.body["refused"].push_back(
+        {{"key", refused.key}, {"why", refused.why}, {"needs_restart", refused.needs_restart}});
   }
   co_return reply;
 }
@@ -130,6 +136,9 @@ std::vector<Route> system_routes() {
   const Argument writes{.name = "writes",
                         .type = Type::boolean,
                         .help = "false: omit write_replicated events (one per write)"};
+  const Argument dry_run{.name = "dry_run",
+                         .type = Type::boolean,
+                         .help = "true: report the changes without applying them"};
   return {{.method = "GET",
            .path = "/healthz",
            .access = Access::open,
@@ -171,7 +180,8 @@ std::vector<Route> system_routes() {
            .access = Access::operate,
            .handler = reload,
            .summary = "Reloads the config and reports which changes were applied or refused",
-           .response = "Reloaded"}};
+           .response = "Reloaded",
+           .query = {dry_run}}};
 }
 
 }  // namespace godwit::daemon

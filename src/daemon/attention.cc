@@ -102,7 +102,7 @@ std::optional<Attention> threshold_problem(const TargetStatus& target,
     // More workers (the default advice) cannot speed up a comparison or an unconfirmed write.
     if (target.state == State::syncing || target.in_doubt > 0) {
       problem.todo = "wait a minute or two for a running comparison or for late writes; ";
-      problem.todo += "then run godwit queue " + config.name;
+      problem.todo += "then run godwit status --queue " + config.name;
     }
     return problem;
   }
@@ -314,7 +314,8 @@ std::string target_remedy(const Attention& attention, const std::string& group) 
         arguments);
   }
   if (kind == "lag" || kind == "queue") {
-    return fmt::format("godwit queue {}; raise `workers`, or use a nearer or faster store", group);
+    return fmt::format("godwit status --queue {}; raise `workers`, or use a nearer or faster store",
+                       group);
   }
   return "check that the store is running and reachable and that its URL is correct; see the log";
 }

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "node/admin.h"
@@ -54,9 +55,10 @@ Rate rate_of(const config::ApiConfig& api) {
   return {.per_second = static_cast<double>(api.rate_limit), .burst = static_cast<double>(burst)};
 }
 
-Reload::Reload(const Components& running, const config::Config& new_config)
+Reload::Reload(const Components& running, const config::Config& new_config, ReloadMode mode)
     : running_(running),
       new_config_(new_config),
+      is_dry_run_(mode == ReloadMode::dry_run),
       changed_(changed_keys(running.config, new_config)) {}
 
 asio::awaitable<ReloadReport> Reload::run() {
@@ -73,16 +75,17 @@ asio::awaitable<ReloadReport> Reload::run() {
     co_await apply_group(group);
   }
   drop_old_stores();
-  mark_refused("", "requires a restart");
+  mark_for_restart("");
   std::ranges::sort(report_.applied);
   std::ranges::sort(report_.refused, {}, &ReloadReport::Refused::key);
+  report_.warnings = new_config_.warnings;
   co_return std::move(report_);
 }
 
 void Reload::apply_log() {
   if (!has_changed("log.")) return;
   running_.config.log = new_config_.log;
-  running_.log.configure(new_config_.log);
+  if (!is_dry_run_) running_.log.configure(new_config_.log);
   mark_applied("log.");
 }
 
@@ -104,7 +107,7 @@ void Reload::apply_api() {
   if (has_changed("api.rate_")) {
     api.rate_limit = wanted.rate_limit;
     api.rate_burst = wanted.rate_burst;
-    running_.rate_limit.configure(rate_of(api));
+    if (!is_dry_run_) running_.rate_limit.configure(rate_of(api));
     mark_applied("api.rate_");
   }
   api.max_body = wanted.max_body;
@@ -121,7 +124,8 @@ void Reload::apply_certificate() {
                                 .key_file = new_config_.api.key_file};
   // Switching between http and https needs a restart.
   if (api.certificate_file.empty() || wanted.certificate_file.empty()) return;
-  const Result<void> renewed = running_.server.renew_certificate(wanted);
+  const Result<void> renewed =
+      is_dry_run_ ? Result<void>() : running_.server.renew_certificate(wanted);
   if (renewed) {
     api.certificate_file = wanted.certificate_file;
     api.key_file = wanted.key_file;
@@ -137,7 +141,7 @@ asio::awaitable<void> Reload::apply_s3() {
   if (!new_config_.s3) {
     // The port stays open until a restart, but accepts no key.
     running_.config.s3->gateway.keys.clear();
-    const auto revoked = co_await running_.s3->set_keys(running_.config.s3->gateway.keys);
+    const auto revoked = co_await perform(running_.s3->set_keys(running_.config.s3->gateway.keys));
     co_return mark_result("s3.keys.", revoked);
   }
   // Permissions name buckets, so new permissions must not apply to the old buckets.
@@ -145,18 +149,18 @@ asio::awaitable<void> Reload::apply_s3() {
   std::vector<objects::AccessKey>& current = running_.config.s3->gateway.keys;
   std::vector<objects::AccessKey> keys = new_config_.s3->gateway.keys;
   if (have_buckets_changed) keys = objects::without_new_rights(current, keys);
-  const auto taken = co_await running_.s3->set_keys(keys);
+  const auto taken = co_await perform(running_.s3->set_keys(keys));
   if (taken) current = std::move(keys);
   if (taken && have_buckets_changed) {
-    mark_refused("s3.keys.",
-                 "new keys and rights require a restart, because the buckets have changed too; "
-                 "new secrets and revocations are in effect");
+    mark_for_restart("s3.keys.",
+                     "new keys and rights require a restart, because the buckets have changed too; "
+                     "new secrets and revocations are in effect");
   }
   mark_result("s3.keys.", taken);
   const http::TlsOptions wanted{.certificate_file = new_config_.s3->certificate_file,
                                 .key_file = new_config_.s3->key_file};
   if (running_.config.s3->certificate_file.empty() || wanted.certificate_file.empty()) co_return;
-  const auto renewed = co_await running_.s3->renew_certificate(wanted);
+  const auto renewed = co_await perform(running_.s3->renew_certificate(wanted));
   // Always reload the certificate: the file's content may have changed even if its name has not.
   changed_.insert("s3.certificate_file");
   mark_result("s3.certificate_file", renewed);
@@ -171,8 +175,8 @@ void Reload::apply_credential_files() {
     for (const auto& [secret, file] : spec.secrets) {
       const auto before = store->second.secrets.find(secret);
       const bool is_same = before != store->second.secrets.end() && before->second == file;
-      if (secret.ends_with("_file") && is_same)
-        mark_applied(fmt::format("stores.{}.{}", name, secret));
+      if (!secret.ends_with("_file") || !is_same) continue;
+      mark_applied(fmt::format("stores.{}.{}", name, secret.substr(0, secret.rfind('_'))));
     }
   }
 }
@@ -209,7 +213,7 @@ asio::awaitable<void> Reload::apply_group(const ReplicationConfig& wanted) {
 void Reload::apply_hook_secret(ServedGroup& group, const std::string& name) {
   const auto detect = new_config_.detect.find(name);
   if (detect == new_config_.detect.end()) return;
-  group.detect.hook_secret = detect->second.hook_secret;
+  if (!is_dry_run_) group.detect.hook_secret = detect->second.hook_secret;
   mark_applied(path_of(name) + "hook_secret");
 }
 
@@ -225,7 +229,7 @@ asio::awaitable<void> Reload::apply_nodes(ServedGroup& group, const ReplicationC
                                   (running.certificate_file == wanted.nodes.certificate_file &&
                                    running.key_file == wanted.nodes.key_file);
   if (!is_same_port || !keeps_client_files) co_return;
-  const auto renewed = co_await group.host->call(node::renew_nodes, wanted.nodes);
+  const auto renewed = co_await perform(group.host->call(node::renew_nodes, wanted.nodes));
   // Always reload the certificate: the file's content may have changed even if its name has not.
   if (!wanted.nodes.certificate_file.empty()) changed_.insert(path + "nodes_certificate");
   for (const char* key : {"nodes_certificate", "nodes_key", "nodes_token"}) {
@@ -236,7 +240,7 @@ asio::awaitable<void> Reload::apply_nodes(ServedGroup& group, const ReplicationC
 asio::awaitable<void> Reload::apply_alerts(ServedGroup& group, const ReplicationConfig& wanted) {
   const std::string path = path_of(wanted.name);
   if (!has_changed(path + "lag_alert") && !has_changed(path + "queue_alert")) co_return;
-  const auto set = co_await Groups::set_alerts(group, wanted.alerts);
+  const auto set = co_await perform(Groups::set_alerts(group, wanted.alerts));
   mark_result(path + "lag_alert", set);
   mark_result(path + "queue_alert", set);
 }
@@ -248,8 +252,9 @@ asio::awaitable<void> Reload::apply_targets(ServedGroup& group, const Replicatio
   std::string missing;
   for (const std::string& name : targets_of(changed_, wanted.name)) {
     if (const ReplicaTarget* target = find(wanted, name)) {
+      const std::size_t refusals = report_.refused.size();
       co_await apply_target(group, *target);
-      if (find(*group.config, name) == nullptr) missing = name;
+      if (report_.refused.size() > refusals && find(*group.config, name) == nullptr) missing = name;
     } else {
       old.push_back(name);
     }
@@ -261,7 +266,7 @@ asio::awaitable<void> Reload::apply_targets(ServedGroup& group, const Replicatio
     } else if (!missing.empty()) {
       mark_refused(path, fmt::format("the target is kept until '{}' is a target", missing));
     } else {
-      const auto removed = co_await Groups::remove_target(group, name);
+      const auto removed = co_await perform(Groups::remove_target(group, name));
       mark_result(path, removed);
     }
   }
@@ -272,14 +277,14 @@ asio::awaitable<void> Reload::apply_target(ServedGroup& group, const ReplicaTarg
   const ReplicaTarget* served = find(*group.config, wanted.name);
   const auto same = std::ranges::find(group.config->targets, wanted.url, &ReplicaTarget::url);
   if (served == nullptr && !wanted.node.empty()) {
-    mark_refused(path, "requires a restart");
+    mark_for_restart(path);
   } else if (served == nullptr && same != group.config->targets.end()) {
     mark_refused(
         path,
         fmt::format("the store is already in this group as '{0}' (keep that name: name = \"{0}\")",
                     same->name));
   } else if (served == nullptr) {
-    const auto added = co_await running_.groups.add_target(group, wanted);
+    const auto added = co_await perform(running_.groups.add_target(group, wanted));
     mark_result(path, added);
   } else if (was_configured(path)) {
     co_await apply_limits(group, wanted);
@@ -293,12 +298,19 @@ asio::awaitable<void> Reload::apply_target(ServedGroup& group, const ReplicaTarg
 asio::awaitable<void> Reload::apply_limits(ServedGroup& group, const ReplicaTarget& wanted) {
   const std::string path = path_of(group.config->name, wanted.name);
   if (has_changed(path + "bandwidth")) {
-    const auto set = co_await group.host->call(node::set_bandwidth, wanted.name, wanted.bandwidth);
+    const auto set =
+        co_await perform(group.host->call(node::set_bandwidth, wanted.name, wanted.bandwidth));
     mark_result(path + "bandwidth", set);
   }
   if (!has_changed(path + "workers")) co_return;
-  const auto set = co_await group.host->call(node::set_workers, wanted.name, wanted.workers);
+  const auto set =
+      co_await perform(group.host->call(node::set_workers, wanted.name, wanted.workers));
   mark_result(path + "workers", set);
+}
+
+Task<void> Reload::perform(Task<void> change) const {
+  if (is_dry_run_) co_return Result<void>();
+  co_return co_await std::move(change);
 }
 
 bool Reload::has_changed(const std::string& prefix) const {
@@ -335,6 +347,12 @@ void Reload::mark_refused(const std::string& prefix, const std::string& why) {
     report_.refused.push_back({*key, why});
     key = changed_.erase(key);
   }
+}
+
+void Reload::mark_for_restart(const std::string& prefix, const std::string& why) {
+  const std::size_t first = report_.refused.size();
+  mark_refused(prefix, why);
+  for (auto& refused : std::span(report_.refused).subspan(first)) refused.needs_restart = true;
 }
 
 void Reload::mark_result(const std::string& prefix, const Result<void>& result) {

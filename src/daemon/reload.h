@@ -18,10 +18,14 @@ struct ReloadReport {
   struct Refused {
     std::string key;
     std::string why;
+    bool needs_restart = false;  ///< false if the change has failed
   };
   std::vector<std::string> applied;
   std::vector<Refused> refused;
+  std::vector<std::string> warnings;  ///< see `config::Config::warnings`
 };
+
+enum class ReloadMode : std::uint8_t { apply, dry_run };
 
 /// Returns the configured rate limit for authorized callers.
 [[nodiscard]] Rate rate_of(const config::ApiConfig& api);
@@ -40,7 +44,9 @@ class Reload {
     S3Endpoint* s3;  ///< null without [s3]
   };
 
-  Reload(const Components& running, const config::Config& new_config);
+  /// A dry run changes only `running.config`, so pass a copy of the running config. A dry run
+  /// assumes that the other components would accept each change.
+  Reload(const Components& running, const config::Config& new_config, ReloadMode mode);
 
   /// Applies the changes and reports any that were refused. Call once.
   [[nodiscard]] asio::awaitable<ReloadReport> run();
@@ -65,14 +71,19 @@ class Reload {
   [[nodiscard]] asio::awaitable<void> apply_target(ServedGroup& group, const ReplicaTarget& wanted);
   [[nodiscard]] asio::awaitable<void> apply_limits(ServedGroup& group, const ReplicaTarget& wanted);
 
+  /// Runs `change`, except in a dry run.
+  [[nodiscard]] Task<void> perform(Task<void> change) const;
+
   [[nodiscard]] bool has_changed(const std::string& prefix) const;
   [[nodiscard]] bool was_configured(const std::string& prefix) const;
   void mark_applied(const std::string& prefix);
   void mark_refused(const std::string& prefix, const std::string& why);
+  void mark_for_restart(const std::string& prefix, const std::string& why = "requires a restart");
   void mark_result(const std::string& prefix, const Result<void>& result);
 
   Components running_;
   const config::Config& new_config_;
+  const bool is_dry_run_;
   std::set<std::string> changed_;  ///< changed keys that are not yet applied or refused
   ReloadReport report_;
 };

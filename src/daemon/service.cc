@@ -126,6 +126,7 @@ Task<void> Service::listen_with_generated_token() {
 }
 
 Task<void> Service::open() {
+  for (const std::string& warning : config_.warnings) log_.write(LogLevel::warning, warning, {});
   access_log_.set_path(config_.log.access_file);
   GODWIT_CO_CHECK(co_await flush(access_log_));
   if (config_.s3) {
@@ -267,21 +268,26 @@ asio::awaitable<void> Service::close() {
 
 Task<config::Config> Service::read_config() { return run_blocking(world_, reader_); }
 
-Task<ReloadReport> Service::reload() {
+Task<ReloadReport> Service::reload(ReloadMode mode) {
   GODWIT_CO_TRY(const config::Config fresh, co_await read_config());
-  if (fresh.log.access_file != config_.log.access_file) {
+  std::optional<config::Config> copy;  // a dry run changes only this copy
+  if (mode == ReloadMode::dry_run) {
+    copy = config_;
+  } else if (fresh.log.access_file != config_.log.access_file) {
     AccessLog trial;
     trial.set_path(fresh.log.access_file);
     GODWIT_CO_CHECK(co_await flush(trial));
   }
-  Reload reload({.config = config_,
+  Reload reload({.config = copy ? *copy : config_,
                  .log = log_,
                  .rate_limit = rate_limit_,
                  .groups = groups_,
                  .server = *server_,
                  .s3 = s3_.get()},
-                fresh);
+                fresh, mode);
   ReloadReport report = co_await reload.run();
+  if (mode == ReloadMode::dry_run) co_return report;
+  for (const std::string& warning : report.warnings) log_.write(LogLevel::warning, warning, {});
   access_log_.set_path(config_.log.access_file);
   for (const std::string& key : report.applied) {
     log_.write(LogLevel::info, "reloaded", {{"key", key}});

@@ -42,7 +42,7 @@ class Service {
   /// targets to catch up. Logs any remaining backlog.
   [[nodiscard]] asio::awaitable<void> close();
   /// Rereads the config and applies the changes (see `Reload`). If reading fails, nothing changes.
-  [[nodiscard]] Task<ReloadReport> reload();
+  [[nodiscard]] Task<ReloadReport> reload(ReloadMode mode = ReloadMode::apply);
   /// Reads the config from disk, which may differ from the running `config()`.
   [[nodiscard]] Task<config::Config> read_config();
 

@@ -59,7 +59,7 @@ tests:
           - exp_labels: {severity: page, group: g, target: b, region: b}
             exp_annotations:
               summary: "g: b lags by 6m 30s"
-              action: "`godwit lag`, `godwit queue g`: is the target unhealthy, paused, or too slow?"
+              action: "`godwit status`, `godwit status --queue g`: is the target unhealthy, paused, or too slow?"
       - {eval_time: 13m, alertname: GodwitGone, exp_alerts: []}
   - name: a queue that grows, not one that is long and shrinks
     interval: 1m
