@@ -86,12 +86,17 @@ std::string failures_text(const ServiceJson& job) {
 
 }  // namespace
 
+std::string job_name(const ServiceJson& job) {
+  const std::string at = text_of(job, "at");
+  return fmt::format("{}{}{}", count_of(job, "id"), at.empty() ? "" : "@", at);
+}
+
 std::string jobs_view(const ServiceJson& jobs) {
   if (jobs.empty()) return "No jobs since the daemon started.\n";
   std::vector<std::vector<std::string>> rows = {
       {"JOB", "KIND", "GROUP", "TARGET", "STATE", "TIME", ""}};
   for (const ServiceJson& job : jobs) {
-    rows.push_back({count_text(job, "id"), text_of(job, "kind"), text_of(job, "group"),
+    rows.push_back({job_name(job), text_of(job, "kind"), text_of(job, "group"),
                     text_of(job, "target"), state_of(job), duration_of(job, "elapsed_ms"),
                     outcome_of(job)});
   }

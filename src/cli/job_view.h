@@ -7,6 +7,9 @@
 // Formats the daemon's JSON responses about jobs as text.
 namespace godwit::cli {
 
+/// Returns a job's number, followed by "@GROUP/STORE" if the job runs on another node.
+[[nodiscard]] std::string job_name(const ServiceJson& job);
+
 /// Formats a table with one row per job.
 [[nodiscard]] std::string jobs_view(const ServiceJson& jobs);
 

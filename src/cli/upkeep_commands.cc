@@ -1,5 +1,6 @@
 #include "cli/doctor_view.h"
 #include "cli/job_view.h"
+#include "cli/json_fields.h"
 #include "cli/service_command.h"
 
 namespace godwit::cli {
@@ -12,6 +13,7 @@ struct UpkeepArguments {
   ServiceOptions service;
   std::string action = "list";
   std::string job_or_target;  ///< a job number or a target name
+  std::string at;
   std::string within;
   std::string prefix;
   std::string level;
@@ -21,7 +23,12 @@ struct UpkeepArguments {
   bool no_probe = false;
 };
 
-std::string job_path(const std::string& job) { return "/api/v1/jobs/" + url_encode(job); }
+/// Returns the URL of a job that is given as NUMBER or NUMBER@STORE.
+std::string job_path(const std::string& job) {
+  const std::size_t at = job.find('@');
+  const std::string path = "/api/v1/jobs/" + url_encode(job.substr(0, at));
+  return at == std::string::npos ? path : path + "?at=" + url_encode(job.substr(at + 1));
+}
 
 /// Polls a job until it has finished, and returns its final status.
 Task<ServiceJson> wait_for_job(Session& session, ServiceClient& client, const std::string& job) {
@@ -43,8 +50,8 @@ Task<ServiceJson> run_job(Session& session, ServiceClient& client, const std::st
   const ServiceCall call{
       .method = "POST", .path = group_path(group, "/jobs"), .body = std::move(request)};
   GODWIT_CO_TRY(const ServiceJson started, co_await client.call(call));
-  const std::string number = std::to_string(started.value("id", 0));
-  co_return co_await wait_for_job(session, client, number);
+  const std::string job = job_name(started);
+  co_return co_await wait_for_job(session, client, job);
 }
 
 Task<int> run_drill(Session& session, const UpkeepArguments& a) {
@@ -62,6 +69,7 @@ Task<int> run_doctor(Session& session, const UpkeepArguments& a) {
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
   ServiceCall call{.method = a.no_probe ? "GET" : "POST", .path = "/api/v1/doctor"};
   if (!a.service.group.empty()) call.path += "?group=" + url_encode(a.service.group);
+  if (!a.at.empty()) call.path += (a.service.group.empty() ? "?at=" : "&at=") + url_encode(a.at);
   auto found = co_await client.call(call);
   if (!found && found.error().code() == Code::permission_denied && !a.no_probe) {
     co_return fail(std::move(found).error().with_hint("with a read token, use --no-probe"));
@@ -74,6 +82,9 @@ Task<int> run_doctor(Session& session, const UpkeepArguments& a) {
 Task<int> list_jobs(Session& session, ServiceClient& client) {
   GODWIT_CO_TRY(const ServiceJson found, co_await client.get("/api/v1/jobs"));
   print_list(session, found["jobs"], jobs_view(found["jobs"]));
+  for (const ServiceJson& store : list_of(found, "unreachable")) {
+    print_text(session, "The node of " + store.get<std::string>() + " is unreachable.\n");
+  }
   co_return kDone;
 }
 
@@ -88,16 +99,18 @@ Task<int> cancel_job(ServiceClient& client, const std::string& job) {
 Task<std::vector<std::string>> targets_for(ServiceClient& client, const std::string& group,
                                            const UpkeepArguments& a) {
   std::vector<std::string> names{a.job_or_target};
-  if (!a.job_or_target.empty() || (a.action == "sync" && !a.dry_run)) co_return names;
-  names.clear();
+  if (!a.job_or_target.empty()) co_return names;
   GODWIT_CO_TRY(const ServiceJson status, co_await client.get(group_path(group, "")));
-  for (const ServiceJson& target : status["targets"]) {
-    if (!target.value("remote", false)) names.push_back(target.value("name", ""));
-  }
-  if (names.empty()) {
-    co_return fail(Error(Code::precondition_failed, "this daemon serves no target of " + group)
-                       .with_hint("use --api to reach the daemon that serves a target"));
-  }
+  const auto is_remote = [](const ServiceJson& target) { return target.value("remote", false); };
+  const bool has_nodes =
+      status.value("primary_remote", false) || std::ranges::any_of(status["targets"], is_remote);
+  const bool is_sync = a.action == "sync" && !a.dry_run;
+  if (is_sync && !has_nodes) co_return names;
+  names.clear();
+  // The primary's node first imports the objects that other programs wrote.
+  if (is_sync && !text_of(status, "primary").empty()) names.push_back(text_of(status, "primary"));
+  for (const ServiceJson& target : status["targets"]) names.push_back(target.value("name", ""));
+  if (names.empty()) co_return fail(Code::precondition_failed, group + " has no target");
   co_return names;
 }
 
@@ -156,6 +169,7 @@ Examples:
   CLI::App& doctor = add_service_command(app, chosen, a, "doctor",
                                          "check a daemon's setup for common problems", &run_doctor);
   doctor.add_option("GROUP", a->service.group, "check only this group or PostgreSQL cluster");
+  doctor.add_option("--at", a->at, "check the node that serves this store (default: this node)");
   doctor.add_flag("--no-probe", a->no_probe,
                   "skip the access and clock probes of the stores; needs only a read token");
   doctor.footer(R"(
@@ -182,7 +196,7 @@ void add_upkeep_commands(CLI::App& app, ChosenCommand& chosen) {
                   "list (default), cancel, or the job to start: sync, verify, repair")
       ->check(CLI::IsMember(actions));
   jobs.add_option("WHICH", a->job_or_target,
-                  "job number for cancel; otherwise a target (default: each target in turn)");
+                  "for cancel, a job as listed; otherwise a target (default: each target in turn)");
   jobs.add_option("--group", a->service.group, "group name (default: the only group)");
   jobs.add_option("--prefix", a->prefix, "with verify and repair: only keys with this prefix");
   jobs.add_option(

@@ -283,7 +283,6 @@ void add_purge(CLI::App& app, ChosenCommand& chosen) {
   command.add_flag("-n,--dry-run", a->dry_run, "only count the versions, even with --yes");
   command.footer(R"(
 The versions are deleted from all stores and cannot be restored. Current versions are never deleted.
-With a daemon per region, call the primary's daemon.
 
 Exit codes: 0 success or the versions were only counted, 2 usage error, 3 some versions were not
 deleted, 4 the request failed.

@@ -22,7 +22,7 @@ godwit_add_library(daemon
           access_log.cc api.cc api_buckets.cc api_doctor.cc api_groups.cc api_hooks.cc api_jobs.cc api_objects.cc
           api_postgres.cc api_review.cc api_system.cc api_targets.cc api_versions.cc attention.cc
           change_detector.cc change_queue.cc daemon.cc dashboard.cc doctor.cc drill.cc event_hub.cc
-          event_record.cc event_webhook.cc exposure.cc groups.cc history.cc jobs.cc line_log.cc metrics_text.cc
+          event_record.cc event_webhook.cc exposure.cc forwarding.cc groups.cc history.cc jobs.cc line_log.cc metrics_text.cc
           openapi.cc postgres_attention.cc postgres_clusters.cc reload.cc request.cc
           s3_endpoint.cc s3_events.cc schemas.cc service.cc shapes.cc
   DEPS base world http store store_coding repair gateway node patroni config

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/public_enums.h"
+#include "daemon/forwarding.h"
 #include "daemon/request.h"
 #include "daemon/service.h"
 #include "daemon/shapes.h"
@@ -160,7 +161,22 @@ Task<Reply> run_handler(Call& call, const Route& route) {
     GODWIT_CO_TRY(const std::string body, co_await call.exchange.read_body(kMaxJsonBytes));
     GODWIT_CO_TRY(call.body, parse_fields(body, route.fields));
   }
-  co_return co_await route.handler(call);
+  co_return co_await dispatch(call, route);
+}
+
+/// A group's node token authorizes only the routes with a placement, and only for that group.
+Task<Reply> run_forwarded(Call& call, gateway::AccessRecord& record) {
+  const http::RequestHead& head = call.exchange.head();
+  GODWIT_CO_TRY(RequestTarget target, parse_target(head.target));
+  GODWIT_CO_TRY(RouteMatch found, find_route(head.method, target.path));
+  const bool is_foreign = found.path.contains("group") && found.path["group"] != call.via_group;
+  if (found.route == nullptr || found.route->placement == nullptr || is_foreign) {
+    co_return fail(Code::unsupported, target.path + " cannot be forwarded to this node");
+  }
+  record.operation = fmt::format("{} {}", found.route->method, found.route->path);
+  call.path = std::move(found.path);
+  call.query = std::move(target.query);
+  co_return co_await run_handler(call, *found.route);
 }
 
 asio::awaitable<Reply> reply_to(Service& service, http::Exchange& exchange,
@@ -192,6 +208,7 @@ asio::awaitable<Reply> reply_to(Service& service, http::Exchange& exchange,
             .id = id,
             .path = std::move(found->path),
             .query = std::move(target->query)};
+  call.caller = record.key;
   Result<Reply> reply = co_await run_handler(call, *found->route);
   if (reply) co_return *std::move(reply);
   Reply failed = error_reply(reply.error(), id);
@@ -307,6 +324,37 @@ asio::awaitable<void> serve(Service& service, http::Exchange& exchange) {
   service.access_log().add(record);
 }
 
+asio::awaitable<Reply> serve_forwarded(Service& service, http::Exchange& exchange,
+                                       const std::string& group, const std::string& caller) {
+  const MonoTime began = service.world().mono_now();
+  const http::RequestHead& head = exchange.head();
+  Call call{.service = service,
+            .exchange = exchange,
+            .id = id_of(service, head),
+            .caller = caller,
+            .via_group = group};
+  gateway::AccessRecord record{.time = service.world().wall_now(),
+                               .request_id = call.id,
+                               .address = head.peer,
+                               .key = caller,
+                               .object = without_secret(head.target)};
+  Result<Reply> result = co_await run_forwarded(call, record);
+  Reply reply = result ? *std::move(result) : error_reply(result.error(), call.id);
+  record.status = reply.status;
+  record.bytes_received = exchange.body_size().value_or(0);
+  record.duration = service.world().mono_now() - began;
+  service.access_log().add(record);
+  service.log().line(head.method == "GET" ? LogLevel::debug : LogLevel::info, "forwarded request",
+                     group,
+                     {{"request_id", call.id},
+                      {"caller", caller},
+                      {"peer", head.peer},
+                      {"method", head.method},
+                      {"target", record.object},
+                      {"status", reply.status}});
+  co_return reply;
+}
+
 const std::vector<Route>& routes() {
   static const std::vector<Route> all = [] {
     std::vector<Route> routes;
@@ -315,6 +363,11 @@ const std::vector<Route>& routes() {
           object_routes(), bucket_routes(), key_routes(), job_routes(), doctor_routes(),
           dashboard_routes(), hook_routes(), postgres_routes()}) {
       routes.insert(routes.end(), subject.begin(), subject.end());
+    }
+    for (Route& route : routes) {
+      if (route.placement == nullptr) continue;
+      route.query.push_back({.name = "at", .help = "run on the node of this STORE or GROUP/STORE"});
+      if (route.at_all != nullptr) route.query.back().help += "; `all`: on all nodes";
     }
     return routes;
   }();

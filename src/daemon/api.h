@@ -31,6 +31,9 @@ struct Call {
   std::map<std::string, std::string> path;   ///< values of the {NAME} placeholders
   std::map<std::string, std::string> query;  ///< decoded; only parameters that the route declares
   Json body;                                 ///< object with only the route's declared fields
+  std::string caller = {};                   ///< how the client logged in
+  /// If another node forwarded the request: their common group, to which the request is confined.
+  std::string via_group = {};
 
   [[nodiscard]] std::string argument(const std::string& name) const {
     const auto found = query.find(name);
@@ -66,6 +69,8 @@ enum class Input : std::uint8_t {
 };
 
 using Handler = Task<Reply> (*)(Call&);
+/// Runs a handler on the nodes that can execute the call. See forwarding.h.
+using Placement = Task<Reply> (*)(Call&, Handler);
 
 /// One API operation. Drives dispatch, validation and the OpenAPI document.
 struct Route {
@@ -73,6 +78,8 @@ struct Route {
   std::string path;  ///< "/api/v1/groups/{group}"; "{key...}" matches the rest of the path
   Access access = Access::read;
   Handler handler = nullptr;
+  Placement placement = nullptr;  ///< null: the route is never forwarded, and has no `at` parameter
+  Placement at_all = nullptr;  ///< used instead of `placement` for `at=all`, if the route allows it
   std::string summary;
   std::string response;  ///< `Property::type` (schemas.h) or media type; "" for no body
   unsigned error_status_with_body = 0;  ///< an error status sent with a `response` body, or 0
@@ -100,6 +107,11 @@ struct Route {
 
 /// Serves one request: routes it, checks authorization and arguments, runs the handler, and logs.
 [[nodiscard]] asio::awaitable<void> serve(Service& service, http::Exchange& exchange);
+
+/// Like `serve`, for a request that another node of `group` has authorized. Returns the response.
+[[nodiscard]] asio::awaitable<Reply> serve_forwarded(Service& service, http::Exchange& exchange,
+                                                     const std::string& group,
+                                                     const std::string& caller);
 
 // Each function returns the HTTP API's routes for one subject.
 [[nodiscard]] std::vector<Route> system_routes();

@@ -3,6 +3,7 @@
 #include "daemon/api.h"
 #include "daemon/doctor.h"
 #include "daemon/exposure.h"
+#include "daemon/forwarding.h"
 #include "daemon/postgres_attention.h"
 #include "daemon/service.h"
 #include "node/admin.h"
@@ -56,7 +57,7 @@ std::vector<ClusterFacts> clusters_named(PostgresClusters& clusters, const std::
 
 Task<Reply> diagnosis_reply(Call& call, Probing probing) {
   Service& service = call.service;
-  const std::string only = call.argument("group");
+  const std::string only = call.via_group.empty() ? call.argument("group") : call.via_group;
   std::vector<ClusterFacts> clusters = clusters_named(service.postgres(), only);
   if (!only.empty() && clusters.empty()) GODWIT_CO_CHECK(service.groups().find(only));
   Facts facts{.node = node_facts(service), .groups = {}, .clusters = std::move(clusters)};
@@ -93,6 +94,7 @@ std::vector<Route> doctor_routes() {
   return {{.method = "GET",
            .path = "/api/v1/doctor",
            .handler = diagnose,
+           .placement = at_this_node,
            .summary = "Checks the configuration and current state; most severe findings first",
            .response = "Diagnosis",
            .query = query},
@@ -100,6 +102,7 @@ std::vector<Route> doctor_routes() {
            .path = "/api/v1/doctor",
            .access = Access::operate,
            .handler = diagnose_and_probe,
+           .placement = at_this_node,
            .summary = "Runs the checks and probes each store with a small object under .godwit/",
            .response = "Diagnosis",
            .query = query}};

@@ -5,6 +5,7 @@
 
 #include "daemon/api.h"
 #include "daemon/attention.h"
+#include "daemon/forwarding.h"
 #include "daemon/service.h"
 #include "daemon/shapes.h"
 #include "godwit/replication_manager.h"
@@ -87,6 +88,32 @@ Task<Reply> group_events(Call& call) {
     if (event["number"] > after) reply.body["events"].push_back(event);
   }
   co_return reply;
+}
+
+/// Merges the events of all reachable nodes by time.
+Task<Reply> merge_events(Call& call, Handler handler) {
+  if (call.query.contains("after")) {
+    co_return fail(Code::invalid_argument, "'after' needs one node: each node numbers its events");
+  }
+  GODWIT_CO_TRY(Reply merged, co_await handler(call));
+  std::vector<Json> events;
+  const auto add = [&events](Reply& reply, const std::string& store) {
+    for (Json& event : reply.body["events"]) {
+      event["node"] = store;
+      events.push_back(std::move(event));
+    }
+  };
+  add(merged, own_store(call.service, call.path["group"]));
+  const std::vector<NodeRef> nodes = other_nodes(call);
+  std::vector<Reply> replies = co_await forward_to_all(call, nodes);
+  merged.body["unreachable"] = Json::array();
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    if (replies[i].status != 200) merged.body["unreachable"].push_back(nodes[i].store);
+    add(replies[i], nodes[i].store);
+  }
+  std::ranges::stable_sort(events, {}, [](const Json& event) { return event.value("at_ms", 0.0); });
+  merged.body["events"] = std::move(events);
+  co_return merged;
 }
 
 /// Moves the primary to the store `to`, or to the best target if `to` is empty.
@@ -220,32 +247,39 @@ std::vector<Route> group_routes() {
       {.method = "GET",
        .path = base,
        .handler = group_status,
+       .placement = at_this_node,
        .summary = "Returns the status of a group",
        .response = "Group"},
       {.method = "GET",
        .path = base + "/metrics",
        .handler = group_metrics,
+       .placement = at_this_node,
        .summary = "Returns the counters of a group since it was opened",
        .response = "Metrics"},
       {.method = "GET",
        .path = base + "/replication",
        .handler = group_replication,
+       .placement = at_this_node,
        .summary = "Returns the queue, workers and lag of all targets combined",
        .response = "Replication"},
       {.method = "GET",
        .path = base + "/kpis",
        .handler = group_kpis,
+       .placement = at_this_node,
        .summary = "Returns lag, success rate, queue length and throughput, with their limits",
        .response = "Kpis"},
       {.method = "GET",
        .path = base + "/history",
        .handler = group_history,
+       .placement = at_this_node,
        .summary = "Returns lag, queue and throughput per target for the last hour (5 s samples)",
        .response = "History",
        .query = {after}},
       {.method = "GET",
        .path = base + "/events",
        .handler = group_events,
+       .placement = at_this_node,
+       .at_all = merge_events,
        .summary = "Lists recent events",
        .response = "Events",
        .query = {after, writes}},
@@ -253,6 +287,7 @@ std::vector<Route> group_routes() {
        .path = base + "/replicate",
        .access = Access::operate,
        .handler = replicate,
+       .placement = at_primary,
        .summary = "Replicates an object from the primary to all targets, including external writes",
        .response = "Requested",
        .input = Input::json,

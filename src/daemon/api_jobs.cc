@@ -6,6 +6,7 @@
 #include "base/integer.h"
 #include "base/suggest.h"
 #include "daemon/api.h"
+#include "daemon/forwarding.h"
 #include "daemon/service.h"
 #include "daemon/shapes.h"
 
@@ -38,9 +39,17 @@ Result<JobRequest> job_request_of(const Call& call) {
 }
 
 /// Rejects an unknown target immediately, instead of starting a job that will fail.
-Task<void> check_target(const ServedGroup& group, const std::string& target) {
+Task<void> check_target(const ServedGroup& group, const JobRequest& request) {
+  const std::string& target = request.target;
+  const bool is_per_node = request.kind == JobKind::sync && !group.config->remote_stores().empty();
+  if (target.empty() && is_per_node) {
+    co_return fail(
+        Error(Code::invalid_argument, "'target' is missing")
+            .with_hint("with several nodes, start one sync per store, the primary first"));
+  }
   if (target.empty()) co_return Result<void>();
   GODWIT_CO_TRY(const GroupStatus status, co_await group.host->status());
+  if (is_per_node && target == status.primary) co_return Result<void>();
   std::vector<std::string> names;
   for (const TargetStatus& other : status.targets) names.push_back(other.name);
   if (std::ranges::find(names, target) != names.end()) co_return Result<void>();
@@ -49,20 +58,56 @@ Task<void> check_target(const ServedGroup& group, const std::string& target) {
                                                          : suggest(target, names)));
 }
 
+/// Returns a job. Each node numbers its own jobs, so a forwarded call also learns the job's node.
+Result<Json> visible_job(const Call& call, Result<Json> job) {
+  if (!job || call.via_group.empty()) return job;
+  if (job->value("group", "") != call.via_group)
+    return fail(Code::not_found, "there is no such job");
+  (*job)["at"] = NodeRef{call.via_group, own_store(call.service, call.via_group)}.text();
+  return job;
+}
+
 Task<Reply> start_job(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(JobRequest request, job_request_of(call));
-  GODWIT_CO_CHECK(co_await check_target(*group, request.target));
+  GODWIT_CO_CHECK(co_await check_target(*group, request));
   request.group = group->config->name;
   GODWIT_CO_TRY(const std::uint64_t number, call.service.jobs().start(*group, request));
   Reply reply{.status = 202};
-  GODWIT_CO_TRY(reply.body, call.service.jobs().find(number));
+  GODWIT_CO_TRY(reply.body, visible_job(call, call.service.jobs().find(number)));
   reply.headers.set("Location", fmt::format("/api/v1/jobs/{}", number));
   co_return reply;
 }
 
+Task<Reply> at_job_target(Call& call, Handler handler) {
+  GODWIT_CO_TRY(Reply reply, co_await at_store(call, handler, field(call, "target")));
+  if (reply.body.contains("at")) {
+    reply.headers.set("Location", fmt::format("/api/v1/jobs/{}?at={}", reply.body.value("id", 0),
+                                              reply.body.value("at", "")));
+  }
+  co_return reply;
+}
+
 Task<Reply> list_jobs(Call& call) {
-  co_return Reply{.body = {{"jobs", call.service.jobs().list()}}};
+  Reply reply;
+  Json& jobs = reply.body["jobs"] = Json::array();
+  for (const Json& job : call.service.jobs().list()) {
+    auto visible = visible_job(call, Result<Json>(std::in_place, job));
+    if (visible) jobs.push_back(*std::move(visible));
+  }
+  co_return reply;
+}
+
+/// Appends the jobs of the other nodes.
+Task<Reply> merge_jobs(Call& call, Handler handler) {
+  GODWIT_CO_TRY(Reply merged, co_await handler(call));
+  const std::vector<NodeRef> nodes = other_nodes(call);
+  std::vector<Reply> replies = co_await forward_to_all(call, nodes);
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    if (replies[i].status != 200) merged.body["unreachable"].push_back(nodes[i].store);
+    for (const Json& job : replies[i].body["jobs"]) merged.body["jobs"].push_back(job);
+  }
+  co_return merged;
 }
 
 Result<std::uint64_t> number_of(const Call& call) {
@@ -74,14 +119,15 @@ Result<std::uint64_t> number_of(const Call& call) {
 
 Task<Reply> get_job(Call& call) {
   GODWIT_CO_TRY(const std::uint64_t number, number_of(call));
-  GODWIT_CO_TRY(Json body, call.service.jobs().find(number));
+  GODWIT_CO_TRY(Json body, visible_job(call, call.service.jobs().find(number)));
   co_return Reply{.body = std::move(body)};
 }
 
 Task<Reply> cancel_job(Call& call) {
   GODWIT_CO_TRY(const std::uint64_t number, number_of(call));
+  GODWIT_CO_CHECK(visible_job(call, call.service.jobs().find(number)));
   GODWIT_CO_CHECK(call.service.jobs().cancel(number));
-  GODWIT_CO_TRY(Json body, call.service.jobs().find(number));
+  GODWIT_CO_TRY(Json body, visible_job(call, call.service.jobs().find(number)));
   co_return Reply{.status = 202, .body = std::move(body)};
 }
 
@@ -93,12 +139,13 @@ std::vector<Route> job_routes() {
        .path = "/api/v1/groups/{group}/jobs",
        .access = Access::operate,
        .handler = start_job,
+       .placement = at_job_target,
        .summary = "Starts a sync, verify, repair or drill; the Location header has the job's URL",
        .response = "Job",
        .input = Input::json,
        .fields = {{.name = "kind", .required = true, .help = "sync, verify, repair or drill"},
                   {.name = "target",
-                   .help = "target name; optional for a sync (default: all targets)"},
+                   .help = "target name; optional for a sync on a single node (default: all)"},
                   {.name = "prefix", .help = "verify or repair only the keys with this prefix"},
                   {.name = "level", .help = "listing, checksum or content"},
                   {.name = "extra", .help = "how a repair handles extra objects: keep or remove"},
@@ -112,17 +159,20 @@ std::vector<Route> job_routes() {
       {.method = "GET",
        .path = "/api/v1/jobs",
        .handler = list_jobs,
-       .summary = "Lists jobs, newest first",
+       .placement = merge_jobs,
+       .summary = "Lists the jobs of each node, newest first",
        .response = "Jobs"},
       {.method = "GET",
        .path = "/api/v1/jobs/{job}",
        .handler = get_job,
+       .placement = at_this_node,
        .summary = "Returns a job with its first 1000 findings",
        .response = "Job"},
       {.method = "DELETE",
        .path = "/api/v1/jobs/{job}",
        .access = Access::operate,
        .handler = cancel_job,
+       .placement = at_this_node,
        .summary = "Cancels a job; store operations in flight are completed",
        .response = "Job"}};
 }

@@ -4,6 +4,7 @@
 #include "base/version.h"
 #include "daemon/api.h"
 #include "daemon/attention.h"
+#include "daemon/forwarding.h"
 #include "daemon/metrics_text.h"
 #include "daemon/service.h"
 
@@ -129,6 +130,30 @@ Task<Reply> reload(Call& call) {
   co_return reply;
 }
 
+/// Reloads this node, and then the other nodes that its config lists both before and afterwards.
+/// Their keys are reported as "STORE: KEY".
+Task<Reply> reload_all(Call& call, Handler handler) {
+  std::vector<NodeRef> nodes = other_nodes(call);
+  GODWIT_CO_TRY(Reply merged, co_await handler(call));
+  const std::vector<NodeRef> kept = other_nodes(call);
+  std::erase_if(nodes, [&](const NodeRef& node) { return std::ranges::count(kept, node) == 0; });
+  const auto refuse = [&merged](const std::string& key, const std::string& why) {
+    merged.body["refused"].push_back({{"key", key}, {"why", why}});
+  };
+  for (const NodeRef& node : nodes) {
+    Reply reply = co_await forward_to(call, node);
+    if (reply.body.contains("error")) refuse(node.store, reply.body["error"].value("message", ""));
+    const std::string prefix = node.store + ": ";
+    for (const Json& key : reply.body["applied"]) {
+      merged.body["applied"].push_back(prefix + key.get<std::string>());
+    }
+    for (const Json& refused : reply.body["refused"]) {
+      refuse(prefix + refused.value("key", ""), refused.value("why", ""));
+    }
+  }
+  co_return merged;
+}
+
 }  // namespace
 
 std::vector<Route> system_routes() {
@@ -179,6 +204,8 @@ std::vector<Route> system_routes() {
            .path = "/api/v1/reload",
            .access = Access::operate,
            .handler = reload,
+           .placement = at_this_node,
+           .at_all = reload_all,
            .summary = "Reloads the config and reports which changes were applied or refused",
            .response = "Reloaded",
            .query = {dry_run}}};

@@ -6,6 +6,7 @@
 
 #include "base/suggest.h"
 #include "daemon/api.h"
+#include "daemon/forwarding.h"
 #include "daemon/service.h"
 #include "daemon/shapes.h"
 #include "node/admin.h"
@@ -30,6 +31,22 @@ Task<Reply> pause(Call& call) {
 
 Task<Reply> resume(Call& call) {
   co_return action_reply(call, co_await call_group(call, node::resume, call.path["target"]));
+}
+
+/// A group with a primary pauses a target in the group state, so its node need not be reachable.
+Task<Reply> pause_here_or_at_target(Call& call, Handler handler) {
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  if (group->config->topology == Topology::primary_replica) co_return co_await handler(call);
+  co_return co_await at_target(call, handler);
+}
+
+/// Ends both kinds of pause: the one in the group state, and the one at the target's own node.
+Task<Reply> resume_here_and_at_target(Call& call, Handler handler) {
+  Result<Reply> here = co_await handler(call);
+  if (!here && here.error().code() != Code::not_found) co_return here;
+  if (other_nodes(call).empty()) co_return here;
+  Result<Reply> there = co_await at_target(call, handler);
+  co_return here ? std::move(here) : std::move(there);
 }
 
 Task<Reply> remove_target(Call& call) {
@@ -138,16 +155,19 @@ std::vector<Route> target_routes() {
        .path = target + "/pause",
        .access = operate,
        .handler = pause,
+       .placement = pause_here_or_at_target,
        .summary = "Pauses replication to a target, also across restarts; writes are queued"},
       {.method = "POST",
        .path = target + "/resume",
        .access = operate,
        .handler = resume,
+       .placement = resume_here_and_at_target,
        .summary = "Resumes replication to a target"},
       {.method = "PUT",
        .path = target + "/workers",
        .access = operate,
        .handler = set_workers,
+       .placement = at_target,
        .summary = "Sets the maximum number of concurrent copies, until the next restart",
        .input = Input::json,
        .fields = {{.name = "workers", .type = Type::count, .required = true, .help = "1 to 128"}}}};

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "daemon/api.h"
+#include "daemon/forwarding.h"
 #include "daemon/request.h"
 #include "daemon/service.h"
 #include "daemon/shapes.h"
@@ -70,6 +71,7 @@ Route purge_route(const std::string& group) {
       .path = group + "/purge",
       .access = Access::operate,
       .handler = purge_versions,
+      .placement = at_primary,
       .summary = "Permanently deletes older versions; repeat until `next` is empty",
       .response = "Purged",
       .input = Input::json,
@@ -91,6 +93,7 @@ std::vector<Route> version_routes() {
       {.method = "GET",
        .path = group + "/versions",
        .handler = list_versions,
+       .placement = at_primary,
        .summary = "Lists the current version of a key and the older versions under keep_versions",
        .response = "Versions",
        .query = {{.name = "key", .required = true, .help = "whose"}}},
@@ -98,6 +101,7 @@ std::vector<Route> version_routes() {
        .path = group + "/restore",
        .access = Access::operate,
        .handler = restore_versions,
+       .placement = at_primary,
        .summary = "Restores older versions as new writes; repeat until `next` is empty",
        .response = "Restored",
        .input = Input::json,

@@ -320,15 +320,6 @@ std::string target_remedy(const Attention& attention, const std::string& group) 
   return "check that the store is running and reachable and that its URL is correct; see the log";
 }
 
-/// Returns the remedy for a target that another daemon serves.
-std::string remote_target_remedy(const Attention& attention) {
-  if (attention.kind == "away") {
-    return fmt::format("check that the daemon of {} is running and reachable; see its log",
-                       attention.target);
-  }
-  return fmt::format("on the daemon of {}: {}", attention.target, attention.todo);
-}
-
 }  // namespace
 
 std::vector<Attention> attention_of(const GroupStatus& status, const ReplicationConfig& config,
@@ -344,7 +335,10 @@ std::vector<Attention> attention_of(const GroupStatus& status, const Replication
     if (!found) found = recent_error(target);
     if (!found) continue;
     if (found->todo.empty()) found->todo = target_remedy(*found, config.name);
-    if (target.is_remote && found->kind != "syncing") found->todo = remote_target_remedy(*found);
+    if (target.is_remote && found->kind == "away") {
+      found->todo = fmt::format("check that the daemon of {} is running and reachable; see its log",
+                                target.name);
+    }
     problems.push_back(*std::move(found));
   }
   std::ranges::move(latent_problems(status), std::back_inserter(problems));
@@ -399,7 +393,7 @@ std::string summary_of(const TargetStatus& target, const GroupStatus& status) {
 }
 
 std::string comparison_of(const TargetStatus& target, WallTime now) {
-  if (!target.last_comparison) return target.is_remote ? "see its daemon" : "never";
+  if (!target.last_comparison) return target.is_known ? "never" : "unknown";
   const LastComparison& last = *target.last_comparison;
   std::string text = time_between(last.when, now) + " ago";
   if (!last.prefix.empty()) text += " below " + last.prefix;

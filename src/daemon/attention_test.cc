@@ -159,8 +159,7 @@ TEST(Attention, reports_the_queue_of_a_remote_target_and_refers_to_its_daemon) {
   EXPECT_TRUE(
       attention_of(status, group_config())[0].todo.starts_with("check that the daemon of nyc3 is"));
   status.targets.back().state = State::paused;
-  EXPECT_EQ(attention_of(status, {.name = "g"})[0].todo,
-            "on the daemon of nyc3: godwit targets resume nyc3 --group g");
+  EXPECT_EQ(attention_of(status, {.name = "g"})[0].todo, "godwit targets resume nyc3 --group g");
   EXPECT_EQ(summary_of(status.targets[0], status),
             "has every known write; later writes to nyc3 are unknown");
   away.is_known = false;

@@ -40,6 +40,18 @@ ReplicationConfig with_target(ReplicationConfig config, ReplicaTarget target) {
   return config;
 }
 
+/// Adds and removes the remote entries of `stores`, so that their names are those in `wanted`.
+template <class S>
+void match_remote(std::vector<S>& stores, const std::vector<S>& wanted) {
+  const auto is_missing = [](const S& store, const std::vector<S>& list) {
+    return !store.node.empty() && std::ranges::count(list, store.name, &S::name) == 0;
+  };
+  std::erase_if(stores, [&](const S& store) { return is_missing(store, wanted); });
+  for (const S& store : wanted) {
+    if (is_missing(store, stores)) stores.push_back(store);
+  }
+}
+
 void warn_if_failed(LogSink& log, std::string_view message, const Result<void>& result) {
   if (!result) log.write(LogLevel::warning, message, {{"error", result.error().to_string()}});
 }
@@ -207,6 +219,20 @@ Task<void> Groups::remove_target(ServedGroup& group, const std::string& target) 
   GODWIT_CO_CHECK(co_await group.host->call(node::remove_target, target));
   auto config = std::make_shared<ReplicationConfig>(*group.config);
   std::erase_if(config->targets, [&](const ReplicaTarget& other) { return other.name == target; });
+  group.config = std::move(config);
+  co_return Result<void>();
+}
+
+Task<void> Groups::set_remote_stores(ServedGroup& group, const ReplicationConfig& wanted) {
+  auto config = std::make_shared<ReplicationConfig>(*group.config);
+  match_remote(config->targets, wanted.targets);
+  match_remote(config->replicas, wanted.replicas);
+  // Other settings, such as min_sync_replicas, keep their running values and must still fit.
+  GODWIT_CO_CHECK(config->validate());
+  const auto change = [&config](node::Session& session) {
+    return session.membership().change_to(*config);
+  };
+  GODWIT_CO_CHECK(co_await group.host->call(change));
   group.config = std::move(config);
   co_return Result<void>();
 }

@@ -65,6 +65,9 @@ class Groups {
   // in node/admin.h; `add_target` also those of `check_places`.
   [[nodiscard]] Task<void> add_target(ServedGroup& group, ReplicaTarget target);
   [[nodiscard]] static Task<void> remove_target(ServedGroup& group, const std::string& target);
+  /// Adds and removes other nodes' stores to match `wanted`. See node::Membership::change_to.
+  [[nodiscard]] static Task<void> set_remote_stores(ServedGroup& group,
+                                                    const ReplicationConfig& wanted);
   [[nodiscard]] static Task<void> set_alerts(ServedGroup& group, const AlertLimits& alerts);
 
   /// Returns an open group. Errors: not_found (with a suggestion); unavailable if it is not open.

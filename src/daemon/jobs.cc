@@ -178,6 +178,7 @@ Shape Jobs::shape(std::uint64_t number, const Job& job, WallTime now, Findings f
   const JsonValue report(job.report, "VerifyReport|RepairReport|SyncReport|Drill");
   return {"Job",
           {{"id", number},
+           {"at", if_any(std::string()), "for another node's job: the `at` parameter for its URL"},
            {"kind", job.request.kind},
            {"group", job.request.group},
            {"target", job.request.target, "\"\" for all targets"},

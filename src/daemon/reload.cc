@@ -43,6 +43,20 @@ std::set<std::string> targets_of(const std::set<std::string>& keys, const std::s
   return names;
 }
 
+std::set<std::string> remote_names(const ReplicationConfig& group) {
+  std::set<std::string> names;
+  for (const StoreConfig& store : group.remote_stores()) names.insert(store.name);
+  return names;
+}
+
+std::set<std::string> local_names(const ReplicationConfig& group) {
+  std::set<std::string> names{group.primary.name};
+  for (const ReplicaTarget& target : group.targets) names.insert(target.name);
+  for (const StoreConfig& replica : group.replicas) names.insert(replica.name);
+  for (const std::string& remote : remote_names(group)) names.erase(remote);
+  return names;
+}
+
 const ReplicaTarget* find(const ReplicationConfig& group, const std::string& target) {
   const auto found = std::ranges::find(group.targets, target, &ReplicaTarget::name);
   return found == group.targets.end() ? nullptr : &*found;
@@ -207,6 +221,7 @@ asio::awaitable<void> Reload::apply_group(const ReplicationConfig& wanted) {
   apply_hook_secret(**group, wanted.name);
   co_await apply_nodes(**group, wanted);
   co_await apply_alerts(**group, wanted);
+  co_await apply_regions(**group, wanted);
   co_await apply_targets(**group, wanted);
 }
 
@@ -234,6 +249,24 @@ asio::awaitable<void> Reload::apply_nodes(ServedGroup& group, const ReplicationC
   if (!wanted.nodes.certificate_file.empty()) changed_.insert(path + "nodes_certificate");
   for (const char* key : {"nodes_certificate", "nodes_key", "nodes_token"}) {
     mark_result(path + key, renewed);
+  }
+}
+
+/// Adds and removes the stores of other nodes.
+asio::awaitable<void> Reload::apply_regions(ServedGroup& group, const ReplicationConfig& wanted) {
+  std::vector<std::string> changed;
+  std::ranges::set_symmetric_difference(remote_names(*group.config), remote_names(wanted),
+                                        std::back_inserter(changed));
+  if (changed.empty()) co_return;
+  const ReplicationConfig& running = *group.config;
+  const bool is_same_group =
+      running.topology == wanted.topology && running.primary.name == wanted.primary.name &&
+      running.nodes.listen == wanted.nodes.listen && local_names(running) == local_names(wanted);
+  Result<void> set = fail(Code::unsupported, "requires a restart");
+  if (is_same_group) set = co_await Groups::set_remote_stores(group, wanted);
+  for (const std::string& store : changed) {
+    mark_result(path_of(wanted.name, store), set);
+    mark_result(fmt::format("{}replicas.{}.", path_of(wanted.name), store), set);
   }
 }
 

@@ -64,6 +64,8 @@ class Reload {
   void apply_hook_secret(ServedGroup& group, const std::string& name);
   [[nodiscard]] asio::awaitable<void> apply_nodes(ServedGroup& group,
                                                   const ReplicationConfig& wanted);
+  [[nodiscard]] asio::awaitable<void> apply_regions(ServedGroup& group,
+                                                    const ReplicationConfig& wanted);
   [[nodiscard]] asio::awaitable<void> apply_alerts(ServedGroup& group,
                                                    const ReplicationConfig& wanted);
   [[nodiscard]] asio::awaitable<void> apply_targets(ServedGroup& group,

@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "daemon/event_webhook.h"
 #include "daemon/exposure.h"
+#include "daemon/forwarding.h"
 #include "http/calls.h"
 #include "node/admin.h"
 #include "world/context.h"
@@ -141,6 +142,7 @@ Task<void> Service::open() {
   GODWIT_CO_CHECK(co_await groups_.open(config_));
   if (config_.s3) GODWIT_CO_CHECK(co_await open_s3());
   co_await postgres_.open(config_);
+  GODWIT_CO_CHECK(co_await accept_forwarded(*this));
   ready_ = true;
   helpers_.spawn(history_loop());
   background_.spawn(warn_of_exposure());
