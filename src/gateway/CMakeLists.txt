@@ -1,5 +1,5 @@
 godwit_add_library(gateway
-  SOURCES admission_control.cc auth.cc bucket_calls.cc call.cc chunk_decoder.cc fair_pool.cc
+  SOURCES admission_control.cc auth.cc authorization.cc bucket_calls.cc call.cc chunk_decoder.cc fair_pool.cc
           gateway.cc object_calls.cc object_headers.cc payload.cc presign.cc request.cc routes.cc
           upload_calls.cc xml.cc
   DEPS base world http store store_s3 transfer group objects

@@ -100,7 +100,7 @@ Reply create_bucket(const Call& call) {
   GODWIT_CO_CHECK(co_await read_document(call));
   // Creating an existing bucket succeeds, as in us-east-1. Some clients do so before each upload,
   // even with a key that may write only below a prefix.
-  S3Result<void> created = check_right(call.signer, Right::write, call.request.bucket, "");
+  S3Result<void> created = co_await call.authorize(iam("CreateBucket"), call.request.bucket, "");
   if (created) {
     created = co_await call.buckets.create(call.request.bucket, call.id);
   } else if (co_await call.bucket()) {
@@ -120,7 +120,6 @@ Reply head_bucket(const Call& call) {
 }
 
 Reply delete_bucket(const Call& call) {
-  GODWIT_CO_CHECK(check_right(call.signer, Right::remove, call.request.bucket, ""));
   GODWIT_CO_CHECK(co_await call.buckets.remove(call.request.bucket, call.id));
   co_return call.response(204);
 }

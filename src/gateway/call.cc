@@ -87,6 +87,26 @@ Reply reply_when_done(const Call& call, S3Task<std::string> work) {
   co_return call.xml_response(*document);
 }
 
+Reply serve_setting(const Call& call, BucketSetting setting) {
+  const Request& request = call.request;
+  GODWIT_CO_TRY(const Bucket bucket, co_await call.bucket());
+  if (request.method == "PUT") {
+    GODWIT_CO_TRY(const Document body, co_await read_document(call));
+    GODWIT_CO_CHECK(co_await call.buckets.set(request.bucket, call.id, setting, body.text));
+    co_return call.response();
+  }
+  if (request.method == "DELETE") {
+    GODWIT_CO_CHECK(co_await call.buckets.set(request.bucket, call.id, setting, std::nullopt));
+    co_return call.response(204);
+  }
+  const Fields& fields = bucket.state->settings->fields;
+  const auto stored = fields.find(setting.field);
+  if (stored == fields.end()) {
+    co_return refuse(setting.missing, fmt::format("the bucket has no {} setting", setting.field));
+  }
+  co_return call.xml_response(stored->second);
+}
+
 S3Task<Object> resolve_object(const Call& call) {
   GODWIT_CO_TRY(Bucket bucket, co_await call.bucket());
   GODWIT_CO_TRY(std::string key, bucket.key_of(call.request.key));
@@ -116,7 +136,7 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
   GODWIT_CO_TRY(const ObjectName name,
                 parse_copy_source(headers.find("x-amz-copy-source").value_or("")));
   call.record.source = fmt::format("{}/{}", name.bucket, name.key);
-  GODWIT_CO_CHECK(check_right(call.signer, Right::read, name.bucket, name.key));
+  GODWIT_CO_CHECK(co_await call.authorize(iam("GetObject"), name.bucket, name.key));
   GODWIT_CO_TRY(Bucket bucket, co_await call.buckets.find(name.bucket, call.id));
   GODWIT_CO_TRY(const std::string key, bucket.key_of(name.key));
   bucket.reads.range = range;

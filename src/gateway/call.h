@@ -7,6 +7,7 @@
 #include "gateway/admission_control.h"
 #include "gateway/payload.h"
 #include "gateway/xml.h"
+#include "objects/action.h"
 #include "objects/buckets.h"
 #include "objects/uploads.h"
 
@@ -38,6 +39,11 @@ struct Call {
   [[nodiscard]] http::ServerResponse upload_response(const std::string& etag) const;
   /// Resolves the bucket that the request addresses. Errors: see `Buckets::find`.
   [[nodiscard]] S3Task<Bucket> bucket() const { return buckets.find(request.bucket, id); }
+  /// Checks that the client may perform `action` on an object, on a listed prefix, or with an empty
+  /// `key` on a whole bucket. The route's own action is checked before its handler runs.
+  /// Errors: AccessDenied; see `Buckets::find`.
+  [[nodiscard]] S3Task<void> authorize(Action action, const std::string& bucket_name,
+                                       std::string_view key) const;
 };
 
 /// Returns a response with the common headers: Date, Server and the request ID.
@@ -58,20 +64,15 @@ struct Route {
   std::string_view method;
   Level level;
   std::string_view selector;  ///< query parameter that selects this route, if any
-  Right right;                ///< required permission on the bucket
+  Action action;
   Reply (*handler)(const Call&);
   std::string_view parameters = {};  ///< other allowed parameters, separated by spaces
 };
 /// Routes a request. Fails with NotImplemented for an unsupported operation, parameter or header.
 [[nodiscard]] S3Result<const Route*> find_route(const Request& request);
-/// Checks that `key` has the route's permission on the object, or on the listed prefix. For other
-/// bucket operations, the permission on any part of the bucket suffices, and the handler checks the
-/// rest. Errors: AccessDenied.
-[[nodiscard]] S3Result<void> authorize(const AccessKey& key, const Route& route,
-                                       const Request& request);
-/// Fails with AccessDenied unless `key` has `right` on all objects that start with `prefix`.
-[[nodiscard]] S3Result<void> check_right(const AccessKey& key, Right right,
-                                         const std::string& bucket, std::string_view prefix);
+/// Authorizes the route's action. DeleteObjects and CreateBucket need the right only on some part
+/// of the bucket, and their handlers check the rest. Errors: see `Call::authorize`.
+[[nodiscard]] S3Task<void> authorize_route(const Call& call, const Route& route);
 
 /// An XML request body, and the reservation of its memory.
 struct Document {
@@ -98,6 +99,14 @@ struct OpenSource {
 };
 /// Opens the object in `x-amz-copy-source`, checking read permission and the copy conditions.
 [[nodiscard]] S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> range);
+
+/// Serves the PUT, GET or DELETE of a bucket setting.
+[[nodiscard]] Reply serve_setting(const Call& call, BucketSetting setting);
+/// The handler for all three routes of a setting.
+template <const BucketSetting& Setting>
+[[nodiscard]] Reply setting_call(const Call& call) {
+  return serve_setting(call, Setting);
+}
 
 // bucket_calls.cc
 [[nodiscard]] Reply list_buckets(const Call& call);

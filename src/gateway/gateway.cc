@@ -121,7 +121,6 @@ Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record) {
   GODWIT_CO_TRY(const Route* route, find_route(request));
   record.operation = route->name;
   GODWIT_CO_CHECK(admission_.for_request(key));
-  GODWIT_CO_CHECK(authorize(key, *route, request));
   GODWIT_CO_TRY(const auto payload,
                 Payload::open(world_, exchange, request, signed_request->authenticated));
   const Call call{world_,
@@ -135,6 +134,7 @@ Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record) {
                   key,
                   *payload,
                   record};
+  GODWIT_CO_CHECK(co_await authorize_route(call, *route));
   S3Result<http::ServerResponse> reply = co_await route->handler(call);
   record.bytes_received = payload->bytes_read();
   // If the request body was rejected, report why: the store's error only says that a read failed.

@@ -126,7 +126,7 @@ S3Task<std::string> copy_object(const Call& call, const Object& object, WriteOpt
 
 S3Task<void> remove_object(const Call& call, const Bucket& bucket, const std::string& name,
                            const WriteOptions& options) {
-  GODWIT_CO_CHECK(check_right(call.signer, Right::remove, call.request.bucket, name));
+  GODWIT_CO_CHECK(co_await call.authorize(iam("DeleteObject"), call.request.bucket, name));
   GODWIT_CO_TRY(std::string key, bucket.key_of(name));
   const Object object{bucket, std::move(key)};
   const Context context = bucket.operation_context();

@@ -22,29 +22,32 @@ constexpr std::string_view kReadParameters =
 /// Query parameters allowed on any request: those of SigV2, and the operation name that SDKs add.
 constexpr std::string_view kCommonParameters = "AWSAccessKeyId Expires Signature x-id";
 
-/// The first matching route wins.
+/// The first route whose selector is in the query wins, or else the route without a selector.
 constexpr std::array kRoutes = std::to_array<Route>({
-    {"ListBuckets", "GET", Level::service, "", Right::any, list_buckets},
-    {"CreateBucket", "PUT", Level::bucket, "", Right::write, create_bucket},
-    {"HeadBucket", "HEAD", Level::bucket, "", Right::any, head_bucket},
-    {"DeleteBucket", "DELETE", Level::bucket, "", Right::remove, delete_bucket},
-    {"GetBucketLocation", "GET", Level::bucket, "location", Right::any, get_location},
-    {"GetBucketVersioning", "GET", Level::bucket, "versioning", Right::any, get_versioning},
-    {"ListMultipartUploads", "GET", Level::bucket, "uploads", Right::list, list_uploads,
-     kUploadListParameters},
-    {"ListObjects", "GET", Level::bucket, "", Right::list, list_objects, kListParameters},
-    {"DeleteObjects", "POST", Level::bucket, "delete", Right::remove, delete_objects},
-    {"CreateMultipartUpload", "POST", Level::object, "uploads", Right::write, create_upload},
-    {"UploadPart", "PUT", Level::object, "uploadId", Right::write, put_part, "partNumber"},
-    {"ListParts", "GET", Level::object, "uploadId", Right::write, list_parts,
+    {"ListBuckets", "GET", Level::service, "", iam("ListAllMyBuckets"), list_buckets},
+    {"CreateBucket", "PUT", Level::bucket, "", iam("CreateBucket"), create_bucket},
+    {"HeadBucket", "HEAD", Level::bucket, "", {"ListBucket", Right::any}, head_bucket},
+    {"DeleteBucket", "DELETE", Level::bucket, "", iam("DeleteBucket"), delete_bucket},
+    {"GetBucketLocation", "GET", Level::bucket, "location", iam("GetBucketLocation"), get_location},
+    {"GetBucketVersioning", "GET", Level::bucket, "versioning", iam("GetBucketVersioning"),
+     get_versioning},
+    {"ListMultipartUploads", "GET", Level::bucket, "uploads", iam("ListBucketMultipartUploads"),
+     list_uploads, kUploadListParameters},
+    {"ListObjects", "GET", Level::bucket, "", iam("ListBucket"), list_objects, kListParameters},
+    {"DeleteObjects", "POST", Level::bucket, "delete", iam("DeleteObject"), delete_objects},
+    {"CreateMultipartUpload", "POST", Level::object, "uploads", iam("PutObject"), create_upload},
+    {"UploadPart", "PUT", Level::object, "uploadId", iam("PutObject"), put_part, "partNumber"},
+    {"ListParts", "GET", Level::object, "uploadId", iam("ListMultipartUploadParts"), list_parts,
      "max-parts part-number-marker"},
-    {"CompleteMultipartUpload", "POST", Level::object, "uploadId", Right::write, complete_upload},
-    {"AbortMultipartUpload", "DELETE", Level::object, "uploadId", Right::write, abort_upload},
-    {"GetObjectTagging", "GET", Level::object, "tagging", Right::read, get_tags},
-    {"GetObject", "GET", Level::object, "", Right::read, get_object, kReadParameters},
-    {"HeadObject", "HEAD", Level::object, "", Right::read, get_object, kReadParameters},
-    {"PutObject", "PUT", Level::object, "", Right::write, put_object},
-    {"DeleteObject", "DELETE", Level::object, "", Right::remove, delete_object},
+    {"CompleteMultipartUpload", "POST", Level::object, "uploadId", iam("PutObject"),
+     complete_upload},
+    {"AbortMultipartUpload", "DELETE", Level::object, "uploadId", iam("AbortMultipartUpload"),
+     abort_upload},
+    {"GetObjectTagging", "GET", Level::object, "tagging", iam("GetObjectTagging"), get_tags},
+    {"GetObject", "GET", Level::object, "", iam("GetObject"), get_object, kReadParameters},
+    {"HeadObject", "HEAD", Level::object, "", iam("GetObject"), get_object, kReadParameters},
+    {"PutObject", "PUT", Level::object, "", iam("PutObject"), put_object},
+    {"DeleteObject", "DELETE", Level::object, "", iam("DeleteObject"), delete_object},
 });
 
 /// The prefix of a header that requests an unsupported feature.
@@ -103,33 +106,21 @@ S3Result<void> check_supported(const Request& request, const Route& route) {
 S3Result<const Route*> find_route(const Request& request) {
   Level level = request.key.empty() ? Level::bucket : Level::object;
   if (request.bucket.empty()) level = Level::service;
-  const auto* const route = std::ranges::find_if(kRoutes, [&](const Route& candidate) {
-    return candidate.method == request.method && candidate.level == level &&
-           (candidate.selector.empty() || request.query.contains(candidate.selector));
-  });
+  const auto find = [&](const auto& is_selected) {
+    return std::ranges::find_if(kRoutes, [&](const Route& candidate) {
+      return candidate.level == level && candidate.method == request.method &&
+             is_selected(candidate.selector);
+    });
+  };
+  const auto* route =
+      find([&](std::string_view name) { return !name.empty() && request.query.contains(name); });
+  if (route == kRoutes.end()) route = find([](std::string_view name) { return name.empty(); });
   if (route == kRoutes.end()) {
     return refuse(kNotImplemented,
                   fmt::format("godwit does not support this {} request", request.method));
   }
   GODWIT_CHECK(check_supported(request, *route));
   return route;
-}
-
-S3Result<void> check_right(const AccessKey& key, Right right, const std::string& bucket,
-                           std::string_view prefix) {
-  if (key.may(right, bucket, prefix)) return {};
-  const char* const scope = key.may_somewhere(right, bucket) ? " outside its prefixes" : "";
-  return refuse(kAccessDenied, fmt::format("the access key '{}' may not {} in '{}'{}", key.id,
-                                           name_of(right), bucket, scope));
-}
-
-S3Result<void> authorize(const AccessKey& key, const Route& route, const Request& request) {
-  if (route.level == Level::service) return {};
-  if (route.right == Right::list) {
-    return check_right(key, route.right, request.bucket, request.parameter("prefix").value_or(""));
-  }
-  if (route.level == Level::bucket && key.may_somewhere(route.right, request.bucket)) return {};
-  return check_right(key, route.right, request.bucket, request.key);
 }
 
 }  // namespace godwit::gateway

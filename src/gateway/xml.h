@@ -5,34 +5,13 @@
 #include <vector>
 
 #include "gateway/names.h"
+#include "objects/xml.h"
 #include "store/store.h"
 
 /// Reads and writes the XML documents of the S3 API. Does no I/O.
 namespace godwit::gateway {
 
 inline constexpr std::string_view kXmlDeclaration = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
-
-/// Builds an XML document without the declaration. Element names must outlive the writer.
-class XmlWriter {
- public:
-  explicit XmlWriter(std::string_view root);
-
-  XmlWriter& open(std::string_view name);
-  /// Closes the innermost open element.
-  XmlWriter& close();
-  /// Appends `text`, escaped.
-  XmlWriter& text(std::string_view text);
-  /// Adds an element that contains `text`.
-  XmlWriter& add(std::string_view name, std::string_view text);
-  XmlWriter& add(std::string_view name, Bytes number) { return add(name, std::to_string(number)); }
-  XmlWriter& flag(std::string_view name, bool value) { return add(name, value ? "true" : "false"); }
-  /// Closes all open elements and returns the document.
-  [[nodiscard]] std::string finish();
-
- private:
-  std::string text_;
-  std::vector<std::string_view> open_;
-};
 
 [[nodiscard]] std::string error_document(const S3Error& error, std::string_view request_id);
 /// Quotes an ETag for use in headers and XML.

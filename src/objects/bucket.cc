@@ -36,9 +36,11 @@ Result<BucketSettings> BucketSettings::parse(std::string_view record) {
   const auto number = [&](const char* name) {
     return parse_integer<std::uint64_t>(fields[name]).value_or(0);
   };
-  return BucketSettings{
+  BucketSettings settings{
       .created = WallTime(std::chrono::seconds(static_cast<std::uint32_t>(number("created")))),
       .quota = {.max_objects = number("max_objects"), .max_bytes = number("max_bytes")}};
+  settings.fields = std::move(fields);
+  return settings;
 }
 
 S3Result<std::string> Bucket::key_of(const std::string& key) const {

@@ -18,10 +18,19 @@ struct Quota {
   bool operator==(const Quota&) const = default;
 };
 
+/// Describes a setting that clients send as a document, such as the CORS rules.
+struct BucketSetting {
+  const char* field;  ///< the field of the bucket's record
+  S3Code missing;     ///< the error for reading the setting of a bucket that has none
+  /// Validates a client's document, and returns the text to store. XML has no declaration.
+  S3Result<std::string> (*normalize)(std::string_view document, const std::string& bucket);
+};
+
 /// The parsed system record of a bucket. A bucket without a record has the default settings.
 struct BucketSettings {
   WallTime created{};  ///< 0 if unknown
   Quota quota;
+  Fields fields;  ///< the whole record
 
   /// Errors: corrupted.
   [[nodiscard]] static Result<BucketSettings> parse(std::string_view record);

@@ -16,6 +16,7 @@ namespace {
 
 /// How long a folder without a record is assumed to exist after a check.
 constexpr Duration kFolderCacheTtl = std::chrono::seconds(10);
+constexpr Bytes kMaxBucketRecordSize = 64 * kKiB;
 
 std::unexpected<S3Error> no_bucket(const std::string& name) {
   return refuse(kNoSuchBucket, fmt::format("there is no bucket '{}'", name));
@@ -26,6 +27,9 @@ RecordFolder::Edit field_edit(Buckets::Edit change) {
     GODWIT_TRY(Fields fields, record ? decode_fields(*record) : Fields());
     change(fields);
     record = encode_fields(fields);
+    if (record->size() > kMaxBucketRecordSize) {
+      return fail(Code::limit_exceeded, "the settings of a bucket are limited to 64 KiB in total");
+    }
     return {};
   };
 }
@@ -212,6 +216,18 @@ S3Task<void> Buckets::edit(const std::string& name, const std::string& request_i
   RecordFolder& records = records_.at(config_.location_of(name).group);
   GODWIT_CO_CHECK(co_await records.update(name, field_edit(std::move(change))));
   co_return S3Result<void>();
+}
+
+S3Task<void> Buckets::set(const std::string& name, const std::string& request_id,
+                          BucketSetting setting, std::optional<std::string_view> document) {
+  std::string text;
+  if (document) {
+    GODWIT_CO_TRY(text, setting.normalize(*document, name));
+  }
+  co_return co_await edit(name, request_id, [&](Fields& fields) {
+    fields.erase(setting.field);
+    if (document) fields[setting.field] = text;
+  });
 }
 
 S3Task<void> Buckets::set_quota(const std::string& name, const std::string& request_id,

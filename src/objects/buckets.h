@@ -56,6 +56,10 @@ class Buckets {
   /// Changes the fields of a bucket's record atomically. Errors: NoSuchBucket.
   [[nodiscard]] S3Task<void> edit(const std::string& name, const std::string& request_id,
                                   Edit change);
+  /// Replaces a setting, or deletes it if `document` is nullopt. An invalid document keeps the
+  /// previous setting. Errors: NoSuchBucket; EntityTooLarge; those of `setting.normalize`.
+  [[nodiscard]] S3Task<void> set(const std::string& name, const std::string& request_id,
+                                 BucketSetting setting, std::optional<std::string_view> document);
   /// Changes the given limits of a bucket's quota. Errors: NoSuchBucket; InvalidArgument for a
   /// bucket with a nested prefix, whose usage the catalog does not maintain.
   [[nodiscard]] S3Task<void> set_quota(const std::string& name, const std::string& request_id,

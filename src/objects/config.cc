@@ -40,7 +40,8 @@ bool has_pattern(const AccessKey& key, Right wanted, const Predicate& matches) {
 }  // namespace
 
 const char* name_of(Right right) {
-  constexpr std::array kNames{"read", "write", "delete", "list", "read, write, delete or list"};
+  constexpr std::array kNames{"read",      "write", "delete", "list", "read, write, delete or list",
+                              "administer"};
   return kNames.at(std::to_underlying(right));
 }
 
@@ -78,6 +79,13 @@ std::optional<std::string> overlap(std::string_view first, std::string_view seco
 }
 
 bool AccessKey::may(Right right, std::string_view bucket, std::string_view prefix) const {
+  if (right == Right::own) {
+    const auto is_whole_bucket = [&](std::string_view pattern) {
+      return names_bucket(pattern, bucket) && prefix_part(pattern).empty();
+    };
+    return std::ranges::all_of(
+        kRights, [&](Right each) { return has_pattern(*this, each, is_whole_bucket); });
+  }
   return has_pattern(*this, right, [&](std::string_view pattern) {
     return names_bucket(pattern, bucket) && prefix.starts_with(prefix_part(pattern));
   });

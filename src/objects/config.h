@@ -13,7 +13,8 @@
 namespace godwit::objects {
 
 /// The permission that an S3 operation requires. `any` means that any one of the four suffices.
-enum class Right : std::uint8_t { read, write, remove, list, any };
+/// `own` means all four on the whole bucket, which makes a key an owner of that bucket.
+enum class Right : std::uint8_t { read, write, remove, list, any, own };
 inline constexpr std::array kRights{Right::read, Right::write, Right::remove, Right::list};
 /// Returns the permission's name as used in the config.
 [[nodiscard]] const char* name_of(Right right);
