@@ -112,6 +112,15 @@ struct FailoverHold {
   std::optional<WallTime> until;  ///< when a failover becomes possible; absent: unknown
 };
 
+/// The most recent change of the primary.
+struct LastMove {
+  MoveKind kind = MoveKind::failover;
+  std::string from;  ///< the former primary
+  WallTime at{};
+  /// The number of writes that only `from` held at that time. Absent if unknown to this node.
+  std::optional<std::uint64_t> at_risk = {};
+};
+
 /// Background work on a store that keeps failing, such as the expiry of older versions.
 struct BackgroundFailure {
   std::string store;  ///< empty if the work concerns the whole group
@@ -155,6 +164,8 @@ struct GroupStatus {
   bool failover_is_paused = false;            ///< an operator has disabled automatic failover
   std::string etcd_error;  ///< why this node cannot use etcd; empty if it can, or without etcd
   std::vector<EtcdMember> etcd_members;  ///< empty without etcd
+  /// A node that started after the move reports only a failover whose old primary has not rejoined.
+  std::optional<LastMove> last_move;
   /// Present while the primary itself lacks objects: it was promoted too early, or was emptied.
   std::optional<SyncProgress> primary_sync;
   std::vector<TargetStatus> targets;

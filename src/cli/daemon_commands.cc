@@ -73,13 +73,13 @@ Result<SavedStarter> save_starter(const config::Starter& starter, std::string pa
 void print_access(const SavedStarter& saved, const GlobalOptions& options, const Streams& streams) {
   const config::Config& config = saved.generated.config;
   const std::string endpoint = "http://" + config.s3->listen;
-  const std::string dashboard = fmt::format("http://{}/", config.api.listen);
+  const std::string console = fmt::format("http://{}/", config.api.listen);
   const std::string token_file = config::generated_token_path(config.node);
   if (options.format == Format::json) {
     const nlohmann::ordered_json access{{"endpoint", endpoint},
                                         {"access_key", config::Starter::kAccessKey},
                                         {"secret_key_file", saved.generated.secret_file},
-                                        {"dashboard", dashboard},
+                                        {"console", console},
                                         {"token_file", token_file},
                                         {"config", saved.path}};
     streams.out << access.dump() << std::endl;
@@ -88,12 +88,12 @@ void print_access(const SavedStarter& saved, const GlobalOptions& options, const
   streams.out << fmt::format(R"(
 S3 endpoint  {}
 Credentials  export AWS_ACCESS_KEY_ID={} AWS_SECRET_ACCESS_KEY=$(cat '{}')
-Dashboard    {} (log in with the token in {})
+Console      {} (log in with the token in {})
 Commands     export GODWIT_CONFIG='{}'
              godwit bucket create NAME; godwit key create; godwit status
 )",
                              endpoint, config::Starter::kAccessKey, saved.generated.secret_file,
-                             dashboard, token_file, saved.path)
+                             console, token_file, saved.path)
               << std::endl;
 }
 
@@ -141,7 +141,7 @@ CLI::App& add_starter_command(CLI::App& app, StandaloneCommand& chosen, const ch
                      "keep overwritten and deleted objects for this long, such as 30d");
   command.add_option("--listen", starter->s3_listen, "ADDRESS:PORT of the S3 endpoint")
       ->capture_default_str();
-  command.add_option("--api-listen", starter->api_listen, "ADDRESS:PORT of the dashboard and API")
+  command.add_option("--api-listen", starter->api_listen, "ADDRESS:PORT of the console and API")
       ->capture_default_str();
   command.add_option("--data-dir", starter->data_dir,
                      "directory for catalogs and credentials (default: one per first STORE under "

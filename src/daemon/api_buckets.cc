@@ -7,6 +7,7 @@
 #include "daemon/shapes.h"
 #include "gateway/presign.h"
 #include "http/url.h"
+#include "objects/versions.h"
 
 namespace godwit::daemon {
 namespace {
@@ -73,6 +74,22 @@ Task<Reply> set_quota(Registry& registry, const Call& call) {
   GODWIT_CO_CHECK(to_result(co_await registry.buckets().set_quota(
       call.path.at("bucket"), call.id, limit("max_objects"), limit("max_bytes"))));
   co_return co_await get_bucket(registry, call);
+}
+
+Task<Reply> get_settings(Registry& registry, const Call& call) {
+  GODWIT_CO_TRY(const objects::Bucket bucket,
+                to_result(co_await registry.buckets().find(call.path.at("bucket"), call.id)));
+  GODWIT_CO_TRY(const auto versioning, co_await objects::versioning_of(bucket));
+  co_return Reply{.body = shape_of(*bucket.state->settings, versioning).json()};
+}
+
+Task<Reply> change_versioning(Registry& registry, const Call& call) {
+  using enum objects::Versioning;
+  GODWIT_CO_TRY(const objects::Bucket bucket,
+                to_result(co_await registry.buckets().find(call.path.at("bucket"), call.id)));
+  const objects::Versioning state = call.body.value("enabled", false) ? enabled : suspended;
+  GODWIT_CO_CHECK(to_result(co_await objects::set_versioning(bucket, state)));
+  co_return co_await get_settings(registry, call);
 }
 
 Task<Reply> delete_bucket(Registry& registry, const Call& call) {
@@ -148,6 +165,8 @@ std::vector<Route> bucket_routes() {
   const std::vector<Argument> quota = {
       {.name = "max_objects", .type = Type::count, .help = "0: no limit; absent: unchanged"},
       {.name = "max_bytes", .type = Type::count, .help = "0: no limit; absent: unchanged"}};
+  const Argument enabled{
+      .name = "enabled", .type = Type::boolean, .required = true, .help = "false: suspend"};
   const std::vector<Argument> link = {
       {.name = "key", .required = true, .help = "the object's key in the group"},
       {.name = "expires", .help = "validity period, up to 7d (default: 1h)"},
@@ -163,6 +182,13 @@ std::vector<Route> bucket_routes() {
            .handler = on_registry<get_bucket>,
            .summary = "Returns the usage and the quota of a bucket",
            .response = "Bucket"},
+          {.method = "GET",
+           .path = "/api/v1/buckets/{bucket}/settings",
+           .handler = on_registry<get_settings>,
+           .summary = "Returns the S3 settings of a bucket",
+           .response = "BucketSettings"},
+          change_route("POST", "/buckets/{bucket}/versioning", on_registry<change_versioning>,
+                       "Enables or suspends S3 versioning", "BucketSettings", {enabled}),
           change_route("POST", "/buckets", on_registry<create_bucket>, "Creates a bucket", "Bucket",
                        {{.name = "name", .required = true, .help = "the bucket's name"}}),
           change_route("POST", "/buckets/{bucket}/quota", on_registry<set_quota>,

@@ -9,6 +9,7 @@
 #include "daemon/shapes.h"
 #include "node/objects.h"
 #include "objects/registry.h"
+#include "repair/versions.h"
 #include "store/objects.h"
 
 namespace godwit::daemon {
@@ -168,11 +169,13 @@ struct FoundObject {
 
 /// Opens an object, or its `requested` range, and reads the first chunk, so that a small object
 /// needs only one switch to the group's thread. Runs on that thread.
-Task<FoundObject> find_object(node::Session& session, const std::string& key,
-                              const ReadOptions& options,
+Task<FoundObject> find_object(node::Session& session, const Call& call, const ReadOptions& options,
                               const std::optional<objects::RequestedRange>& requested,
                               std::stop_token stop) {
-  GODWIT_CO_TRY(const objects::Object source, object_to_read(session, key, options));
+  GODWIT_CO_TRY(objects::Object source, object_to_read(session, call.path.at("key"), options));
+  if (const std::string id = call.argument("version"); !id.empty()) {
+    GODWIT_CO_TRY(source.key, repair::older_version_key(source.key, id));
+  }
   const Context context = session.streaming_context(options.timeout, options.request_id);
   std::unique_ptr<node::OpenObject::Stream> stream(
       new node::OpenObject::Stream{.scope = {context, stop}});
@@ -246,8 +249,7 @@ Task<Reply> get_object(Call& call) {
       objects::parse_range(call.exchange.head().headers.find("Range").value_or(""));
   std::stop_source stop;
   CancelRegistration until_open = call.exchange.abandoned().on_cancel([&] { stop.request_stop(); });
-  auto opened = co_await group->host->call(find_object, call.path["key"], options, requested,
-                                           stop.get_token());
+  auto opened = co_await group->host->call(find_object, call, options, requested, stop.get_token());
   until_open = {};
   if (!opened && call.exchange.abandoned().cancelled()) {
     co_return fail(Code::timed_out, "no store responded within api.request_timeout");
@@ -449,6 +451,8 @@ std::vector<Route> object_routes() {
   std::vector<Argument> reads = source;
   reads.push_back(
       {.name = "at_least", .help = "minimum version to return, from a write's receipt"});
+  std::vector<Argument> gets = reads;
+  gets.push_back({.name = "version", .help = "the id of an older version, from /versions"});
   std::vector<Argument> lists = source;
   lists.push_back({.name = "prefix", .help = "list only the keys with this prefix"});
   lists.push_back({.name = "delimiter", .help = "combine keys up to this text, usually /"});
@@ -483,7 +487,7 @@ std::vector<Route> object_routes() {
            .handler = get_object,
            .summary = "Reads an object, or one byte range given in the Range header",
            .response = "*/*",
-           .query = reads},
+           .query = gets},
           {.method = "HEAD",
            .path = object,
            .handler = head_object_route,

@@ -47,7 +47,8 @@ Task<Reply> readyz(Call& call) {
 
 Task<Reply> role(Call& call) {
   const auto access = granted_access(call.service, call.exchange.head());
-  co_return Reply{.body = {{"role", access == Access::operate ? "operate" : "read"}}};
+  co_return Reply{.body = {{"role", access == Access::operate ? "operate" : "read"},
+                           {"s3", call.service.config().s3.has_value()}}};
 }
 
 Task<Reply> metrics(Call& call) {

@@ -477,7 +477,7 @@ asio::awaitable<void> wait_for_close(node::Host& host) {
 TEST_F(ApiTest, calls_over_the_group_limit_get_a_retryable_error) {
   group = "max_pending_calls = 1\n";
   open();
-  // Sampling for the dashboard's charts would use up `max_pending_calls`, so let it finish first.
+  // Sampling for the console's charts would use up `max_pending_calls`, so let it finish first.
   ASSERT_TRUE(
       eventually_responds(kGroup + "/history", [](const Json& json) { return json["last"] == 1; }));
   TaskGroup waiting(world_.executor());

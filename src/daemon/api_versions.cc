@@ -6,6 +6,8 @@
 #include "daemon/service.h"
 #include "daemon/shapes.h"
 #include "node/admin.h"
+#include "repair/locations.h"
+#include "repair/versions.h"
 
 namespace godwit::daemon {
 namespace {
@@ -50,6 +52,48 @@ Task<Reply> restore_versions(Call& call) {
   co_return Reply{.body = shape_of(report, options).json()};
 }
 
+Task<Reply> list_locations(Call& call) {
+  return call_group(call, [&call](node::Session& session) -> Task<Reply> {
+    const Context context = session.context({}, call.id);
+    const std::string key = call.argument("key");
+    GODWIT_CO_TRY(const auto found, co_await repair::locate(context, session.stores(), key));
+    co_return Reply{.body = {{"locations", JsonValue(found).json}}};
+  });
+}
+
+Task<Reply> list_deleted_keys(Call& call) {
+  return call_group(call, [&call](node::Session& session) -> Task<Reply> {
+    const repair::DeletedQuery query{
+        .prefix = call.argument("prefix"),
+        .depth = call.argument("recursive") == "true" ? Depth::all : Depth::level,
+        .start_after = call.argument("start_after"),
+        .limit = std::clamp<std::uint64_t>(count_argument(call, "limit", 100), 1, kMaxSteps)};
+    const Context context = session.context({}, call.id);
+    GODWIT_CO_TRY(const auto page, co_await repair::list_deleted(context, session.stores(), query));
+    co_return Reply{.body = JsonValue(page).json};
+  });
+}
+
+Task<Reply> undelete_keys(Call& call) {
+  GODWIT_CO_TRY(RestoreOptions options, restore_options(call));
+  if (call.body.contains("since")) {
+    const WallTime now = call.service.world().wall_now();
+    GODWIT_CO_TRY(const WallTime since, parse_past_time(field(call, "since"), now));
+    options.at = std::chrono::floor<std::chrono::milliseconds>(since);
+  }
+  const auto run = [&](node::Session& session) -> Task<RestoreReport> {
+    const Context context = session.streaming_context({}, call.id);
+    co_return co_await repair::undelete(context, session.group(), session.stores(), options);
+  };
+  GODWIT_CO_TRY(const RestoreReport report, co_await call_group(call, run));
+  if (!options.dry_run) {
+    call.service.log().line(
+        LogLevel::info, "an operator restored deleted objects", call.path["group"],
+        {{"prefix", options.key}, {"steps", report.steps.size()}, {"request_id", call.id}});
+  }
+  co_return Reply{.body = shape_of(report, options).json()};
+}
+
 Task<Reply> purge_versions(Call& call) {
   PurgeOptions options{.prefix = field(call, "prefix"),
                        .dry_run = call.body.value("dry_run", true),
@@ -63,6 +107,40 @@ Task<Reply> purge_versions(Call& call) {
         {{"prefix", options.prefix}, {"versions", report.versions}, {"request_id", call.id}});
   }
   co_return Reply{.body = shape_of(report, options).json()};
+}
+
+Route deleted_route(const std::string& group) {
+  return {.method = "GET",
+          .path = group + "/deleted",
+          .handler = list_deleted_keys,
+          .placement = at_primary,
+          .summary = "Lists the deleted objects that can be restored; repeat until `next` is empty",
+          .response = "Deleted",
+          .query = {{.name = "prefix", .help = "only keys with this prefix"},
+                    {.name = "recursive",
+                     .type = Type::boolean,
+                     .help = "true: list the keys in subfolders, instead of the subfolders"},
+                    {.name = "start_after", .help = "`next` from the previous response"},
+                    {.name = "limit", .type = Type::count, .help = "1 to 1000 (default: 100)"}}};
+}
+
+Route undelete_route(const std::string& group) {
+  return {.method = "POST",
+          .path = group + "/undelete",
+          .access = Access::operate,
+          .handler = undelete_keys,
+          .placement = at_primary,
+          .summary = "Restores deleted objects and overwrites none; repeat until `next` is empty",
+          .response = "Restored",
+          .input = Input::json,
+          .fields = {{.name = "prefix", .required = true, .help = "\"\" for all keys"},
+                     {.name = "since",
+                      .help = "only keys deleted since this time: ISO 8601, or an age such as 2h"},
+                     {.name = "dry_run",
+                      .type = Type::boolean,
+                      .help = "true (default): report the plan without changing anything"},
+                     {.name = "start_after", .help = "`next` from the previous response"},
+                     {.name = "limit", .type = Type::count, .help = "1 to 1000 (default: 1000)"}}};
 }
 
 Route purge_route(const std::string& group) {
@@ -123,6 +201,14 @@ std::vector<Route> version_routes() {
             {.name = "limit",
              .type = Type::count,
              .help = "maximum steps per request, 1 to 1000 (default: 1000)"}}},
+      {.method = "GET",
+       .path = group + "/locations",
+       .handler = list_locations,
+       .summary = "Asks every store whether it holds the current version of a key",
+       .response = "Locations",
+       .query = {{.name = "key", .required = true, .help = "the object's key"}}},
+      deleted_route(group),
+      undelete_route(group),
       purge_route(group)};
 }
 

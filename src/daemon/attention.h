@@ -7,7 +7,7 @@
 #include "godwit/config.h"
 #include "godwit/status.h"
 
-// Human-readable descriptions of a group's status, shared by the API, the CLI and the dashboard.
+// Human-readable descriptions of a group's status, shared by the API, the CLI and the console.
 namespace godwit::daemon {
 
 /// A problem that needs an operator's attention.

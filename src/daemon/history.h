@@ -10,7 +10,7 @@
 
 namespace godwit::daemon {
 
-/// The last hour of per-target statistics for one group, for the dashboard's charts. Kept only in
+/// The last hour of per-target statistics for one group, for the console's charts. Kept only in
 /// memory, at 16 bytes per target and sample; scrape `/metrics` for longer retention.
 /// Use only on the main event loop.
 class History {

@@ -20,6 +20,7 @@ const std::map<std::string, InvalidValue> kInvalid = {{"after", {"x", 400}},
                                                       {"access_key", {"nobody", 404}},
                                                       {"action", {"x", 400}},
                                                       {"bucket", {"nothing", 404}},
+                                                      {"enabled", {"x", 400}},
                                                       {"endpoint", {"x", 400}},
                                                       {"expires", {"x", 400}},
                                                       {"max_bytes", {"x", 400}},
@@ -49,7 +50,9 @@ const std::map<std::string, InvalidValue> kInvalid = {{"after", {"x", 400}},
                                                       {"patience", {"x", 400}},
                                                       {"preference", {"x", 400}},
                                                       {"priority", {"x", 400}},
+                                                      {"recursive", {"x", 400}},
                                                       {"remove_newer", {"x", 400}},
+                                                      {"since", {"x", 400}},
                                                       {"store", {"x", 400}},
                                                       {"target", {"nobody", 404}},
                                                       {"timeout", {"x", 400}},
@@ -65,7 +68,8 @@ const Json kValid = {{"cluster", "p"},   {"file", "index.html"}, {"group", "g"},
                      {"key", "k"},       {"kind", "sync"},       {"workers", 1},
                      {"store", "c"},     {"target", "b"},        {"before", "1h"},
                      {"bucket", "all"},  {"access_key", "app"},  {"name", "new"},
-                     {"pattern", "all"}, {"rights", "read"}};
+                     {"pattern", "all"}, {"rights", "read"},     {"enabled", true},
+                     {"prefix", "k"}};
 
 const std::string kClusterSecret = "cluster_secret = \"0123456789abcdef\"\n";
 const std::string kS3Section = "[s3]\nlisten = \"127.0.0.1:0\"\n";
@@ -277,6 +281,11 @@ class ResponsesTest : public ServiceTest {
     succeed("POST", "/api/v1/keys/app/deny", grant);
     succeed("DELETE", "/api/v1/keys/app");
     succeed("DELETE", "/api/v1/buckets/photos");
+    succeed("POST", "/api/v1/buckets", R"({"name": "docs"})");
+    succeed("POST", "/api/v1/buckets/docs/versioning", R"({"enabled": true})");
+    EXPECT_EQ(succeed("GET", "/api/v1/buckets/docs/settings").json()["versioning"], "enabled");
+    get_all(kGroup, {"/deleted", "/locations?key=k"});
+    succeed("POST", kGroup + "/undelete", R"({"prefix": "", "since": "1h"})");
   }
   /// Runs one job of each kind to completion.
   void do_jobs() {
@@ -309,7 +318,7 @@ TEST_F(ResponsesTest, every_response_matches_the_openapi_document) {
   token = "the-operate-token";
   api = "operate_token = \"the-operate-token\"\n";
   open();
-  get_all("", {"/", "/dashboard/app.js", "/healthz", "/readyz", "/metrics"});
+  get_all("", {"/", "/console/app.js", "/healthz", "/readyz", "/metrics"});
   get_all("/api/v1", {"/openapi.json", "/role", "/doctor", "/groups"});
   succeed("POST", "/api/v1/doctor");
   succeed("POST", "/api/v1/reload");

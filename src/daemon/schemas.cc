@@ -10,6 +10,8 @@
 #include "daemon/jobs.h"
 #include "daemon/shapes.h"
 #include "objects/registry.h"
+#include "repair/locations.h"
+#include "repair/versions.h"
 
 namespace godwit::daemon {
 namespace {
@@ -41,7 +43,8 @@ std::vector<Schema> system_schemas() {
         {"groups", "{open|no_store|no_primary|no_quorum|opening|not_served}"},
         {"postgres?", "{open|leader_unresponsive|wrong_cluster|not_served}",
          "absent without clusters"}}},
-      {"Role", {{"role", "read|operate"}}},
+      {"Role",
+       {{"role", "read|operate"}, {"s3", "boolean", "true if this daemon has an S3 endpoint"}}},
       {"StoreRole", {{"role", "primary|target|away", "away: the primary is unreachable"}}},
       {"Reloaded",
        {{"applied", "[string]", "config keys whose new values are in effect"},
@@ -93,6 +96,7 @@ std::vector<Schema> group_schemas() {
       derive(GroupStatus(), ReplicationConfig(), "", Json()),
       derive(Refusal()),
       derive(FailoverHold()),
+      derive(LastMove()),
       derive(Attention()),
       derive(LastComparison()),
       derive(SyncProgress()),
@@ -121,14 +125,6 @@ std::vector<Schema> group_schemas() {
       derive(Event()),
       derive(Receipt()),
       derive(TargetAck()),
-      {"Objects", {{"objects", "[Object]"}, {"more", "boolean"}}},
-      derive(ListEntry()),
-      {"Usage", {{"objects", "integer"}, {"bytes", "integer"}}},
-      {"Link", {{"url", "string"}}},
-      {"Buckets", {{"buckets", "[Bucket]"}}},
-      derive(objects::BucketInfo()),
-      {"AccessKeys", {{"keys", "[AccessKey]"}}},
-      derive(objects::KeyInfo()),
       derive(JobStatus()),
       derive(TargetJob()),
       {"Added", {{"note", "string"}}},
@@ -149,6 +145,21 @@ std::vector<Schema> group_schemas() {
       derive(TargetSync()),
       derive(DrillReport()),
       derive(StoreDrill())};
+}
+
+std::vector<Schema> object_schemas() {
+  return {{"Objects", {{"objects", "[Object]"}, {"more", "boolean"}}},
+          derive(ListEntry()),
+          {"Usage", {{"objects", "integer"}, {"bytes", "integer"}}},
+          {"Link", {{"url", "string"}}},
+          {"Locations", {{"locations", "[Location]"}}},
+          derive(repair::ObjectLocation()),
+          derive(repair::DeletedPage()),
+          {"Buckets", {{"buckets", "[Bucket]"}}},
+          derive(objects::BucketInfo()),
+          derive(objects::BucketSettings(), replica::VersioningPolicy()),
+          {"AccessKeys", {{"keys", "[AccessKey]"}}},
+          derive(objects::KeyInfo())};
 }
 
 /// Adds a keyword to `schema`. Wraps a $ref in allOf, because siblings of a $ref are ignored.
@@ -176,6 +187,7 @@ const std::vector<Schema>& schemas() {
     std::vector<Schema> result = system_schemas();
     std::ranges::move(postgres_schemas(), std::back_inserter(result));
     std::ranges::move(group_schemas(), std::back_inserter(result));
+    std::ranges::move(object_schemas(), std::back_inserter(result));
     return result;
   }();
   return all;

@@ -2,12 +2,50 @@
 
 #include <fmt/format.h>
 
+#include <array>
+#include <utility>
+
 #include "base/duration.h"
 #include "base/integer.h"
 #include "daemon/postgres_attention.h"
 #include "objects/registry.h"
+#include "repair/locations.h"
+#include "repair/versions.h"
+
+namespace godwit::repair {
+
+Shape shape_of(const DeletedPage& page) {
+  return {"Deleted",
+          {{"objects", page.objects, "the last version of each deleted key"},
+           {"folders", page.folders, "subfolders that have deleted keys"},
+           {"next", page.next, "empty on the last page; otherwise pass as `start_after`"}}};
+}
+
+Shape shape_of(const ObjectLocation& location) {
+  return {"Location",
+          {{"store", location.store},
+           {"region", location.region},
+           {"state", location.state, "unknown: the store did not respond"}}};
+}
+
+}  // namespace godwit::repair
 
 namespace godwit::objects {
+
+Shape shape_of(const BucketSettings& /*settings*/, const replica::VersioningPolicy& versioning) {
+  constexpr std::array kStates{"off", "enabled", "suspended"};
+  constexpr std::array kModes{"none", "governance", "compliance"};
+  const replica::DefaultRetention& retention = versioning.retention;
+  return {"BucketSettings",
+          {{"versioning",
+            JsonValue(kStates.at(std::to_underlying(versioning.state)), "off|enabled|suspended")},
+           {"object_lock", versioning.has_lock},
+           {"retention_mode",
+            JsonValue(kModes.at(std::to_underlying(retention.mode)), "none|governance|compliance"),
+            "the default for new versions"},
+           {"retention_days", retention.days},
+           {"retention_years", retention.years}}};
+}
 
 Shape shape_of(const BucketInfo& bucket) {
   const group::Usage usage = bucket.usage.value_or(group::Usage());
@@ -48,6 +86,14 @@ Shape shape_of(const Attention& attention) {
            {"todo", if_any(attention.todo), "suggested action"}}};
 }
 
+Shape shape_of(const LastMove& move) {
+  return {"LastMove",
+          {{"kind", move.kind},
+           {"from", move.from, "the former primary"},
+           {"at", move.at},
+           {"at_risk", or_null(move.at_risk), "writes that only `from` held; null if unknown"}}};
+}
+
 Shape shape_of(const TargetStatus& target, const GroupStatus& status) {
   return shape_of(target).with({{"note", summary_of(target, status), "the target's status as text"},
                                 {"compared", comparison_of(target, status.at),
@@ -59,13 +105,20 @@ Shape shape_of(const GroupStatus& status, const ReplicationConfig& config,
   const auto with_summary = [&](const TargetStatus& target) { return shape_of(target, status); };
   const std::vector<StoreConfig> remote = config.remote_stores();
   const bool is_remote = std::ranges::count(remote, status.primary, &StoreConfig::name) > 0;
-  return shape_of(status).with({{"targets", JsonValue::list_of(status.targets, with_summary)},
-                                {"configured_primary", config.primary.name},
-                                {"primary_remote", is_remote, "another node serves the primary"},
-                                {"attention", attention_of(status, config, last_scan_error),
-                                 "problems that need an operator"},
-                                {"open", true},
-                                {"last_drill", {last_drill, "Drill?"}}});
+  return shape_of(status).with(
+      {{"targets", JsonValue::list_of(status.targets, with_summary)},
+       {"configured_primary", config.primary.name},
+       {"mode", config.mode, "the default for writes"},
+       {"may_degrade", config.on_insufficient_acks == OnInsufficientAcks::degrade,
+        "writes succeed even if too few targets acknowledge them"},
+       {"keep_versions_ms", config.keep_versions, "0: off"},
+       {"last_move",
+        only_if(status.last_move.has_value(), shape_of(status.last_move.value_or(LastMove())))},
+       {"primary_remote", is_remote, "another node serves the primary"},
+       {"attention", attention_of(status, config, last_scan_error),
+        "problems that need an operator"},
+       {"open", true},
+       {"last_drill", {last_drill, "Drill?"}}});
 }
 
 Shape shape_of(const patroni::Promotion& promotion) {

@@ -9,10 +9,26 @@
 #include "node/json_shapes.h"
 #include "patroni/managed_cluster.h"
 
+namespace godwit::replica {
+struct VersioningPolicy;
+}  // namespace godwit::replica
+
+namespace godwit::repair {
+
+struct DeletedPage;
+struct ObjectLocation;
+[[nodiscard]] Shape shape_of(const DeletedPage& page);
+[[nodiscard]] Shape shape_of(const ObjectLocation& location);
+
+}  // namespace godwit::repair
+
 namespace godwit::objects {
 
 struct BucketInfo;
+struct BucketSettings;
 struct KeyInfo;
+[[nodiscard]] Shape shape_of(const BucketSettings& settings,
+                             const replica::VersioningPolicy& versioning);
 [[nodiscard]] Shape shape_of(const BucketInfo& bucket);
 /// Omits the key's secret, unless the caller passes the secret as `new_secret`.
 [[nodiscard]] Shape shape_of(const KeyInfo& info, const std::string& new_secret = "");
@@ -23,6 +39,7 @@ struct KeyInfo;
 namespace godwit::daemon {
 
 [[nodiscard]] Shape shape_of(const Attention& attention);
+[[nodiscard]] Shape shape_of(const LastMove& move);
 /// Returns a target's JSON fields: those of the library, plus human-readable summaries.
 [[nodiscard]] Shape shape_of(const TargetStatus& target, const GroupStatus& status);
 /// Returns the JSON fields of an open group. `last_drill` comes from `DrillRecord::last`.

@@ -97,5 +97,70 @@ TEST_F(VersionsTest, a_group_without_keep_versions_reports_that_none_are_kept) {
   EXPECT_TRUE(refused.body.contains("keep_versions")) << refused.body;
 }
 
+TEST_F(VersionsTest, deleted_keys_and_folders_are_listed_once_at_any_page_size) {
+  open();
+  for (const std::string key : {"a", "a/1", "a/2", "b/c/1", "b/c/1", "d", "d", "d/~z"}) {
+    put(key, "old");
+    ASSERT_EQ(ask("DELETE", kGroup + "/objects/" + key).status, 200U);
+  }
+  put("live/1", "one");
+  put("live/1", "two");
+  ASSERT_TRUE(settled());
+  using Names = std::multiset<std::string>;
+  const auto deleted = [this](const std::string& query) {
+    Names names;
+    const std::string path = kGroup + "/deleted?" + query + "&start_after=";
+    for (std::string next;;) {
+      const Json page = ask("GET", path + next).json();
+      for (const Json& object : page.at("objects")) names.insert(object["key"].get<std::string>());
+      for (const Json& folder : page.at("folders")) names.insert(folder.get<std::string>());
+      next = page.at("next").get<std::string>();
+      if (next.empty()) return names;
+    }
+  };
+  for (const std::string limit : {"limit=1", "limit=2", "limit=100"}) {
+    EXPECT_EQ(deleted(limit), (Names{"a", "a/", "b/", "d", "d/"}));
+    EXPECT_EQ(deleted(limit + "&prefix=a/"), (Names{"a/1", "a/2"}));
+    EXPECT_EQ(deleted(limit + "&recursive=true"), (Names{"a", "a/1", "a/2", "b/c/1", "d", "d/~z"}));
+  }
+}
+
+TEST_F(VersionsTest, undelete_restores_recent_deletes_and_keeps_existing_objects) {
+  open();
+  for (const char* key : {"f/early", "f/late", "f/rewritten", "g"}) put(key, "old");
+  put("f/late", "last");
+  ASSERT_EQ(ask("DELETE", kGroup + "/objects/f/early").status, 200U);
+  Json order{{"prefix", "f/"}, {"since", moment()}};
+  for (const std::string key : {"f/late", "f/rewritten", "g"}) {
+    ASSERT_EQ(ask("DELETE", kGroup + "/objects/" + key).status, 200U);
+  }
+  put("f/rewritten", "new");
+  EXPECT_EQ(ask("POST", kGroup + "/undelete", order.dump()).json()["steps"].size(), 1U);
+  EXPECT_EQ(ask("GET", kGroup + "/objects/f/late").status, 404U);
+  order["dry_run"] = false;
+  EXPECT_EQ(ask("POST", kGroup + "/undelete", order.dump()).json()["steps"].size(), 1U);
+  EXPECT_EQ(get("f/late"), "last");
+  EXPECT_EQ(get("f/rewritten"), "new");
+  EXPECT_EQ(get("g?version=" + versions("g").at(0)["id"].get<std::string>()), "old");
+  EXPECT_EQ(ask("GET", kGroup + "/objects/g?version=../x").status, 400U);
+}
+
+TEST_F(VersionsTest, locations_tell_current_from_outdated_and_missing_copies) {
+  open();
+  put("k", "one");
+  ASSERT_TRUE(settled());
+  ASSERT_EQ(ask("POST", kGroup + "/targets/b/pause").status, 204U);
+  put("k", "two");
+  put("new", "one");
+  const auto reports = [this](const std::string& key, const std::string& expected) {
+    std::string states;
+    const Json found = ask("GET", kGroup + "/locations?key=" + key).json();
+    for (const Json& each : found.at("locations")) states += each["state"].get<std::string>() + " ";
+    return states == expected;
+  };
+  EXPECT_TRUE(test::eventually(world_, [&] { return reports("k", "current outdated current "); }));
+  EXPECT_TRUE(test::eventually(world_, [&] { return reports("new", "current missing current "); }));
+}
+
 }  // namespace
 }  // namespace godwit::daemon

@@ -75,7 +75,10 @@ void PrimaryMonitor::record_move(const MoveReport& move) {
   hold_.reset();
   if (before.epoch == 0) return;
   health_.record({});  // the new primary was healthy when it was chosen
+  last_move_ = LastMove{MoveKind::switchover, before.primary, node_.world.wall_now(), 0};
   if (before.failovers != monitored_.failovers) {
+    last_move_ = LastMove{MoveKind::failover, before.primary, monitored_.failovers.last};
+    if (move.exact && move.to == monitored_.primary) last_move_->at_risk = move.at_risk.size();
     ++failovers_;
     emit(EventType::failover_triggered, before.primary, "to " + monitored_.primary);
   }
@@ -116,6 +119,11 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
   }
   const WallTime last_failover = role_.state().failovers.last;
   if (last_failover != WallTime()) status.last_failover = last_failover;
+  const std::set<std::string>& fenced = role_.state().fenced;
+  if (is_current()) status.last_move = last_move_;
+  if (!last_move_ && status.last_failover && fenced.size() == 1) {
+    status.last_move = LastMove{MoveKind::failover, *fenced.begin(), last_failover};
+  }
   status.failover_is_paused = role_.state().failover_is_paused;
   if (const auto error = lease_.etcd_error()) status.etcd_error = error->to_string();
 }

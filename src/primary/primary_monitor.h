@@ -48,6 +48,7 @@ class PrimaryMonitor {
   GroupState monitored_;  ///< the next four fields describe `monitored_.primary`
   group::HealthTracker health_;
   bool is_lost_ = false;
+  std::optional<LastMove> last_move_;
   std::optional<FailoverHold> hold_;  ///< why a lost primary is not being replaced
   std::optional<Refusal> refusal_;    ///< set if the last put was rejected
   std::optional<Refusal> blockage_;   ///< see `check_blockage`

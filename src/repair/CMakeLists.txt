@@ -1,5 +1,5 @@
 godwit_add_library(repair
-  SOURCES jobs.cc review.cc sync.cc verify.cc versions.cc
+  SOURCES jobs.cc locations.cc review.cc sync.cc verify.cc versions.cc
   DEPS group
   TESTS direct_writers_test.cc epoch_order_test.cc external_changes_test.cc odd_keys_test.cc review_test.cc
         targets_test.cc versions_test.cc

@@ -79,7 +79,81 @@ Task<void> until_exchanged(const Context& context, Group& stores, replica::Peer&
   co_return co_await follower.progressed().wait_until(context, has_tried_all);
 }
 
-/// The state of one `restore` call.
+/// The state of one `list_deleted` call.
+class DeletedScan {
+ public:
+  /// All arguments must outlive this object.
+  DeletedScan(const Context& context, const Group& stores, const DeletedQuery& query)
+      : context_(context), stores_(stores), query_(query) {}
+
+  Task<DeletedPage> run() {
+    const std::string prefix = std::string(replica::kVersionKeys) + query_.prefix;
+    // A cursor that ends with '/' names a folder that has been reported.
+    std::string& cursor = page_.next = query_.start_after;
+    const auto position = [&cursor] {
+      return std::string(replica::kVersionKeys) + cursor + (cursor.ends_with('/') ? "\xff" : "");
+    };
+    for (std::size_t examined = 0;;) {
+      GODWIT_CO_CHECK(context_.check());
+      const std::string after = position();
+      GODWIT_CO_TRY(const auto rows, co_await home().catalog().rows(prefix, after));
+      if (rows.empty()) break;
+      for (const catalog::CatalogRow& row : rows) {
+        if (row.key <= position()) continue;
+        const bool is_full = page_.objects.size() + page_.folders.size() >= query_.limit;
+        if (is_full || ++examined > kRowsPerStep * query_.limit) co_return std::move(page_);
+        cursor = row.key.substr(replica::kVersionKeys.size());
+        GODWIT_CO_CHECK(co_await examine(row));
+      }
+    }
+    cursor.clear();
+    co_return std::move(page_);
+  }
+
+ private:
+  [[nodiscard]] replica::Replica& home() const { return *stores_.replicas().home().replica; }
+
+  Task<void> examine(const catalog::CatalogRow& row) {
+    const auto version = older_version(row);
+    if (!version || !version->key.starts_with(query_.prefix)) co_return Result<void>();
+    GODWIT_CO_CHECK(co_await load(version->key));
+    if (!deleted_ || deleted_->id != version->id) co_return Result<void>();
+    const std::size_t slash = version->key.find('/', query_.prefix.size());
+    if (query_.depth == Depth::all || slash == std::string::npos) {
+      page_.objects.push_back(*version);
+      co_return Result<void>();
+    }
+    page_.next = page_.folders.emplace_back(version->key.substr(0, slash + 1));
+    // The versions of the key "a" sort among those of the folder "a/", which the scan now skips.
+    GODWIT_CO_CHECK(co_await load(version->key.substr(0, slash)));
+    if (deleted_ && replica::version_key(key_, deleted_->id) > row.key) {
+      page_.objects.push_back(*deleted_);
+    }
+    co_return Result<void>();
+  }
+
+  /// Sets `key_` and `deleted_`.
+  Task<void> load(std::string key) {
+    if (key == key_) co_return Result<void>();
+    key_ = std::move(key);
+    deleted_.reset();
+    if (!check_user_key(key_)) co_return Result<void>();
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await home().catalog().find(key_));
+    if (!state.record.versions.empty()) co_return Result<void>();
+    GODWIT_CO_TRY(const auto all, co_await versions_of(context_, stores_, key_));
+    if (!all.empty() && all.front().replaced) deleted_ = all.front();
+    co_return Result<void>();
+  }
+
+  const Context& context_;
+  const Group& stores_;
+  const DeletedQuery& query_;
+  DeletedPage page_;
+  std::string key_;
+  std::optional<ObjectVersion> deleted_;  ///< the last version of `key_`, if that key is deleted
+};
+
+/// The state of one `restore` or `undelete` call.
 class Restore {
  public:
   /// All arguments must outlive this object.
@@ -97,11 +171,20 @@ class Restore {
     } else {
       GODWIT_CO_CHECK(co_await plan_key());
     }
-    TaskGroup restorers(context_.world().executor());
-    for (std::size_t i = 0; i < kRestorers && !options_.dry_run; ++i)
-      restorers.spawn(execute_steps());
-    co_await restorers.join();
-    co_return std::move(report_);
+    co_return co_await execute();
+  }
+
+  Task<RestoreReport> undelete() {
+    if (options_.start_after.empty()) co_await exchange_feeds();
+    const DeletedQuery query{
+        .prefix = options_.key, .start_after = options_.start_after, .limit = options_.most};
+    GODWIT_CO_TRY(const DeletedPage page, co_await list_deleted(context_, stores_, query));
+    for (const ObjectVersion& version : page.objects) {
+      if (version.replaced >= options_.at) report_.steps.push_back({version.key, version});
+    }
+    report_.next = page.next;
+    precondition_ = Expected();
+    co_return co_await execute();
   }
 
  private:
@@ -255,6 +338,14 @@ class Restore {
     co_return co_await transfer::same_content(context_, home_.store(), kept.info, current.info);
   }
 
+  Task<RestoreReport> execute() {
+    TaskGroup restorers(context_.world().executor());
+    for (std::size_t i = 0; i < kRestorers && !options_.dry_run; ++i)
+      restorers.spawn(execute_steps());
+    co_await restorers.join();
+    co_return std::move(report_);
+  }
+
   /// One of several concurrent workers that execute the planned steps.
   asio::awaitable<void> execute_steps() {
     while (begun_ < report_.steps.size()) {
@@ -266,7 +357,7 @@ class Restore {
   }
 
   Task<void> write(const RestoreStep& step) {
-    WriteOptions write_options;
+    WriteOptions write_options{.expected = precondition_};
     if (!step.version) {
       GODWIT_CO_CHECK(co_await group_.remove(context_, step.key, write_options));
       co_return Result<void>();
@@ -294,8 +385,9 @@ class Restore {
   replica::Replica& home_;
   const RestoreOptions& options_;
   RestoreReport report_;
-  std::size_t rows_ = 0;   ///< catalog rows read by this call
-  std::size_t begun_ = 0;  ///< steps started
+  std::optional<Expected> precondition_;  ///< of every write
+  std::size_t rows_ = 0;                  ///< catalog rows read by this call
+  std::size_t begun_ = 0;                 ///< steps started
 };
 
 }  // namespace
@@ -359,6 +451,29 @@ Task<RestoreReport> restore(const Context& context, GroupInterface& group, Group
   GODWIT_CO_CHECK(co_await stores.replicas().home().replica->trust().until_known(context));
   Restore restore(context, group, stores, options);
   co_return co_await restore.run();
+}
+
+Result<std::string> older_version_key(const std::string& key, const std::string& id) {
+  GODWIT_CHECK(check_user_key(key));
+  if (!replica::is_version_id(id)) return fail(Code::invalid_argument, "'version' is invalid");
+  return replica::version_key(key, id);
+}
+
+Task<DeletedPage> list_deleted(const Context& context, const Group& stores,
+                               const DeletedQuery& query) {
+  replica::Replica& home = *stores.replicas().home().replica;
+  GODWIT_CO_CHECK(co_await home.trust().until_known(context));
+  // The lookup waits until the catalog has committed the deletes that were already acknowledged.
+  GODWIT_CO_CHECK(co_await home.catalog().find_latest(context, query.prefix));
+  DeletedScan scan(context, stores, query);
+  co_return co_await scan.run();
+}
+
+Task<RestoreReport> undelete(const Context& context, GroupInterface& group, Group& stores,
+                             const RestoreOptions& options) {
+  GODWIT_CO_CHECK(check_accepts_copies(stores.replicas().home()));
+  Restore restore(context, group, stores, options);
+  co_return co_await restore.undelete();
 }
 
 }  // namespace godwit::repair

@@ -20,4 +20,29 @@ namespace godwit::repair {
 [[nodiscard]] Task<RestoreReport> restore(const Context& context, group::GroupInterface& group,
                                           group::Group& stores, const RestoreOptions& options);
 
+/// Returns the key of the object that holds the older version `id` of `key`.
+/// Errors: invalid_argument.
+[[nodiscard]] Result<std::string> older_version_key(const std::string& key, const std::string& id);
+
+/// Selects one page of the deleted keys that have a retained version.
+struct DeletedQuery {
+  std::string prefix;
+  Depth depth = Depth::all;      ///< `level` reports each subfolder instead of its keys
+  std::string start_after = {};  ///< `DeletedPage::next`
+  std::size_t limit = 1000;      ///< a call examines up to 100 times as many versions
+};
+struct DeletedPage {
+  std::vector<ObjectVersion> objects;  ///< the last version of each key
+  std::vector<std::string> folders;
+  std::string next;  ///< empty on the last page; earlier pages can have no entries
+};
+/// Lists deleted keys from this node's catalog, whether `keep_versions` or S3 versioning retained
+/// them. Errors: catalog errors; those of the context.
+[[nodiscard]] Task<DeletedPage> list_deleted(const Context& context, const group::Group& stores,
+                                             const DeletedQuery& query);
+/// Writes the last version of the deleted keys below the prefix `options.key` again: of all keys,
+/// or of those deleted since `options.at`. Never overwrites an object. Otherwise like `restore`.
+[[nodiscard]] Task<RestoreReport> undelete(const Context& context, group::GroupInterface& group,
+                                           group::Group& stores, const RestoreOptions& options);
+
 }  // namespace godwit::repair

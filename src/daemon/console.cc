@@ -1,4 +1,4 @@
-#include "daemon/dashboard.h"
+#include "daemon/console.h"
 
 #include <fmt/format.h>
 
@@ -9,8 +9,12 @@
 namespace godwit::daemon {
 namespace {
 
+/// The hash allows the import map in index.html. Image previews are `data:` URLs, which have an
+/// opaque origin.
 constexpr const char* kContentSecurityPolicy =
-    "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+    "default-src 'self'; script-src 'self' 'sha256-XvxFRYhRGCNcI3fNfwOilt1A2xMCF6N1QIMtXY72YIE='; "
+    "img-src 'self' data:; object-src 'none'; frame-src 'none'; base-uri 'none'; "
+    "form-action 'none'; frame-ancestors 'none'";
 
 const char* media_type_of(std::string_view name) {
   if (name.ends_with(".html")) return "text/html; charset=utf-8";
@@ -31,8 +35,8 @@ bool accepts_gzip(std::string_view accepted) {
 Task<Reply> send_asset(Call& call, std::string_view name) {
   const Asset* asset = find_asset(name);
   if (asset == nullptr) {
-    co_return fail(Error(Code::not_found, fmt::format("the dashboard has no file '{}'", name))
-                       .with_hint("open the dashboard at /"));
+    co_return fail(Error(Code::not_found, fmt::format("the console has no file '{}'", name))
+                       .with_hint("open the console at /"));
   }
   http::ServerResponse response = asset_response(*asset, call.exchange.head().headers);
   response.headers.set("X-Request-Id", call.id);
@@ -74,18 +78,18 @@ http::ServerResponse asset_response(const Asset& asset, const http::Headers& req
   return response;
 }
 
-std::vector<Route> dashboard_routes() {
+std::vector<Route> console_routes() {
   return {{.method = "GET",
            .path = "/",
            .access = Access::open,
            .handler = serve_index,
-           .summary = "The dashboard",
+           .summary = "The console",
            .response = "text/html"},
           {.method = "GET",
-           .path = "/dashboard/{file}",
+           .path = "/console/{file}",
            .access = Access::open,
            .handler = serve_asset,
-           .summary = "A file of the dashboard",
+           .summary = "A file of the console",
            .response = "*/*"}};
 }
 

@@ -5,7 +5,7 @@
 
 #include "http/server.h"
 
-// The dashboard's files (web/), which are embedded in the binary.
+// The console's files (web/), which are embedded in the binary.
 namespace godwit::daemon {
 
 /// One embedded file.
