@@ -98,4 +98,24 @@ Task<Usage> LocalView::usage(const Context& context, const std::string& prefix) 
   co_return co_await catalog.usage(context, prefix);
 }
 
+bool LocalView::has_single_writer() const {
+  return replicas_.roles().has_primary || replicas_.options().remote.empty();
+}
+
+bool LocalView::is_writer() const {
+  return !replicas_.roles().has_primary || replicas_.home().name() == replicas_.roles().primary;
+}
+
+Result<void> LocalView::check_complete() const {
+  for (const Member* const member : replicas_.members()) {
+    if (member->replica->is_target() || (!member->lacks_keys && knows_records(member))) continue;
+    return fail(Code::unavailable, "store '" + member->name() + "' is still syncing");
+  }
+  for (const replica::Peer* const peer : replicas_.peers()) {
+    if (!replicas_.is_fenced(peer->name())) continue;
+    return fail(Code::unavailable, "the former primary '" + peer->name() + "' has not rejoined");
+  }
+  return {};
+}
+
 }  // namespace godwit::group

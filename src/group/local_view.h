@@ -47,6 +47,14 @@ class LocalView {
   /// Returns the versioning policy for `key`. Usually performs no I/O.
   [[nodiscard]] Task<replica::VersioningPolicy> versioning(const std::string& key) const;
 
+  /// Returns true if one node orders all writes, so that the group supports conditional writes.
+  [[nodiscard]] bool has_single_writer() const;
+  /// Returns true if this node has the primary, or if the group has no primary.
+  [[nodiscard]] bool is_writer() const;
+  /// Checks that the stores that accept this node's writes know all keys. Errors: unavailable
+  /// during their initial sync, and while a former primary may hold writes that they lack.
+  [[nodiscard]] Result<void> check_complete() const;
+
  private:
   const ReplicaSet& replicas_;
 };
