@@ -22,8 +22,9 @@ constexpr std::chrono::seconds kMaxPresignedLifetime = std::chrono::days(7);
 
 /// Query parameters that SigV2 covers, in addition to "response-*". The other SigV2 subresources
 /// are rejected as not implemented.
-constexpr std::array<std::string_view, 7> kSubresources = {
-    "delete", "location", "partNumber", "tagging", "uploadId", "uploads", "versioning"};
+constexpr std::array<std::string_view, 12> kSubresources = {
+    "delete",  "legal-hold", "location", "object-lock", "partNumber", "retention",
+    "tagging", "uploadId",   "uploads",  "versionId",   "versioning", "versions"};
 
 /// Parses "20130524T000000Z".
 std::optional<WallTime> parse_amz_date(std::string_view text) {

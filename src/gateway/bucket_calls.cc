@@ -1,39 +1,16 @@
 #include <algorithm>
 
+#include "base/text.h"
 #include "base/timestamp.h"
 #include "base/utf8.h"
 #include "gateway/call.h"
+#include "gateway/version_calls.h"
 #include "http/url.h"
 
 namespace godwit::gateway {
 namespace {
 
 bool is_list_v2(const Request& request) { return request.parameter("list-type") == "2"; }
-
-S3Result<PageQuery> page_query_of(const Request& request) {
-  const auto parameter = [&](std::string_view name) {
-    return std::string(request.parameter(name).value_or(""));
-  };
-  GODWIT_TRY(const Bytes max_entries, integer_parameter(request, "max-keys", kMaxPageSize));
-  PageQuery query{.prefix = parameter("prefix"),
-                  .delimiter = parameter("delimiter"),
-                  .after = parameter(is_list_v2(request) ? "start-after" : "marker"),
-                  .max_entries = std::min<std::size_t>(max_entries, kMaxPageSize)};
-  if (const std::string token = parameter("continuation-token"); !token.empty()) {
-    const auto after = from_hex(token);
-    if (!after) return refuse(kInvalidArgument, "the continuation token is invalid");
-    query.after = *after;
-  }
-  for (const std::string* const text : {&query.prefix, &query.delimiter, &query.after}) {
-    if (!is_utf8(*text) || text->contains('\0')) {
-      return refuse(kInvalidArgument, "prefix, delimiter and marker must be UTF-8 without NUL");
-    }
-  }
-  if (request.parameter("encoding-type").value_or("url") != "url") {
-    return refuse(kInvalidArgument, "encoding-type must be 'url'");
-  }
-  return query;
-}
 
 /// Adds the pagination fields for the current page and the next page.
 void add_markers(XmlWriter& xml, const Request& request, const ListPage& page) {
@@ -53,10 +30,6 @@ void add_markers(XmlWriter& xml, const Request& request, const ListPage& page) {
   if (page.is_truncated) xml.add("NextContinuationToken", to_hex(as_bytes(last)));
 }
 
-void add_owner(XmlWriter& xml) {
-  xml.open("Owner").add("ID", "godwit").add("DisplayName", "godwit").close();
-}
-
 void add_entries(XmlWriter& xml, const Request& request, const ListPage& page) {
   const bool has_owner = !is_list_v2(request) || request.parameter("fetch-owner") == "true";
   for (const ListEntry& entry : page.entries) {
@@ -74,6 +47,35 @@ void add_entries(XmlWriter& xml, const Request& request, const ListPage& page) {
 }
 
 }  // namespace
+
+S3Result<PageQuery> page_query_of(const Request& request, std::string_view marker) {
+  const auto parameter = [&](std::string_view name) {
+    return std::string(request.parameter(name).value_or(""));
+  };
+  GODWIT_TRY(const Bytes max_entries, integer_parameter(request, "max-keys", kMaxPageSize));
+  PageQuery query{.prefix = parameter("prefix"),
+                  .delimiter = parameter("delimiter"),
+                  .after = parameter(marker),
+                  .max_entries = std::min<std::size_t>(max_entries, kMaxPageSize)};
+  if (const std::string token = parameter("continuation-token"); !token.empty()) {
+    const auto after = from_hex(token);
+    if (!after) return refuse(kInvalidArgument, "the continuation token is invalid");
+    query.after = *after;
+  }
+  for (const std::string* const text : {&query.prefix, &query.delimiter, &query.after}) {
+    if (!is_utf8(*text) || text->contains('\0')) {
+      return refuse(kInvalidArgument, "prefix, delimiter and marker must be UTF-8 without NUL");
+    }
+  }
+  if (request.parameter("encoding-type").value_or("url") != "url") {
+    return refuse(kInvalidArgument, "encoding-type must be 'url'");
+  }
+  return query;
+}
+
+void add_owner(XmlWriter& xml) {
+  xml.open("Owner").add("ID", "godwit").add("DisplayName", "godwit").close();
+}
 
 std::string encode_listed_name(const Request& request, std::string_view name) {
   if (!request.query.contains("encoding-type")) return std::string(name);
@@ -96,6 +98,13 @@ Reply list_buckets(const Call& call) {
 }
 
 Reply create_bucket(const Call& call) {
+  const auto lock_header = call.request.headers.find("x-amz-bucket-object-lock-enabled");
+  const bool wants_lock = equals_ignoring_case(lock_header.value_or(""), "true");
+  if (wants_lock) {
+    const Action action = iam("PutBucketObjectLockConfiguration");
+    GODWIT_CO_CHECK(co_await call.authorize(action, call.request.bucket, ""));
+    GODWIT_CO_CHECK(call.buckets.check_lock_support(call.request.bucket));
+  }
   // Discard the body, which names a region: a bucket exists in every region that has a replica.
   GODWIT_CO_CHECK(co_await read_document(call));
   // Creating an existing bucket succeeds, as in us-east-1. Some clients do so before each upload,
@@ -104,9 +113,15 @@ Reply create_bucket(const Call& call) {
   if (created) {
     created = co_await call.buckets.create(call.request.bucket, call.id);
   } else if (co_await call.bucket()) {
-    created = {};
+    created = refuse(kBucketExists, "the bucket already exists");
   }
   if (!created && created.error().code != kBucketExists) co_return std::unexpected(created.error());
+  if (wants_lock) {
+    GODWIT_CO_CHECK(created);  // success would claim that an existing bucket has object lock
+    GODWIT_CO_TRY(const Bucket bucket, co_await call.bucket());
+    GODWIT_CO_CHECK(co_await set_versioning(bucket, Versioning::enabled));
+    GODWIT_CO_CHECK(co_await enable_object_lock(bucket, {}));
+  }
   http::ServerResponse response = call.response();
   response.headers.add("Location", "/" + call.request.bucket);
   co_return response;
@@ -132,16 +147,11 @@ Reply get_location(const Call& call) {
   co_return call.xml_response(xml.finish());
 }
 
-/// Always reports an unversioned bucket, even if godwit retains old versions (`keep_versions`).
-Reply get_versioning(const Call& call) {
-  GODWIT_CO_CHECK(co_await call.bucket());
-  co_return call.xml_response(XmlWriter("VersioningConfiguration").finish());
-}
-
 Reply list_objects(const Call& call) {
   const Request& request = call.request;
   GODWIT_CO_TRY(const Bucket bucket, co_await call.bucket());
-  GODWIT_CO_TRY(const PageQuery query, page_query_of(request));
+  GODWIT_CO_TRY(const PageQuery query,
+                page_query_of(request, is_list_v2(request) ? "start-after" : "marker"));
   GODWIT_CO_TRY(const ListPage page, co_await bucket.list(query));
   XmlWriter xml("ListBucketResult");
   xml.add("Name", request.bucket).add("Prefix", encode_listed_name(request, query.prefix));

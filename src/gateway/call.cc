@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "gateway/object_headers.h"
+#include "objects/versions.h"
 #include "world/signal.h"
 
 namespace godwit::gateway {
@@ -24,8 +25,8 @@ Task<void> send_heartbeat(const Call& call) {
 }
 
 /// Sends heartbeats until `context` is cancelled or the client disconnects.
-asio::awaitable<void> send_heartbeats(const Call& call, Context context) {
-  while (co_await context.sleep(kHeartbeatInterval)) {
+asio::awaitable<void> send_heartbeats(const Call& call, Context context, Duration delay) {
+  while (co_await context.sleep(kHeartbeatInterval + std::exchange(delay, {}))) {
     if (!co_await send_heartbeat(call)) break;
   }
 }
@@ -47,7 +48,9 @@ http::ServerResponse with_document(http::ServerResponse response, const std::str
 }
 
 http::ServerResponse Call::response(unsigned status) const {
-  return new_response(world, id, status);
+  http::ServerResponse result = new_response(world, id, status);
+  for (const auto& [name, value] : headers.fields()) result.headers.add(name, value);
+  return result;
 }
 
 http::ServerResponse Call::xml_response(const std::string& document) const {
@@ -70,10 +73,10 @@ S3Task<Document> read_document(const Call& call) {
   co_return Document{std::move(text), std::move(memory)};
 }
 
-Reply reply_when_done(const Call& call, S3Task<std::string> work) {
+Reply reply_when_done(const Call& call, S3Task<std::string> work, Duration delay) {
   CancelSource done;
   TaskGroup heartbeats(call.world.executor());
-  heartbeats.spawn(send_heartbeats(call, Context(call.world).with_cancel(done.token())));
+  heartbeats.spawn(send_heartbeats(call, Context(call.world).with_cancel(done.token()), delay));
   const S3Result<std::string> document = co_await std::move(work);
   done.cancel();
   co_await heartbeats.join();
@@ -110,14 +113,16 @@ Reply serve_setting(const Call& call, BucketSetting setting) {
 S3Task<Object> resolve_object(const Call& call) {
   GODWIT_CO_TRY(Bucket bucket, co_await call.bucket());
   GODWIT_CO_TRY(std::string key, bucket.key_of(call.request.key));
-  co_return Object{std::move(bucket), std::move(key)};
+  const auto version = call.request.parameter("versionId");
+  if (version) GODWIT_CO_CHECK(check_version_id(*version));
+  co_return Object{std::move(bucket), std::move(key), std::string(version.value_or(""))};
 }
 
 S3Task<std::optional<Expected>> write_precondition(const Call& call, const Object& object) {
   const auto none_match = call.request.headers.find("if-none-match");
   const auto match = call.request.headers.find("if-match");
   if (!none_match && !match) co_return std::nullopt;
-  if (none_match && (*none_match != "*" || match || call.request.method == "DELETE")) {
+  if (none_match && (*none_match != "*" || match)) {
     co_return refuse(kNotImplemented,
                      "writes support either If-Match or, for puts, If-None-Match: *");
   }
@@ -136,14 +141,20 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
   GODWIT_CO_TRY(const ObjectName name,
                 parse_copy_source(headers.find("x-amz-copy-source").value_or("")));
   call.record.source = fmt::format("{}/{}", name.bucket, name.key);
-  GODWIT_CO_CHECK(co_await call.authorize(iam("GetObject"), name.bucket, name.key));
+  const Action action = iam("GetObject").on_version(name.version_id.value_or(""));
+  GODWIT_CO_CHECK(co_await call.authorize(action, name.bucket, name.key));
   GODWIT_CO_TRY(Bucket bucket, co_await call.buckets.find(name.bucket, call.id));
   GODWIT_CO_TRY(const std::string key, bucket.key_of(name.key));
   bucket.reads.range = range;
   GODWIT_CO_TRY(AdmissionControl::Share stream, call.admission.for_download(call.holder()));
-  const Object object{bucket, key};
+  if (name.version_id) GODWIT_CO_CHECK(check_version_id(*name.version_id));
+  const Object object{bucket, key, name.version_id.value_or("")};
+  const S3Code missing = name.version_id ? kNoSuchVersion : kNoSuchKey;
   auto read = co_await object.open(bucket.context, std::nullopt);
-  GODWIT_CO_TRY(group::ReadResult source, map_error(std::move(read), Code::not_found, kNoSuchKey));
+  GODWIT_CO_TRY(group::ReadResult source, map_error(std::move(read), Code::not_found, missing));
+  if (!source.object.info.label.empty()) {
+    call.headers.add("x-amz-copy-source-version-id", version_of(source).id);
+  }
   if (evaluate_conditions(headers, "x-amz-copy-source-", source.object.info) !=
       ConditionResult::met) {
     co_return refuse(kPreconditionFailed, "a precondition on the copy source failed");

@@ -28,7 +28,8 @@ struct Call {
   const Request& request;
   const AccessKey& signer;  ///< the access key that signed the request
   Payload& payload;
-  AccessRecord& record;  ///< operations add the details that only they know
+  AccessRecord& record;    ///< operations add the details that only they know
+  http::Headers& headers;  ///< added to the response, even if that is an error
 
   [[nodiscard]] AdmissionControl::Holder holder() const { return {signer.id, exchange}; }
   /// Returns a response with the common headers and no body.
@@ -83,10 +84,11 @@ struct Document {
 
 /// Responds with the XML document that `work` produces. If `work` is slow, sends status 200 early
 /// and then periodic spaces to keep the client from timing out. An error is then reported in the
-/// body, as S3 does.
-[[nodiscard]] Reply reply_when_done(const Call& call, S3Task<std::string> work);
+/// body, as S3 does. `delay` postpones the early status.
+[[nodiscard]] Reply reply_when_done(const Call& call, S3Task<std::string> work,
+                                    Duration delay = {});
 
-/// Returns the object that a request addresses.
+/// Returns the object or the version that a request addresses.
 [[nodiscard]] S3Task<Object> resolve_object(const Call& call);
 
 /// Converts a write's `If-Match` or `If-None-Match` to a precondition. `If-Match` costs a HEAD.
@@ -114,8 +116,10 @@ template <const BucketSetting& Setting>
 [[nodiscard]] Reply head_bucket(const Call& call);
 [[nodiscard]] Reply delete_bucket(const Call& call);
 [[nodiscard]] Reply get_location(const Call& call);
-[[nodiscard]] Reply get_versioning(const Call& call);
 [[nodiscard]] Reply list_objects(const Call& call);
+/// Parses the parameters of a listing. `marker` names the parameter with the last key listed.
+[[nodiscard]] S3Result<PageQuery> page_query_of(const Request& request, std::string_view marker);
+void add_owner(XmlWriter& xml);
 /// Encodes a key or prefix for a listing, according to `encoding-type`.
 [[nodiscard]] std::string encode_listed_name(const Request& request, std::string_view name);
 
@@ -123,6 +127,8 @@ template <const BucketSetting& Setting>
 [[nodiscard]] Reply get_object(const Call& call);  ///< also HeadObject
 [[nodiscard]] Reply get_tags(const Call& call);
 [[nodiscard]] Reply put_object(const Call& call);  ///< also CopyObject
+
+// delete_calls.cc
 [[nodiscard]] Reply delete_object(const Call& call);
 [[nodiscard]] Reply delete_objects(const Call& call);
 

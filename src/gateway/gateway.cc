@@ -63,12 +63,14 @@ asio::awaitable<void> Gateway::handle(http::Exchange& exchange) {
   const http::RequestHead& head = exchange.head();
   AccessRecord record{
       .time = world_.wall_now(), .request_id = new_request_id(), .address = head.peer};
-  S3Result<http::ServerResponse> reply = co_await serve(exchange, record);
+  http::Headers headers;
+  S3Result<http::ServerResponse> reply = co_await serve(exchange, record, headers);
   std::string cause;
   if (!reply) {
     record.error = reply.error().code.name;
     cause = reply.error().to_error().to_string();
     reply = error_response(reply.error(), record.request_id);
+    for (const auto& [name, value] : headers.fields()) reply->headers.add(name, value);
   }
   record.status = reply->status;
   log_request(head, record, cause);
@@ -101,7 +103,7 @@ S3Result<Gateway::SignedRequest> Gateway::authenticate(const http::RequestHead& 
   return forwarded ? authenticate_for(forwarded->substr(0, forwarded->find(','))) : signed_request;
 }
 
-Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record) {
+Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record, http::Headers& headers) {
   S3Result<SignedRequest> signed_request = authenticate(exchange.head());
   const bool is_unknown_key = !signed_request && signed_request.error().code == kInvalidAccessKey;
   if (is_unknown_key && !registry_.keys().is_loaded()) {
@@ -133,7 +135,8 @@ Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record) {
                   request,
                   key,
                   *payload,
-                  record};
+                  record,
+                  headers};
   GODWIT_CO_CHECK(co_await authorize_route(call, *route));
   S3Result<http::ServerResponse> reply = co_await route->handler(call);
   record.bytes_received = payload->bytes_read();

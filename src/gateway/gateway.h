@@ -45,7 +45,7 @@ class Gateway {
 
   [[nodiscard]] asio::awaitable<void> handle(http::Exchange& exchange);
   [[nodiscard]] S3Result<SignedRequest> authenticate(const http::RequestHead& head);
-  [[nodiscard]] Reply serve(http::Exchange& exchange, AccessRecord& record);
+  [[nodiscard]] Reply serve(http::Exchange& exchange, AccessRecord& record, http::Headers& headers);
   [[nodiscard]] http::ServerResponse error_response(const S3Error& error, const std::string& id);
   [[nodiscard]] std::string new_request_id();
   void log_request(const http::RequestHead& head, const AccessRecord& record,

@@ -7,6 +7,7 @@
 #include "base/timestamp.h"
 #include "gateway/call.h"
 #include "gateway/object_headers.h"
+#include "gateway/version_calls.h"
 #include "world/signal.h"
 
 namespace godwit::gateway {
@@ -14,7 +15,6 @@ namespace {
 
 /// Buffer size for response bodies. A smaller body is buffered whole instead of streamed.
 constexpr std::size_t kBufferSize = 256 * kKiB;
-constexpr std::size_t kConcurrentDeletes = 32;
 constexpr Bytes kMaxCopySize = 5 * kGiB;
 
 template <class T>
@@ -119,54 +119,9 @@ S3Task<std::string> copy_object(const Call& call, const Object& object, WriteOpt
                      "a switchover or another write has interrupted the copy: send it again");
   }
   GODWIT_CO_TRY(const Receipt receipt, std::move(written));
+  add_version_header(call, receipt);
   XmlWriter xml("CopyObjectResult");
   xml.add("LastModified", timestamp(receipt.version.time.wall())).add("ETag", quoted(receipt.etag));
-  co_return xml.finish();
-}
-
-S3Task<void> remove_object(const Call& call, const Bucket& bucket, const std::string& name,
-                           const WriteOptions& options) {
-  GODWIT_CO_CHECK(co_await call.authorize(iam("DeleteObject"), call.request.bucket, name));
-  GODWIT_CO_TRY(std::string key, bucket.key_of(name));
-  const Object object{bucket, std::move(key)};
-  const Context context = bucket.operation_context();
-  GODWIT_CO_CHECK(co_await object.remove(context, options));
-  co_return S3Result<void>();
-}
-
-/// Work queue shared by the coroutines of one DeleteObjects request.
-struct DeleteQueue {
-  const Bucket& bucket;
-  const std::vector<std::string>& keys;
-  std::vector<S3Result<void>> outcomes;
-  std::size_t next = 0;
-};
-
-asio::awaitable<void> remove_worker(const Call& call, DeleteQueue& queue) {
-  const WriteOptions options;
-  while (queue.next < queue.keys.size()) {
-    const std::size_t i = queue.next++;
-    auto outcome = co_await remove_object(call, queue.bucket, queue.keys[i], options);
-    queue.outcomes[i] = std::move(outcome);
-  }
-}
-
-S3Task<std::string> remove_all(const Call& call, const Bucket& bucket,
-                               const DeleteRequest& requested) {
-  DeleteQueue queue{bucket, requested.keys, std::vector<S3Result<void>>(requested.keys.size())};
-  TaskGroup workers(call.world.executor());
-  for (std::size_t i = 0; i < kConcurrentDeletes; ++i) workers.spawn(remove_worker(call, queue));
-  co_await workers.join();
-  XmlWriter xml("DeleteResult");
-  for (std::size_t i = 0; i < requested.keys.size(); ++i) {
-    const S3Result<void>& outcome = queue.outcomes[i];
-    if (outcome) call.record.deleted.push_back(requested.keys[i]);
-    if (outcome && requested.is_quiet) continue;
-    xml.open(outcome ? "Deleted" : "Error").add("Key", requested.keys[i]);
-    if (!outcome)
-      xml.add("Code", outcome.error().code.name).add("Message", outcome.error().message);
-    xml.close();
-  }
   co_return xml.finish();
 }
 
@@ -184,12 +139,14 @@ Reply get_object(const Call& call) {
   const auto read = [&] {
     return is_head ? object.head(context) : object.open(context, requested);
   };
-  GODWIT_CO_TRY(GetResult got, object_of(co_await read()));
-  if (requested && is_if_range_stale(request, got.info)) {
+  Result<group::ReadResult> found = co_await read();
+  if (found && requested && is_if_range_stale(request, found->object.info)) {
     requested.reset();
-    got.body.reset();
-    GODWIT_CO_TRY(got, object_of(co_await read()));
+    found->object.body.reset();
+    found = co_await read();
   }
+  GODWIT_CO_TRY(const auto version, co_await describe_version(call, object, std::move(found)));
+  const GetResult& got = version.object;
   const ConditionResult conditions = evaluate_conditions(request.headers, "", got.info);
   if (conditions == ConditionResult::failed)
     co_return refuse(kPreconditionFailed, "a precondition failed");
@@ -225,11 +182,12 @@ Reply put_object(const Call& call) {
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
   WriteOptions options;
   GODWIT_CO_TRY(options.metadata, metadata_of(call.request));
+  GODWIT_CO_TRY(options.history, co_await requested_lock(call, object));
   GODWIT_CO_TRY(options.expected, co_await write_precondition(call, object));
   if (call.request.headers.find("x-amz-copy-source")) {
     call.record.operation = "CopyObject";
     auto work = copy_object(call, object, std::move(options));
-    co_return co_await reply_when_done(call, std::move(work));
+    co_return co_await reply_with_version(call, object, std::move(work));
   }
   GODWIT_CO_TRY(const Bytes size, call.payload.size());
   transfer::Incoming body{
@@ -238,23 +196,8 @@ Reply put_object(const Call& call) {
   GODWIT_CO_TRY(const AdmissionControl::Share admission,
                 co_await call.admission.for_put(call.holder(), body));
   GODWIT_CO_TRY(const Receipt receipt, co_await call.uploads.put(object, body, options));
+  add_version_header(call, receipt);
   co_return call.upload_response(receipt.etag);
-}
-
-Reply delete_object(const Call& call) {
-  GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
-  WriteOptions options;
-  GODWIT_CO_TRY(options.expected, co_await write_precondition(call, object));
-  GODWIT_CO_CHECK(co_await remove_object(call, object.bucket, call.request.key, options));
-  co_return call.response(204);
-}
-
-Reply delete_objects(const Call& call) {
-  GODWIT_CO_TRY(const Bucket bucket, co_await call.bucket());
-  GODWIT_CO_TRY(const Document body, co_await read_document(call));
-  GODWIT_CO_TRY(const DeleteRequest requested, parse_deletions(body.text));
-  GODWIT_CO_TRY(const std::string document, co_await remove_all(call, bucket, requested));
-  co_return call.xml_response(document);
 }
 
 }  // namespace godwit::gateway

@@ -90,10 +90,15 @@ S3Result<Request> parse_request(const http::RequestHead& head, std::string_view 
 }
 
 S3Result<ObjectName> parse_copy_source(std::string_view text) {
-  if (text.contains("?versionId="))
-    return refuse(kNotImplemented, "copying a specific version is not supported");
+  constexpr std::string_view kVersion = "?versionId=";
+  std::optional<std::string> version_id;
+  if (const std::size_t end = text.rfind(kVersion); end != std::string_view::npos) {
+    version_id = text.substr(end + kVersion.size());
+    text = text.substr(0, end);
+  }
   GODWIT_TRY(const std::string path, decoded(text.substr(text.starts_with('/')), Plus::itself));
   ObjectName name = split_name(path);
+  name.version_id = std::move(version_id);
   if (!name.bucket.empty() && !name.key.empty()) return name;
   return refuse(kInvalidArgument, "x-amz-copy-source is not BUCKET/KEY");
 }

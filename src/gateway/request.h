@@ -40,6 +40,7 @@ struct Request {
 struct ObjectName {
   std::string bucket;
   std::string key;
+  std::optional<std::string> version_id = {};
 };
 [[nodiscard]] S3Result<ObjectName> parse_copy_source(std::string_view text);
 

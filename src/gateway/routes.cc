@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "gateway/call.h"
+#include "gateway/version_calls.h"
 
 namespace godwit::gateway {
 namespace {
@@ -18,7 +19,7 @@ constexpr std::string_view kUploadListParameters =
     "prefix delimiter max-uploads key-marker upload-id-marker encoding-type";
 constexpr std::string_view kReadParameters =
     "response-content-type response-cache-control response-content-disposition "
-    "response-content-encoding response-content-language response-expires";
+    "response-content-encoding response-content-language response-expires versionId";
 /// Query parameters allowed on any request: those of SigV2, and the operation name that SDKs add.
 constexpr std::string_view kCommonParameters = "AWSAccessKeyId Expires Signature x-id";
 
@@ -31,6 +32,22 @@ constexpr std::array kRoutes = std::to_array<Route>({
     {"GetBucketLocation", "GET", Level::bucket, "location", iam("GetBucketLocation"), get_location},
     {"GetBucketVersioning", "GET", Level::bucket, "versioning", iam("GetBucketVersioning"),
      get_versioning},
+    {"PutBucketVersioning", "PUT", Level::bucket, "versioning", iam("PutBucketVersioning"),
+     put_versioning},
+    {"GetObjectLockConfiguration", "GET", Level::bucket, "object-lock",
+     iam("GetBucketObjectLockConfiguration"), get_lock_configuration},
+    {"PutObjectLockConfiguration", "PUT", Level::bucket, "object-lock",
+     iam("PutBucketObjectLockConfiguration"), put_lock_configuration},
+    {"ListObjectVersions", "GET", Level::bucket, "versions", iam("ListBucketVersions"),
+     list_object_versions, "prefix delimiter max-keys key-marker version-id-marker encoding-type"},
+    {"GetObjectRetention", "GET", Level::object, "retention", iam("GetObjectRetention"),
+     get_retention, "versionId"},
+    {"PutObjectRetention", "PUT", Level::object, "retention", iam("PutObjectRetention"),
+     put_retention, "versionId"},
+    {"GetObjectLegalHold", "GET", Level::object, "legal-hold", iam("GetObjectLegalHold"),
+     get_legal_hold, "versionId"},
+    {"PutObjectLegalHold", "PUT", Level::object, "legal-hold", iam("PutObjectLegalHold"),
+     put_legal_hold, "versionId"},
     {"ListMultipartUploads", "GET", Level::bucket, "uploads", iam("ListBucketMultipartUploads"),
      list_uploads, kUploadListParameters},
     {"ListObjects", "GET", Level::bucket, "", iam("ListBucket"), list_objects, kListParameters},
@@ -43,11 +60,12 @@ constexpr std::array kRoutes = std::to_array<Route>({
      complete_upload},
     {"AbortMultipartUpload", "DELETE", Level::object, "uploadId", iam("AbortMultipartUpload"),
      abort_upload},
-    {"GetObjectTagging", "GET", Level::object, "tagging", iam("GetObjectTagging"), get_tags},
+    {"GetObjectTagging", "GET", Level::object, "tagging", iam("GetObjectTagging"), get_tags,
+     "versionId"},
     {"GetObject", "GET", Level::object, "", iam("GetObject"), get_object, kReadParameters},
     {"HeadObject", "HEAD", Level::object, "", iam("GetObject"), get_object, kReadParameters},
     {"PutObject", "PUT", Level::object, "", iam("PutObject"), put_object},
-    {"DeleteObject", "DELETE", Level::object, "", iam("DeleteObject"), delete_object},
+    {"DeleteObject", "DELETE", Level::object, "", iam("DeleteObject"), delete_object, "versionId"},
 });
 
 /// The prefix of a header that requests an unsupported feature.
@@ -58,11 +76,10 @@ struct UnsupportedHeader {
 constexpr std::array kUnsupportedHeaders = std::to_array<UnsupportedHeader>({
     {"x-amz-acl", "private bucket-owner-full-control"},
     {"x-amz-storage-class", "STANDARD"},
-    {"x-amz-bucket-object-lock-enabled", "false False"},
+    {"x-amz-bucket-object-lock-enabled", "false False true True"},
     {"x-amz-copy-source-server-side-"},
     {"x-amz-grant-"},
-    {"x-amz-if-match-"},
-    {"x-amz-object-lock-"},
+    {"x-amz-if-match-initiated-time"},
     {"x-amz-rename-"},
     {"x-amz-server-side-encryption"},
     {"x-amz-website-redirect-location"},
@@ -82,12 +99,7 @@ S3Result<void> check_supported(const Request& request, const Route& route) {
                               contains_word(kCommonParameters, name) ||
                               lower(name).starts_with("x-amz-");
     if (is_supported) continue;
-    const char* const advice =
-        name.starts_with("version")
-            ? "; use the group's keep_versions setting and `godwit restore` for older versions"
-            : "";
-    return refuse(kNotImplemented,
-                  fmt::format("godwit does not support '?{}' here{}", name, advice));
+    return refuse(kNotImplemented, fmt::format("godwit does not support '?{}' here", name));
   }
   for (const auto& [name, value] : request.headers.fields()) {
     const auto is_violated = [&](const UnsupportedHeader& rule) {

@@ -8,6 +8,7 @@
 #include "base/timestamp.h"
 #include "gateway/call.h"
 #include "gateway/object_headers.h"
+#include "gateway/version_calls.h"
 #include "store/s3/s3_headers.h"
 
 namespace godwit::gateway {
@@ -68,11 +69,12 @@ S3Task<std::string> complete(const Call& call, const OpenUpload& upload,
     request.size = s3::to_size(*declared);
     if (!request.size) co_return refuse(kInvalidRequest, "x-amz-mp-object-size is not a number");
   }
-  GODWIT_CO_TRY(const std::string etag,
+  GODWIT_CO_TRY(const Receipt receipt,
                 co_await call.uploads.complete(upload.object.bucket, upload.id, request));
+  add_version_header(call, receipt);
   XmlWriter xml("CompleteMultipartUploadResult");
   xml.add("Location", call.request.raw_path).add("Bucket", call.request.bucket);
-  xml.add("Key", call.request.key).add("ETag", quoted(etag));
+  xml.add("Key", call.request.key).add("ETag", quoted(receipt.etag));
   co_return xml.finish();
 }
 
@@ -123,9 +125,11 @@ void add_uploads(XmlWriter& xml, const Request& request, const PageQuery& query,
 
 Reply create_upload(const Call& call) {
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
-  GODWIT_CO_TRY(const Metadata metadata, metadata_of(call.request));
+  WriteOptions options;
+  GODWIT_CO_TRY(options.metadata, metadata_of(call.request));
+  GODWIT_CO_TRY(options.history, co_await requested_lock(call, object));
   GODWIT_CO_TRY(const std::string id,
-                co_await call.uploads.create(object.bucket, object.key, metadata));
+                co_await call.uploads.create(object.bucket, object.key, options));
   XmlWriter xml("InitiateMultipartUploadResult");
   xml.add("Bucket", call.request.bucket).add("Key", call.request.key);
   xml.add("UploadId", id);
@@ -179,7 +183,7 @@ Reply complete_upload(const Call& call) {
   GODWIT_CO_TRY(const Document body, co_await read_document(call));
   GODWIT_CO_TRY(std::vector<PartInfo> parts, parse_completion(body.text));
   auto work = complete(call, upload, std::move(parts));
-  co_return co_await reply_when_done(call, std::move(work));
+  co_return co_await reply_with_version(call, upload.object, std::move(work));
 }
 
 Reply abort_upload(const Call& call) {

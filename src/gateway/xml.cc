@@ -61,23 +61,31 @@ std::string error_document(const S3Error& error, std::string_view request_id) {
 
 S3Result<DeleteRequest> parse_deletions(std::string_view xml) {
   DeleteRequest request;
-  std::string key;
+  Deletion object;
   const auto on_element = [&](Element element) -> S3Result<void> {
     if (element.is_inner && element.name == "Key") {
-      key = std::move(element.text);
+      object.key = std::move(element.text);
+    } else if (element.is_inner && element.name == "VersionId") {
+      object.version_id = std::move(element.text);
+    } else if (element.is_inner && element.name == "ETag") {
+      object.etag = std::move(element.text);
+    } else if (element.is_inner && element.name == "Size") {
+      object.size = std::move(element.text);
+    } else if (element.is_inner && element.name == "LastModifiedTime") {
+      object.modified = std::move(element.text);
     } else if (element.is_inner) {
-      return refuse(kNotImplemented, "an <Object> may contain only <Key>");
+      return malformed(fmt::format("an <Object> cannot contain <{}>", element.name));
     } else if (element.name == "Quiet") {
       request.is_quiet = element.text == "true";
-    } else if (element.name == "Object" && !key.empty()) {
-      request.keys.push_back(std::exchange(key, {}));
+    } else if (element.name == "Object" && !object.key.empty()) {
+      request.objects.push_back(std::exchange(object, {}));
     } else {
       return malformed("an <Object> has no <Key>, or an element is unknown");
     }
     return {};
   };
   GODWIT_CHECK(read_elements(xml, "Delete", on_element));
-  if (request.keys.empty() || request.keys.size() > kMaxDeleteKeys) {
+  if (request.objects.empty() || request.objects.size() > kMaxDeleteKeys) {
     return malformed("a <Delete> must have 1 to 1,000 objects");
   }
   return request;

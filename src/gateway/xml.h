@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -17,12 +18,21 @@ inline constexpr std::string_view kXmlDeclaration = "<?xml version=\"1.0\" encod
 /// Quotes an ETag for use in headers and XML.
 [[nodiscard]] inline std::string quoted(const std::string& etag) { return '"' + etag + '"'; }
 
+/// An object or a version to delete.
+struct Deletion {
+  std::string key;
+  std::string version_id;  ///< empty: the current version
+  // The conditions, as the client sent them.
+  std::optional<std::string> etag;
+  std::optional<std::string> size;
+  std::optional<std::string> modified;
+};
 /// The body of a DeleteObjects request.
 struct DeleteRequest {
-  std::vector<std::string> keys;  ///< 1 to 1,000
+  std::vector<Deletion> objects;  ///< 1 to 1,000
   bool is_quiet = false;
 };
-/// Parses a DeleteObjects body. Errors: MalformedXML; NotImplemented for versions and conditions.
+/// Parses a DeleteObjects body. Errors: MalformedXML.
 [[nodiscard]] S3Result<DeleteRequest> parse_deletions(std::string_view xml);
 
 inline constexpr std::uint32_t kMaxPartNumber = 10'000;

@@ -14,7 +14,7 @@ TEST(GatewayXml, deletions_name_their_keys_exactly) {
   const auto parsed = parse_deletions(
       "<?xml version=\"1.0\"?><Delete xmlns=\"x\">\n <Object><Key> a&amp;&#13;</Key></Object>"
       "<Quiet>true</Quiet></Delete>");
-  EXPECT_EQ(parsed.value().keys, std::vector<std::string>{" a&\r"});
+  EXPECT_EQ(parsed.value().objects.at(0).key, " a&\r");
   EXPECT_TRUE(parsed->is_quiet);
 }
 
@@ -25,9 +25,8 @@ TEST(GatewayXml, rejects_truncated_or_unsupported_delete_requests) {
   for (const std::string& inner : {std::string(), one + "<Object/>", one + "<Object>", too_many}) {
     EXPECT_EQ(code_of(parse_deletions("<Delete>" + inner + "</Delete>")), "MalformedXML");
   }
-  EXPECT_EQ(code_of(parse_deletions(
-                "<Delete><Object><Key>k</Key><VersionId>1</VersionId></Object></Delete>")),
-            "NotImplemented");
+  EXPECT_EQ(code_of(parse_deletions("<Delete><Object><Key>k</Key><Age>1</Age></Object></Delete>")),
+            "MalformedXML");
 }
 
 TEST(GatewayXml, completion_requires_ascending_part_numbers) {

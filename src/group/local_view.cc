@@ -84,7 +84,8 @@ std::uint64_t LocalView::generation(std::string_view folder) const {
 }
 
 Task<replica::VersioningPolicy> LocalView::versioning(const std::string& key) const {
-  GODWIT_CO_TRY(const auto policy, co_await replicas_.home().replica->policies().find(key));
+  GODWIT_CO_TRY(const auto policy,
+                co_await replicas_.home().replica->version_keeper().policies().find(key));
   co_return policy.value_or(replica::VersioningPolicy());
 }
 

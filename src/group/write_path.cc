@@ -238,7 +238,8 @@ Task<replica::HistoryWrite> WritePath::prepare_history(const Context& context, c
                                                        const ClientWrite& write) {
   replica::HistoryWrite history{.request = replica::HistoryRequest::parse(write.options.history)};
   if (to.lacks_keys) {
-    GODWIT_CO_TRY(const bool is_versioned, co_await to.replica->policies().is_versioned(write.key));
+    GODWIT_CO_TRY(const bool is_versioned,
+                  co_await to.replica->version_keeper().policies().is_versioned(write.key));
     if (is_versioned) GODWIT_CO_CHECK(co_await fetch_uncopied(context, replicas_, to, write.key));
     if (history.request.needs_history()) GODWIT_CO_CHECK(co_await until_listable(context, to));
   }

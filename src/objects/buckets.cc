@@ -185,6 +185,13 @@ S3Task<void> Buckets::create(const std::string& name, const std::string& request
   co_return S3Result<void>();
 }
 
+S3Result<void> Buckets::check_lock_support(const std::string& name) const {
+  const BucketLocation location = config_.location_of(name);
+  if (location.group.empty()) return {};  // `create` explains why the bucket cannot exist
+  GODWIT_TRY(const Bucket bucket, resolve(location, ""));
+  return check_versioning_support(bucket);
+}
+
 S3Task<void> Buckets::remove(const std::string& name, const std::string& request_id) {
   if (config_.buckets.contains(name)) {
     co_return refuse(kAccessDenied, "the bucket is defined in the config: remove it there");

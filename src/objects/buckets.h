@@ -50,6 +50,8 @@ class Buckets {
   /// Creates a bucket. Errors: InvalidBucketName; BucketAlreadyOwnedByYou; AccessDenied without
   /// `new_buckets_in`.
   [[nodiscard]] S3Task<void> create(const std::string& name, const std::string& request_id);
+  /// Checks that a new bucket could have object lock. Errors: NotImplemented.
+  [[nodiscard]] S3Result<void> check_lock_support(const std::string& name) const;
   /// Deletes a bucket and its settings. Errors: NoSuchBucket; BucketNotEmpty; AccessDenied for a
   /// configured bucket.
   [[nodiscard]] S3Task<void> remove(const std::string& name, const std::string& request_id);

@@ -101,8 +101,11 @@ S3Task<Receipt> commit_upload(const Bucket& bucket, const std::string& key, Uplo
     co_return refuse(kInvalidPart, "no store holds one of the parts: upload the parts again");
   }
   GODWIT_CO_TRY(Receipt receipt, std::move(written));
-  const UploadRecord completed{
-      .key = key, .changed = world.wall_now(), .etag = receipt.etag, .parts_etag = upload.etag};
+  const UploadRecord completed{.key = key,
+                               .changed = world.wall_now(),
+                               .etag = receipt.etag,
+                               .parts_etag = upload.etag,
+                               .label = receipt.label};
   auto marked = co_await table.write(replica::upload_record_key(upload.id),
                                      replica::encode_upload(completed));
   if (!marked) co_return fail(std::move(marked).error().with(Outcome::applied));
@@ -113,7 +116,7 @@ S3Task<Receipt> complete_open(const Bucket& bucket, const std::string& id,
                               const UploadRecord& record, const Completion& request) {
   const UploadTable table(bucket);
   GODWIT_CO_TRY(Uploaded upload, co_await select_parts(table, id, request));
-  WriteOptions options{.metadata = record.metadata};
+  WriteOptions options{.metadata = record.metadata, .history = record.history};
   if (request.precondition) {
     auto expected = co_await request.precondition();
     // An earlier attempt of this completion may have changed the object. Only the store can detect
@@ -127,10 +130,13 @@ S3Task<Receipt> complete_open(const Bucket& bucket, const std::string& id,
 }  // namespace
 
 S3Task<std::string> Uploads::create(const Bucket& bucket, const std::string& key,
-                                    const Metadata& metadata) {
+                                    const WriteOptions& options) {
   const UploadTable table(bucket);
   std::string id = UploadTable::new_id(world_);
-  const UploadRecord record{.key = key, .metadata = metadata, .changed = world_.wall_now()};
+  const UploadRecord record{.key = key,
+                            .metadata = options.metadata,
+                            .changed = world_.wall_now(),
+                            .history = options.history};
   GODWIT_CO_CHECK(
       co_await table.write(replica::upload_record_key(id), replica::encode_upload(record)));
   co_return id;
@@ -153,8 +159,8 @@ S3Task<std::string> Uploads::put_part(const Bucket& bucket, const UploadId& uplo
   co_return part.etag;
 }
 
-S3Task<std::string> Uploads::complete(const Bucket& bucket, const UploadId& upload,
-                                      const Completion& request) {
+S3Task<Receipt> Uploads::complete(const Bucket& bucket, const UploadId& upload,
+                                  const Completion& request) {
   const UploadTable table(bucket);
   GODWIT_CO_TRY(const KeyLocks::Held lock, co_await closing_.acquire(bucket.context, upload.id));
   GODWIT_CO_TRY(UploadRecord record, co_await find_upload(table, upload));
@@ -162,7 +168,7 @@ S3Task<std::string> Uploads::complete(const Bucket& bucket, const UploadId& uplo
     const S3Result<Receipt> receipt = co_await complete_open(bucket, upload.id, record, request);
     if (receipt) {
       release_parts(bucket, upload.id);
-      co_return receipt->etag;
+      co_return receipt;
     }
     if (receipt.error().code.status >= 500) co_return std::unexpected(receipt.error());
     // Another node may have completed or aborted the upload meanwhile.
@@ -170,7 +176,7 @@ S3Task<std::string> Uploads::complete(const Bucket& bucket, const UploadId& uplo
     if (record.is_open()) co_return std::unexpected(receipt.error());
   }
   if (record.parts_etag != compose_etag(request.parts)) co_return no_upload();
-  co_return record.etag;
+  co_return Receipt{.etag = record.etag, .label = record.label};
 }
 
 S3Task<void> Uploads::abort(const Bucket& bucket, const UploadId& upload) {
@@ -234,7 +240,7 @@ S3Task<Receipt> Uploads::put(const Object& object, const transfer::Incoming& bod
 
 S3Task<Receipt> Uploads::put_staged(const Bucket& bucket, const std::string& key,
                                     const transfer::Incoming& body, const WriteOptions& options) {
-  GODWIT_CO_TRY(const std::string id, co_await create(bucket, key, options.metadata));
+  GODWIT_CO_TRY(const std::string id, co_await create(bucket, key, options));
   const Result<UploadedPart> part = co_await write_part_data(bucket, id, 1, body);
   S3Result<Receipt> receipt;
   if (part) {

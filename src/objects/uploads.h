@@ -32,19 +32,19 @@ class Uploads {
   /// Both arguments must outlive this object.
   Uploads(World& world, LogSink& log) : world_(world), failures_(world, log) {}
 
-  /// Starts an upload, and returns its ID.
+  /// Starts an upload, and returns its ID. Uses the metadata and the lock in `options`.
   [[nodiscard]] S3Task<std::string> create(const Bucket& bucket, const std::string& key,
-                                           const Metadata& metadata);
+                                           const WriteOptions& options);
   /// Stores or replaces a part, and returns its MD5. REQUIRES: `body.size` is set, and `body.etag`
   /// is empty or an MD5 that the body verifies at its end.
   [[nodiscard]] S3Task<std::string> put_part(const Bucket& bucket, const UploadId& upload,
                                              std::uint32_t number, transfer::Incoming body);
-  /// Creates the object, and returns its ETag. For at least an hour, a repetition with the same
-  /// parts returns the same ETag and changes nothing. Additional errors, all of which leave the
-  /// upload open: InvalidPart, EntityTooSmall, InvalidRequest (wrong size), PreconditionFailed,
-  /// QuotaExceeded.
-  [[nodiscard]] S3Task<std::string> complete(const Bucket& bucket, const UploadId& upload,
-                                             const Completion& request);
+  /// Creates the object. For at least an hour, a repetition with the same
+  /// parts returns the same ETag and label, and changes nothing. Additional errors, all of which
+  /// leave the upload open: InvalidPart, EntityTooSmall, InvalidRequest (wrong size),
+  /// PreconditionFailed, QuotaExceeded.
+  [[nodiscard]] S3Task<Receipt> complete(const Bucket& bucket, const UploadId& upload,
+                                         const Completion& request);
   /// Ends the upload. Its parts are deleted in the background.
   [[nodiscard]] S3Task<void> abort(const Bucket& bucket, const UploadId& upload);
   /// Returns the upload's parts, ordered by number.

@@ -96,7 +96,8 @@ Task<Receipt> InheritedVersions::rewrite(const Context& context, Member& primary
   transfer::PrefetchedBody body;
   group::ClientWrite write{.key = key, .body = nullptr, .options = options};
   if (current) options.expected->version = current->version;
-  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->policies().is_versioned(key));
+  GODWIT_CO_TRY(const bool is_versioned,
+                co_await primary.replica->version_keeper().policies().is_versioned(key));
   if (is_versioned || replica::is_version_key(key)) {
     // An ordinary write would add a version or a delete marker.
     using replica::HistoryRequest;

@@ -155,7 +155,8 @@ Task<void> Takeover::fetch_history(const Context& context, const Member& primary
     if (fetched_policies_.size() == kMaxRememberedPolicies) fetched_policies_.clear();
     if (epoch == role_.epoch()) fetched_policies_.insert(policy);
   }
-  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->policies().is_versioned(key));
+  GODWIT_CO_TRY(const bool is_versioned,
+                co_await primary.replica->version_keeper().policies().is_versioned(key));
   if (!is_versioned && !request.needs_history()) co_return Result<void>();
   GODWIT_CO_CHECK(co_await fetch(context, primary, key));
   const auto is_awaited = [this](const Source& source) {

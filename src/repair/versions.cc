@@ -441,7 +441,7 @@ const ObjectVersion* version_at(const std::vector<ObjectVersion>& versions, Wall
 Task<RestoreReport> restore(const Context& context, GroupInterface& group, Group& stores,
                             const RestoreOptions& options) {
   const WallTime now = context.world().wall_now();
-  replica::PolicyCache& policies = stores.replicas().home().replica->policies();
+  replica::PolicyCache& policies = stores.replicas().home().replica->version_keeper().policies();
   const std::string example = options.is_prefix ? options.key + "*" : options.key;
   GODWIT_CO_TRY(const bool is_versioned, co_await policies.is_versioned(example));
   // S3 versioning keeps versions without a time limit.

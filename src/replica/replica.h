@@ -81,7 +81,6 @@ class Replica final : public Peer {
   [[nodiscard]] Applier& applier() { return applier_; }
   [[nodiscard]] Assembler& assembler() { return fetcher_.assembler(); }
   [[nodiscard]] Importer& importer() { return importer_; }
-  [[nodiscard]] PolicyCache& policies() { return core_.policies; }
   [[nodiscard]] Reconciler& reconciler() { return reconciler_; }
   [[nodiscard]] Scanner& scanner() { return scanner_; }
   [[nodiscard]] VersionKeeper& version_keeper() { return version_keeper_; }

@@ -61,6 +61,7 @@ std::string encode_upload(const UploadRecord& record) {
   Packer packer;
   pack(packer, record.metadata);
   pack_into(packer, record.key, record.changed, record.etag, record.parts_etag);
+  pack_into(packer, record.history, record.label);
   return packer.take();
 }
 
@@ -74,6 +75,8 @@ Result<UploadRecord> decode_upload(std::string_view text) {
   if (!unpack_from(packed, record.key, record.changed, record.etag, record.parts_etag)) {
     return damaged_upload();
   }
+  const bool has_versions = !packed.is_complete();  // false in records of earlier releases
+  if (has_versions && !unpack_from(packed, record.history, record.label)) return damaged_upload();
   return record;
 }
 

@@ -28,6 +28,8 @@ struct UploadRecord {
   WallTime changed{};           ///< when the upload was created, or later completed
   std::string etag = {};        ///< the object's ETag, once the upload is complete
   std::string parts_etag = {};  ///< identifies the part list of the completion
+  std::string history = {};     ///< the WriteOptions::history of the completion
+  std::string label = {};       ///< the Receipt::label of the completion
 
   [[nodiscard]] bool is_open() const { return parts_etag.empty(); }
 };

@@ -16,6 +16,8 @@ class VersionKeeper {
   VersionKeeper(ReplicaCore& core, StoreTrust& trust, IntentLog& intents, Fetcher& fetcher)
       : core_(core), trust_(trust), intents_(intents), fetcher_(fetcher) {}
 
+  /// Returns the settings of the buckets with S3 versioning.
+  [[nodiscard]] PolicyCache& policies() { return core_.policies; }
   /// Saves a copy of the key's current version, if any, before a write at `time` replaces it.
   [[nodiscard]] Task<void> retain_current(const Context& context, const Held& held,
                                           HybridTime time);

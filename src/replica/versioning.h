@@ -23,7 +23,6 @@ enum class RetentionMode : std::uint8_t {
   compliance   ///< cannot be shortened or bypassed
 };
 
-/// A date with a wider range than WallTime, which ends in the year 2262.
 using RetentionDate = std::chrono::sys_time<std::chrono::milliseconds>;
 
 struct Retention {

@@ -109,6 +109,8 @@ class GatewayClient(Client):
         except (OSError, http.client.HTTPException):
             self.connections.pop(daemon).close()
             return begin, self.cluster.now(), None
+        if "x-godwit-absent" in response[1]:  # A conditional delete has found no object.
+            response = 404, response[1], b"<Error><Code>NoSuchKey</Code></Error>"
         status, _, body = response
         # A failover of an async group can lose the latest parts of an upload.
         refusals = REFUSALS if self.copies else {*REFUSALS, "InvalidPart"}

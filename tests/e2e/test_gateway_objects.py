@@ -213,8 +213,6 @@ def test_unsupported_operations_return_not_implemented(gateway):
     gateway.put("k", b"unchanged")
     for call in (lambda: s3.put_object_acl(**location, ACL="private"),
                  lambda: s3.delete_object_tagging(**location),
-                 lambda: s3.delete_object(**location, VersionId="1"),
-                 lambda: s3.list_object_versions(Bucket="bucket"),
                  lambda: s3.delete_bucket_policy(Bucket="bucket"),
                  lambda: gateway.put("k", ACL="public-read"),
                  lambda: gateway.put("k", ServerSideEncryption="AES256"),

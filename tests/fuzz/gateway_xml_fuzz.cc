@@ -1,7 +1,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "gateway/xml.h"
+#include "gateway/version_xml.h"
 #include "store/s3/s3_xml.h"
 #include "support/must.h"
 
@@ -10,15 +10,24 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   using namespace godwit;
   const std::string text(reinterpret_cast<const char*>(data), size);
   if (const auto deletions = gateway::parse_deletions(text)) {
-    must(!deletions->keys.empty() && std::ranges::count(deletions->keys, "") == 0);
+    must(!deletions->objects.empty() &&
+         std::ranges::count(deletions->objects, "", &gateway::Deletion::key) == 0);
   }
   if (const auto parts = gateway::parse_completion(text)) {
     must(check_parts(*parts).has_value() && parts->back().number <= gateway::kMaxPartNumber);
   }
+  must(gateway::parse_versioning(text) != replica::Versioning::off);
+  if (const auto retention = gateway::parse_lock_configuration(text)) {
+    const replica::VersioningPolicy policy{.retention = *retention};
+    must(replica::VersioningPolicy::parse(policy.to_text()) == policy);
+  }
+  must(!gateway::parse_retention(text) || !gateway::parse_legal_hold(text));
+  const auto label = replica::Label::parse(text);  // comes from the metadata in a store
+  must(replica::Label::parse(label.to_text()) == label);
   must(s3::root_name(gateway::error_document({objects::kNoSuchKey, text}, "")) == "Error");
   if (text.empty()) return 0;
   const std::string written = gateway::XmlWriter("Delete").open("Object").add("Key", text).finish();
   const auto again = gateway::parse_deletions(written);
-  must(again && again->keys.front() == text);
+  must(again && again->objects.front().key == text);
   return 0;
 }

@@ -45,6 +45,9 @@ Task<void> S3Workload::write(test::GatewayClient& client, std::string key, std::
   }
   if (!if_match.empty()) request.headers = {{"if-match", if_match}};
   auto response = co_await send(client, request, {kMissingKey, kConditionFailed});
+  if (response && !response->header("x-godwit-absent").empty()) {
+    response = fail(Code::not_found, "the conditional delete found no object");
+  }
   if (response) {
     if (is_multipart) world_.mark("an S3 multipart upload is completed");
     const std::string etag = is_multipart ? response->element("ETag") : response->header("ETag");

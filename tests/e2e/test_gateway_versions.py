@@ -1,0 +1,153 @@
+"""S3 versioning and object lock, through boto3, mc and godwit's own commands."""
+import datetime
+import shutil
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, break_store
+from support.gateway import (KEY, KEY_SECTION, MIB, SECRET, Gateway, client_of, noise,
+                             raises_s3_error, with_each_primary)
+from support.regions import REGIONS, Regions
+from support.wait import DEFAULT_TIMEOUT, eventually
+
+K = {"Bucket": "bucket", "Key": "k"}
+FUTURE = datetime.datetime(2140, 1, 1, tzinfo=datetime.timezone.utc)
+COMPLIANCE = {"ObjectLockMode": "COMPLIANCE", "ObjectLockRetainUntilDate": FUTURE}
+
+
+def enable_lock(gateway):
+    gateway.s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
+    gateway.s3.put_object_lock_configuration(
+        Bucket="bucket", ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+    return gateway.s3
+
+
+def versions(gateway):
+    return gateway.s3.list_object_versions(Bucket="bucket").get("Versions", [])
+
+
+def assert_locked(gateway, version):
+    with raises_s3_error(403, "AccessDenied", "locked"):
+        gateway.s3.delete_object(**K, VersionId=version, BypassGovernanceRetention=True)
+
+
+@with_each_primary
+def test_a_version_keeps_its_identity_when_it_is_replaced_and_promoted(gateway):
+    s3, parts = enable_lock(gateway.start()), [noise(5 * MIB), b"end"]
+    gateway.upload("k", parts, Metadata={"color": "red"}, **COMPLIANCE)
+    [first] = versions(gateway)
+    second = gateway.put("k", b"2")["VersionId"]
+    marker = s3.delete_object(**K)["VersionId"]
+    with raises_s3_error(405, "MethodNotAllowed"):
+        gateway.get("k", VersionId=marker)
+    assert gateway.get("k", VersionId=first["VersionId"], Range="bytes=-3") == b"end"
+    third = s3.copy_object(**K, CopySource={**K, "VersionId": second})["VersionId"]
+    assert gateway.get("k") == b"2"
+    result = s3.delete_objects(Bucket="bucket", Delete={"Objects": [
+        {"Key": "k", "VersionId": each} for each in (first["VersionId"], second, marker, third)]})
+    assert [error["VersionId"] for error in result["Errors"]] == [first["VersionId"]]
+    assert versions(gateway) == [first]
+    head = gateway.head("k")
+    assert (head["Metadata"]["color"], head["ObjectLockRetainUntilDate"]) == ("red", FUTURE)
+    gateway.assert_replicated("k", b"".join(parts), first["ETag"])
+
+
+def test_versions_and_locks_of_a_hot_key_survive_a_failover(gateway):
+    s3 = enable_lock(gateway.start(group='mode = "semi_sync"\n', failover=True))
+    with ThreadPoolExecutor(4) as pool:
+        ids = list(pool.map(lambda i: gateway.put("k", b"%d" % i, **COMPLIANCE)["VersionId"],
+                            range(12)))
+    break_store(gateway.home / "dir")
+    eventually(lambda: gateway.daemon.status()["primary"] != "dir")
+    for i, version in enumerate(ids):
+        assert_locked(gateway, version)
+        s3.put_object_legal_hold(**K, VersionId=version, LegalHold={"Status": "ON"})
+        assert gateway.get("k", VersionId=version) == b"%d" % i
+
+
+def test_a_locked_version_outlives_commands_direct_deletes_and_data_dir(gateway):
+    s3, daemon = enable_lock(gateway.start()), gateway.daemon
+    version = gateway.put("k", b"precious")["VersionId"]
+    s3.put_object_retention(**K, Retention={"Mode": "COMPLIANCE", "RetainUntilDate": FUTURE})
+    assert daemon.request("DELETE", f"{GROUP}/objects/k")[0] in (200, 204)
+    daemon.put("k", b"new")
+    for store in ("dir", "dir2"):
+        (gateway.home / store / f".godwit/versions/k/~{version}").unlink()
+    assert gateway.get("k", VersionId=version) == b"precious"
+    daemon.cli("jobs", "repair", "dir2")
+    eventually((gateway.home / f"dir2/.godwit/versions/k/~{version}").exists)
+    before = [(each["VersionId"], each["LastModified"]) for each in versions(gateway)]
+    daemon.stop()
+    shutil.rmtree(daemon.data_dir)
+    gateway.start()
+    assert [(each["VersionId"], each["LastModified"]) for each in versions(gateway)] == before
+    assert_locked(gateway, version)
+
+
+def test_all_regions_agree_on_versions_and_locks(make_daemon, etcd):
+    regions = Regions(make_daemon)
+    sgp1, nyc3, fra1 = gateways = [Gateway(regions[region]) for region in REGIONS]
+    for region, each in zip(REGIONS, gateways):
+        regions.extra[region] = (f'[s3]\nlisten = "127.0.0.1:{each.port}"\n'
+                                 f'[s3.buckets.bucket]\ngroup = "documents"\n{KEY_SECTION}')
+        each.s3 = client_of(each.endpoint)
+    regions.start(etcd, group='mode = "semi_sync"\nfailover_detection_window = "20s"\n'
+                  + SLOW_PRIMARY_TOLERANCE)
+    enable_lock(nyc3)
+    first = fra1.put("k", b"1", **COMPLIANCE)["VersionId"]
+    second = nyc3.put("k", b"2")["VersionId"]
+    assert [each["VersionId"] for each in versions(fra1)] == [second, first]
+    assert versions(sgp1) == versions(nyc3)
+    assert_locked(nyc3, first)
+    fra1.s3.delete_object(**K, VersionId=second)
+    assert (nyc3.get("k"), nyc3.head("k")["VersionId"]) == (b"1", first)
+
+
+def test_a_group_without_a_primary_has_only_null_versions(gateway):
+    gateway.start(topology="multi_primary").put("k")
+    for call in (lambda: enable_lock(gateway), lambda: gateway.put("k", **COMPLIANCE)):
+        with raises_s3_error(501, "NotImplemented", "primary"):
+            call()
+    assert [each["VersionId"] for each in versions(gateway)] == ["null"]
+    gateway.s3.delete_object(**K, VersionId="null")
+    assert versions(gateway) == []
+
+
+def test_a_conditional_delete_checks_the_version_that_it_names(gateway):
+    enable_lock(gateway.start())
+    target = "/bucket/k?versionId=" + gateway.put("k", b"1")["VersionId"]
+    gateway.put("k", b"22")
+    for size, status in (("2", 412), ("one", 400), ("1", 204), ("2", 204)):
+        assert gateway.send_signed("DELETE", target, None, {"x-amz-if-match-size": size})[0] == status
+    assert [each["Size"] for each in versions(gateway)] == [2]
+
+
+def test_mc_manages_retention_and_legal_holds(gateway, tool):
+    gateway.start(s3='new_buckets_in = "g"\n')
+
+    def mc(*arguments):
+        return subprocess.run([tool("mc"), "--config-dir", gateway.home / "mc", *arguments],
+                              check=True, stdout=subprocess.PIPE, text=True,
+                              timeout=DEFAULT_TIMEOUT).stdout
+
+    mc("alias", "set", "s3", gateway.endpoint, KEY, SECRET, "--api", "S3v4")
+    mc("mb", "--with-lock", "s3/bucket")
+    mc("retention", "set", "--default", "governance", "1d", "s3/bucket")
+    version = gateway.put("k")["VersionId"]
+    assert "GOVERNANCE" in mc("retention", "info", "s3/bucket/k")
+    mc("retention", "set", "governance", "2d", "s3/bucket/k")
+    with pytest.raises(subprocess.CalledProcessError):
+        mc("rm", "--version-id", version, "s3/bucket/k")
+    mc("legalhold", "set", "s3/bucket/k")
+    mc("retention", "clear", "s3/bucket/k")
+    assert_locked(gateway, version)
+    mc("legalhold", "clear", "s3/bucket/k")
+    mc("rm", "s3/bucket/k")
+    with raises_s3_error(409, "BucketNotEmpty"):
+        gateway.s3.delete_bucket(Bucket="bucket")
+    mc("rm", "--versions", "--force", "s3/bucket/k")
+    mc("rb", "s3/bucket")
+    mc("mb", "s3/bucket")
+    assert "VersionId" not in gateway.put("k")
