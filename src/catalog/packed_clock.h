@@ -3,7 +3,7 @@
 #include "base/described.h"
 #include "catalog/rules.h"
 
-/// The binary encoding of write IDs, version vectors and contents, for the catalog and for peers.
+/// The binary encoding of write IDs, version vectors and contents in catalog rows.
 namespace godwit {
 
 namespace catalog {

@@ -1,7 +1,5 @@
 #include "catalog/rows.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -17,9 +15,6 @@ namespace godwit::catalog {
 BOOST_DESCRIBE_STRUCT(Usage, (), (objects, bytes))
 
 namespace {
-
-/// The oldest schema version that this release can read.
-constexpr std::uint32_t kOldestFormat = 2;
 
 constexpr std::uint64_t kComplete = 1;
 constexpr std::uint64_t kNewcomer = 2;
@@ -101,10 +96,10 @@ Result<T> if_valid(bool is_valid, T value) {
 
 }  // namespace
 
-std::string encode(const ReplicaState& self) {
+std::string encode(const ReplicaState& self, std::uint32_t format) {
   const std::uint64_t flags = (self.is_complete ? kComplete : 0) | (self.may_vote ? 0 : kNewcomer) |
                               (self.has_synced ? kSynced : 0) | (self.is_seed ? kSeed : 0);
-  return pack(kFormat, self.id, self.counter, self.clock, self.seen_in_records, self.last,
+  return pack(format, self.id, self.counter, self.clock, self.seen_in_records, self.last,
               self.read_from, self.read_by, self.is_paused, flags, self.objects, self.bytes,
               self.scanned_epoch, self.usage);
 }
@@ -149,11 +144,7 @@ std::string encode(const LastComparison& comparison) { return pack(comparison); 
 std::string encode(const Usage& usage) { return pack(usage); }
 
 Result<ReplicaState> decode_self(std::string_view row) {
-  std::uint64_t format = Unpacker(row).number();
-  if (format < kOldestFormat || format > kFormat) {
-    return fail(Error(Code::unsupported, fmt::format("the catalog has format {}", format))
-                    .with_hint("use the godwit release that wrote the catalog"));
-  }
+  std::uint32_t format = 0;
   ReplicaState self{.usage = std::nullopt};
   std::uint64_t flags = 0;
   Unpacker fields(row);

@@ -26,8 +26,9 @@
 ///   v NAME         a copy of the Entry of an older version that has a label: `history_name`
 namespace godwit::catalog {
 
-/// The schema version. Increment it whenever rows written by an older release would be misread.
-inline constexpr std::uint32_t kFormat = 3;
+/// The schema version. If this release and the previous one would misread each other's rows,
+/// increment the version and add a step to migrations.cc.
+inline constexpr std::uint32_t kFormat = 4;
 
 /// The prefix of the keys that are not user objects, and the prefix of the system records among
 /// them.
@@ -84,7 +85,7 @@ struct ReplicaState {
   std::uint64_t objects = 0;  ///< keys that have a version, except system records
   Bytes bytes = 0;            ///< total size of the objects, as far as their sizes are recorded
   std::uint32_t scanned_epoch = 0;  ///< the last epoch in which the store was scanned as primary
-  /// All user objects. Absent only in a row of an earlier release, until CatalogTables::load.
+  /// All user objects. Absent only in a row of format 2; see migrations.cc.
   std::optional<Usage> usage = Usage();
   /// For each lagging peer in `read_by`, the position of its oldest unread change. Not persisted.
   std::map<ReplicaId, FeedPosition> missing = {};
@@ -143,12 +144,12 @@ struct Intent {
   std::optional<Entry> entry = {};
 };
 
-[[nodiscard]] std::string encode(const ReplicaState& self);
+[[nodiscard]] std::string encode(const ReplicaState& self, std::uint32_t format = kFormat);
 [[nodiscard]] std::string encode(const Entry& entry);
 [[nodiscard]] std::string encode(const Intent& intent);
 [[nodiscard]] std::string encode(const LastComparison& comparison);
 [[nodiscard]] std::string encode(const Usage& usage);
-/// Errors: corrupted; unsupported if the row has a different schema version.
+/// Errors: corrupted.
 [[nodiscard]] Result<ReplicaState> decode_self(std::string_view row);
 [[nodiscard]] Result<Entry> decode_entry(std::string_view text);
 [[nodiscard]] Result<Intent> decode_intent(std::string_view text);
@@ -175,6 +176,18 @@ inline const std::string kComparisonKey = "c";
 [[nodiscard]] kv::Range rows_below(const std::string& prefix, const std::string& after);
 /// Returns the number in the key of an intent, change feed or tombstone row.
 [[nodiscard]] std::uint64_t number_of(std::string_view row_key);
+
+/// Calls `visit` for each row in `range`. `visit` has the signature Result<void>(const kv::Row&).
+template <class Visit>
+[[nodiscard]] Result<void> for_each_row(kv::Database& database, kv::Range range,
+                                        const Visit& visit) {
+  while (true) {
+    GODWIT_TRY(const auto rows, database.scan(range));
+    if (rows.empty()) return {};
+    for (const kv::Row& row : rows) GODWIT_CHECK(visit(row));
+    range.first = rows.back().key + '\0';
+  }
+}
 
 /// An atomic write batch that can read its own writes. Reads block, so use the blocking pool.
 class RowBatch {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/packing.h"
+#include "catalog/migrations.h"
 
 namespace godwit::catalog {
 namespace {
@@ -15,17 +16,6 @@ constexpr Bytes kMaxPageValues = kMiB;
 
 /// Returns the first key after all keys that start with `kind`.
 std::string end_of(char kind) { return {static_cast<char>(kind + 1)}; }
-
-/// `visit` has the signature Result<void>(const kv::Row&).
-template <class Visit>
-Result<void> for_each_row(kv::Database& database, kv::Range range, const Visit& visit) {
-  while (true) {
-    GODWIT_TRY(const auto rows, database.scan(range));
-    if (rows.empty()) return {};
-    for (const kv::Row& row : rows) GODWIT_CHECK(visit(row));
-    range.first = rows.back().key + '\0';
-  }
-}
 
 Result<void> count_gaps(kv::Database& database, Gap gap, std::uint64_t& count) {
   return for_each_row(database, rows_below(gap_key(gap, ""), ""), [&count](const kv::Row& /*row*/) {
@@ -47,35 +37,6 @@ void subtract_from_totals(ReplicaState& self, const Entry& entry) {
   self.bytes -= entry.stored.size;
 }
 
-/// Computes the totals and the usage rows, which a catalog of an earlier release lacks. Idempotent.
-Result<void> count_objects(kv::Database& database, ReplicaState& self) {
-  self.objects = self.bytes = 0;
-  self.usage = Usage();
-  std::string segment;  // the keys of a segment are adjacent
-  Usage in_segment;
-  const auto save_segment = [&]() -> Result<void> {
-    if (segment.empty() || in_segment.objects == 0) return {};
-    kv::Batch batch;
-    batch.put(usage_key(segment), encode(in_segment));
-    return database.write(batch, kv::Durability::later);
-  };
-  const auto count = [&](const kv::Row& row) -> Result<void> {
-    const std::string_view key = std::string_view(row.key).substr(1);
-    if (first_segment(key) != segment) {
-      GODWIT_CHECK(save_segment());
-      segment = first_segment(key);
-      in_segment = {};
-    }
-    GODWIT_TRY(const Entry entry, decode_entry(row.value));
-    add_to_totals(self, entry);
-    self.usage->add(usage_of(key, entry));
-    in_segment.add(usage_of(key, entry));
-    return {};
-  };
-  GODWIT_CHECK(for_each_row(database, rows_below(record_key(""), ""), count));
-  return save_segment();
-}
-
 PendingWrite pending_of(const Intent& intent) {
   PendingWrite pending{.key = intent.key,
                        .stored_dot = intent.stored_dot,
@@ -88,12 +49,12 @@ PendingWrite pending_of(const Intent& intent) {
 }  // namespace
 
 Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fresh_id) {
+  GODWIT_CHECK(migrate(database));
   GODWIT_TRY(const auto row, database.get(kSelfKey));
   ReplicaState self{.id = fresh_id};
   if (row) {
     GODWIT_TRY(self, decode_self(*row));
   }
-  if (!self.usage) GODWIT_CHECK(count_objects(database, self));
   CatalogTables tables(database, std::move(self));
   const auto load_intent = [&tables](const kv::Row& intent_row) -> Result<void> {
     GODWIT_TRY(Intent intent, decode_intent(intent_row.value));

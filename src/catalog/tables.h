@@ -42,7 +42,7 @@ struct PendingWrite {
 /// Errors of all calls: database errors; corrupted. Calls block and must not run concurrently.
 class CatalogTables {
  public:
-  /// Loads the tables. An empty database becomes a new replica with the ID `fresh_id`.
+  /// Migrates and loads the tables. An empty database becomes a new replica with the ID `fresh_id`.
   [[nodiscard]] static Result<CatalogTables> load(kv::Database& database, ReplicaId fresh_id);
 
   /// Logs a local write as pending (an intent). Commit the intent before writing to the store.
