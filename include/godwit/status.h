@@ -135,6 +135,15 @@ struct EtcdMember {
   std::string error;  ///< why the member keeps failing its health checks; empty if it passes them
 };
 
+/// The software of one node of a group, as last reported by that node.
+struct NodeVersion {
+  std::string store;    ///< a store that the node serves
+  std::string release;  ///< such as "0.1.0"
+  /// The range of node-to-node protocol versions that the node supports.
+  std::uint32_t oldest_protocol = 0;
+  std::uint32_t newest_protocol = 0;
+};
+
 /// The status of a group.
 struct GroupStatus {
   std::string name;
@@ -166,6 +175,8 @@ struct GroupStatus {
   std::vector<EtcdMember> etcd_members;  ///< empty without etcd
   /// A node that started after the move reports only a failover whose old primary has not rejoined.
   std::optional<LastMove> last_move;
+  /// This node, followed by the other nodes that have responded since this node started.
+  std::vector<NodeVersion> nodes;
   /// Present while the primary itself lacks objects: it was promoted too early, or was emptied.
   std::optional<SyncProgress> primary_sync;
   std::vector<TargetStatus> targets;

@@ -72,6 +72,8 @@ Request RpcClient::request_of(const std::string& call, Body& body, Bytes size) c
     request.headers.set("Authorization", "Bearer " + std::string(first_token(node_.token)));
   }
   if (!node_.from.empty()) request.headers.set(kFromHeader, node_.from);
+  request.headers.set(kProtocolHeader,
+                      fmt::format("{}-{}", node_.protocols.oldest, node_.protocols.newest));
   return request;
 }
 
@@ -130,10 +132,10 @@ Error decode_error(std::string_view text) {
   std::string message = packed.text();
   std::string hint = packed.text();
   const Retry retry = packed.number() != 0 ? Retry::later : Retry::never;
-  if (!packed.is_complete() || code > static_cast<std::uint64_t>(Code::internal)) {
-    return {Code::corrupted, "a node sent a malformed response"};
-  }
-  return Error(static_cast<Code>(code), std::move(message)).with(retry).with_hint(std::move(hint));
+  if (packed.is_broken()) return {Code::corrupted, "a node sent a malformed response"};
+  // A newer release may have more codes.
+  const auto known = static_cast<Code>(std::min(code, static_cast<std::uint64_t>(Code::internal)));
+  return Error(known, std::move(message)).with(retry).with_hint(std::move(hint));
 }
 
 bool matches_token(std::string_view presented, std::string_view tokens) {

@@ -7,8 +7,9 @@
 #include "http/transport.h"
 
 /// RPC between nodes: an HTTP POST to a base path plus the method name, with binary arguments
-/// (base/packing.h). The response is a value or an error. While working, the server sends a
+/// (peers/wire.proto). The response is a value or an error. While working, the server sends a
 /// heartbeat byte every second, so a caller detects a dead node quickly, even in a long call.
+/// This framing never changes, so that any two releases can report that they are incompatible.
 namespace godwit::http {
 
 /// Header that identifies the calling node.
@@ -17,12 +18,23 @@ inline constexpr const char* kFromHeader = "X-Godwit-From";
 /// Header that carries the base64-encoded arguments when the request body holds other data.
 inline constexpr const char* kArgumentsHeader = "X-Godwit-Arguments";
 
+/// Header that carries the caller's ProtocolRange, as in "11-12".
+inline constexpr const char* kProtocolHeader = "X-Godwit-Protocol";
+
+/// The protocol versions that a node supports. Both bounds are inclusive.
+struct ProtocolRange {
+  std::uint32_t oldest = 0;
+  std::uint32_t newest = 0;
+  bool operator==(const ProtocolRange&) const = default;
+};
+
 /// The address of a remote node and the credentials for calling it.
 struct Node {
   Endpoint endpoint;
   std::string token;                   ///< bearer tokens, one per line; the first, if any, is sent
   std::string from = {};               ///< value of `kFromHeader`; empty omits the header
   std::optional<TlsOptions> tls = {};  ///< the client certificate, if the node requires one
+  ProtocolRange protocols = {};        ///< of the caller
 };
 
 /// Returns true if `presented` matches one of `tokens`. The list has one token per line, so that
@@ -54,6 +66,7 @@ class RpcClient {
   /// Sets the bearer tokens (one per line) for subsequent RPCs.
   void set_token(std::string token) { node_.token = std::move(token); }
   [[nodiscard]] std::string url() const { return node_.endpoint.to_string() + path_; }
+  [[nodiscard]] ProtocolRange protocols() const { return node_.protocols; }
 
  private:
   [[nodiscard]] Request request_of(const std::string& call, Body& body, Bytes size) const;
