@@ -31,6 +31,7 @@ Examples:
 
 void add_globals(CLI::App& app, GlobalOptions& options) {
   app.add_option("-c,--config", options.config_file, "path of godwit.toml");
+  app.add_option("--node", options.node, "this node's name in [nodes] (default: $GODWIT_NODE)");
   app.add_option("--ca-file", options.ca_file, "PEM file with additional CA certificates for TLS");
   app.add_option("--timeout", options.timeout, "time limit for the command, such as 30s or 2h");
   app.add_option("--calls-per-second", options.calls_per_second,

@@ -123,8 +123,9 @@ void add_rclone(Config& config, World& world) {
 }  // namespace
 
 Result<Config> load_config(World& world, const std::string& explicit_path,
-                           const std::string& working_directory) {
-  GODWIT_TRY(config::Config read, config::load_config(world, explicit_path, working_directory));
+                           const std::string& working_directory, const std::string& node) {
+  GODWIT_TRY(config::Config read, config::load_config(world, explicit_path, working_directory,
+                                                      config::choose_node(node)));
   Config config{.remotes = std::move(read.stores), .file = std::move(read.file)};
   for (const ReplicationConfig& group : read.groups) config.groups.push_back(group.name);
   GODWIT_TRY(config.api, api_url(read.api));

@@ -27,7 +27,8 @@ struct Config {
 /// ~/.config/rclone/rclone.conf. godwit.toml wins if both define a name. An unreadable or encrypted
 /// rclone.conf is recorded in `unusable` and is not an error.
 [[nodiscard]] Result<Config> load_config(World& world, const std::string& explicit_path,
-                                         const std::string& working_directory);
+                                         const std::string& working_directory,
+                                         const std::string& node = {});
 
 /// Parses the text of an rclone.conf. Exposed for tests.
 [[nodiscard]] Result<std::map<std::string, Result<StoreSpec>>> parse_rclone(

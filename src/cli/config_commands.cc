@@ -33,19 +33,16 @@ Result<void> check_keys(World& world, const std::string& name, StoreSpec spec) {
   return {};
 }
 
-Task<int> check_config(Session& session, const std::string& file) {
-  const std::string& explicit_path = file.empty() ? session.config().file : file;
-  GODWIT_CO_TRY(config::Config config, config::load_config(session.world(), explicit_path,
-                                                           session.streams().working_directory));
-  GODWIT_CO_CHECK(config::add_group_of_environment(session.world(), config));
+Result<void> check_and_describe(Session& session, config::Config config) {
+  GODWIT_CHECK(config::add_group_of_environment(session.world(), config));
   for (const std::string& warning : config.warnings) {
     session.streams().err << "godwit: warning: " << warning << "\n";
   }
-  GODWIT_CO_CHECK(config::check_listen_security(config.api));
+  GODWIT_CHECK(config::check_listen_security(config.api));
   for (const auto& [name, spec] : config.stores) {
-    GODWIT_CO_CHECK(check_keys(session.world(), name, spec));
+    GODWIT_CHECK(check_keys(session.world(), name, spec));
   }
-  GODWIT_CO_CHECK(check_places(config.groups, config.node.data_dir));
+  GODWIT_CHECK(check_places(config.groups, config.node.data_dir));
   session.output().line(fmt::format("{}: {}, {}", config.file.empty() ? "no file" : config.file,
                                     counted(config.stores.size(), "store"),
                                     counted(config.groups.size(), "group")));
@@ -69,6 +66,22 @@ Task<int> check_config(Session& session, const std::string& file) {
     }
   }
   if (config.s3) describe_s3(session, *config.s3);
+  return {};
+}
+
+/// Checks the chosen node's view of the config, or that of every node if none is chosen.
+Task<int> check_config(Session& session, const std::string& file) {
+  const auto load = [&](const std::string& node) {
+    return config::load_config(session.world(), file.empty() ? session.config().file : file,
+                               session.streams().working_directory, config::choose_node(node));
+  };
+  GODWIT_CO_TRY(const config::Config config, load(session.chosen_node()));
+  if (config.unchosen_nodes.empty()) GODWIT_CO_CHECK(check_and_describe(session, config));
+  for (const std::string& node : config.unchosen_nodes) {
+    session.output().line("with --node " + node + ":");
+    GODWIT_CO_TRY(config::Config view, load(node));
+    GODWIT_CO_CHECK(check_and_describe(session, std::move(view)));
+  }
   co_return kDone;
 }
 

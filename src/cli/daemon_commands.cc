@@ -6,7 +6,8 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/app.h"
-#include "config/starter.h"
+#include "cli/service_view.h"
+#include "config/cluster_starter.h"
 #include "daemon/daemon.h"
 #include "world/disk.h"
 #include "world/real/real_world.h"
@@ -33,6 +34,7 @@ int run_configured(const std::vector<std::string>& settings, const GlobalOptions
                    const Streams& streams) {
   daemon::DaemonOptions daemon{.config_file = options.config_file,
                                .working_directory = streams.working_directory};
+  daemon.overrides = config::choose_node(options.node);
   for (const std::string& setting : settings) {
     const std::size_t equals = setting.find('=');
     if (equals == std::string::npos) {
@@ -124,8 +126,77 @@ int write_starter(const config::Starter& starter, const GlobalOptions& options,
   return kDone;
 }
 
+/// Returns the absolute path of the config that `init` writes.
+std::filesystem::path generated_path(const GlobalOptions& options, const Streams& streams) {
+  const std::string file = options.config_file.empty() ? "godwit.toml" : options.config_file;
+  return (std::filesystem::path(streams.working_directory) / file).lexically_normal();
+}
+
+int init_cluster(const config::ClusterStarter& starter, const GlobalOptions& options,
+                 const Streams& streams) {
+  RealWorld world;
+  const std::filesystem::path file = generated_path(options, streams);
+  const auto nodes = config::write_cluster(world, starter, file, streams.working_directory);
+  if (!nodes) return report_failure(nodes.error(), streams);
+  std::vector<std::vector<std::string>> rows = {{"NODE", "S3", "CONSOLE", "ETCD"}};
+  nlohmann::ordered_json json{{"config", file.string()},
+                              {"access_key", config::Starter::kAccessKey}};
+  for (const config::StartedNode& node : *nodes) {
+    rows.push_back(
+        {node.name, node.s3_url, node.api_url, node.runs_etcd ? node.name + "/etcd.env" : "-"});
+    json["nodes"][node.name] = {
+        {"endpoint", node.s3_url}, {"dashboard", node.api_url}, {"runs_etcd", node.runs_etcd}};
+  }
+  if (options.format == Format::json) {
+    streams.out << json.dump() << "\n";
+    return kDone;
+  }
+  const std::string directory = file.parent_path();
+  streams.out << fmt::format(R"({0}
+Wrote {1}/{2}. For each node:
+  1. Copy {2}, ca.pem, secrets/ and NODE/ to {3} on its machine.
+  2. If the node has an etcd.env, start etcd with those variables.
+  3. Start the daemon: godwit run --config '{3}/{2}' --node NODE
+
+Clients trust ca.pem. The access key '{4}' has the secret in secrets/s3_secret, and the console's
+token is in secrets/api_token. Keep ca.key off the nodes: only `godwit certificate` needs it.
+)",
+                             table(rows), directory, file.filename().string(),
+                             starter.install_dir.empty() ? directory : starter.install_dir,
+                             config::Starter::kAccessKey);
+  return kDone;
+}
+
+int issue_node_certificate(const std::string& text, const GlobalOptions& options,
+                           const Streams& streams) {
+  RealWorld world;
+  const std::string directory = generated_path(options, streams).parent_path();
+  const auto node = config::write_node_certificate(world, directory, text);
+  if (!node) return report_failure(node.error(), streams);
+  const std::string file = fmt::format("{}/{}/node.pem", directory, node->name);
+  if (options.format == Format::json) {
+    streams.out << nlohmann::json{{"certificate", file}, {"url", node->url}}.dump() << "\n";
+    return kDone;
+  }
+  streams.out << fmt::format(R"(Wrote {0}.
+For a new region, add {{ store = "{1}" }} to the group's targets, and these tables:
+
+[nodes.{1}]
+url = "{2}"
+
+[stores.{1}]
+node = "{1}"
+url = "STORE"
+)",
+                             file, node->name, node->url);
+  return kDone;
+}
+
+using StarterRunner =
+    std::function<int(const config::Starter&, const GlobalOptions&, const Streams&)>;
+
 CLI::App& add_starter_command(CLI::App& app, StandaloneCommand& chosen, const char* name,
-                              const char* help, decltype(&serve_stores) runner) {
+                              const char* help, const StarterRunner& runner) {
   const auto starter = std::make_shared<config::Starter>();
   CLI::App& command = *app.add_subcommand(name, help);
   command
@@ -154,6 +225,68 @@ CLI::App& add_starter_command(CLI::App& app, StandaloneCommand& chosen, const ch
   return command;
 }
 
+void add_init_command(CLI::App& app, StandaloneCommand& chosen) {
+  const auto cluster = std::make_shared<config::ClusterStarter>();
+  const auto run = [&app, cluster](const config::Starter& starter, const GlobalOptions& options,
+                                   const Streams& streams) {
+    if (cluster->nodes.empty()) return write_starter(starter, options, streams);
+    const CLI::App& given = *find_subcommand(app, "init");
+    cluster->group = starter;
+    if (given.count("--mode") == 0) cluster->group.mode = "semi_sync";
+    if (given.count("--listen") == 0) cluster->group.s3_listen = "0.0.0.0:9000";
+    if (given.count("--api-listen") == 0) cluster->group.api_listen = "0.0.0.0:7070";
+    return init_cluster(*cluster, options, streams);
+  };
+  CLI::App& command = add_starter_command(
+      app, chosen, "init", "write a godwit.toml for one node or for several regions", run);
+  CLI::Option* const nodes =
+      command
+          .add_option("--nodes", cluster->nodes,
+                      "NAME=HOST[:PORT],... with one node per region; the first is the primary")
+          ->delimiter(',')
+          ->allow_extra_args(false);
+  command
+      .add_option("--etcd", cluster->etcd,
+                  "URL,... of an existing etcd (default: write settings for a new one)")
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->needs(nodes);
+  command
+      .add_option("--install-dir", cluster->install_dir,
+                  "where the nodes will find the files (default: the folder of the config)")
+      ->needs(nodes);
+  command.footer(R"(
+Writes ./godwit.toml or the file given by --config, and never replaces a config. With the same
+first STORE, the config keeps the state and the credentials of godwit serve.
+
+With --nodes, all nodes share the config. Its folder also gets a CA, certificates, secrets and etcd
+settings. Give one STORE per node, or one for all in which {node} stands for the node's name. The
+defaults become semi_sync, /var/lib/godwit and TLS on all addresses. Each further node on the same
+HOST adds 10 to the ports.
+
+Examples:
+  godwit init /mnt/disk1/objects /mnt/disk2/objects && godwit run
+  godwit init --nodes a=10.0.1.5,b=10.0.2.5,c=10.0.3.5 --install-dir /etc/godwit /srv/objects
+  godwit init --nodes a=localhost,b=localhost,c=localhost '{node}/objects')");
+}
+
+void add_certificate_command(CLI::App& app, StandaloneCommand& chosen) {
+  const auto node = std::make_shared<std::string>();
+  CLI::App& command = *app.add_subcommand("certificate", "issue or renew a node's certificate");
+  command.add_option("NODE", *node, "NAME=HOST[:PORT]")->required();
+  command.footer(R"(
+Uses the CA that godwit init --nodes wrote into the working directory, or next to --config. Writes
+NAME/node.pem, and renews NAME/etcd.pem if it exists. The certificates are valid for 10 years.
+
+Examples:
+  godwit certificate syd1=syd1.example.com)");
+  command.callback([&chosen, node] {
+    chosen = [node](const GlobalOptions& options, const Streams& streams) {
+      return issue_node_certificate(*node, options, streams);
+    };
+  });
+}
+
 void add_run_command(CLI::App& app, StandaloneCommand& chosen) {
   const auto settings = std::make_shared<std::vector<std::string>>();
   CLI::App& command = *app.add_subcommand("run", "run the daemon for the groups in godwit.toml");
@@ -170,6 +303,7 @@ would take over when the other restarts.
 
 Examples:
   godwit run -c /etc/godwit/godwit.toml
+  godwit run --node nyc3
   godwit run --set api.listen=127.0.0.1:8080 --set log.level=debug)");
   command.callback([&chosen, settings] {
     chosen = [settings](const GlobalOptions& options, const Streams& streams) {
@@ -191,14 +325,8 @@ settings, such as HTTPS, use godwit init and godwit run. The exit codes are thos
 Examples:
   godwit serve /mnt/disk1/objects /mnt/disk2/objects
   godwit serve --mode semi_sync /srv/objects s3://copy-1 s3://copy-2)");
-  add_starter_command(app, chosen, "init", "write the godwit.toml that godwit serve would run",
-                      write_starter)
-      .footer(R"(
-Writes ./godwit.toml or the file given by --config, and never replaces a file. With the same first
-STORE, the config keeps the state and the credentials of godwit serve.
-
-Examples:
-  godwit init /mnt/disk1/objects /mnt/disk2/objects && godwit run)");
+  add_init_command(app, chosen);
+  add_certificate_command(app, chosen);
   add_run_command(app, chosen);
 }
 

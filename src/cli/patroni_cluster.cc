@@ -53,7 +53,8 @@ void add_cluster_options(CLI::App& command, ClusterChoice& choice) {
 
 Result<std::vector<patroni::ClusterConfig>> known_clusters(Session& session) {
   GODWIT_TRY(config::Config read, config::load_config(session.world(), session.config().file,
-                                                      session.streams().working_directory));
+                                                      session.streams().working_directory,
+                                                      config::choose_node(session.chosen_node())));
   return std::move(read.postgres);
 }
 

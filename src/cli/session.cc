@@ -29,7 +29,8 @@ Session::Session(const GlobalOptions& options, const Streams& streams)
       output_(streams.out, streams.err, options.format, options.detail) {}
 
 Result<void> Session::prepare() {
-  auto loaded = load_config(world_, options_.config_file, streams_.working_directory);
+  auto loaded =
+      load_config(world_, options_.config_file, streams_.working_directory, options_.node);
   if (!loaded && options_.needs_config) return fail(std::move(loaded).error());
   config_ = std::move(loaded).value_or(Config{.file = options_.config_file});
   http::ClientOptions client;

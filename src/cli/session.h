@@ -23,6 +23,7 @@ namespace godwit::cli {
 /// Options common to all commands.
 struct GlobalOptions {
   std::string config_file;
+  std::string node;  ///< selects one of the config's [nodes]
   std::string ca_file;
   std::string timeout;
   std::optional<double> calls_per_second;  ///< rate limit per store
@@ -72,6 +73,7 @@ class Session {
   [[nodiscard]] http::Client& client() { return *client_; }
   /// Returns the request counts for all stores together.
   [[nodiscard]] Traffic traffic() const { return {client_->stats().requests, metrics_}; }
+  [[nodiscard]] const std::string& chosen_node() const { return options_.node; }
   [[nodiscard]] const Config& config() const { return config_; }
   [[nodiscard]] const StoreRegistry& registry() const { return registry_; }
   /// Returns the directory for checkpoints and locks, or "" (disabling both) if it is not writable.

@@ -12,6 +12,7 @@
 #include "base/suggest.h"
 #include "base/text.h"
 #include "config/keys.h"
+#include "config/node_view.h"
 #include "http/transport.h"
 #include "store/coding/coding_spec.h"
 #include "store/objects.h"
@@ -21,8 +22,8 @@ namespace godwit::config {
 namespace {
 
 constexpr Bytes kMaxFileSize = kMiB;
-const std::vector<std::string> kSections = {"node",   "api",    "s3",      "log",
-                                            "stores", "groups", "postgres"};
+const std::vector<std::string> kSections = {"node", "nodes",  "api",    "s3",
+                                            "log",  "stores", "groups", "postgres"};
 
 template <class T>
 std::vector<std::string> names_of(const Keys<T>& keys) {
@@ -106,6 +107,8 @@ class Reader {
   Reader(World& world, const std::string& working_directory, Config& config)
       : world_(world), working_directory_(working_directory), config_(config) {}
 
+  /// Reads the [nodes.NAME] tables, which may be absent.
+  [[nodiscard]] Result<std::map<std::string, NodeEntry>> read_nodes(const toml::table& root);
   /// Reads [node], [api], [log] and [stores], and rejects unknown sections.
   [[nodiscard]] Result<void> read(const toml::table& root);
   /// Call after `read` and after applying the overrides.
@@ -131,6 +134,7 @@ class Reader {
   template <class T>
   Result<void> read_table(const toml::node& node, const Keys<T>& keys, const std::string& path,
                           T& into);
+  Result<void> read_node(const std::string& name, const toml::node& node);
   Result<void> read_store(const std::string& name, const toml::node& node);
   Result<void> read_group(const std::string& name, const toml::node& node);
   Result<void> read_cluster(const std::string& name, const toml::node& node);
@@ -159,6 +163,7 @@ class Reader {
   World& world_;
   const std::string& working_directory_;
   Config& config_;
+  std::map<std::string, NodeEntry> nodes_;
 };
 
 template <class T>
@@ -220,6 +225,22 @@ Result<void> Reader::read_named(const toml::node* tables, const std::string& pat
     GODWIT_CHECK((this->*read_one)(std::string(name.str()), table));
   }
   return {};
+}
+
+Result<std::map<std::string, NodeEntry>> Reader::read_nodes(const toml::table& root) {
+  GODWIT_CHECK(read_named(root.get("nodes"), "nodes", &Reader::read_node));
+  // A reload compares the settings that are derived from these tables, not the tables themselves.
+  std::erase_if(config_.settings,
+                [](const auto& entry) { return entry.first.starts_with("nodes."); });
+  return nodes_;
+}
+
+Result<void> Reader::read_node(const std::string& name, const toml::node& node) {
+  if (name.empty()) return error_at(node, "a node needs a name", "[nodes.NAME]");
+  GODWIT_CHECK(read_table(node, node_entry_keys(), "nodes." + name, nodes_[name]));
+  if (!nodes_[name].url.empty()) return {};
+  return error_at(node, fmt::format("[nodes.{}] has no url", name),
+                  "add url = \"https://HOST:7071\"");
 }
 
 Result<void> Reader::read_store(const std::string& name, const toml::node& node) {
@@ -342,7 +363,8 @@ std::unexpected<Error> Reader::error_at_key(const toml::table& table, const Erro
   std::string field = error.message().substr(0, error.message().find_first_of(" :."));
   std::erase(field, '\'');
   for (const auto& [key, node] : table) {
-    if (!field.empty() && key.str().starts_with(field)) return error_at(node, error);
+    const bool is_in_file = node.source().begin.line != 0;
+    if (is_in_file && !field.empty() && key.str().starts_with(field)) return error_at(node, error);
   }
   return error_at(table, error);
 }
@@ -370,6 +392,12 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
   GODWIT_CHECK(read_detection(table, draft));
   auto valid = group.validate();
   if (!valid) return error_at_key(table, valid.error());
+  for (const ReplicationConfig& other : config_.groups) {
+    const std::string& listen = other.nodes.listen;
+    if (listen.empty() || listen.ends_with(":0") || listen != group.nodes.listen) continue;
+    return error_at(node, fmt::format("the group '{}' also listens on {}", other.name, listen),
+                    "give each group its own nodes_port_offset or nodes_listen");
+  }
   if (!draft.event_webhook.empty()) {
     const auto url = http::parse_url(draft.event_webhook);
     if (!url) return error_at_key(table, Error(url.error()).with_context("event_webhook"));
@@ -645,6 +673,33 @@ Result<void> check_inline_secret(Disk& disk, const Config& config) {
   return fail(std::move(is_private).error().with_context(config.inline_secret + " is a secret"));
 }
 
+/// Returns the node that a flag, the environment or the file chooses, in that order, or "".
+std::string chosen_node(World& world, const toml::table& root, const Overrides& overrides) {
+  for (const auto& [key, value] : overrides | std::views::reverse) {
+    if (key == "node.name") return value;
+  }
+  const std::string fallback = world.environment(variable_of("node", "name")).value_or("");
+  return world.environment("GODWIT_NODE").value_or(root["node"]["name"].value_or(fallback));
+}
+
+/// Returns the config of the first node that is valid on this machine, which usually has only its
+/// own certificate. Commands other than `run` then need no --node.
+Result<Config> first_valid(const std::vector<std::string>& nodes, Overrides overrides,
+                           const std::function<Result<Config>(const Overrides&)>& parse) {
+  std::optional<Error> first_error;
+  overrides.emplace_back("node.name", "");
+  for (const std::string& node : nodes) {
+    overrides.back().second = node;
+    Result<Config> config = parse(overrides);
+    if (config) {
+      config->unchosen_nodes = nodes;
+      return config;
+    }
+    if (!first_error) first_error = std::move(config).error().with_context("--node " + node);
+  }
+  return fail(*std::move(first_error));
+}
+
 template <class T>
 SectionInfo info_of(std::string name, const Keys<T>& keys) {
   SectionInfo section{.name = std::move(name)};
@@ -653,6 +708,21 @@ SectionInfo info_of(std::string name, const Keys<T>& keys) {
 }
 
 }  // namespace
+
+Overrides choose_node(const std::string& name) {
+  Overrides overrides;
+  if (!name.empty()) overrides.emplace_back("node.name", name);
+  return overrides;
+}
+
+std::string with_node_name(std::string text, const std::string& name) {
+  constexpr std::string_view kPlaceholder = "{node}";
+  for (std::size_t at = text.find(kPlaceholder); at != std::string::npos;
+       at = text.find(kPlaceholder, at + name.size())) {
+    text.replace(at, kPlaceholder.size(), name);
+  }
+  return text;
+}
 
 Result<void> check_listen_security(const ApiConfig& api) {
   GODWIT_TRY(const ListenAt at, parse_listen(api.listen));
@@ -667,6 +737,7 @@ std::string generated_token_path(const NodeConfig& node) { return node.data_dir 
 
 std::vector<SectionInfo> config_sections() {
   return {info_of("node", node_keys()),
+          info_of("nodes.NAME", node_entry_keys()),
           info_of("api", api_keys()),
           info_of("s3", s3_keys()),
           info_of("s3.keys.ID", access_key_keys()),
@@ -705,6 +776,19 @@ Result<Config> parse_config(World& world, const std::string& text, const std::st
                 fmt::format("{}:{}: {}", file, error.source().begin.line, error.description()));
   }
   Reader reader(world, working_directory, config);
+  GODWIT_TRY(const auto nodes, reader.read_nodes(root));
+  const std::string own = chosen_node(world, root, overrides);
+  if (!nodes.empty() && own.empty()) {
+    return first_valid(names_of(nodes), overrides, [&](const Overrides& with_node) {
+      return parse_config(world, text, file, with_node, working_directory);
+    });
+  }
+  if (!nodes.empty() && !nodes.contains(own)) {
+    return fail(Error(Code::invalid_argument, fmt::format("{}: there is no [nodes.{}]", file, own))
+                    .with_hint(suggest(own, names_of(nodes))));
+  }
+  if (!nodes.empty()) GODWIT_CHECK(reduce_to_node(root, nodes, own));
+  if (!own.empty()) config.node.name = own;
   GODWIT_CHECK(apply_environment(world, config));
   GODWIT_CHECK(reader.read(root));
   for (const auto& given : overrides) GODWIT_CHECK(apply_override(world, given, config));
@@ -757,6 +841,17 @@ std::vector<std::string> ineffective_keys(const Config& config, const Replicatio
 
 bool ListenAt::is_loopback() const {
   return address.starts_with("127.") || address == "::1" || address == "0:0:0:0:0:0:0:1";
+}
+
+std::string ListenAt::to_string() const {
+  return address.contains(':') ? fmt::format("[{}]:{}", address, port)
+                               : fmt::format("{}:{}", address, port);
+}
+
+ListenAt listen_for(const std::string& host, std::uint16_t port) {
+  ListenAt at{.address = host == "localhost" ? "127.0.0.1" : host, .port = port};
+  if (!at.is_loopback()) at.address = host.contains(':') ? "::" : "0.0.0.0";
+  return at;
 }
 
 Result<ListenAt> parse_listen(const std::string& text) {

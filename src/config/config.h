@@ -91,6 +91,8 @@ struct DetectConfig {
 struct Config {
   std::string file;  ///< path of the config file; empty if there is none
   NodeConfig node;
+  /// The names in [nodes], if none was chosen. The config is then that of the first valid node.
+  std::vector<std::string> unchosen_nodes;
   ApiConfig api;
   std::optional<S3Config> s3;
   LogConfig log;
@@ -108,6 +110,11 @@ struct Config {
 
 /// Pairs of "SECTION.KEY" and value, for keys in [node], [api] or [log].
 using Overrides = std::vector<std::pair<std::string, std::string>>;
+
+/// Returns the override for `--node`, or none if `name` is empty.
+[[nodiscard]] Overrides choose_node(const std::string& name);
+/// Replaces each "{node}" in `text` with `name`.
+[[nodiscard]] std::string with_node_name(std::string text, const std::string& name);
 
 /// Fails with invalid_argument if the API has a non-loopback address but no operate token.
 [[nodiscard]] Result<void> check_listen_security(const ApiConfig& api);
@@ -166,7 +173,10 @@ struct ListenAt {
   std::string address;
   std::uint16_t port = 0;
   [[nodiscard]] bool is_loopback() const;
+  [[nodiscard]] std::string to_string() const;
 };
+/// Returns where to listen in order to be reached at `host`: all addresses, unless it is loopback.
+[[nodiscard]] ListenAt listen_for(const std::string& host, std::uint16_t port);
 [[nodiscard]] Result<ListenAt> parse_listen(const std::string& text);
 
 }  // namespace godwit::config

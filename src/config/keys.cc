@@ -9,6 +9,7 @@
 
 #include "base/suggest.h"
 #include "base/text.h"
+#include "http/transport.h"
 #include "store/coding/coding_spec.h"
 
 namespace godwit::config {
@@ -107,6 +108,22 @@ void append(Keys<T>& keys, Keys<T> more) {
   std::ranges::move(more, std::back_inserter(keys));
 }
 
+/// Defines a key that `reduce_to_node` consumes. The parser sees the key only without [nodes].
+template <class T>
+Key<T> shared_config_key(KeyInfo info) {
+  return {std::move(info), [](T& /*into*/, const Value& /*given*/) -> Result<void> {
+            return fail(Code::invalid_argument, "requires [nodes.NAME] tables");
+          }};
+}
+
+Result<void> check_node_entry(const NodeEntry& node) {
+  if (!node.url.empty()) GODWIT_CHECK(http::parse_url(node.url));
+  for (const std::string* const listen : {&node.listen, &node.api_listen, &node.s3_listen}) {
+    if (!listen->empty()) GODWIT_CHECK(parse_listen(*listen));
+  }
+  return {};
+}
+
 Result<void> check_data_dir(const NodeConfig& node) {
   if (!node.data_dir.empty()) return {};
   return fail(Error(Code::invalid_argument, "is empty").with_hint("such as /var/lib/godwit"));
@@ -192,8 +209,13 @@ Keys<GroupDraft> make_quorum_keys() {
 /// Keys for replication between nodes, including etcd.
 Keys<GroupDraft> make_node_link_keys() {
   using T = GroupDraft;
-  Keys<T> keys = {key("nodes_listen", GODWIT_FIELD(config.nodes.listen),
-                      "ADDRESS:PORT on which other nodes connect to follow this node's stores")};
+  Keys<T> keys = {
+      key("nodes_listen", GODWIT_FIELD(config.nodes.listen),
+          "ADDRESS:PORT on which other nodes connect to follow this node's stores (default with "
+          "[nodes]: the node's `listen`)"),
+      shared_config_key<T>(
+          {"nodes_port_offset", "number", "0",
+           "with [nodes]: added to each node's port, because each group needs a port of its own"})};
   add_login_secret(keys, "nodes_token", GODWIT_FIELD(config.nodes.token),
                    "the token that all nodes of the group share");
   keys.push_back(
@@ -444,7 +466,9 @@ Keys<NodeConfig> node_keys() {
       key("data_dir", GODWIT_FIELD(data_dir),
           "directory for catalogs and group state; used by one process at a time");
   Keys<T> keys = {
-      key("name", GODWIT_FIELD(name), "node name, used in logs"),
+      key("name", GODWIT_FIELD(name),
+          "node name, used in logs; also set by `--node` and `GODWIT_NODE`. With [nodes], selects "
+          "this node and replaces `{node}` in all strings"),
       key("region", GODWIT_FIELD(region),
           "region of this node, for `read_preference = \"nearest\"`"),
       with_check(data_dir, check_data_dir),
@@ -457,6 +481,23 @@ Keys<NodeConfig> node_keys() {
           "one per CPU")};
   add_login_secret(keys, "cluster_secret", GODWIT_FIELD(cluster_secret),
                    "the secret, identical on all nodes, that encrypts run-time access keys");
+  return keys;
+}
+
+Keys<NodeEntry> node_entry_keys() {
+  using T = NodeEntry;
+  Keys<T> keys = {
+      key("url", GODWIT_FIELD(url),
+          "required; where the other nodes reach this node, such as "
+          "`https://nyc3.example.com:7071`"),
+      key("listen", GODWIT_FIELD(listen),
+          "ADDRESS:PORT for the other nodes (default: the port of `url` on all addresses, or on "
+          "its host if that is loopback)"),
+      key("region", GODWIT_FIELD(region), "region of the node and its stores (default: NAME)"),
+      key("data_dir", GODWIT_FIELD(data_dir), "overrides `data_dir` of [node]"),
+      key("api_listen", GODWIT_FIELD(api_listen), "overrides `listen` of [api]"),
+      key("s3_listen", GODWIT_FIELD(s3_listen), "overrides `listen` of [s3]")};
+  for (Key<T>& each : keys) each = with_check(std::move(each), check_node_entry);
   return keys;
 }
 
@@ -567,7 +608,10 @@ Keys<StoreDraft> store_keys() {
   using T = StoreDraft;
   Keys<T> keys = {
       key("url", GODWIT_FIELD(url),
-          "required; any [store URL](stores.md); paths are relative to the working directory")};
+          "required; any [store URL](stores.md); paths are relative to the working directory"),
+      shared_config_key<T>(
+          {"node", "text", "",
+           "with [nodes]: the node that serves the store; only that node reads the other keys"})};
   const auto secret = [&keys](const std::string& name, const std::string& what) {
     add_secret(keys, name, [name](T& t) -> auto& { return t.secrets[name]; }, what);
   };

@@ -24,6 +24,16 @@ struct Key {
 template <class T>
 using Keys = std::vector<Key<T>>;
 
+/// A [nodes.NAME] table. An empty field keeps the shared setting.
+struct NodeEntry {
+  std::string url;
+  std::string listen;
+  std::string region;
+  std::string data_dir;
+  std::string api_listen;
+  std::string s3_listen;
+};
+
 /// A [stores.NAME] table before its URL is parsed.
 struct StoreDraft {
   std::string url;
@@ -63,6 +73,7 @@ struct AccessKeyDraft : objects::AccessKey {
 
 // Each function returns the keys of one table, in the order of the reference documentation.
 [[nodiscard]] Keys<NodeConfig> node_keys();
+[[nodiscard]] Keys<NodeEntry> node_entry_keys();
 [[nodiscard]] Keys<ApiConfig> api_keys();
 [[nodiscard]] Keys<S3Config> s3_keys();
 [[nodiscard]] Keys<AccessKeyDraft> access_key_keys();

@@ -39,12 +39,6 @@ secret_key = {secret_key}
 all = ["*"]
 )";
 
-std::string toml_string(const std::string& text) {
-  std::ostringstream out;
-  out << toml::toml_formatter(toml::value(text), toml::format_flags::allow_unicode_strings);
-  return out.str();
-}
-
 /// Names a store after its directory, bucket or service. Appending stores renames no earlier one.
 std::string name_for(const StoreSpec& spec, const std::vector<std::string>& taken) {
   constexpr std::size_t kMaxLength = 40;
@@ -70,16 +64,22 @@ Result<std::string> default_data_dir(World& world, const StoreSpec& primary) {
   return fmt::format("{}/godwit/{}-{}", state, name_for(primary, {}), hash.substr(0, 12));
 }
 
-Result<void> create_secret(World& world, const std::string& data_dir, const std::string& path) {
+}  // namespace
+
+std::string toml_string(const std::string& text) {
+  std::ostringstream out;
+  out << toml::toml_formatter(toml::value(text), toml::format_flags::allow_unicode_strings);
+  return out.str();
+}
+
+Result<void> create_secret(World& world, const std::string& directory, const std::string& path) {
   Disk& disk = world.disk();
   GODWIT_TRY(const auto existing, read_secret_if_there(disk, path, kKiB));
   if (existing) return {};
-  GODWIT_CHECK(make_private_directory(disk, data_dir, std::array{path}));
+  GODWIT_CHECK(make_private_directory(disk, directory, std::array{path}));
   GODWIT_CHECK(replace_file(disk, path, as_bytes(new_secret(world) + "\n"), Access::owner_only));
   return {};
 }
-
-}  // namespace
 
 Result<StarterConfig> prepare_starter(World& world, const Starter& starter,
                                       const std::string& working_directory) {

@@ -34,4 +34,10 @@ struct StarterConfig {
 [[nodiscard]] Result<StarterConfig> prepare_starter(World& world, const Starter& starter,
                                                     const std::string& working_directory);
 
+/// Returns `text` as a quoted TOML string.
+[[nodiscard]] std::string toml_string(const std::string& text);
+/// Writes a random secret to `path` in the private `directory`, unless the file exists. Blocks.
+[[nodiscard]] Result<void> create_secret(World& world, const std::string& directory,
+                                         const std::string& path);
+
 }  // namespace godwit::config

@@ -22,6 +22,10 @@ Result<config::Config> read_config(World& world, const DaemonOptions& options) {
   GODWIT_TRY(config::Config config,
              config::load_config(world, options.config_file, options.working_directory,
                                  options.overrides));
+  if (!config.unchosen_nodes.empty()) {
+    return fail(Error(Code::invalid_argument, "the config lists several nodes, and none is chosen")
+                    .with_hint("pass --node NAME, or set GODWIT_NODE"));
+  }
   GODWIT_CHECK(config::add_group_of_environment(world, config));
   if (!config.groups.empty() || !config.postgres.empty()) return config;
   return fail(

@@ -1,6 +1,7 @@
 #include <cstdint>
 
 #include "config/config.h"
+#include "daemon/forwarding.h"
 #include "daemon/request.h"
 #include "support/must.h"
 
@@ -11,6 +12,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string text(reinterpret_cast<const char*>(data), size);
   const std::size_t line = std::min(text.find('\n'), text.size());
   const std::string body = text.substr(std::min(line + 1, text.size()));
+  (void)parse_forwarded(body);
   (void)is_loopback_host(text);
   (void)godwit::config::parse_listen(text);
   const godwit::WallTime now(std::chrono::days(20'000));

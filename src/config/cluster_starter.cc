@@ -1,0 +1,324 @@
+#include "config/cluster_starter.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cctype>
+#include <filesystem>
+#include <utility>
+
+#include "base/integer.h"
+#include "http/certificates.h"
+#include "world/disk.h"
+
+namespace godwit::config {
+namespace {
+
+constexpr std::uint16_t kNodePort = 7071;
+constexpr std::uint16_t kEtcdClientPort = 2379;
+constexpr std::uint16_t kEtcdPeerPort = 2380;
+/// Each further node on the same host adds this number to all default ports.
+constexpr int kPortStep = 10;
+constexpr std::size_t kMaxEtcdMembers = 5;
+
+constexpr std::string_view kClusterTemplate =
+    R"(# All nodes use this file. Start each with: godwit run --node NAME
+# {{node}} stands for that name.
+
+{nodes}[groups.main]
+primary = "{primary}"
+targets = [{targets}]
+mode = {mode}
+{versions}nodes_token = "file:{dir}/secrets/nodes_token"
+nodes_certificate = "{dir}/{{node}}/node.pem"
+nodes_client_ca = "{dir}/ca.pem"
+etcd = [{etcd}]
+etcd_certificate = "{dir}/{{node}}/node.pem"
+
+[node]
+data_dir = {data_dir}
+ca_file = "{dir}/ca.pem"
+cluster_secret = "file:{dir}/secrets/cluster_secret"
+
+[api]
+listen = {api_listen}
+certificate_file = "{dir}/{{node}}/node.pem"
+operate_token = "file:{dir}/secrets/api_token"
+
+[s3]
+listen = {s3_listen}
+certificate_file = "{dir}/{{node}}/node.pem"
+new_buckets_in = "main"
+
+[s3.keys.{key}]
+secret_key = "file:{dir}/secrets/s3_secret"
+all = ["*"]
+)";
+
+constexpr std::string_view kEtcdTemplate = R"(ETCD_NAME={name}
+ETCD_DATA_DIR={data_dir}
+ETCD_LISTEN_CLIENT_URLS=https://{client_listen}
+ETCD_ADVERTISE_CLIENT_URLS={client_url}
+ETCD_LISTEN_PEER_URLS=https://{peer_listen}
+ETCD_INITIAL_ADVERTISE_PEER_URLS={peer_url}
+ETCD_INITIAL_CLUSTER={members}
+ETCD_INITIAL_CLUSTER_TOKEN=godwit
+ETCD_AUTO_COMPACTION_RETENTION=1h
+ETCD_CERT_FILE={dir}/{name}/etcd.pem
+ETCD_KEY_FILE={dir}/{name}/etcd.pem
+ETCD_TRUSTED_CA_FILE={dir}/ca.pem
+ETCD_CLIENT_CERT_AUTH=true
+ETCD_PEER_CERT_FILE={dir}/{name}/etcd.pem
+ETCD_PEER_KEY_FILE={dir}/{name}/etcd.pem
+ETCD_PEER_TRUSTED_CA_FILE={dir}/ca.pem
+ETCD_PEER_CLIENT_CERT_AUTH=true
+)";
+
+struct PlannedNode {
+  std::string name;
+  std::string host;
+  std::uint16_t port = 0;  ///< for the other nodes; 0: the default
+  int offset = 0;          ///< added to the default ports
+  std::string store = {};
+  bool runs_etcd = false;
+
+  [[nodiscard]] std::uint16_t port_for(std::uint16_t base) const {
+    return static_cast<std::uint16_t>(base + offset);
+  }
+  [[nodiscard]] std::string url_at(std::uint16_t base) const {
+    return "https://" + ListenAt{host, port_for(base)}.to_string();
+  }
+  [[nodiscard]] std::string url() const {
+    return port == 0 ? url_at(kNodePort) : "https://" + ListenAt{host, port}.to_string();
+  }
+  [[nodiscard]] bool is_loopback() const { return listen_for(host, 0).is_loopback(); }
+  [[nodiscard]] bool shares_machine() const { return offset > 0 || is_loopback(); }
+  /// Returns this node's variant of the `shared` listen address.
+  [[nodiscard]] std::string listen(const ListenAt& shared) const {
+    return ListenAt{is_loopback() ? listen_for(host, 0).address : shared.address,
+                    port_for(shared.port)}
+        .to_string();
+  }
+};
+
+struct ClusterPlan {
+  const ClusterStarter& starter;
+  std::vector<PlannedNode> nodes = {};
+  ListenAt api = {};
+  ListenAt s3 = {};
+  std::string data_dir = {};
+
+  [[nodiscard]] bool has_shared_machine() const {
+    return std::ranges::any_of(nodes, &PlannedNode::shares_machine);
+  }
+};
+
+bool is_word(std::string_view text, std::string_view punctuation) {
+  return !text.empty() && std::ranges::all_of(text, [punctuation](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 || punctuation.contains(c);
+  });
+}
+
+Result<PlannedNode> parse_node(const std::string& text) {
+  const std::size_t equals = text.find('=');
+  PlannedNode node{.name = text.substr(0, equals), .host = text.substr(equals + 1)};
+  bool is_valid = equals != std::string::npos && is_word(node.name, "-_") && node.name != "secrets";
+  const std::size_t colon = node.host.rfind(':');
+  if (colon != std::string::npos && !node.host.ends_with(']')) {
+    is_valid = is_valid && parse_integer_into(node.host.substr(colon + 1), node.port);
+    node.host.resize(colon);
+  }
+  const bool is_v6 = node.host.starts_with('[') && node.host.ends_with(']');
+  if (is_v6) node.host = node.host.substr(1, node.host.size() - 2);
+  if (is_valid && is_word(node.host, is_v6 ? ":." : "-_.")) return node;
+  return fail(Error(Code::invalid_argument, fmt::format("'{}' is not NAME=HOST[:PORT]", text))
+                  .with_hint("such as nyc3=nyc3.example.com"));
+}
+
+Result<void> add_planned(ClusterPlan& plan, const std::string& text, const std::string& store,
+                         const std::string& working_directory) {
+  GODWIT_TRY(PlannedNode node, parse_node(text));
+  GODWIT_TRY(const StoreSpec spec,
+             parse_store_url(with_node_name(store, node.name), working_directory));
+  node.store = spec.to_url();
+  for (const PlannedNode& other : plan.nodes) {
+    if (other.name == node.name) {
+      return fail(Code::invalid_argument, fmt::format("--nodes lists '{}' twice", node.name));
+    }
+    if (other.host == node.host) node.offset += kPortStep;
+    const bool is_same_machine = other.host == node.host || node.is_loopback();
+    if (other.store != node.store || (spec.on_disk() && !is_same_machine)) continue;
+    return fail(Error(Code::invalid_argument, fmt::format("'{}' and '{}' would share the store {}",
+                                                          other.name, node.name, node.store))
+                    .with_hint("put {node} in STORE, or give one STORE per node"));
+  }
+  plan.nodes.push_back(std::move(node));
+  return {};
+}
+
+Result<ClusterPlan> plan_cluster(const ClusterStarter& starter,
+                                 const std::string& working_directory) {
+  const std::vector<std::string>& stores = starter.group.stores;
+  const std::size_t count = starter.nodes.size();
+  if (count < 2) return fail(Code::invalid_argument, "--nodes needs at least two nodes");
+  if (stores.size() != 1 && stores.size() != count) {
+    return fail(Code::invalid_argument, "give one STORE for all nodes, or one STORE per node");
+  }
+  ClusterPlan plan{.starter = starter};
+  GODWIT_TRY(plan.api, parse_listen(starter.group.api_listen));
+  GODWIT_TRY(plan.s3, parse_listen(starter.group.s3_listen));
+  // An even number of etcd members tolerates no more failures than one member fewer.
+  const std::size_t members = std::min(count % 2 == 0 ? count - 1 : count, kMaxEtcdMembers);
+  for (std::size_t i = 0; i < count; ++i) {
+    GODWIT_CHECK(add_planned(plan, starter.nodes[i], stores[i % stores.size()], working_directory));
+    plan.nodes.back().runs_etcd = starter.etcd.empty() && i < members;
+  }
+  if (!starter.group.data_dir.empty()) {
+    plan.data_dir = std::filesystem::path(working_directory) / starter.group.data_dir / "{node}";
+  }
+  return plan;
+}
+
+std::string render_node(const ClusterPlan& plan, const PlannedNode& node) {
+  std::string text = fmt::format("[nodes.{}]\nurl = \"{}\"\n", node.name, node.url());
+  if (node.shares_machine()) {
+    text += fmt::format("api_listen = \"{}\"\ns3_listen = \"{}\"\n", node.listen(plan.api),
+                        node.listen(plan.s3));
+  }
+  return text + fmt::format("\n[stores.{0}]\nnode = \"{0}\"\nurl = {1}\n\n", node.name,
+                            toml_string(node.store));
+}
+
+/// Returns the config for files that are in `directory`.
+std::string render_cluster(const ClusterPlan& plan, const std::string& directory) {
+  const Starter& group = plan.starter.group;
+  std::string nodes;
+  std::vector<std::string> targets;
+  std::vector<std::string> etcd;
+  for (const std::string& endpoint : plan.starter.etcd) etcd.push_back(toml_string(endpoint));
+  for (const PlannedNode& node : plan.nodes) {
+    if (!nodes.empty()) targets.push_back(fmt::format(R"({{ store = "{}" }})", node.name));
+    if (node.runs_etcd) etcd.push_back(toml_string(node.url_at(kEtcdClientPort)));
+    nodes += render_node(plan, node);
+  }
+  std::string data_dir =
+      plan.has_shared_machine() ? directory + "/{node}/data" : NodeConfig().data_dir;
+  if (!plan.data_dir.empty()) data_dir = plan.data_dir;
+  const std::string versions =
+      group.keep_versions.empty()
+          ? ""
+          : fmt::format("keep_versions = {}\n", toml_string(group.keep_versions));
+  const std::string quoted = toml_string(directory);
+  return fmt::format(
+      kClusterTemplate, fmt::arg("nodes", nodes), fmt::arg("primary", plan.nodes.front().name),
+      fmt::arg("targets", fmt::to_string(fmt::join(targets, ", "))),
+      fmt::arg("mode", toml_string(group.mode)), fmt::arg("versions", versions),
+      fmt::arg("dir", quoted.substr(1, quoted.size() - 2)),
+      fmt::arg("etcd", fmt::to_string(fmt::join(etcd, ", "))),
+      fmt::arg("data_dir", toml_string(data_dir)),
+      fmt::arg("api_listen", toml_string(group.api_listen)),
+      fmt::arg("s3_listen", toml_string(group.s3_listen)), fmt::arg("key", Starter::kAccessKey));
+}
+
+std::string render_etcd(const ClusterPlan& plan, const PlannedNode& node,
+                        const std::string& directory) {
+  std::vector<std::string> members;
+  for (const PlannedNode& other : plan.nodes) {
+    if (other.runs_etcd) members.push_back(other.name + "=" + other.url_at(kEtcdPeerPort));
+  }
+  const std::string data_dir = plan.has_shared_machine()
+                                   ? fmt::format("{}/{}/etcd", directory, node.name)
+                                   : "/var/lib/etcd/godwit";
+  const auto listen = [&node](std::uint16_t base) {
+    return listen_for(node.host, node.port_for(base)).to_string();
+  };
+  return fmt::format(kEtcdTemplate, fmt::arg("name", node.name), fmt::arg("data_dir", data_dir),
+                     fmt::arg("client_listen", listen(kEtcdClientPort)),
+                     fmt::arg("client_url", node.url_at(kEtcdClientPort)),
+                     fmt::arg("peer_listen", listen(kEtcdPeerPort)),
+                     fmt::arg("peer_url", node.url_at(kEtcdPeerPort)),
+                     fmt::arg("members", fmt::to_string(fmt::join(members, ","))),
+                     fmt::arg("dir", directory));
+}
+
+Result<void> save_text(World& world, const std::string& path, const std::string& text,
+                       Access access) {
+  GODWIT_CHECK(
+      world.disk().make_directory(std::filesystem::path(path).parent_path(), Access::shared));
+  GODWIT_CHECK(replace_file(world.disk(), path, as_bytes(text), access));
+  return {};
+}
+
+Result<void> create_ca(World& world, const std::string& directory) {
+  if (world.disk().stat(directory + "/ca.pem")) return {};
+  GODWIT_TRY(const http::Identity ca, http::make_ca("godwit CA", world.wall_now()));
+  GODWIT_CHECK(save_text(world, directory + "/ca.key", ca.key, Access::owner_only));
+  return save_text(world, directory + "/ca.pem", ca.certificate, Access::shared);
+}
+
+/// Writes node.pem, and etcd.pem for an etcd member, which runs as another user.
+Result<void> issue_for(World& world, const std::string& directory, const PlannedNode& node) {
+  GODWIT_TRY(const auto key, read_secret_if_there(world.disk(), directory + "/ca.key", kMiB));
+  if (!key) {
+    return fail(Error(Code::not_found, directory + "/ca.key does not exist")
+                    .with_hint("use --config with the file that `godwit init --nodes` wrote"));
+  }
+  http::Identity ca{.key = *key};
+  GODWIT_TRY(ca.certificate, read_file(world.disk(), directory + "/ca.pem", kMiB));
+  for (const std::string_view user : {"node", "etcd"}) {
+    if (user == "etcd" && !node.runs_etcd) continue;
+    GODWIT_TRY(const http::Identity own,
+               http::issue_certificate(ca, node.name, {node.host}, world.wall_now()));
+    GODWIT_CHECK(save_text(world, fmt::format("{}/{}/{}.pem", directory, node.name, user),
+                           own.certificate + own.key, Access::owner_only));
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<std::vector<StartedNode>> write_cluster(World& world, const ClusterStarter& starter,
+                                               const std::string& file,
+                                               const std::string& working_directory) {
+  if (world.disk().stat(file)) {
+    return fail(Error(Code::precondition_failed, file + " already exists")
+                    .with_hint("nothing was written; choose another folder with --config"));
+  }
+  const std::string directory = std::filesystem::path(file).parent_path();
+  const std::string& installed = starter.install_dir.empty() ? directory : starter.install_dir;
+  if (!installed.starts_with('/'))
+    return fail(Code::invalid_argument, "--install-dir must be an absolute path");
+  GODWIT_TRY(const ClusterPlan plan, plan_cluster(starter, working_directory));
+  GODWIT_CHECK(create_ca(world, directory));
+  for (const char* const name : {"cluster_secret", "nodes_token", "api_token", "s3_secret"}) {
+    GODWIT_CHECK(create_secret(world, directory + "/secrets", directory + "/secrets/" + name));
+  }
+  std::vector<StartedNode> started;
+  for (const PlannedNode& node : plan.nodes) {
+    GODWIT_CHECK(issue_for(world, directory, node));
+    GODWIT_CHECK(parse_config(world, render_cluster(plan, directory), "the generated config",
+                              choose_node(node.name), working_directory));
+    if (node.runs_etcd) {
+      GODWIT_CHECK(save_text(world, fmt::format("{}/{}/etcd.env", directory, node.name),
+                             render_etcd(plan, node, installed), Access::shared));
+    }
+    started.push_back({.name = node.name,
+                       .url = node.url(),
+                       .api_url = node.url_at(plan.api.port),
+                       .s3_url = node.url_at(plan.s3.port),
+                       .runs_etcd = node.runs_etcd});
+  }
+  GODWIT_CHECK(save_text(world, file, render_cluster(plan, installed), Access::shared));
+  return started;
+}
+
+Result<StartedNode> write_node_certificate(World& world, const std::string& directory,
+                                           const std::string& node) {
+  GODWIT_TRY(PlannedNode planned, parse_node(node));
+  planned.runs_etcd =
+      world.disk().stat(fmt::format("{}/{}/etcd.pem", directory, planned.name)).has_value();
+  GODWIT_CHECK(issue_for(world, directory, planned));
+  return StartedNode{.name = planned.name, .url = planned.url()};
+}
+
+}  // namespace godwit::config

@@ -1,0 +1,44 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "config/starter.h"
+
+// The files that `godwit init --nodes` and `godwit certificate` write. All functions block.
+namespace godwit::config {
+
+/// A `Starter` with one node per store, and with TLS on all ports.
+struct ClusterStarter {
+  /// Has one store per node, or one store for all in which "{node}" stands for the node's name.
+  /// Each node's data directory is below `data_dir`.
+  Starter group;
+  std::vector<std::string> nodes;  ///< each NAME=HOST[:PORT]; the first is the initial primary
+  std::vector<std::string> etcd;  ///< an existing etcd; if empty, the first nodes each run a member
+  std::string install_dir;  ///< where the nodes will find the files; empty: where they are written
+};
+
+/// A node of a generated config.
+struct StartedNode {
+  std::string name;
+  std::string url;
+  std::string api_url = {};
+  std::string s3_url = {};
+  bool runs_etcd = false;
+};
+
+/// Writes the config to the absolute path `file`, and next to it the CA, the secrets, and a folder
+/// per node with its certificate and etcd settings. Reuses an existing CA and existing secrets, and
+/// writes the config last, so a failed call can be repeated.
+/// Errors: precondition_failed if `file` exists; invalid_argument; those of `Disk`.
+[[nodiscard]] Result<std::vector<StartedNode>> write_cluster(World& world,
+                                                             const ClusterStarter& starter,
+                                                             const std::string& file,
+                                                             const std::string& working_directory);
+
+/// Issues or renews the certificates of `node` (NAME=HOST[:PORT]) with the CA in `directory`.
+/// Errors: invalid_argument; not_found without the CA; corrupted; those of `Disk`.
+[[nodiscard]] Result<StartedNode> write_node_certificate(World& world, const std::string& directory,
+                                                         const std::string& node);
+
+}  // namespace godwit::config

@@ -1,0 +1,97 @@
+#include <gtest/gtest.h>
+
+#include "config/cluster_starter.h"
+#include "support/fake_world.h"
+
+namespace godwit::config {
+namespace {
+
+const std::string kSharedConfig = R"([node]
+data_dir = "/data/{node}"
+[nodes]
+a = { url = "http://a.example:7071" }
+b = { url = "http://127.0.0.2:8071", region = "eu", api_listen = "127.0.0.2:1" }
+c = { url = "http://c.example:7071" }
+[stores]
+one = { node = "a", url = "s3://one", secret_key = "env:ONLY_ON_A" }
+two = { node = "b", url = "/srv/{node}" }
+[groups.g]
+primary = "one"
+targets = [{ store = "two" }]
+nodes_token = "0123456789abcdef"
+)";
+
+class SharedConfig : public testing::Test {
+ protected:
+  Result<Config> parse(const std::string& node, const std::string& text = kSharedConfig) {
+    return parse_config(world_, text, "f.toml", choose_node(node));
+  }
+  void expect_error(const std::string& text, const std::string& part) {
+    const auto config = parse("b", text);
+    ASSERT_FALSE(config) << part;
+    EXPECT_TRUE(config.error().to_string().contains(part)) << config.error().to_string();
+  }
+
+  test::FakeWorld world_;
+};
+
+TEST_F(SharedConfig, each_node_gets_its_own_view_without_the_secrets_of_others) {
+  const Config b = parse("b").value();
+  EXPECT_EQ(b.node.data_dir, "/data/b");
+  EXPECT_EQ(b.api.listen, "127.0.0.2:1");
+  EXPECT_EQ(b.groups.at(0).primary.node, "http://a.example:7071");
+  EXPECT_EQ(b.groups.at(0).nodes.listen, "127.0.0.2:8071");
+  EXPECT_TRUE(b.groups.at(0).targets.at(0).url.starts_with("file:///srv/b"));
+  EXPECT_TRUE(parse("c").value().groups.empty());
+
+  world_.variables["ONLY_ON_A"] = "secret";
+  const Config a = parse("a", kSharedConfig + "nodes_port_offset = 2\n").value();
+  EXPECT_EQ(a.groups.at(0).nodes.listen, "0.0.0.0:7073");
+  EXPECT_EQ(a.groups.at(0).targets.at(0).node, "http://127.0.0.2:8073");
+  EXPECT_EQ(a.groups.at(0).targets.at(0).region, "eu");
+}
+
+TEST_F(SharedConfig, the_flag_wins_over_the_variable_and_the_default_is_the_first_valid_node) {
+  EXPECT_EQ(parse("").value().node.name, "b");
+  EXPECT_EQ(parse("").value().unchosen_nodes.size(), 3U);
+  world_.variables["GODWIT_NODE"] = "c";
+  EXPECT_EQ(parse("").value().node.name, "c");
+  EXPECT_TRUE(parse("").value().unchosen_nodes.empty());
+  EXPECT_EQ(parse("b").value().node.name, "b");
+}
+
+TEST_F(SharedConfig, errors_name_the_line_and_the_key) {
+  expect_error("[nodes.a]\nurl = \"http://a\"\n", "there is no [nodes.b]");
+  expect_error("[nodes.b]\n", "f.toml:1: [nodes.b] has no url");
+  expect_error("[nodes.b]\napi_listen = \"x\"\n", "f.toml:2: 'api_listen'");
+  expect_error("[stores.s]\nnode = \"b\"\n", "requires [nodes.NAME]");
+  expect_error(kSharedConfig + "[stores.s]\nnode = \"d\"\n", "f.toml:15: 'node': there is no");
+  expect_error(kSharedConfig + "[groups.h]\nprimary = \"x\"\n", "no [stores.x] with a 'node'");
+  expect_error(kSharedConfig + "primary_node = \"http://a\"\n", "conflicts with [nodes]");
+  expect_error(kSharedConfig + "nodes_port_offset = 60000\n", "'nodes_port_offset' must be");
+  expect_error(kSharedConfig + "[groups.h]\nprimary = \"one\"\ntargets = [{ store = \"two\" }]\n",
+               "the group 'g' also listens");
+}
+
+TEST_F(SharedConfig, init_separates_the_ports_and_stores_of_nodes_on_one_host) {
+  const std::string file = world_.path("cluster/godwit.toml");
+  ClusterStarter starter{.group = {.stores = {"/srv/objects"}},
+                         .nodes = {"a=localhost", "b=localhost"}};
+  EXPECT_FALSE(write_cluster(world_, starter, file, "/"));
+  starter.group.stores = {"/srv/{node}"};
+  ASSERT_TRUE(write_cluster(world_, starter, file, "/"));
+  const Config b = load_config(world_, file, "/", choose_node("b")).value();
+  EXPECT_EQ(b.api.listen, "127.0.0.1:7080");
+  EXPECT_EQ(b.s3->listen, "127.0.0.1:9010");
+  EXPECT_EQ(b.groups.at(0).nodes.listen, "127.0.0.1:7081");
+  EXPECT_EQ(write_cluster(world_, starter, file, "/").error().code(), Code::precondition_failed);
+
+  const std::string directory = world_.path("cluster");
+  EXPECT_EQ(write_node_certificate(world_, directory, "c=[::2]:9").value().url, "https://[::2]:9");
+  for (const char* const node : {"c", "../c=h", "c=h,DNS:other", "c=h:70000", "c="}) {
+    EXPECT_FALSE(write_node_certificate(world_, directory, node)) << node;
+  }
+}
+
+}  // namespace
+}  // namespace godwit::config
