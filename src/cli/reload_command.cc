@@ -22,6 +22,7 @@ Examples:
 struct ReloadArguments {
   ServiceOptions service;
   bool dry_run = false;
+  bool all = false;
 };
 
 bool needs_restart(const ServiceJson& refusal) { return refusal.value("needs_restart", false); }
@@ -57,6 +58,7 @@ Task<int> run_reload(Session& session, const ReloadArguments& a) {
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
   ServiceCall call{.method = "POST", .path = "/api/v1/reload"};
   if (a.dry_run) call.path += "?dry_run=true";
+  if (a.all) call.path += a.dry_run ? "&at=all" : "?at=all";
   GODWIT_CO_TRY(const ServiceJson report, co_await client.call(call));
   print_result(session, report, reload_view(report));
   co_return exit_code_of_reload(report);
@@ -70,6 +72,8 @@ void add_reload_command(CLI::App& app, ChosenCommand& chosen) {
       add_service_command(app, chosen, a, "reload",
                           "make a daemon reread its config, and report the changes", &run_reload);
   command.add_flag("-n,--dry-run", a->dry_run, "report the changes without applying them");
+  command.add_flag("--all", a->all,
+                   "also reload the other nodes, each from its own copy of the config");
   command.footer(kReloadFooter);
 }
 

@@ -138,18 +138,20 @@ Task<Reply> reload_all(Call& call, Handler handler) {
   GODWIT_CO_TRY(Reply merged, co_await handler(call));
   const std::vector<NodeRef> kept = other_nodes(call);
   std::erase_if(nodes, [&](const NodeRef& node) { return std::ranges::count(kept, node) == 0; });
-  const auto refuse = [&merged](const std::string& key, const std::string& why) {
-    merged.body["refused"].push_back({{"key", key}, {"why", why}});
-  };
   for (const NodeRef& node : nodes) {
     Reply reply = co_await forward_to(call, node);
-    if (reply.body.contains("error")) refuse(node.store, reply.body["error"].value("message", ""));
+    if (reply.body.contains("error")) {
+      const std::string why = reply.body["error"].value("message", "");
+      merged.body["refused"].push_back(
+          {{"key", node.store}, {"why", why}, {"needs_restart", false}});
+    }
     const std::string prefix = node.store + ": ";
     for (const Json& key : reply.body["applied"]) {
       merged.body["applied"].push_back(prefix + key.get<std::string>());
     }
-    for (const Json& refused : reply.body["refused"]) {
-      refuse(prefix + refused.value("key", ""), refused.value("why", ""));
+    for (Json& refused : reply.body["refused"]) {
+      refused["key"] = prefix + refused.value("key", "");
+      merged.body["refused"].push_back(std::move(refused));
     }
   }
   co_return merged;

@@ -245,6 +245,11 @@ asio::awaitable<void> Reload::apply_nodes(ServedGroup& group, const ReplicationC
                                    running.key_file == wanted.nodes.key_file);
   if (!is_same_port || !keeps_client_files) co_return;
   const auto renewed = co_await perform(group.host->call(node::renew_nodes, wanted.nodes));
+  if (renewed && !is_dry_run_) {  // links to nodes that are added later need the new token too
+    auto config = std::make_shared<ReplicationConfig>(*group.config);
+    config->nodes = wanted.nodes;
+    group.config = std::move(config);
+  }
   // Always reload the certificate: the file's content may have changed even if its name has not.
   if (!wanted.nodes.certificate_file.empty()) changed_.insert(path + "nodes_certificate");
   for (const char* key : {"nodes_certificate", "nodes_key", "nodes_token"}) {
@@ -259,14 +264,23 @@ asio::awaitable<void> Reload::apply_regions(ServedGroup& group, const Replicatio
                                         std::back_inserter(changed));
   if (changed.empty()) co_return;
   const ReplicationConfig& running = *group.config;
-  const bool is_same_group =
-      running.topology == wanted.topology && running.primary.name == wanted.primary.name &&
-      running.nodes.listen == wanted.nodes.listen && local_names(running) == local_names(wanted);
-  Result<void> set = fail(Code::unsupported, "requires a restart");
-  if (is_same_group) set = co_await Groups::set_remote_stores(group, wanted);
+  // The quorums of a leaderless group depend on its size. `listen` differs if the group changes
+  // between one node and several.
+  const bool is_reloadable =
+      running.topology == wanted.topology && wanted.topology != Topology::leaderless &&
+      running.primary.name == wanted.primary.name && running.nodes.listen == wanted.nodes.listen &&
+      local_names(running) == local_names(wanted);
+  Result<void> set;
+  if (is_reloadable) set = co_await perform(Groups::set_remote_stores(group, wanted));
   for (const std::string& store : changed) {
-    mark_result(path_of(wanted.name, store), set);
-    mark_result(fmt::format("{}replicas.{}.", path_of(wanted.name), store), set);
+    for (const char* const list : {"targets", "replicas"}) {
+      const std::string path = fmt::format("{}{}.{}.", path_of(wanted.name), list, store);
+      if (is_reloadable) {
+        mark_result(path, set);
+      } else {
+        mark_for_restart(path);
+      }
+    }
   }
 }
 
@@ -309,8 +323,10 @@ asio::awaitable<void> Reload::apply_target(ServedGroup& group, const ReplicaTarg
   const std::string path = path_of(group.config->name, wanted.name);
   const ReplicaTarget* served = find(*group.config, wanted.name);
   const auto same = std::ranges::find(group.config->targets, wanted.url, &ReplicaTarget::url);
-  if (served == nullptr && !wanted.node.empty()) {
-    mark_for_restart(path);
+  if (!wanted.node.empty()) {
+    // The target's own node applies these limits.
+    mark_applied(path + "workers");
+    mark_applied(path + "bandwidth");
   } else if (served == nullptr && same != group.config->targets.end()) {
     mark_refused(
         path,
