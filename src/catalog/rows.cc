@@ -216,6 +216,9 @@ Result<Usage> decode_usage(const std::optional<std::string>& row) {
 
 Usage usage_of(std::string_view key, const Entry& entry) {
   const bool exists = !entry.record.versions.empty() && !entry.stored.is_removed();
+  if (key.starts_with(kVersionKeys) && labelled(entry.record) != nullptr) {
+    return {.objects = 0, .bytes = entry.stored.size};
+  }
   // The empty object "NAME/" stands for the bucket NAME itself.
   if (key == first_segment(key) && entry.stored.size == 0) return {};
   return exists && !key.starts_with(kInternalKeys) ? Usage{1, entry.stored.size} : Usage();

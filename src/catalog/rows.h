@@ -122,7 +122,7 @@ struct Entry {
   FeedPosition exists_since = 0;
 };
 
-/// Returns the contribution of a key to the usage counts.
+/// Returns the contribution of a key to the usage counts. Older S3 versions add only their size.
 [[nodiscard]] Usage usage_of(std::string_view key, const Entry& entry);
 /// Returns `key` up to and including its first slash, or "" if `key` has no slash.
 [[nodiscard]] inline std::string_view first_segment(std::string_view key) {

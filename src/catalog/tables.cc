@@ -37,6 +37,13 @@ void subtract_from_totals(ReplicaState& self, const Entry& entry) {
   self.bytes -= entry.stored.size;
 }
 
+/// Returns the key of the object that `key` is an older version of, or else `key` itself.
+std::string_view client_key_of(std::string_view key) {
+  if (!key.starts_with(kVersionKeys)) return key;
+  key.remove_prefix(kVersionKeys.size());
+  return key.substr(0, key.rfind(kBeforeVersionId));
+}
+
 PendingWrite pending_of(const Intent& intent) {
   PendingWrite pending{.key = intent.key,
                        .stored_dot = intent.stored_dot,
@@ -346,13 +353,14 @@ Result<void> CatalogTables::put_entry(RowBatch& changes, const std::string& key,
   const Usage after = usage_of(key, entry);
   self_.usage->subtract(before);
   self_.usage->add(after);
-  if (before == after || first_segment(key).empty()) return {};
-  const std::string row_key = usage_key(first_segment(key));
+  const std::string_view segment = first_segment(client_key_of(key));
+  if (before == after || segment.empty()) return {};
+  const std::string row_key = usage_key(segment);
   GODWIT_TRY(const auto row, changes.get(row_key));
   GODWIT_TRY(Usage usage, decode_usage(row));
   usage.subtract(before);
   usage.add(after);
-  if (usage.objects == 0) {
+  if (usage == Usage()) {
     changes.erase(row_key);
   } else {
     changes.put(row_key, encode(usage));

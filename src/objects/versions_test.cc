@@ -136,6 +136,19 @@ TEST_F(VersionedBucket, a_suspended_bucket_replaces_only_the_null_version) {
   EXPECT_EQ(history(), "1*");
 }
 
+TEST_F(VersionedBucket, older_versions_count_toward_the_quota) {
+  start();
+  Bucket limited = bucket();
+  const BucketSettings settings{.quota = {.max_bytes = 5}};
+  limited.state = std::make_shared<BucketState>();
+  limited.state->settings = std::make_shared<const BucketSettings>(settings);
+  const std::string first = add("11");
+  add("22");
+  EXPECT_EQ(outcome(limited.reserve(key_, 2)), "QuotaExceeded");
+  EXPECT_EQ(destroy(first), "ok");
+  EXPECT_EQ(outcome(limited.reserve(key_, 2)), "ok");
+}
+
 TEST_F(VersionedBucket, versions_are_listed_in_key_order_with_any_page_size) {
   start();
   for (const char* const key : {"b/a", "b/a/b", "b/a.b", "b/a", "b/a.b", "b/c", "bb/a"}) {
