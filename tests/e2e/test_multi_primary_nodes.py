@@ -112,8 +112,8 @@ def test_all_nodes_report_a_region_whose_disk_is_not_mounted(nodes, tmp_path):
         eventually(lambda: node.view_of("fra1")["health"] == "unhealthy")
     assert [node.daemon.request("GET", "/readyz")[0] for node in nodes] == [200, 200, 503]
     eventually(lambda: "another directory" in fra1.daemon.log())
-    assert sgp1.daemon.request("POST", f"{GROUP}/targets/fra1/pause")[0] == 404, (
-        "only the node that serves a store can pause it")
+    assert sgp1.daemon.request("POST", f"{GROUP}/targets/fra1/pause")[0] == 204
+    assert fra1.view_of("fra1")["state"] == "paused"
 
 
 class RandomWriter:

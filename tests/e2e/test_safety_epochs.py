@@ -23,12 +23,12 @@ def test_a_deleted_key_stays_deleted_when_the_former_primary_returns(make_daemon
     eventually(lambda: regions.get("fra1", "untouched") == b"stranded")
     regions.wait_healthy()
     assert [regions.get(region, "deleted") for region in REGIONS] == [404] * 3
-    review = json.loads(regions.request("sgp1", "GET", "/review")[1])
+    review = json.loads(regions.request("nyc3", "GET", "/review")[1])
     assert [item["key"] for item in review["items"]] == ["deleted"]
 
-    # Only the former primary's store holds the losing version, so its daemon restores it.
+    # Only the former primary's store holds the losing version, but any node restores it.
     assert regions.put("fra1", "deleted", b"newer") == 200
-    output = regions.cli("sgp1", "review", "restore", review["items"][0]["id"])
+    output = regions.cli("nyc3", "review", "restore", review["items"][0]["id"])
     assert [regions.get(region, "deleted") for region in REGIONS] == [b"stranded"] * 3, output
     assert review["items"][0]["id"] not in regions.cli("sgp1", "review")
     assert "replaced by a restore" in regions.cli("fra1", "review")

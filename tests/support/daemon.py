@@ -141,6 +141,7 @@ class Daemon:
 
     def __init__(self, binary, home, name="godwit", port=None):
         self.home, self.name, self.port = pathlib.Path(home), name, port or reserve_port()
+        self.host = "127.0.0.1"
         self.godwit = Cli(binary, home)
         self.config_path = self.home / f"{name}.toml"
         self.data_dir = self.home / ("data" if name == "godwit" else f"data-{name}")
@@ -158,7 +159,7 @@ class Daemon:
 
     @property
     def url(self):
-        return f"{'https' if self.tls else 'http'}://127.0.0.1:{self.port}"
+        return f"{'https' if self.tls else 'http'}://{self.host}:{self.port}"
 
     def trust(self, certificate):
         """Makes request() use HTTPS and accept this certificate."""
@@ -282,9 +283,9 @@ class Daemon:
     def connect(self, timeout=DEFAULT_TIMEOUT):
         """Returns a new connection to the API."""
         if self.tls:
-            return http.client.HTTPSConnection("127.0.0.1", self.port, timeout=timeout,
+            return http.client.HTTPSConnection(self.host, self.port, timeout=timeout,
                                                context=self.tls)
-        return http.client.HTTPConnection("127.0.0.1", self.port, timeout=timeout)
+        return http.client.HTTPConnection(self.host, self.port, timeout=timeout)
 
     def authorization(self):
         """Returns the header for `token`, or else for the token that a daemon with [s3] generates."""

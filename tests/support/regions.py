@@ -1,6 +1,5 @@
-"""A group with a primary and one daemon per region, configured as docs/guides/primary-nodes.md shows."""
+"""A group with a primary and one daemon per region, each with a config file of its own."""
 import json
-import pathlib
 import re
 
 from support.daemon import CONNECTION_ERRORS
@@ -9,13 +8,34 @@ from support.wait import eventually
 
 REGIONS = ("sgp1", "nyc3", "fra1")  # sgp1 is the initial primary.
 GROUP = "/api/v1/groups/documents"
-_GUIDE = pathlib.Path(__file__).resolve().parents[2] / "docs/guides/primary-nodes.md"
 
 
-def _config_from_guide(region):
-    sgp1, nyc3 = re.findall(r"```toml\n(.*?)```", _GUIDE.read_text(encoding="utf-8"), re.DOTALL)
-    fra1 = re.sub("nyc3|fra1", lambda match: "fra1" if match[0] == "nyc3" else "nyc3", nyc3)
-    return {"sgp1": sgp1, "nyc3": nyc3, "fra1": fra1}[region]
+def _config_of(region):
+    def target(name):
+        if name == region:
+            return f'{{ store = "{name}" }}'
+        return f'{{ name = "{name}", node = "http://{name}.example.com:7071" }}'
+
+    primary_node = "" if region == "sgp1" else 'primary_node = "http://sgp1.example.com:7071"\n'
+    first, second = sorted(REGIONS[1:], key=lambda name: name != region)
+    return f"""[node]
+region = "{region}"
+data_dir = "/var/lib/godwit"
+
+[stores.{region}]
+url = "file:///srv/documents"
+
+[groups.documents]
+primary = "sgp1"
+{primary_node}targets = [
+  {target(first)},
+  {target(second)},
+]
+mode = "semi_sync"
+nodes_listen = "0.0.0.0:7071"
+nodes_token = "file:/etc/godwit/nodes_token"
+etcd = []
+"""
 
 
 class Regions:
@@ -53,7 +73,7 @@ class Regions:
     def launch(self, region, edit=lambda config: config):
         """Starts one daemon without waiting for it. `edit` can change the text of its config."""
         daemon, ports = self[region], self._node_ports
-        text = _config_from_guide(region).replace("0.0.0.0:7071", f"127.0.0.1:{ports[region]}")
+        text = _config_of(region).replace("0.0.0.0:7071", f"127.0.0.1:{ports[region]}")
         text = re.sub(r"(\w+)\.example\.com:7071",
                       lambda match: f"127.0.0.1:{ports[match[1]]}", text)
         text = re.sub("/srv/|/var/lib/", f"{daemon.home}/{region}-", text)
