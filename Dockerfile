@@ -1,23 +1,29 @@
 # docker build -t godwit .
-# How to run it: docs/guides/daemon.md, "Containers".
+# docs/guides/deployment.md explains how to run the image.
 FROM debian:12 AS build
 WORKDIR /src
 COPY scripts/setup scripts/setup
 RUN scripts/setup --build && apt-get install -y -qq --no-install-recommends dpkg-dev file
 COPY . .
 RUN cmake --preset release -DGODWIT_TESTS=OFF && cmake --build build/release && \
-    cd build/release && cpack -G DEB
+    cpack --config build/release/CPackConfig.cmake -G DEB -B /packages
 
 FROM debian:12-slim
-COPY --from=build /src/build/release/godwit_*.deb /tmp/
-RUN apt-get update -qq && \
-    apt-get install -y -qq --no-install-recommends /tmp/godwit_*.deb ca-certificates && \
-    rm -rf /tmp/godwit_*.deb /var/lib/apt/lists/* && \
-    { getent passwd godwit || useradd --system --home-dir /var/lib/godwit godwit; } && \
+# The user has a fixed number, so that volumes stay readable after an upgrade and Kubernetes can
+# verify runAsNonRoot. A new volume inherits the owner of the directory on which it is mounted.
+RUN groupadd --system --gid 999 godwit && \
+    useradd --system --uid 999 --gid 999 --home-dir /var/lib/godwit godwit && \
+    install -d -o godwit -g godwit -m 0755 /etc/godwit && \
     install -d -o godwit -g godwit -m 0700 /var/lib/godwit
-USER godwit
+RUN --mount=from=build,source=/packages,target=/packages \
+    apt-get update -qq && \
+    apt-get install -y -qq --no-install-recommends /packages/godwit_*.deb ca-certificates && \
+    rm -rf /var/lib/apt/lists/*
+USER 999:999
 WORKDIR /var/lib/godwit
 VOLUME /var/lib/godwit
-EXPOSE 7070
+# The API and the console, the other nodes, and S3.
+EXPOSE 7070 7071 9000
+HEALTHCHECK --interval=10s --timeout=10s --start-period=2m CMD ["godwit", "status", "--ready"]
 ENTRYPOINT ["godwit"]
 CMD ["run"]

@@ -2,8 +2,10 @@
 # that exist only in shared form are installed next to the program (cmake/GodwitPackage.cmake).
 list(APPEND CMAKE_TRY_COMPILE_PLATFORM_VARIABLES GODWIT_CONDA)
 find_program(CMAKE_CXX_COMPILER clang++-19 REQUIRED)
-set(CMAKE_SYSROOT ${GODWIT_CONDA}/toolchain/x86_64-conda-linux-gnu/sysroot)
-file(GLOB standard_library ${GODWIT_CONDA}/toolchain/lib/gcc/x86_64-conda-linux-gnu/*)
+cmake_host_system_information(RESULT conda_machine QUERY OS_PLATFORM)
+set(conda_target ${conda_machine}-conda-linux-gnu)
+set(CMAKE_SYSROOT ${GODWIT_CONDA}/toolchain/${conda_target}/sysroot)
+file(GLOB standard_library ${GODWIT_CONDA}/toolchain/lib/gcc/${conda_target}/*)
 set(CMAKE_CXX_COMPILER_ARG1 --gcc-install-dir=${standard_library})
 list(APPEND CMAKE_PREFIX_PATH ${GODWIT_CONDA}/static ${GODWIT_CONDA}/static/pybind11
      ${GODWIT_CONDA}/shared)

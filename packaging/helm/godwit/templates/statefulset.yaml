@@ -1,0 +1,74 @@
+{{- $name := include "godwit.name" . }}
+{{- $labels := include "godwit.labels" (list . "node") }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{- $labels | nindent 4 }}
+spec:
+  serviceName: {{ $name }}-nodes
+  replicas: {{ len .Values.stores }}
+  # A node is ready only when it reaches the primary, which may be any pod.
+  podManagementPolicy: Parallel
+  # A restarted node gets time to catch up before the next node stops.
+  minReadySeconds: 15
+  selector:
+    matchLabels: {{- $labels | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- $labels | nindent 8 }}
+      annotations:
+        checksum/config: {{ include "godwit.config" . | sha256sum | quote }}
+    spec:
+      {{- include "godwit.pod" (list . "node") | nindent 6 }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      containers:
+        - name: godwit
+          image: "{{ required "set image.repository to your godwit image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          env:
+            - name: GODWIT_NODE
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+          envFrom: {{ toJson .Values.envFrom }}
+          ports:
+            - { name: api, containerPort: 7070 }
+            - { name: nodes, containerPort: 7071 }
+            - { name: s3, containerPort: 9000 }
+          startupProbe:
+            httpGet: { path: /healthz, port: api, scheme: HTTPS }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 150
+          livenessProbe:
+            httpGet: { path: /healthz, port: api, scheme: HTTPS }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # Requests wait through a failover, so a failover must not empty the Service.
+          readinessProbe:
+            httpGet: { path: /readyz, port: api, scheme: HTTPS }
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 4
+          lifecycle:
+            # Keep serving until the Service has stopped sending connections to this pod.
+            preStop:
+              exec: { command: [sleep, "5"] }
+          resources: {{ toJson .Values.resources }}
+          securityContext: {{- include "godwit.containerSecurity" . | nindent 12 }}
+          volumeMounts:
+            - { name: config, mountPath: /etc/godwit, readOnly: true }
+            - { name: secrets, mountPath: /run/godwit/secrets, readOnly: true }
+            - { name: tls, mountPath: /run/godwit/tls, readOnly: true }
+            - { name: data, mountPath: /var/lib/godwit }
+            - { name: tmp, mountPath: /tmp }
+      volumes:
+        - name: config
+          configMap: { name: {{ $name }} }
+        # godwit rejects secrets with the default mode, 0644.
+        - name: secrets
+          secret: { secretName: {{ include "godwit.secret" . }}, defaultMode: 0440 }
+        - name: tls
+          secret: { secretName: {{ include "godwit.tlsSecret" . }}, defaultMode: 0440 }
+        - name: tmp
+          emptyDir: {}
+  volumeClaimTemplates: {{- include "godwit.claim" .Values.persistence | nindent 4 }}

@@ -1,0 +1,296 @@
+"""Checks the image's settings, the compose file, the Helm chart and the release workflow.
+
+The real tools render the files, and support/containers.py runs the rendered commands. No test
+builds the image or uses a container engine.
+"""
+import base64
+import http.client
+import json
+import os
+import re
+import ssl
+import subprocess
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from support import containers
+from support.daemon import CONNECTION_ERRORS, make_certificate
+from support.etcd import EtcdUnavailable, program as etcd_program
+from support.ports import reserve_port
+from support.programs import run
+from support.wait import DEFAULT_TIMEOUT, eventually
+
+ROOT = Path(__file__).resolve().parents[2]
+CHART = ROOT / "packaging/helm/godwit"
+# The last instruction of each kind in the Dockerfile.
+IMAGE = dict(re.findall(r"^([A-Z]+) (.*)", (ROOT / "Dockerfile").read_text(), re.MULTILINE))
+IMAGE_COMMAND = json.loads(IMAGE["ENTRYPOINT"]) + json.loads(IMAGE["CMD"])
+HEALTH_CHECK = json.loads(IMAGE["HEALTHCHECK"].partition(" CMD ")[2])
+WITH_IMAGE = "--set=image.repository=godwit"
+
+
+@pytest.fixture
+def network(build, tmp_path):
+    if not containers.is_supported():
+        pytest.skip("needs root for mount and network namespaces")
+    try:
+        programs = {"godwit": build / "godwit", "etcd": etcd_program()}
+    except EtcdUnavailable as error:
+        pytest.skip(str(error))
+    with closing(containers.Network(tmp_path, programs)) as result:
+        yield result
+
+
+@pytest.fixture
+def helm(tool, tmp_path):
+    """Runs helm without the user's settings, and so without access to the user's clusters."""
+    return lambda *arguments: run(tool("helm"), *arguments, env={"HOME": str(tmp_path)})
+
+
+def render(helm, *options):
+    """Returns the objects of the release `eu` in the namespace `prod`, by kind and name."""
+    import yaml  # Imported late, because the quick tests do not install this package.
+
+    text = helm("template", "eu", CHART, "--namespace=prod", WITH_IMAGE, *options)
+    return {(each["kind"], each["metadata"]["name"]): each
+            for each in yaml.safe_load_all(text) if each}
+
+
+def secret_of(objects, name, key):
+    return base64.b64decode(objects["Secret", name]["data"][key]).decode()
+
+
+def set_access(path, owner, mode):
+    os.chown(path, *map(int, owner.split(":")))
+    path.chmod(mode)
+    return path
+
+
+def make_volume(path, owner, mode):
+    path.mkdir(parents=True, exist_ok=True)
+    return set_access(path, owner, mode)
+
+
+def curl(container, url, *options):
+    return container.run("curl", "--silent", "--show-error", "--fail-with-body", *options, url)
+
+
+def assert_replicates(nodes, ca_file, secret):
+    """Writes an object at the last node's S3 port, and waits until every volume holds it."""
+    def s3(node, path, *options):
+        return curl(node, f"https://{node.host}:9000/{path}", "--cacert", ca_file,
+                    "--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"admin:{secret}",
+                    "--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD", *options)
+
+    def write():
+        if "<Name>photos<" not in s3(nodes[-1], ""):
+            s3(nodes[-1], "photos", "-XPUT", "--data", "")
+        return s3(nodes[-1], "photos/bird", "-XPUT", "--data", "godwit") == ""
+
+    eventually(lambda: nodes[0].run(*HEALTH_CHECK), interval=0.5)
+    eventually(write, interval=0.5)
+    for node in nodes:
+        eventually(node.path("/var/lib/godwit/objects/photos/bird").exists)
+        assert eventually(lambda: s3(node, "photos/bird"), interval=0.5) == "godwit"
+
+
+def add_service(network, name, service):
+    """Defines the container of a compose service."""
+    user = IMAGE["USER"] if service["image"] == "godwit" else "0:0"
+    volumes = {each["target"]: (make_volume(network.home / "volumes" / each["source"], user, 0o700),
+                                each.get("read_only")) for each in service["volumes"]}
+    for path in service.get("tmpfs", []):
+        volumes[path] = (make_volume(network.home / "tmpfs" / name, "0:0", 0o1777), False)
+    command = (service.get("entrypoint") or []) + (service.get("command") or [])
+    return network.add(name, command=command or IMAGE_COMMAND, user=user, volumes=volumes,
+                       env=service.get("environment", {}))
+
+
+def test_the_compose_file_replicates_between_three_regions(tool, network, tmp_path):
+    services = json.loads(run(tool("docker-compose"), "config", "--format=json",
+                              cwd=ROOT / "packaging/compose", env={"HOME": tmp_path}))["services"]
+    for port in (port for service in services.values() for port in service.get("ports", [])):
+        assert str(port["target"]) in IMAGE["EXPOSE"].split() and port["host_ip"] == "127.0.0.1"
+    *nodes, init = [add_service(network, name, services.pop(name))
+                    for name in ("sgp1", "nyc3", "fra1", "init")]
+    members = [add_service(network, *service) for service in services.items()]
+    init.run(*init.command)
+    secret = init.path("/etc/godwit/secrets/s3_secret").read_text().strip()
+    init.run(*init.command)  # Each `docker compose up` runs this command again.
+    for container in nodes + members:
+        container.start()
+    assert_replicates(nodes, "/etc/godwit/ca.pem", secret)
+    eventually(lambda: nodes[0].run("godwit", "drill"), interval=0.5)
+
+
+def project_volume(objects, volume, directory, owner):
+    """Writes a ConfigMap or a Secret as the kubelet does: as symbolic links into `..data`."""
+    if source := volume.get("secret"):
+        name = source["secretName"]
+        files = {key: secret_of(objects, name, key) for key in objects["Secret", name]["data"]}
+    elif source := volume.get("configMap"):
+        files = objects["ConfigMap", source["name"]]["data"]
+    else:
+        return
+    data = make_volume(directory / "..data", owner, 0o755)
+    for key, text in files.items():
+        (data / key).write_text(text)
+        set_access(data / key, owner, source.get("defaultMode", 0o644))
+        (directory / key).symlink_to(f"..data/{key}")
+
+
+def add_pods(network, objects, name):
+    """Defines the containers of a StatefulSet, and returns them with their specification."""
+    spec = objects["StatefulSet", name]["spec"]
+    assert objects["Service", spec["serviceName"]]["spec"]["publishNotReadyAddresses"]
+    template = spec["template"]["spec"]
+    (container,) = template["containers"]
+    user = "{runAsUser}:{runAsGroup}".format(**template["securityContext"])
+    owner = "0:{fsGroup}".format(**template["securityContext"])
+    assert user == IMAGE["USER"]
+    (variable,) = container["env"]
+    assert variable["valueFrom"]["fieldRef"]["fieldPath"] == "metadata.name"
+    pods = []
+    for pod in (f"{name}-{i}" for i in range(spec["replicas"])):
+        home = network.home / pod
+        volumes = {each["mountPath"]: (make_volume(home / each["name"], owner, 0o2775),
+                                       each.get("readOnly")) for each in container["volumeMounts"]}
+        make_volume(home / "data/lost+found", "0:0", 0o700)
+        for volume in template["volumes"]:
+            project_volume(objects, volume, home / volume["name"], owner)
+        command = [word.replace(f"$({variable['name']})", pod)
+                   for word in container.get("command", IMAGE_COMMAND)]
+        pods.append(network.add(f"{pod}.{spec['serviceName']}.prod.svc.cluster.local", user=user,
+                                command=command, env={variable["name"]: pod}, volumes=volumes))
+    return pods, container
+
+
+def url_of(host, container, request):
+    """Returns the URL of a probe or of a ServiceMonitor's endpoint."""
+    ports = {port["name"]: port["containerPort"] for port in container["ports"]}
+    return f"{request['scheme']}://{host}:{ports[request['port']]}{request['path']}"
+
+
+def assert_probes_pass(pod, container):
+    for probe in (value for key, value in container.items() if key.endswith("Probe")):
+        url = url_of(pod.address, container, probe["httpGet"])
+        eventually(lambda: curl(pod, url, "--insecure"), interval=0.5)
+
+
+def test_the_chart_replicates_between_its_pods(helm, network):
+    objects = render(helm, "--set=serviceMonitor.enabled=true",
+                     '--set-json=config.group={"queue_alert": 2000000, "enable_failover": true}')
+    nodes, godwit = add_pods(network, objects, "eu-godwit")
+    members, etcd = add_pods(network, objects, "eu-godwit-etcd")
+    assert [str(port["containerPort"]) for port in godwit["ports"]] == IMAGE["EXPOSE"].split()
+    for container in nodes + members:
+        container.start()
+    assert_probes_pass(members[0], etcd)
+    assert_probes_pass(nodes[1], godwit)
+    assert_replicates(nodes, "/run/godwit/tls/ca.crt", secret_of(objects, "eu-godwit", "s3_secret"))
+
+    monitor = objects["ServiceMonitor", "eu-godwit"]["spec"]
+    assert [name for (kind, name), each in objects.items() if kind == "Service" and
+            each["metadata"]["labels"] == monitor["selector"]["matchLabels"]] == ["eu-godwit-nodes"]
+    (scrape,) = monitor["endpoints"]
+    token = secret_of(objects, **scrape["authorization"]["credentials"])
+    nodes[0].path("/tmp/ca").write_text(secret_of(objects, **scrape["tlsConfig"]["ca"]["secret"]))
+    url = url_of(scrape["tlsConfig"]["serverName"], godwit, scrape)
+    options = ["--connect-to", "::127.0.0.1:", "--cacert", "/tmp/ca", "--oauth2-bearer", token]
+    eventually(lambda: "godwit_ready 1" in curl(nodes[0], url, *options), interval=0.5)
+
+    nodes[0].kill()  # A restarted pod must accept the files that it has left on its volume.
+    nodes[0].start()
+    assert_probes_pass(nodes[0], godwit)
+
+
+def test_the_chart_passes_lint_and_has_the_version_of_godwit(helm, godwit):
+    helm("lint", "--strict", CHART, WITH_IMAGE)
+    version = godwit("--version").stdout.split()[1]
+    lines = helm("show", "chart", CHART).splitlines()
+    assert f"version: {version}" in lines and f"appVersion: {version}" in lines
+
+
+@pytest.mark.parametrize("option, message", [
+    ("--set=persistence.sise=1Ti", "'sise' not allowed"),
+    ("--set=image.repository=", "set image.repository to"),
+    ('--set-json=stores=[{"name":"a"},{"name":"b"},{"name":"c","secret_key":"x"}]', "ConfigMap"),
+])
+def test_the_chart_rejects_wrong_values(helm, option, message):
+    with pytest.raises(AssertionError, match=message):
+        render(helm, option)
+
+
+def test_the_chart_can_use_an_existing_etcd_and_existing_secrets(helm):
+    options = "--set=etcd.endpoints={http://e:2379},existingSecret=s,tls.existingSecret=t"
+    objects = render(helm, options)
+    assert not [name for kind, name in objects if kind == "Secret" or "etcd" in name]
+    assert 'etcd = ["http://e:2379"]' in objects["ConfigMap", "eu-godwit"]["data"]["godwit.toml"]
+    assert objects == render(helm, options), "GitOps tools need a reproducible result"
+
+
+class Kubernetes:
+    """A real API server. It has no controllers and no nodes, so it runs no pods."""
+
+    def __init__(self, program, etcd, home):
+        self.port = reserve_port()
+        certificate, key = make_certificate(home, "kubernetes", "rsa:2048")
+        self.tls = ssl.create_default_context(cafile=certificate)
+        self.helm_options = [f"--kube-apiserver=https://127.0.0.1:{self.port}",
+                             "--kube-token=token", f"--kube-ca-file={certificate}"]
+        (home / "tokens").write_text("token,admin,admin,system:masters\n")
+        self.process = subprocess.Popen([
+            program, f"--etcd-servers={etcd.url}", f"--secure-port={self.port}",
+            "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
+            "--endpoint-reconciler-type=none", f"--token-auth-file={home}/tokens",
+            f"--tls-cert-file={certificate}", f"--tls-private-key-file={key}",
+            f"--service-account-key-file={key}", f"--service-account-signing-key-file={key}",
+            "--service-account-issuer=test", "--disable-admission-plugins=ServiceAccount",
+            "--watch-cache=false"])
+
+    def close(self):
+        self.process.kill()
+        self.process.wait()
+
+    def request(self, path, body=None):
+        """Sends a GET, or a POST of `body`, which must succeed. Returns the response's body."""
+        if self.process.poll() is not None:
+            raise RuntimeError(f"kube-apiserver exited with {self.process.returncode}")
+        headers = {"Authorization": "Bearer token", "Content-Type": "application/json"}
+        with closing(http.client.HTTPSConnection("127.0.0.1", self.port, context=self.tls,
+                                                 timeout=DEFAULT_TIMEOUT)) as connection:
+            connection.request("POST" if body else "GET", path, body and json.dumps(body), headers)
+            response = connection.getresponse()
+            assert response.status < 300, response.read()
+            return response.read()
+
+
+@pytest.fixture
+def kubernetes(tool, etcd, tmp_path):
+    with closing(Kubernetes(tool("kube-apiserver"), etcd, tmp_path)) as server:
+        eventually(lambda: server.request("/readyz"), ignoring=CONNECTION_ERRORS, interval=0.5)
+        yield server
+
+
+def test_kubernetes_accepts_the_chart_and_an_upgrade_keeps_the_secrets(helm, kubernetes):
+    def install(*options):
+        helm("upgrade", "--install", "eu", CHART, "--namespace=prod", WITH_IMAGE,
+             *kubernetes.helm_options, *options)
+        return [json.loads(kubernetes.request(f"/api/v1/namespaces/prod/secrets/{name}"))["data"]
+                for name in ("eu-godwit", "eu-godwit-tls")]
+
+    labels = {"pod-security.kubernetes.io/enforce": "restricted"}
+    kubernetes.request("/api/v1/namespaces", {"metadata": {"name": "prod", "labels": labels}})
+    assert install() == install("--set=image.tag=next,config.group.mode=sync")
+    objects = render(helm)
+    for name in ("eu-godwit", "eu-godwit-etcd"):
+        pod = objects["StatefulSet", name]["spec"]["template"]
+        pod["metadata"]["name"] = name
+        pod["spec"]["volumes"].append({"name": "data", "persistentVolumeClaim": {"claimName": "c"}})
+        kubernetes.request("/api/v1/namespaces/prod/pods?fieldValidation=Strict", pod)
+
+
+def test_the_release_workflow_passes_lint(tool):
+    run(tool("actionlint"), ROOT / ".github/workflows/release.yml")
