@@ -19,7 +19,7 @@ target_compile_features(godwit_archive INTERFACE cxx_std_23)
 target_link_libraries(godwit_archive INTERFACE OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH
                                                PkgConfig::ROCKSDB PkgConfig::ZSTD PkgConfig::ZLIB
                                                PkgConfig::LIBPQ PkgConfig::HIREDIS
-                                               PkgConfig::FMT Threads::Threads)
+                                               PkgConfig::PROTOBUF PkgConfig::FMT Threads::Threads)
 
 # godwit::postgres, the client library for PostgreSQL clusters.
 add_library(godwit_postgres_archive STATIC $<TARGET_OBJECTS:godwit_postgres>)

@@ -102,6 +102,14 @@ Shape shape_of(const EtcdMember& member) {
            {"error", if_any(member.error), "present while the member keeps failing its checks"}}};
 }
 
+Shape shape_of(const NodeVersion& node) {
+  return {"NodeVersion",
+          {{"store", node.store, "a store that the node serves"},
+           {"release", node.release},
+           {"oldest_protocol", node.oldest_protocol},
+           {"newest_protocol", node.newest_protocol}}};
+}
+
 Shape shape_of(const GroupStatus& status) {
   return {
       "Group",
@@ -129,6 +137,7 @@ Shape shape_of(const GroupStatus& status) {
        {"failover_paused", status.failover_is_paused, "an operator has paused automatic failover"},
        {"targets", status.targets},
        {"etcd_members", status.etcd_members, "as seen from this node; empty without etcd"},
+       {"nodes", status.nodes, "this node, then the other nodes as they last responded"},
        {"background_failures", status.background_failures,
         "background work on this node that keeps failing"},
        {"background_errors", status.background_errors, "all failures of background work"},

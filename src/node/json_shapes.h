@@ -14,6 +14,7 @@ namespace godwit {
 [[nodiscard]] Shape shape_of(const Refusal& refusal);
 [[nodiscard]] Shape shape_of(const BackgroundFailure& failure);
 [[nodiscard]] Shape shape_of(const EtcdMember& member);
+[[nodiscard]] Shape shape_of(const NodeVersion& node);
 [[nodiscard]] Shape shape_of(const FailoverHold& hold);
 [[nodiscard]] Shape shape_of(const GroupStatus& status);
 [[nodiscard]] Shape shape_of(const DurationHistogram& times);

@@ -83,8 +83,9 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
   }
   const bool is_first_open = saved.revision == 0;
   const peers::Transports transports{.nodes = *node_client_, .forwarded = *client_};
-  links_ = std::make_unique<peers::Links>(world(), transports, node_info_of(config, plan),
-                                          std::move(remote));
+  peers::NodeInfo own = node_info_of(config, plan);
+  GODWIT_CO_TRY(own.protocols, peers::own_protocols(world()));
+  links_ = std::make_unique<peers::Links>(world(), transports, std::move(own), std::move(remote));
   std::vector<group::ReplicaStore> stores;
   for (const Member& member : plan.members) {
     GODWIT_CO_TRY(auto store, opener_->open(member));
@@ -228,6 +229,7 @@ GroupStatus Session::status() const {
   GroupStatus status = group_->status();
   status.handler_errors = handlers_.errors();
   status.events_dropped = handlers_.dropped();
+  if (links_) status.nodes = links_->versions();
   if (!etcd_members_) return status;
   for (auto& [endpoint, error] : etcd_members_->members()) {
     status.etcd_members.push_back({std::move(endpoint), std::move(error)});

@@ -5,17 +5,21 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/version.h"
+
 namespace godwit::peers {
 
 Links::Links(World& world, const Transports& transports, NodeInfo own,
              std::vector<RemoteOptions> remote)
     : world_(world), transports_(transports), own_(std::move(own)), tasks_(world.executor()) {
   own_.process = std::to_string(world.random());
+  own_.release = kVersion;
   for (RemoteOptions& options : remote) add(std::move(options));
 }
 
 RemoteNode& Links::add(RemoteOptions options) {
   options.node.from = fmt::format("{} {}", own_.store, own_.process);
+  options.node.protocols = own_.protocols;
   Link& link = links_.emplace_back();
   link.peer = std::make_unique<RemotePeer>(world_, transports_.nodes, own_, options);
   link.node = std::make_unique<RemoteNode>(transports_, options, *link.peer);
@@ -62,6 +66,18 @@ std::vector<primary::OtherNode*> Links::nodes() const {
   std::vector<primary::OtherNode*> nodes;
   for (const Link& link : links_) nodes.push_back(link.node.get());
   return nodes;
+}
+
+std::vector<NodeVersion> Links::versions() const {
+  std::vector<NodeVersion> versions;
+  const auto add_once = [&versions](const NodeInfo& node) {
+    if (node.store.empty() || std::ranges::count(versions, node.store, &NodeVersion::store) > 0)
+      return;
+    versions.push_back({node.store, node.release, node.protocols.oldest, node.protocols.newest});
+  };
+  add_once(own_);
+  for (const Link& link : links_) add_once(link.peer->node());
+  return versions;
 }
 
 KnownNodes Links::known_nodes() const {

@@ -23,6 +23,8 @@ class Links {
   [[nodiscard]] std::vector<primary::OtherNode*> nodes() const;
   /// Returns the information about this node and its peers that a PeerServer needs.
   [[nodiscard]] KnownNodes known_nodes() const;
+  /// Returns GroupStatus::nodes.
+  [[nodiscard]] std::vector<NodeVersion> versions() const;
   /// Connects to another node.
   RemoteNode& add(RemoteOptions options);
   /// Disconnects from the node of `store`. Pointers to the node and its replica stay valid.

@@ -23,24 +23,41 @@ constexpr Duration kPollPaceWithPushes = std::chrono::milliseconds(100);
 constexpr std::size_t kMaxConnections = 4096;
 
 Task<void> serve_get(const Context& context, http::Exchange& exchange, Store& store,
-                     const std::string& arguments) {
-  std::string key;
-  GetOptions options;
-  GODWIT_CO_CHECK(decode_into(arguments, key, options));
+                     const std::string& arguments, http::ProtocolRange own) {
+  GODWIT_CO_TRY(const auto request, decode<GetRequest>(arguments, own));
+  const auto& [key, options] = request;
   GODWIT_CO_TRY(GetResult object, co_await store.get(context, key, options));
-  const std::string head = pack(RemoteObjectInfo{object.info, store.capabilities().etag_is_md5});
+  const std::string head = encode(RemoteObjectInfo{object.info, store.capabilities().etag_is_md5});
   co_return co_await send_object(exchange, head, object, options);
 }
 
 /// Returns one page of the store's own listing, without consulting the catalog.
 Task<std::vector<ListEntry>> list_page(const Context& context, replica::Replica& replica,
-                                       const std::string& arguments) {
-  GODWIT_CO_TRY(const ListOptions range, decode<ListOptions>(arguments));
+                                       const std::string& arguments, http::ProtocolRange own) {
+  GODWIT_CO_TRY(const ListOptions range, decode<ListOptions>(arguments, own));
   if (replica.trust().lacks_objects()) {
     co_return fail(Code::unavailable, replica.name() + " is still in initial sync");
   }
   const std::unique_ptr<Listing> listing = replica.store().list(range);
   co_return co_await listing->next(context);
+}
+
+/// Serves the calls whose request is a KeyRequest.
+Task<std::string> serve_key_call(const Context& context, replica::Replica& replica,
+                                 const std::string& call, const std::string& key) {
+  if (call == "key") co_return encoded(co_await replica.read_key(context, key));
+  if (call == "state") co_return encoded(co_await replica.state_of(context, key));
+  if (call == "head") {
+    GODWIT_CO_TRY(const ObjectInfo info, co_await replica.store().head(context, key));
+    co_return encode(RemoteObjectInfo{info, replica.store().capabilities().etag_is_md5});
+  }
+  replica.recheck(key);
+  co_return "";
+}
+
+/// Returns a tag other than 0. Only the process that computed a tag compares it.
+std::uint64_t tag_of(const ReplicaReport& report) {
+  return std::hash<std::string>()(encode(report)) | 1U;
 }
 
 }  // namespace
@@ -84,6 +101,10 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
   const std::string store = is_call ? head.target.substr(own.size(), end - own.size()) : "";
   const auto member = served_.stores.replicas().find(store);
   if (!member) co_return co_await http::refuse_call(exchange, 404);
+  const http::ProtocolRange protocols = options_.known.own.protocols;
+  const auto supported =
+      check_protocols(head.headers.find(http::kProtocolHeader).value_or(""), protocols);
+  if (!supported) co_return co_await http::refuse_call(exchange, supported.error());
   const Context context = Context(world_).with_cancel(exchange.stopping());
   const std::string call = head.target.substr(end + 1);
   const auto verified = co_await verify_caller(context, head, call);
@@ -92,7 +113,7 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
   if (call.starts_with(kPrimaryPrefix) && served_.with_primary != nullptr) {
     const std::string name = call.substr(kPrimaryPrefix.size());
     ++forwarded_;
-    co_await serve_primary_call(context, exchange, *served_.with_primary, name);
+    co_await serve_primary_call(context, exchange, *served_.with_primary, name, protocols);
     --forwarded_;
     forwarded_call_ended_.notify_all();
     co_return;
@@ -105,7 +126,7 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
     auto response = execute(context, replica, call, *arguments);
     co_return co_await http::serve_call(world_, exchange, std::move(response));
   }
-  const auto sent = co_await serve_get(context, exchange, replica.store(), *arguments);
+  const auto sent = co_await serve_get(context, exchange, replica.store(), *arguments, protocols);
   if (!sent && !exchange.has_responded()) co_await http::refuse_call(exchange, sent.error());
 }
 
@@ -162,45 +183,42 @@ ReplicaReport PeerServer::current_report(const replica::Replica& replica) const 
 
 Task<std::string> PeerServer::execute(const Context& context, replica::Replica& replica,
                                       const std::string& call, const std::string& arguments) const {
-  if (call == "admin") {
+  const http::ProtocolRange own = options_.known.own.protocols;
+  if (call == "admin" && own.newest >= kVersioningProtocol) {
     if (!admin_) co_return fail(Code::unavailable, "the node is starting, or is not a daemon");
     co_return co_await admin_(arguments);
   }
-  if (call == "who") co_return pack(options_.known.own.process);
-  if (call == "self") co_return packed(co_await wait_for_change(context, replica, arguments));
-  if (call == "list") co_return packed(co_await list_page(context, replica, arguments));
-  if (call == "feed" || call == "read") {
-    std::uint64_t first = 0;
-    std::uint64_t second = 0;
-    GODWIT_CO_CHECK(decode_into(arguments, first, second));
-    if (call == "read") co_return packed(co_await replica.acknowledge_feed(context, first, second));
-    const std::size_t max_rows = std::clamp<std::uint64_t>(second, 1, kMaxRows);
-    co_return packed(co_await replica.read_feed(context, first, max_rows));
+  if (call == "who") co_return encode(options_.known.own);
+  if (call == "self") co_return encoded(co_await wait_for_change(context, replica, arguments));
+  if (call == "list") co_return encoded(co_await list_page(context, replica, arguments, own));
+  if (call == "feed") {
+    GODWIT_CO_TRY(const auto request, decode<FeedRequest>(arguments, own));
+    const std::size_t max_rows = std::clamp<std::uint64_t>(request.max_rows, 1, kMaxRows);
+    co_return encoded(co_await replica.read_feed(context, request.after, max_rows));
   }
-  if (call == "take") co_return packed(co_await apply_pushes(context, replica.name(), arguments));
-  if (call == "copied") co_return pack(replica.applier().copied_bytes());
+  if (call == "read") {
+    GODWIT_CO_TRY(const auto ack, decode<FeedAck>(arguments, own));
+    co_return encoded(co_await replica.acknowledge_feed(context, ack.reader, ack.position));
+  }
+  if (call == "take") co_return encoded(co_await apply_pushes(context, replica.name(), arguments));
+  if (call == "copied") co_return encode(Counter{replica.applier().copied_bytes()});
   if (call == "last") {
-    GODWIT_CO_TRY(const auto writer, decode<catalog::ReplicaId>(arguments));
-    co_return pack(replica.self().seen_in_records.of(writer));
+    GODWIT_CO_TRY(const auto writer, decode<WriterRequest>(arguments, own));
+    co_return encode(Counter{replica.self().seen_in_records.of(writer.replica)});
   }
-  GODWIT_CO_TRY(const auto key, decode<std::string>(arguments));
-  if (call == "key") co_return packed(co_await replica.read_key(context, key));
-  if (call == "state") co_return packed(co_await replica.state_of(context, key));
-  if (call == "head") {
-    GODWIT_CO_TRY(const ObjectInfo info, co_await replica.store().head(context, key));
-    co_return pack(RemoteObjectInfo{info, replica.store().capabilities().etag_is_md5});
+  if (call == "key" || call == "state" || call == "head" || call == "recheck") {
+    GODWIT_CO_TRY(const auto request, decode<KeyRequest>(arguments, own));
+    co_return co_await serve_key_call(context, replica, call, request.key);
   }
-  if (call != "recheck")
-    co_return fail(Code::unsupported, fmt::format("unknown peer call '{}'", call));
-  replica.recheck(key);
-  co_return "";
+  co_return needs_upgrade(fmt::format("the node does not know the call '{}'", call));
 }
 
 /// Applies a batch of pushes concurrently, so that they share the catalog's commits.
 Task<std::vector<PushResult>> PeerServer::apply_pushes(const Context& context,
                                                        const std::string& store,
                                                        const std::string& arguments) const {
-  GODWIT_CO_TRY(const auto pushes, decode<std::vector<replica::Push>>(arguments));
+  GODWIT_CO_TRY(const auto pushes,
+                decode<std::vector<replica::Push>>(arguments, options_.known.own.protocols));
   std::vector<Result<replica::Holding>> applied(pushes.size());
   TaskGroup tasks(world_.executor());
   for (std::size_t i = 0; i < pushes.size(); ++i) {
@@ -228,15 +246,22 @@ Task<replica::Holding> PeerServer::apply_push(const Context& context, const std:
 /// Long poll: waits until the replica's report differs from the caller's, or the poll times out.
 Task<ReplicaReport> PeerServer::wait_for_change(const Context& context, replica::Replica& replica,
                                                 const std::string& arguments) const {
-  GODWIT_CO_TRY(const ReplicaReport previous, decode_report(arguments));
+  GODWIT_CO_TRY(const auto request, decode<ReportRequest>(arguments, options_.known.own.protocols));
   const MonoTime until = world_.mono_now() + kLongPollTimeout;
   if (replica.applier().pushes().has_traffic(world_.mono_now())) {
     GODWIT_CO_CHECK(co_await context.sleep(kPollPaceWithPushes));
   }
-  while (current_report(replica) == previous && context.check() && world_.mono_now() < until) {
+  ReplicaReport report = current_report(replica);
+  if (const std::uint64_t tag = tag_of(report); tag != request.tag) {
+    report.tag = tag;
+    co_return report;
+  }
+  while (current_report(replica) == report && context.check() && world_.mono_now() < until) {
     std::ignore = co_await replica.catalog().wait_for_commit(context, kPollInterval);
   }
-  co_return current_report(replica);
+  report = current_report(replica);
+  report.tag = tag_of(report);
+  co_return report;
 }
 
 }  // namespace godwit::peers

@@ -35,19 +35,21 @@ struct ForwardedBody final : Body {
 
 /// Prepares the body of a put or of an upload completion. The result may refer to `uploaded`.
 Task<transfer::PrefetchedBody> receive_body(const std::string& name, const Forwarded& call,
-                                            ForwardedBody& bytes, transfer::Uploaded& uploaded) {
+                                            ForwardedBody& bytes, transfer::Uploaded& uploaded,
+                                            http::ProtocolRange own) {
   transfer::Incoming incoming{&bytes, bytes.exchange.body_size(), call.s3_etag, call.etag};
   incoming.interrupt = [&exchange = bytes.exchange] { exchange.abort_body(); };
   if (name == "complete") {
     GODWIT_CO_TRY(const std::string text, co_await read_all(bytes, replica::kMaxUploadStateSize));
-    GODWIT_CO_TRY(uploaded, replica::decode_part_list(text));
+    GODWIT_CO_TRY(uploaded, decode<transfer::Uploaded>(text, own));
     incoming = {.size = uploaded.size(), .etag = uploaded.etag, .uploaded = &uploaded};
   }
   co_return co_await transfer::prefetch_body(incoming);
 }
 
 Task<std::string> serve_write(const Context& context, PrimaryReplica& group,
-                              const std::string& name, Forwarded& call, ForwardedBody& bytes) {
+                              const std::string& name, Forwarded& call, ForwardedBody& bytes,
+                              http::ProtocolRange own) {
   WriteResult result;
   call.write.receipt = &result.receipt;
   group::ClientWrite write{.key = call.key,
@@ -57,10 +59,10 @@ Task<std::string> serve_write(const Context& context, PrimaryReplica& group,
   transfer::Uploaded uploaded;
   Result<transfer::PrefetchedBody> body;
   if (name != "remove") {
-    body = co_await receive_body(name, call, bytes, uploaded);
+    body = co_await receive_body(name, call, bytes, uploaded, own);
     if (!body) {
       result.error = body.error();
-      co_return pack(result);
+      co_return encode(result);
     }
     write.body = &*body;
   }
@@ -69,50 +71,65 @@ Task<std::string> serve_write(const Context& context, PrimaryReplica& group,
   if (!attempt.result) result.error = attempt.result.error();
   result.should_retry = attempt.should_retry;
   if (attempt.should_retry) result.replaced = std::move(write.replaced);
-  co_return pack(result);
+  co_return encode(result);
+}
+
+/// Reports that a write was not applied. A failure of the call would leave its outcome unknown.
+Task<std::string> reject_write(Error error) {
+  co_return encode(WriteResult{.error = std::move(error)});
 }
 
 Task<std::string> serve_query(const Context& context, PrimaryReplica& group,
                               const std::string& name, const Forwarded& call) {
-  if (name == "head") co_return packed(co_await group.head(context, call.key, call.read));
-  if (name == "newest") co_return packed(co_await group.newest(context, call.key));
-  if (name == "move") co_return packed(co_await group.move_primary(context, call.move));
-  if (name != "list")
-    co_return fail(Code::unsupported, fmt::format("unknown peer call '{}'", name));
+  if (name == "head") co_return encoded(co_await group.head(context, call.key, call.read));
+  if (name == "newest") {
+    GODWIT_CO_TRY(auto record, co_await group.newest(context, call.key));
+    co_return encode(Newest{std::move(record)});
+  }
+  if (name == "move") co_return encoded(co_await group.move_primary(context, call.move));
   const std::unique_ptr<Listing> listing = group.list(call.list, call.read);
-  co_return packed(co_await listing->next(context));
+  co_return encoded(co_await listing->next(context));
 }
 
 Task<std::string> serve_heartbeat(const Context& context, http::Exchange& exchange,
-                                  PrimaryReplica& group) {
+                                  PrimaryReplica& group, http::ProtocolRange own) {
   GODWIT_CO_TRY(const std::string arguments, co_await exchange.read_body(kMaxArgumentsSize));
-  GODWIT_CO_TRY(const auto heartbeat, decode<primary::Heartbeat>(arguments));
+  GODWIT_CO_TRY(const auto heartbeat, decode<primary::Heartbeat>(arguments, own));
   const primary::Heartbeat response = group.receive(heartbeat);
   GODWIT_CO_CHECK(co_await group.save_epoch(context));
-  co_return pack(response);
+  co_return encode(response);
 }
 
 Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, PrimaryReplica& group,
-                           const std::string& name) {
+                           const std::string& name, http::ProtocolRange own) {
   const bool is_write = name == "put" || name == "complete" || name == "remove";
+  const bool is_query = name == "head" || name == "newest" || name == "move" || name == "list";
+  if (!is_write && !is_query && name != "get") {
+    co_return needs_upgrade(fmt::format("the node does not know the call 'primary/{}'", name));
+  }
   std::string arguments =
       from_base64(exchange.head().headers.find(http::kArgumentsHeader).value_or("")).value_or("");
   if (!is_write) {
     GODWIT_CO_TRY(arguments, co_await exchange.read_body(kMaxArgumentsSize));
   }
-  GODWIT_CO_TRY(Forwarded call, decode<Forwarded>(arguments));
+  Result<Forwarded> decoded = decode<Forwarded>(arguments, own);
+  if (!decoded && is_write) {
+    co_await http::serve_call(context.world(), exchange, reject_write(decoded.error()));
+    co_return Result<void>();
+  }
+  GODWIT_CO_TRY(Forwarded call, std::move(decoded));
   call.read.preference = ReadPreference::primary;
   GODWIT_CO_CHECK(group.learn(call.state));
   const Context limited = call.timeout > Duration() ? context.with_timeout(call.timeout) : context;
   if (name == "get") {
     GODWIT_CO_TRY(group::ReadResult result, co_await group.get(limited, call.key, call.read));
-    const std::string head = pack(Head{result.object.info, result.version, result.from});
+    const std::string head = encode(Head{result.object.info, result.version, result.from});
     const GetOptions part{.range = call.read.range};
     co_return co_await send_object(exchange, head, result.object, part);
   }
   if (is_write) {
     ForwardedBody bytes(exchange);
-    auto response = serve_write(limited, group, name, call, bytes);
+    auto response = serve_write(limited, group, name, call, bytes, own);
     co_await http::serve_call(context.world(), exchange, std::move(response), &bytes.is_reading);
   } else {
     auto response = serve_query(limited, group, name, call);
@@ -124,14 +141,15 @@ Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, Pri
 }  // namespace
 
 asio::awaitable<void> serve_primary_call(const Context& context, http::Exchange& exchange,
-                                         PrimaryReplica& group, const std::string& call) {
+                                         PrimaryReplica& group, const std::string& call,
+                                         http::ProtocolRange own) {
   if (call == "heartbeat") {
     constexpr bool kIsReading = true;  // the caller's timeout is too short for keep-alive bytes
-    auto response = serve_heartbeat(context, exchange, group);
+    auto response = serve_heartbeat(context, exchange, group, own);
     co_return co_await http::serve_call(context.world(), exchange, std::move(response),
                                         &kIsReading);
   }
-  const auto served = co_await serve_forwarded(context, exchange, group, call);
+  const auto served = co_await serve_forwarded(context, exchange, group, call, own);
   if (!served && !exchange.has_responded()) co_await http::refuse_call(exchange, served.error());
 }
 

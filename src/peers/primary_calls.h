@@ -2,15 +2,16 @@
 
 #include <string>
 
-#include "http/server.h"
+#include "http/calls.h"
 #include "primary/primary_replica.h"
 
 namespace godwit::peers {
 
-/// Handles a request from a RemoteNode. `call` is a name from wire.h without the "primary/" prefix.
+/// Handles a request from a RemoteNode. `call` is a name from wire.proto without "primary/".
 [[nodiscard]] asio::awaitable<void> serve_primary_call(const Context& context,
                                                        http::Exchange& exchange,
                                                        primary::PrimaryReplica& group,
-                                                       const std::string& call);
+                                                       const std::string& call,
+                                                       http::ProtocolRange own);
 
 }  // namespace godwit::peers

@@ -18,7 +18,7 @@ class PushBatcherTest : public testing::Test {
   using Requests = std::vector<std::string>;
 
   Task<std::vector<PushResult>> serve(const Context& context, std::string arguments) {
-    GODWIT_CO_TRY(const auto pushes, decode<std::vector<replica::Push>>(arguments));
+    GODWIT_CO_TRY(const auto pushes, decode<std::vector<replica::Push>>(arguments, kProtocols));
     std::string keys;
     std::vector<PushResult> results(pushes.size());
     for (std::size_t i = 0; i < pushes.size(); ++i) {
@@ -29,7 +29,7 @@ class PushBatcherTest : public testing::Test {
     const MonoTime end = keys.contains('s') ? context.deadline() : world_.mono_now() + 230ms;
     GODWIT_CO_CHECK(co_await world_.sleep_until(end, context.cancel()));
     GODWIT_CO_CHECK(context.check());
-    co_return decode<std::vector<PushResult>>(pack(results));
+    co_return decode<std::vector<PushResult>>(encode(results), kProtocols);
   }
   /// Starts a push for each letter of `keys` in one turn. Upper case means a large object.
   asio::awaitable<void> start(std::string keys) {
@@ -47,7 +47,7 @@ class PushBatcherTest : public testing::Test {
   Context context_ = Context(world_).with_timeout(1min);
   TaskGroup tasks_{world_.executor()};
   PushBatcher batcher_{[this](const Context& context, const std::vector<replica::Push>& pushes) {
-    return serve(context, pack(pushes));
+    return serve(context, encode(pushes));
   }};
   std::deque<replica::Push> pushes_;
   std::map<char, Result<replica::Holding>> results_;

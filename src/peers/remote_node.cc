@@ -3,19 +3,17 @@
 #include <algorithm>
 #include <utility>
 
-#include "replica/upload_state.h"
-
 namespace godwit::peers {
 namespace {
 
 /// Serializes `call` with a shortened timeout, so that the primary responds before our deadline.
-std::string pack_call(const Context& context, Forwarded call) {
+std::string encode_call(const Context& context, Forwarded call) {
   constexpr Duration kResponseAllowance = std::chrono::milliseconds(500);
   if (context.deadline() != kNoDeadline) {
     const Duration remaining = context.deadline() - context.world().mono_now();
     call.timeout = std::max(remaining - std::min(remaining / 4, kResponseAllowance), Duration(1));
   }
-  return pack(call);
+  return encode(call);
 }
 
 /// Sends a put, delete or upload completion, and returns the serialized WriteResult.
@@ -29,10 +27,10 @@ Task<std::string> send_write(const Context& context, const http::RpcClient& node
     call.etag = body->rest.etag;
     buffered = body->begun;
   }
-  const std::string arguments = pack_call(context, std::move(call));
+  const std::string arguments = encode_call(context, std::move(call));
   if (body != nullptr && body->rest.uploaded != nullptr) {
     name = "complete";
-    buffered = uploaded = replica::encode_part_list(*body->rest.uploaded);
+    buffered = uploaded = encode(*body->rest.uploaded);
   } else if (body != nullptr && !body->is_whole) {
     ChainedBody bytes(as_bytes(body->begun), *body->rest.body);
     const Bytes size = body->rest.size.value_or(http::kUnknownSize);
@@ -59,7 +57,7 @@ Task<primary::Heartbeat> RemoteNode::exchange(const Context& context,
                                               const primary::Heartbeat& own) {
   refuses_ = false;
   if (peer_.refusal()) co_return fail(Error(*peer_.refusal()));
-  auto response = co_await ask<primary::Heartbeat>(context, heartbeats_, "heartbeat", pack(own));
+  auto response = co_await ask<primary::Heartbeat>(context, heartbeats_, "heartbeat", encode(own));
   refuses_ = !response && response.error().hint() == http::kConnectionRefused;
   if (!response) peer_.record_refusal(response.error());
   co_return response;
@@ -68,14 +66,16 @@ Task<primary::Heartbeat> RemoteNode::exchange(const Context& context,
 Task<primary::WriteAttempt> RemoteNode::write(const Context& context, const GroupState& state,
                                               primary::ClockReading deadline,
                                               group::ClientWrite& write) {
+  // Name every member, so that a new member cannot be forgotten. The primary sets its own guard.
+  const auto& [key, body, options, replaced, guard, keeps_replaced] = write;
   const Forwarded call{.state = state,
-                       .key = write.key,
-                       .write = write.options,
-                       .replaced = write.replaced,
+                       .key = key,
+                       .write = options,
+                       .replaced = replaced,
                        .deadline = deadline,
-                       .keeps_replaced = write.keeps_replaced};
-  GODWIT_CO_TRY(const std::string response, co_await send_write(context, calls_, call, write.body));
-  Result<WriteResult> result = decode<WriteResult>(response);
+                       .keeps_replaced = keeps_replaced};
+  GODWIT_CO_TRY(const std::string response, co_await send_write(context, calls_, call, body));
+  Result<WriteResult> result = decode<WriteResult>(response, calls_.protocols());
   if (!result) co_return fail(std::move(result).error().with(Outcome::unknown));
   const bool is_applied = !result->error || result->error->outcome() == Outcome::applied;
   if (is_applied && write.options.receipt != nullptr) *write.options.receipt = result->receipt;
@@ -88,9 +88,9 @@ Task<primary::WriteAttempt> RemoteNode::write(const Context& context, const Grou
 
 Task<group::ReadResult> RemoteNode::get(const Context& context, const GroupState& state,
                                         const std::string& key, const ReadOptions& options) {
-  const std::string arguments = pack_call(context, {.state = state, .key = key, .read = options});
+  const std::string arguments = encode_call(context, {.state = state, .key = key, .read = options});
   GODWIT_CO_TRY(http::Response response, co_await calls_.begin(context, "get", arguments));
-  GODWIT_CO_TRY(Head head, decode<Head>(object_head(response)));
+  GODWIT_CO_TRY(Head head, decode<Head>(object_head(response), calls_.protocols()));
   GetResult object{.info = std::move(head.info), .body = std::move(response.body)};
   co_return group::ReadResult{std::move(object), std::move(head.version), std::move(head.from)};
 }
@@ -98,25 +98,26 @@ Task<group::ReadResult> RemoteNode::get(const Context& context, const GroupState
 Task<Head> RemoteNode::head(const Context& context, const GroupState& state, const std::string& key,
                             const ReadOptions& options) {
   return ask<Head>(context, calls_, "head",
-                   pack_call(context, {.state = state, .key = key, .read = options}));
+                   encode_call(context, {.state = state, .key = key, .read = options}));
 }
 
 Task<primary::NewestRecord> RemoteNode::newest(const Context& context, const GroupState& state,
                                                const std::string& key) {
-  return ask<primary::NewestRecord>(context, calls_, "newest",
-                                    pack_call(context, {.state = state, .key = key}));
+  const std::string arguments = encode_call(context, {.state = state, .key = key});
+  GODWIT_CO_TRY(Newest newest, co_await ask<Newest>(context, calls_, "newest", arguments));
+  co_return std::move(newest.record);
 }
 
 Task<std::vector<ListEntry>> RemoteNode::list(const Context& context, const GroupState& state,
                                               const ListOptions& range) {
   return ask<std::vector<ListEntry>>(context, calls_, "list",
-                                     pack_call(context, {.state = state, .list = range}));
+                                     encode_call(context, {.state = state, .list = range}));
 }
 
 Task<MoveReport> RemoteNode::move_primary(const Context& context, const GroupState& state,
                                           const MoveOptions& options) {
   return ask<MoveReport>(context, calls_, "move",
-                         pack_call(context, {.state = state, .move = options}));
+                         encode_call(context, {.state = state, .move = options}));
 }
 
 }  // namespace godwit::peers

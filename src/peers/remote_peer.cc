@@ -24,7 +24,7 @@ RemotePeer::RemotePeer(World& world, http::Transport& transport, const NodeInfo&
       client_(transport, options_.node, options_.calls()),
       store_(make_remote_store(client_, is_unresponsive_)),
       pushes_([this](const Context& context, const std::vector<replica::Push>& pushes) {
-        return call<std::vector<PushResult>>(context, "take", pack(pushes));
+        return call<std::vector<PushResult>>(context, "take", encode(pushes));
       }),
       world_(world),
       changed_(world.executor()),
@@ -32,13 +32,12 @@ RemotePeer::RemotePeer(World& world, http::Transport& transport, const NodeInfo&
 
 asio::awaitable<void> RemotePeer::run(Context context) {
   while (context.check()) {
-    // The long poll returns once the state differs from ours. After a failure, send an empty state.
-    const std::string request = pack(last_error_.empty() ? last_report_ : ReplicaReport());
-    const auto response = co_await client_.ask(context, "self", request);
+    // The long poll returns once the state differs from ours, or immediately after a failure.
+    const std::string request = encode(ReportRequest{last_error_.empty() ? last_report_.tag : 0});
     Result<ReplicaReport> report =
-        validate(response ? decode_report(*response) : std::unexpected(response.error()));
+        validate(co_await ask<ReplicaReport>(context, client_, "self", request));
     last_error_ = report ? "" : report.error().to_string();
-    is_unresponsive_ = !response && response.error().code() == Code::timed_out;
+    is_unresponsive_ = !report && report.error().code() == Code::timed_out;
     if (report) {
       record_report(*std::move(report));
     } else {
@@ -70,7 +69,8 @@ Task<void> RemotePeer::verify_process(const Context& context, const std::string&
   if (process == process_) co_return Result<void>();
   // The node may have restarted since the last poll.
   const Context limited = context.with_timeout(kWhoTimeout);
-  GODWIT_CO_TRY(process_, co_await ask<std::string>(limited, client_, "who", ""));
+  GODWIT_CO_TRY(const NodeInfo node, co_await ask<NodeInfo>(limited, client_, "who", ""));
+  process_ = node.process;
   if (process == process_) co_return Result<void>();
   duplicate_seen_ = world_.mono_now();
   const std::string url = options_.node.endpoint.to_string();
@@ -119,7 +119,7 @@ void RemotePeer::recheck(const std::string& key) {
 asio::awaitable<void> RemotePeer::request_recheck(std::string key) {
   const Context context = Context(world_).with_cancel(stopped_.token());
   // A lost request is harmless: the next failed copy of the key sends another.
-  std::ignore = co_await ask<void>(context, client_, "recheck", pack(key));
+  std::ignore = co_await ask<void>(context, client_, "recheck", encode(KeyRequest{key}));
   rechecking_.erase(key);
 }
 
@@ -140,30 +140,33 @@ void RemotePeer::record_report(ReplicaReport report) {
 
 Task<catalog::FeedPage> RemotePeer::read_feed(const Context& context, catalog::FeedPosition after,
                                               std::size_t max_rows) {
-  return call<catalog::FeedPage>(context, "feed", pack(after, max_rows));
+  return call<catalog::FeedPage>(context, "feed", encode(FeedRequest{after, max_rows}));
 }
 
 Task<catalog::FeedEntry> RemotePeer::read_key(const Context& context, const std::string& key) {
   // Fail fast, because the caller may hold the key's lock and so block writes of the key.
   if (is_unresponsive_) co_return fail(Code::unavailable, client_.url() + " is not responding");
-  co_return co_await call<catalog::FeedEntry>(context, "key", pack(key));
+  co_return co_await call<catalog::FeedEntry>(context, "key", encode(KeyRequest{key}));
 }
 
 Task<replica::Vote> RemotePeer::state_of(const Context& context, const std::string& key) {
-  return call<replica::Vote>(context, "state", pack(key));
+  return call<replica::Vote>(context, "state", encode(KeyRequest{key}));
 }
 
 Task<Bytes> RemotePeer::copied_bytes(const Context& context) {
-  return call<Bytes>(context, "copied", "");
+  GODWIT_CO_TRY(const Counter copied, co_await call<Counter>(context, "copied", ""));
+  co_return copied.value;
 }
 
 Task<std::uint64_t> RemotePeer::last_of(const Context& context, catalog::ReplicaId replica) {
-  return call<std::uint64_t>(context, "last", pack(replica));
+  const std::string request = encode(WriterRequest{replica});
+  GODWIT_CO_TRY(const Counter last, co_await call<Counter>(context, "last", request));
+  co_return last.value;
 }
 
 Task<void> RemotePeer::acknowledge_feed(const Context& context, catalog::ReplicaId reader,
                                         catalog::FeedPosition position) {
-  return call<void>(context, "read", pack(reader, position));
+  return call<void>(context, "read", encode(FeedAck{reader, position}));
 }
 
 }  // namespace godwit::peers

@@ -75,6 +75,9 @@ class RemotePeer final : public replica::RemoteReplica {
   [[nodiscard]] bool has_duplicate() const override;
   [[nodiscard]] bool has_met_duplicate() const override;
 
+  /// Returns the node's last description of itself, whose `store` is empty until the node responds.
+  [[nodiscard]] const NodeInfo& node() const { return last_report_.node; }
+
   /// Passes `request` to the node's AdminHandler. Errors: those of http::RpcClient::send.
   [[nodiscard]] Task<std::string> admin(const Context& context, const std::string& request) const;
 

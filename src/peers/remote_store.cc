@@ -32,7 +32,7 @@ class RemoteListing final : public Listing {
       : client_(client), range_(std::move(range)) {}
   Task<std::vector<ListEntry>> next(const Context& context) override {
     GODWIT_CO_TRY(auto page,
-                  co_await ask<std::vector<ListEntry>>(context, client_, "list", pack(range_)));
+                  co_await ask<std::vector<ListEntry>>(context, client_, "list", encode(range_)));
     if (!page.empty()) range_.start_after = page.back().key;
     co_return page;
   }
@@ -59,17 +59,18 @@ class RemoteStore final : public Store {
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
     if (is_unresponsive_) co_return fail(Code::unavailable, client_.url() + " is not responding");
-    auto remote = co_await ask<RemoteObjectInfo>(context, client_, "head", pack(key));
+    auto remote = co_await ask<RemoteObjectInfo>(context, client_, "head", encode(KeyRequest{key}));
     if (!remote) co_return read_error(std::move(remote).error(), "head", key);
     co_return learn(*std::move(remote));
   }
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
     if (is_unresponsive_) co_return fail(Code::unavailable, client_.url() + " is not responding");
-    const std::string arguments = pack(key, options);
+    const std::string arguments = encode(GetRequest{key, options});
     auto response = co_await client_.begin(context, "get", arguments);
     if (!response) co_return read_error(std::move(response).error(), "get", key);
-    GODWIT_CO_TRY(RemoteObjectInfo remote, decode<RemoteObjectInfo>(object_head(*response)));
+    GODWIT_CO_TRY(RemoteObjectInfo remote,
+                  decode<RemoteObjectInfo>(object_head(*response), client_.protocols()));
     co_return GetResult{.info = learn(std::move(remote)),
                         .body = std::make_unique<RemoteBody>(std::move(response->body))};
   }

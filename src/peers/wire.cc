@@ -2,36 +2,37 @@
 
 #include <fmt/format.h>
 
-namespace godwit {
+#include "base/integer.h"
 
-void Packed<std::optional<Error>>::add(Packer& packer, const std::optional<Error>& error) {
-  pack_into(packer, error.has_value());
-  if (error) pack_into(packer, http::encode_error(*error), error->outcome());
+namespace godwit::peers {
+
+Result<http::ProtocolRange> own_protocols(World& world) {
+  const auto limit = world.environment("GODWIT_MAX_PROTOCOL");
+  if (!limit) return kProtocols;
+  const std::uint32_t newest = parse_integer<std::uint32_t>(*limit).value_or(0);
+  if (newest < kProtocols.oldest || newest > kProtocols.newest) {
+    return fail(Code::invalid_argument, fmt::format("GODWIT_MAX_PROTOCOL must be between {} and {}",
+                                                    kProtocols.oldest, kProtocols.newest));
+  }
+  return http::ProtocolRange{kProtocols.oldest, newest};
 }
 
-bool Packed<std::optional<Error>>::read(Unpacker& packed, std::optional<Error>& error) {
-  if (packed.number() == 0) return true;
-  std::string text;
-  Outcome outcome{};
-  if (!unpack_from(packed, text, outcome)) return false;
-  error = http::decode_error(text).with(outcome);
-  return true;
+Result<void> check_protocols(std::string_view header, http::ProtocolRange own) {
+  const std::size_t dash = header.find('-');
+  const auto oldest = parse_integer<std::uint32_t>(header.substr(0, dash));
+  const auto newest = parse_integer<std::uint32_t>(header.substr(dash + 1));
+  if (oldest && newest && *oldest <= own.newest && own.oldest <= *newest) return {};
+  // Versions up to 10 did not send the header.
+  const std::string caller =
+      oldest && newest ? fmt::format("{} to {}", *oldest, *newest) : "10 or older";
+  return needs_upgrade(
+      fmt::format("the node supports protocol versions {} to {}, but its caller {}", own.oldest,
+                  own.newest, caller));
 }
 
-void Packed<std::shared_ptr<const replica::PushedObject>>::add(Packer& packer,
-                                                               const Pointer& object) {
-  pack_into(packer, object != nullptr);
-  if (object) pack_into(packer, *object);
+std::unexpected<Error> needs_upgrade(std::string message) {
+  return fail(Error(Code::unsupported, std::move(message)).with_hint("upgrade the older node"));
 }
-
-bool Packed<std::shared_ptr<const replica::PushedObject>>::read(Unpacker& packed, Pointer& object) {
-  if (packed.number() == 0) return true;
-  const auto decoded = std::make_shared<replica::PushedObject>();
-  object = decoded;
-  return unpack_from(packed, *decoded);
-}
-
-namespace peers {
 
 std::string describe_difference(const Settings& here, const Settings& there) {
   std::vector<std::string> differences;
@@ -44,11 +45,4 @@ std::string describe_difference(const Settings& here, const Settings& there) {
   return fmt::to_string(fmt::join(differences, "; "));
 }
 
-Result<ReplicaReport> decode_report(std::string_view text) {
-  if (Unpacker(text).number() == kProtocol) return decode<ReplicaReport>(text);
-  return fail(Error(Code::unsupported, "the node uses a different protocol version")
-                  .with_hint("run the same release of godwit on all nodes"));
-}
-
-}  // namespace peers
-}  // namespace godwit
+}  // namespace godwit::peers

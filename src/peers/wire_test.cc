@@ -1,3 +1,4 @@
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "peers/wire.h"
@@ -5,46 +6,109 @@
 namespace godwit::peers {
 namespace {
 
-TEST(Wire, unpacks_what_was_packed) {
-  catalog::FeedPage page{.end = 9, .is_last = true};
-  page.clock.raise({.replica = 7, .counter = 3});
-  const catalog::Version version{.dot = {.replica = 7, .counter = 3}, .time = {5}};
-  page.offers.push_back(
-      {.key = "k", .record = {.versions = {version}}, .position = 9, .stored = {4, "e"}});
-  const auto decoded = decode<catalog::FeedPage>(pack(page));
-  ASSERT_TRUE(decoded) << decoded.error().to_string();
-  EXPECT_EQ(decoded->clock, page.clock);
-  EXPECT_EQ(decoded->offers.at(0).record.versions, page.offers.at(0).record.versions);
-  EXPECT_EQ(decoded->offers.at(0).stored, page.offers.at(0).stored);
-  ObjectInfo info{.key = "k", .size = 5, .etag = "e", .parts = 2};
-  info.metadata.user["a"] = "b";
-  info.metadata.content_type = "text/plain";
-  info.metadata.storage_class = "COLD";
-  const auto object = decode<ObjectInfo>(pack(info));
-  ASSERT_TRUE(object);
-  EXPECT_EQ(object->metadata, info.metadata);
-  EXPECT_EQ(object->parts, info.parts);
-  EXPECT_EQ(decode<catalog::FeedPage>("nonsense").error().code(), Code::corrupted);
+using testing::HasSubstr;
+
+constexpr http::ProtocolRange kOldNode{kOldestProtocol, kOldestProtocol};
+
+template <class T>
+T transmitted(const T& value) {
+  return decode<T>(encode(value), kProtocols).value();
 }
 
-TEST(Wire, rejects_truncated_trailing_and_out_of_range_data) {
-  const WriteResult result{.error = Error(Code::timed_out, "late").with(Outcome::applied),
-                           .receipt = {.etag = "e", .targets = {{"nyc3", Ack::excluded}}}};
-  std::string text = pack(result);
-  const auto complete = decode<WriteResult>(text);
-  ASSERT_TRUE(complete);
-  EXPECT_EQ(complete->error->outcome(), Outcome::applied);
-  EXPECT_EQ(complete->receipt.targets.at(0).ack, Ack::excluded);
-  for (std::size_t size = 0; size < text.size(); ++size) {
-    EXPECT_FALSE(decode<WriteResult>(text.substr(0, size))) << size;
+/// Encodes a numeric field by hand. REQUIRES: `number` < 16, `value` < 128.
+std::string field(int number, char value) { return {static_cast<char>(number * 8), value}; }
+std::string field(int number, const std::string& bytes) {
+  return std::string{static_cast<char>(number * 8 + 2), static_cast<char>(bytes.size())} + bytes;
+}
+std::string message(const std::string& fields) { return char{kOldestProtocol} + fields; }
+
+catalog::FeedPage page_with(const catalog::Content& content) {
+  catalog::FeedPage page{.end = 9, .is_last = true};
+  page.clock.raise({.replica = 7, .counter = 3});
+  const catalog::Version version{{7, 3}, {5}, 2, std::make_shared<catalog::Content>(content)};
+  page.offers.push_back({.key = std::string("k\0\xff", 3),
+                         .record = {{version}, page.clock, {{.dot = {8, 1}}}},
+                         .position = 9,
+                         .stored = {4, "e", catalog::Gap::held, {3, 1}}});
+  return page;
+}
+
+TEST(Wire, transmits_feed_pages) {
+  const catalog::Content content{.etag = "e", .value = "\xfe", .label = "l"};
+  const catalog::FeedPage page = page_with(content);
+  const catalog::FeedPage received = transmitted(page);
+  const catalog::FeedEntry& entry = received.offers.at(0);
+  EXPECT_EQ(received.clock, page.clock);
+  EXPECT_EQ(entry.key, page.offers[0].key);
+  EXPECT_EQ(entry.record, page.offers[0].record);
+  EXPECT_EQ(entry.stored, page.offers[0].stored);
+  EXPECT_EQ(*entry.record.versions.at(0).content, content);
+  EXPECT_EQ(entry.record.hidden.at(0).content, nullptr);
+}
+
+TEST(Wire, distinguishes_absent_values_from_empty_values) {
+  Forwarded call;
+  EXPECT_FALSE(transmitted(call).write.expected);
+  EXPECT_FALSE(transmitted(call).write.mode);
+  call.write = {.metadata = {.user = {{"a", ""}}}, .expected = Expected(), .mode = Mode::sync};
+  const WriteOptions received = transmitted(call).write;
+  EXPECT_FALSE(received.expected.value().version);
+  EXPECT_EQ(received.mode, Mode::sync);
+  EXPECT_EQ(received.metadata, call.write.metadata);
+  EXPECT_TRUE(transmitted(Newest{catalog::Record()}).record);
+  EXPECT_FALSE(transmitted(MoveReport{.exact = false}).exact);
+}
+
+TEST(Wire, transmits_errors) {
+  const Error error = Error(Code::timed_out, "late").with(Outcome::applied).with_hint("wait");
+  const Error received = transmitted(WriteResult{.error = error}).error.value();
+  EXPECT_EQ(received.to_string(), error.to_string());
+  EXPECT_EQ(received.code(), Code::timed_out);
+  EXPECT_EQ(received.retry(), Retry::later);
+  EXPECT_EQ(received.outcome(), Outcome::applied);
+}
+
+TEST(Wire, rejects_malformed_messages) {
+  const std::string text = encode(KeyRequest{"key"});
+  EXPECT_EQ(text, message(field(1, "key")));
+  for (const std::string& bad : {std::string(), text.substr(0, text.size() - 1), text + "x"}) {
+    EXPECT_EQ(decode<KeyRequest>(bad, kProtocols).error().code(), Code::corrupted);
   }
-  EXPECT_FALSE(decode<WriteResult>(text + "x"));
-  ++text.back();
-  EXPECT_FALSE(decode<WriteResult>(text)) << "the Ack value is out of range";
-  EXPECT_FALSE(decode<std::uint32_t>(pack(std::uint64_t{1} << 32U)));
-  EXPECT_FALSE(decode<std::vector<ListEntry>>(pack(~std::uint64_t{0})))
-      << "a huge count must not allocate memory";
-  EXPECT_EQ(decode_report(pack(ReplicaReport{.protocol = 3})).error().code(), Code::unsupported);
+}
+
+TEST(Wire, ignores_unknown_fields_at_any_depth) {
+  const std::string options = field(15, 1) + field(2, "etag");
+  const std::string text = message(field(14, "new") + field(1, "k") + field(2, options));
+  const GetRequest request = decode<GetRequest>(text, kOldNode).value();
+  EXPECT_EQ(request.key, "k");
+  EXPECT_EQ(request.options.if_match, "etag");
+}
+
+TEST(Wire, old_node_rejects_only_the_messages_that_use_a_required_field) {
+  EXPECT_TRUE(decode<catalog::FeedPage>(encode(page_with({.etag = "e"})), kOldNode));
+  EXPECT_FALSE(decode<catalog::FeedPage>(encode(page_with({.label = "l"})), kOldNode));
+  EXPECT_TRUE(decode<Forwarded>(encode(Forwarded()), kOldNode));
+  const auto refused = decode<Forwarded>(encode(Forwarded{.write = {.history = "h"}}), kOldNode);
+  EXPECT_EQ(refused.error().code(), Code::unsupported);
+  EXPECT_THAT(refused.error().message(), HasSubstr("requires protocol version 12"));
+}
+
+TEST(Wire, unknown_enum_value_is_substituted_or_rejected) {
+  const std::string failed = message(field(1, field(1, 99) + field(5, 99)));
+  const Error error = decode<WriteResult>(failed, kProtocols).value().error.value();
+  EXPECT_EQ(error.code(), Code::internal);
+  EXPECT_EQ(error.outcome(), Outcome::unknown);
+  const std::string holding = message(field(1, field(2, 99)));
+  EXPECT_EQ(decode<std::vector<PushResult>>(holding, kProtocols).error().code(), Code::unsupported);
+}
+
+TEST(Wire, accepts_callers_whose_versions_overlap) {
+  for (const char* const range : {"11-12", "12-13", "13-14", "11-20"}) {
+    EXPECT_TRUE(check_protocols(range, {12, 13})) << range;
+  }
+  for (const char* const range : {"11-11", "14-15", "", "-", "12-x"}) {
+    EXPECT_FALSE(check_protocols(range, {12, 13})) << range;
+  }
 }
 
 TEST(Wire, node_settings_are_transmitted_and_compared) {
@@ -52,7 +116,7 @@ TEST(Wire, node_settings_are_transmitted_and_compared) {
       .id = 7, .last = 9, .is_complete = true, .may_vote = true, .uncommitted_writes = 2};
   report.node = {.store = "sgp1", .process = "42", .settings = {{"topology", "leaderless"}}};
   report.duplicates = {"nyc3"};
-  const auto decoded = decode_report(pack(report));
+  const auto decoded = decode<ReplicaReport>(encode(report), kProtocols);
   ASSERT_TRUE(decoded) << decoded.error().to_string();
   EXPECT_EQ(*decoded, report);
   const Settings here = {{"topology", "leaderless"}, {"read_quorum", "2"}};

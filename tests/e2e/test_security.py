@@ -523,7 +523,7 @@ def test_nodes_can_require_client_certificates(make_daemon, tmp_path):
     with pytest.raises(CONNECTION_ERRORS):
         stranger.request("POST", "/g/a/who")
     stranger.tls.load_cert_chain(certificate, key)
-    assert stranger.request("POST", "/g/a/who")[0] == 200
+    assert stranger.request("POST", "/g/a/who", headers={"X-Godwit-Protocol": "1-99"})[0] == 200
 
 
 # The audit trail

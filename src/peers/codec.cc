@@ -1,0 +1,194 @@
+// Pairs the C++ structs with the messages of wire.proto. This is the only source file that includes
+// the generated code.
+#include <fmt/format.h>
+
+#include <array>
+
+#include "peers/codec_mapping.h"
+
+namespace godwit::peers {
+namespace codec {
+
+// The fields that a receiver must not ignore, marked "requires" in wire.proto.
+
+template <>
+std::uint32_t required_protocol(const catalog::Content& value) {
+  return value.label.empty() ? kOldestProtocol : kVersioningProtocol;
+}
+template <>
+std::uint32_t required_protocol(const WriteOptions& value) {
+  return value.history.empty() ? kOldestProtocol : kVersioningProtocol;
+}
+
+// If the compiler reports that a type "decomposes into N elements", its struct has a new member.
+// Add the member here and to wire.proto, or list the member as not sent.
+
+GODWIT_MAP(Metadata, Metadata,
+           (content_type, cache_control, content_disposition, content_encoding, content_language,
+            expires, storage_class, user, tags));
+GODWIT_MAP_PART(ObjectInfo, ObjectInfo,
+                (key, size, etag, modified, metadata, parts, part_size, label),
+                /*not sent:*/ (permissions));
+GODWIT_MAP_PART(ListEntry, ListEntry, (key, size, etag, modified, is_prefix, label),
+                /*not sent:*/ (changed));
+GODWIT_MAP_PART(ListOptions, ListOptions, (prefix, start_after, end_before, depth, page_size),
+                /*not sent:*/ (left_out));
+GODWIT_MAP(ByteRange, ByteRange, (offset, size));
+GODWIT_MAP(GetOptions, GetOptions, (range, if_match));
+GODWIT_MAP(GetRequest, GetRequest, (key, options));
+GODWIT_MAP(KeyRequest, KeyRequest, (key));
+GODWIT_MAP(RemoteObjectInfo, RemoteObjectInfo, (info, etag_is_md5));
+
+GODWIT_MAP(catalog::Dot, Dot, (replica, counter));
+GODWIT_MAP(catalog::Content, Content, (etag, is_rebuilt, checksum, value, region, replaced, label));
+GODWIT_MAP(catalog::Version, KeyVersion, (dot, time, epoch, content));
+GODWIT_MAP(catalog::Record, Record, (versions, context, hidden));
+GODWIT_MAP(catalog::StoredObject, StoredObject, (size, etag, gap, part_sizes));
+GODWIT_MAP(catalog::FeedEntry, FeedEntry, (key, record, position, stored));
+GODWIT_MAP(FeedRequest, FeedRequest, (after, max_rows));
+GODWIT_MAP(catalog::FeedPage, FeedPage, (offers, end, is_last, clock));
+GODWIT_MAP(FeedAck, FeedAck, (reader, position));
+GODWIT_MAP(replica::Vote, Vote, (record, missing));
+GODWIT_MAP(WriterRequest, WriterRequest, (replica));
+GODWIT_MAP(Counter, Counter, (value));
+
+GODWIT_MAP(replica::PushedObject, PushedObject, (metadata, md5, modified, body));
+GODWIT_MAP(replica::Push, Push, (from, epoch, write, entry, object));
+GODWIT_MAP(PushResult, PushResult, (error, holding));
+
+GODWIT_MAP(http::ProtocolRange, ProtocolRange, (oldest, newest));
+GODWIT_MAP(NodeInfo, NodeInfo, (store, process, settings, release, protocols));
+GODWIT_MAP(SyncProgress, SyncProgress,
+           (objects, total_objects, bytes, total_bytes, is_total_known, time_left));
+GODWIT_MAP(LastComparison, LastComparison, (when, by, compared, differ, extra, prefix, level));
+GODWIT_MAP(replica::SelfReport, SelfReport,
+           (health, last_error, caught_up, tasks, lacks_since, in_doubt, dead_letters, replicated,
+            bytes, counted_since, is_scanned, sync, last_comparison, stores));
+GODWIT_MAP(ReportRequest, ReportRequest, (tag));
+GODWIT_MAP(ReplicaReport, ReplicaReport,
+           (tag, id, last, is_paused, is_complete, may_vote, has_synced, is_seed, objects, bytes,
+            uncommitted_writes, clock, node, duplicates, report));
+
+GODWIT_MAP(FailoverCount, FailoverCount, (last, day, that_day));
+GODWIT_MAP(GroupState, GroupState,
+           (epoch, primary, fenced, failovers, failover_is_paused, lease, changes, paused,
+            successor));
+GODWIT_MAP(primary::ClockReading, ClockReading, (process, time));
+GODWIT_MAP(primary::Heartbeat, Heartbeat,
+           (store, state, store_is_reachable, coordinator_is_reachable, is_serving, follows,
+            finds_primary_dead, is_stopping, is_reconfiguring, clock));
+
+GODWIT_MAP(Version, Version, (epoch, time, region));
+GODWIT_MAP(Expected, Expected, (version));
+GODWIT_MAP_PART(WriteOptions, WriteOptions, (metadata, expected, mode, priority, history),
+                /*not sent:*/ (region, time, merge, timeout, receipt, request_id));
+GODWIT_MAP_PART(ReadOptions, ReadOptions, (at_least, from, range),
+                /*not sent:*/ (preference, region, max_bytes, timeout, request_id));
+GODWIT_MAP_PART(MoveOptions, MoveOptions, (kind, to, dry_run, patience),
+                /*not sent:*/ (automatic, request_id));
+GODWIT_MAP(Forwarded, Forwarded,
+           (state, timeout, key, write, replaced, read, list, move, s3_etag, etag, deadline,
+            keeps_replaced));
+GODWIT_MAP(transfer::UploadedPart, UploadedPart, (number, size, etag, token, modified));
+GODWIT_MAP(transfer::Uploaded, Uploaded, (id, token, etag, parts));
+GODWIT_MAP(TargetAck, TargetAck, (target, ack));
+GODWIT_MAP(Receipt, Receipt, (version, etag, superseded, targets, label));
+GODWIT_MAP(WriteResult, WriteResult, (error, receipt, should_retry, replaced));
+GODWIT_MAP(Head, Head, (info, version, from));
+GODWIT_MAP(Newest, Newest, (record));
+GODWIT_MAP(WriteAtRisk, WriteAtRisk, (key, version, removal));
+GODWIT_MAP_PART(MoveReport, MoveReport,
+                (from, to, epoch, kind, lacking, backfilled, at_risk, exact, sync),
+                /*not sent:*/ (automatic));
+
+template <>
+struct Mapping<std::vector<ListEntry>> : ListMapping<wire::ListPage> {};
+template <>
+struct Mapping<std::vector<replica::Push>> : ListMapping<wire::Pushes> {};
+template <>
+struct Mapping<std::vector<PushResult>> : ListMapping<wire::PushResults> {};
+
+/// Holds one message, on the stack as far as the message fits.
+template <class T>
+class Scratch {  // NOLINT(cppcoreguidelines-pro-type-member-init): the arena initialises `block_`
+ public:
+  using Message = Mapping<T>::Message;
+  Message& message() { return *message_; }
+
+ private:
+  alignas(std::max_align_t) std::array<char, 4 * kKiB> block_;
+  google::protobuf::Arena arena_{block_.data(), block_.size()};
+  Message* message_ = google::protobuf::Arena::CreateMessage<Message>(&arena_);
+};
+
+/// Checks the version that precedes the message in `text`, and parses the message.
+Result<void> parse(std::string_view text, http::ProtocolRange own,
+                   google::protobuf::MessageLite& message) {
+  google::protobuf::io::CodedInputStream input(reinterpret_cast<const std::uint8_t*>(text.data()),
+                                               static_cast<int>(text.size()));
+  std::uint32_t required = 0;
+  const bool has_version = input.ReadVarint32(&required);
+  if (has_version && required > own.newest) {
+    return needs_upgrade(
+        fmt::format("a message requires protocol version {}, but its receiver supports {} to {}",
+                    required, own.oldest, own.newest));
+  }
+  text.remove_prefix(static_cast<std::size_t>(input.CurrentPosition()));
+  if (has_version && message.ParseFromArray(text.data(), static_cast<int>(text.size()))) return {};
+  return fail(Code::corrupted, "cannot decode a message from another node");
+}
+
+}  // namespace codec
+
+template <class T>
+std::string encode(const T& value) {
+  codec::Scratch<T> scratch;
+  codec::Writer writer;
+  codec::Mapping<T>::write(writer, value, scratch.message());
+  static_assert(kProtocols.newest < 128, "the version must be a varint of one byte");
+  std::string text(1, static_cast<char>(writer.required));
+  scratch.message().AppendToString(&text);
+  return text;
+}
+
+template <class T>
+Result<T> decode(std::string_view text, http::ProtocolRange own) {
+  codec::Scratch<T> scratch;
+  GODWIT_CHECK(codec::parse(text, own, scratch.message()));
+  codec::Reader reader;
+  T value{};
+  codec::Mapping<T>::read(reader, scratch.message(), value);
+  if (!reader.has_unknown_enum) return value;
+  return needs_upgrade("unknown enum value in a " + scratch.message().GetTypeName());
+}
+
+// The requests and responses.
+#define GODWIT_INSTANTIATE(T)            \
+  template std::string encode(const T&); \
+  template Result<T> decode(std::string_view, http::ProtocolRange)
+GODWIT_INSTANTIATE(Counter);
+GODWIT_INSTANTIATE(FeedAck);
+GODWIT_INSTANTIATE(FeedRequest);
+GODWIT_INSTANTIATE(Forwarded);
+GODWIT_INSTANTIATE(GetRequest);
+GODWIT_INSTANTIATE(Head);
+GODWIT_INSTANTIATE(KeyRequest);
+GODWIT_INSTANTIATE(ListOptions);
+GODWIT_INSTANTIATE(MoveReport);
+GODWIT_INSTANTIATE(Newest);
+GODWIT_INSTANTIATE(NodeInfo);
+GODWIT_INSTANTIATE(RemoteObjectInfo);
+GODWIT_INSTANTIATE(ReplicaReport);
+GODWIT_INSTANTIATE(ReportRequest);
+GODWIT_INSTANTIATE(WriteResult);
+GODWIT_INSTANTIATE(WriterRequest);
+GODWIT_INSTANTIATE(catalog::FeedEntry);
+GODWIT_INSTANTIATE(catalog::FeedPage);
+GODWIT_INSTANTIATE(primary::Heartbeat);
+GODWIT_INSTANTIATE(replica::Vote);
+GODWIT_INSTANTIATE(transfer::Uploaded);
+GODWIT_INSTANTIATE(std::vector<ListEntry>);
+GODWIT_INSTANTIATE(std::vector<PushResult>);
+GODWIT_INSTANTIATE(std::vector<replica::Push>);
+
+}  // namespace godwit::peers
