@@ -380,6 +380,11 @@ void add_s3_requests(MetricsWriter& out, const gateway::RequestMetrics& s3) {
     out.value(label("bucket", bucket) + ",direction=\"received\"", double(traffic.received));
     out.value(label("bucket", bucket) + ",direction=\"sent\"", double(traffic.sent));
   }
+  out.begin("godwit_s3_expired_total", Kind::counter,
+            "Versions, delete markers and uploads that lifecycle rules expired on this node.");
+  for (const auto& [series, count] : s3.expired) {
+    out.value(label("bucket", series.first) + "," + label("kind", series.second), double(count));
+  }
 }
 
 }  // namespace

@@ -39,6 +39,8 @@ struct RequestMetrics {
   std::map<std::tuple<std::string, std::string, unsigned>, std::uint64_t> requests;
   std::map<std::string, Traffic> traffic;              ///< by bucket
   std::map<std::string, DurationHistogram> durations;  ///< by operation
+  /// Deletes by lifecycle rules, by bucket and kind.
+  std::map<std::pair<std::string, std::string>, std::uint64_t> expired;
 };
 
 }  // namespace godwit::gateway

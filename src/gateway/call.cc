@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "gateway/object_headers.h"
+#include "objects/tags.h"
 #include "objects/versions.h"
 #include "world/signal.h"
 
@@ -158,6 +159,9 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
   if (evaluate_conditions(headers, "x-amz-copy-source-", source.object.info) !=
       ConditionResult::met) {
     co_return refuse(kPreconditionFailed, "a precondition on the copy source failed");
+  }
+  if (has_tag_changes(bucket)) {
+    GODWIT_CO_TRY(source.object.info.metadata.tags, co_await tags_of(object, source));
   }
   co_return OpenSource{std::move(source.object), std::move(stream)};
 }

@@ -125,7 +125,6 @@ void add_owner(XmlWriter& xml);
 
 // object_calls.cc
 [[nodiscard]] Reply get_object(const Call& call);  ///< also HeadObject
-[[nodiscard]] Reply get_tags(const Call& call);
 [[nodiscard]] Reply put_object(const Call& call);  ///< also CopyObject
 
 // delete_calls.cc

@@ -46,6 +46,7 @@ Result<void> Gateway::listen(http::ServerOptions options, const ServerFactory& m
   GODWIT_TRY(server_, make_server(world_, std::move(options),
                                   [this](http::Exchange& exchange) { return handle(exchange); }));
   registry_.start();
+  expiry_.start();
   return {};
 }
 
@@ -54,6 +55,8 @@ asio::awaitable<void> Gateway::stop(Duration grace) {
   http::Alarm grace_timer(world_, world_.mono_now() + grace, [this] { registry_.cancel(); });
   co_await server_->stop(grace);
   (void)co_await grace_timer.stop();
+  registry_.cancel();
+  co_await expiry_.join();
   co_await uploads_.stop();
   co_await registry_.stop();
 }

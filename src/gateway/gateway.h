@@ -7,6 +7,7 @@
 
 #include "gateway/call.h"
 #include "godwit/log.h"
+#include "objects/expiry.h"
 #include "objects/registry.h"
 
 namespace godwit::gateway {
@@ -61,6 +62,7 @@ class Gateway {
   AdmissionControl admission_;
   RateLimit slow_down_lines_{{.per_second = 1, .burst = 10}};
   RequestMetrics metrics_;
+  Expiry expiry_{world_, registry_, uploads_, log_, metrics_.expired};
   std::function<void(const AccessRecord&)> observer_;
   std::unique_ptr<http::Server> server_;
 };

@@ -7,6 +7,7 @@
 #include "base/timestamp.h"
 #include "gateway/call.h"
 #include "gateway/object_headers.h"
+#include "gateway/tag_calls.h"
 #include "gateway/version_calls.h"
 #include "world/signal.h"
 
@@ -17,20 +18,10 @@ namespace {
 constexpr std::size_t kBufferSize = 256 * kKiB;
 constexpr Bytes kMaxCopySize = 5 * kGiB;
 
-template <class T>
-S3Result<T> map_missing_key(Result<T> result) {
-  return map_error(std::move(result), Code::not_found, kNoSuchKey);
-}
-
 /// Maps a send failure to a client error, since a disconnect is not a server fault.
 S3Result<void> map_send_error(const Result<void>& result) {
   if (result) return {};
   return refuse(kRequestTimeout, result.error().message());
-}
-
-S3Result<GetResult> object_of(Result<group::ReadResult> read) {
-  GODWIT_TRY(group::ReadResult found, map_missing_key(std::move(read)));
-  return std::move(found.object);
 }
 
 /// Sends the body, holding back the last bytes until the store has verified the whole object. A
@@ -120,6 +111,8 @@ S3Task<std::string> copy_object(const Call& call, const Object& object, WriteOpt
   }
   GODWIT_CO_TRY(const Receipt receipt, std::move(written));
   add_version_header(call, receipt);
+  add_expiration_header(call, object, receipt.version.time.wall(), source.info.size,
+                        options.metadata.tags);
   XmlWriter xml("CopyObjectResult");
   xml.add("LastModified", timestamp(receipt.version.time.wall())).add("ETag", quoted(receipt.etag));
   co_return xml.finish();
@@ -145,8 +138,12 @@ Reply get_object(const Call& call) {
     found->object.body.reset();
     found = co_await read();
   }
-  GODWIT_CO_TRY(const auto version, co_await describe_version(call, object, std::move(found)));
-  const GetResult& got = version.object;
+  GODWIT_CO_TRY(auto version, co_await describe_version(call, object, std::move(found)));
+  GetResult& got = version.object;
+  if (has_tag_changes(object.bucket)) {
+    GODWIT_CO_TRY(got.info.metadata.tags, co_await local_tags_of(object, version));
+  }
+  add_expiration_header(call, object, got.info.modified, got.info.size, got.info.metadata.tags);
   const ConditionResult conditions = evaluate_conditions(request.headers, "", got.info);
   if (conditions == ConditionResult::failed)
     co_return refuse(kPreconditionFailed, "a precondition failed");
@@ -164,18 +161,6 @@ Reply get_object(const Call& call) {
   }
   if (is_head) co_return co_await send_head(call, std::move(response), size);
   co_return co_await send_body(call, std::move(response), *got.body, size);
-}
-
-Reply get_tags(const Call& call) {
-  GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
-  const Context context = object.bucket.operation_context();
-  GODWIT_CO_TRY(const GetResult head, object_of(co_await object.head(context)));
-  XmlWriter xml("Tagging");
-  xml.open("TagSet");
-  for (const auto& [name, value] : head.info.metadata.tags) {
-    xml.open("Tag").add("Key", name).add("Value", value).close();
-  }
-  co_return call.xml_response(xml.finish());
 }
 
 Reply put_object(const Call& call) {
@@ -197,6 +182,7 @@ Reply put_object(const Call& call) {
                 co_await call.admission.for_put(call.holder(), body));
   GODWIT_CO_TRY(const Receipt receipt, co_await call.uploads.put(object, body, options));
   add_version_header(call, receipt);
+  add_expiration_header(call, object, receipt.version.time.wall(), size, options.metadata.tags);
   co_return call.upload_response(receipt.etag);
 }
 

@@ -5,9 +5,9 @@
 #include <algorithm>
 
 #include "base/text.h"
-#include "base/utf8.h"
 #include "gateway/xml.h"
 #include "http/server.h"
+#include "objects/tags.h"
 #include "store/objects.h"
 #include "store/s3/s3_headers.h"
 #include "store/s3/s3_xml.h"
@@ -16,7 +16,6 @@ namespace godwit::gateway {
 namespace {
 
 constexpr Bytes kMaxMetadataSize = 2 * kKiB;
-constexpr std::size_t kMaxTags = 10;
 
 /// Removes "aws-chunked" from a Content-Encoding, because the body is stored decoded.
 std::string without_aws_chunked(std::string_view codings) {
@@ -60,14 +59,8 @@ S3Result<Metadata> metadata_of(const Request& request) {
   metadata.content_encoding = without_aws_chunked(metadata.content_encoding);
   GODWIT_CHECK(add_user_metadata(request, metadata));
   GODWIT_TRY(const Query tags, parse_query(request.headers.find("x-amz-tagging").value_or("")));
-  const auto is_legal = [](const auto& tag) {
-    return !tag.first.empty() && tag.first.size() <= 128 && tag.second.size() <= 256 &&
-           is_utf8(tag.first) && is_utf8(tag.second);
-  };
-  if (tags.size() > kMaxTags || !std::ranges::all_of(tags, is_legal)) {
-    return refuse(kInvalidArgument, "the limits are 10 tags, 128 bytes per name and 256 per value");
-  }
   metadata.tags.insert(tags.begin(), tags.end());
+  GODWIT_CHECK(check_tags(metadata.tags, kMaxObjectTags));
   return metadata;
 }
 

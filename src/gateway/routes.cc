@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "gateway/call.h"
+#include "gateway/tag_calls.h"
 #include "gateway/version_calls.h"
 
 namespace godwit::gateway {
@@ -60,6 +61,22 @@ constexpr std::array kRoutes = std::to_array<Route>({
      complete_upload},
     {"AbortMultipartUpload", "DELETE", Level::object, "uploadId", iam("AbortMultipartUpload"),
      abort_upload},
+    {"GetBucketLifecycleConfiguration", "GET", Level::bucket, "lifecycle",
+     iam("GetLifecycleConfiguration"), setting_call<kLifecycle>, "withUpdatedAt"},
+    {"PutBucketLifecycleConfiguration", "PUT", Level::bucket, "lifecycle",
+     iam("PutLifecycleConfiguration"), put_lifecycle},
+    {"DeleteBucketLifecycle", "DELETE", Level::bucket, "lifecycle",
+     iam("PutLifecycleConfiguration"), setting_call<kLifecycle>},
+    {"GetBucketTagging", "GET", Level::bucket, "tagging", iam("GetBucketTagging"),
+     setting_call<kBucketTags>},
+    {"PutBucketTagging", "PUT", Level::bucket, "tagging", iam("PutBucketTagging"),
+     setting_call<kBucketTags>},
+    {"DeleteBucketTagging", "DELETE", Level::bucket, "tagging", iam("PutBucketTagging"),
+     setting_call<kBucketTags>},
+    {"PutObjectTagging", "PUT", Level::object, "tagging", iam("PutObjectTagging"), put_tags,
+     "versionId"},
+    {"DeleteObjectTagging", "DELETE", Level::object, "tagging", iam("DeleteObjectTagging"),
+     put_tags, "versionId"},
     {"GetObjectTagging", "GET", Level::object, "tagging", iam("GetObjectTagging"), get_tags,
      "versionId"},
     {"GetObject", "GET", Level::object, "", iam("GetObject"), get_object, kReadParameters},

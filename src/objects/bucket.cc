@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/integer.h"
+#include "objects/lifecycle.h"
 #include "store/objects.h"
 
 namespace godwit::objects {
@@ -39,6 +40,10 @@ Result<BucketSettings> BucketSettings::parse(std::string_view record) {
   BucketSettings settings{
       .created = WallTime(std::chrono::seconds(static_cast<std::uint32_t>(number("created")))),
       .quota = {.max_objects = number("max_objects"), .max_bytes = number("max_bytes")}};
+  if (const auto text = fields.find(kLifecycle.field); text != fields.end()) {
+    S3Result<Lifecycle> rules = Lifecycle::parse(text->second);  // Expiry reports an error
+    if (rules) settings.lifecycle = std::make_shared<const Lifecycle>(*std::move(rules));
+  }
   settings.fields = std::move(fields);
   return settings;
 }
@@ -99,6 +104,16 @@ S3Task<Reservation> Bucket::reserve(const std::string& key, std::optional<Bytes>
   const Bytes freed = policy.state == replica::Versioning::off ? replaced->info.size : 0;
   GODWIT_CO_CHECK(check_quota(quota, used, {0, *size - std::min(*size, freed)}));
   co_return reservation;
+}
+
+Task<std::optional<std::string>> Bucket::read_record(std::string key) const {
+  const Context read_context = operation_context();
+  ReadOptions latest{.region = reads.region};
+  if (has_primary) latest.preference = ReadPreference::primary;
+  const auto read = co_await group->get(read_context, key, latest);
+  if (!read && read.error().code() == Code::not_found) co_return std::nullopt;
+  if (!read) co_return std::unexpected(read.error());
+  co_return co_await read_all(*read->object.body, replica::kMaxSystemRecordSize);
 }
 
 Task<void> Bucket::put_marker() const {

@@ -11,6 +11,8 @@
 
 namespace godwit::objects {
 
+struct Lifecycle;
+
 /// Limits on the current objects of a bucket. 0 means no limit.
 struct Quota {
   std::uint64_t max_objects = 0;
@@ -30,7 +32,8 @@ struct BucketSetting {
 struct BucketSettings {
   WallTime created{};  ///< 0 if unknown
   Quota quota;
-  Fields fields;  ///< the whole record
+  std::shared_ptr<const Lifecycle> lifecycle;  ///< null without valid rules
+  Fields fields;                               ///< the whole record
 
   /// Errors: corrupted.
   [[nodiscard]] static Result<BucketSettings> parse(std::string_view record);
@@ -72,6 +75,8 @@ struct Bucket {
   /// overwrite needs room only for its growth. Errors: QuotaExceeded; MissingContentLength.
   [[nodiscard]] S3Task<Reservation> reserve(const std::string& key,
                                             std::optional<Bytes> size) const;
+  /// Reads a system record of the group, from the primary if any. Returns nullopt if it is absent.
+  [[nodiscard]] Task<std::optional<std::string>> read_record(std::string key) const;
   /// Writes the empty object named `prefix`, which keeps an empty bucket in existence.
   [[nodiscard]] Task<void> put_marker() const;
 };

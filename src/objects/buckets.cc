@@ -160,6 +160,22 @@ S3Task<BucketInfo> Buckets::info(const std::string& name, const std::string& req
   co_return described;
 }
 
+std::map<std::string, std::string> Buckets::documents_in(const std::string& group,
+                                                         BucketSetting setting) const {
+  std::map<std::string, std::string> documents;
+  for (const auto& [name, record] : records_.at(group).values()) {
+    std::string document = std::move(decode_fields(record).value_or(Fields())[setting.field]);
+    // The config may have moved the bucket to another group.
+    if (document.empty() || config_.location_of(name).group != group) continue;
+    documents.emplace(name, std::move(document));
+  }
+  return documents;
+}
+
+std::string Buckets::record_key(const std::string& name) {
+  return fmt::format("{}buckets/{}", replica::kSystemKeys, name);
+}
+
 S3Task<void> Buckets::create(const std::string& name, const std::string& request_id) {
   GODWIT_CO_CHECK(map_error(check_bucket_name(name), Code::invalid_argument, kInvalidBucketName));
   const BucketLocation location = config_.location_of(name);

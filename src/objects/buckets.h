@@ -46,6 +46,11 @@ class Buckets {
   [[nodiscard]] S3Task<std::vector<BucketInfo>> all(const std::string& request_id);
   /// Describes a bucket, with its usage. Errors: NoSuchBucket.
   [[nodiscard]] S3Task<BucketInfo> info(const std::string& name, const std::string& request_id);
+  /// Returns this node's copies of `setting` for the buckets of an open group, by bucket name.
+  [[nodiscard]] std::map<std::string, std::string> documents_in(const std::string& group,
+                                                                BucketSetting setting) const;
+  /// Returns the key of the system record with a bucket's settings.
+  [[nodiscard]] static std::string record_key(const std::string& name);
 
   /// Creates a bucket. Errors: InvalidBucketName; BucketAlreadyOwnedByYou; AccessDenied without
   /// `new_buckets_in`.

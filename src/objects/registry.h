@@ -36,6 +36,7 @@ class Registry {
   }
 
   [[nodiscard]] const Config& config() const { return config_; }
+  [[nodiscard]] const Groups& groups() const { return groups_; }
   [[nodiscard]] Buckets& buckets() { return buckets_; }
   [[nodiscard]] AccessKeys& keys() { return keys_; }
 

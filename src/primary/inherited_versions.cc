@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "primary/write_fence.h"
+#include "replica/changed_tags.h"
 #include "store/etag.h"
 
 namespace godwit::primary {
@@ -29,6 +30,20 @@ std::vector<Bytes> parts_to_keep(const ObjectInfo& object, const catalog::Stored
   if (etag->parts == 1) sizes = {object.size};
   const auto is_usable = [](Bytes size) { return size > 0 && size <= kMaxBufferedPart; };
   return std::ranges::all_of(sizes, is_usable) ? sizes : std::vector<Bytes>();
+}
+
+/// Moves changed tags into `metadata`, because their record does not apply to a rewritten object.
+Task<void> inherit_tags(const Context& context, replica::Replica& source, std::string record_key,
+                        Metadata& metadata) {
+  const GetOptions whole;
+  const auto read = co_await source.get(context, record_key, whole);
+  if (replica::is_not_found(read)) co_return Result<void>();
+  if (!read) co_return std::unexpected(read.error());
+  GODWIT_CO_TRY(const auto value,
+                co_await read_all(*read->object.body, replica::kMaxSystemRecordSize));
+  GODWIT_CO_TRY(auto record, replica::ChangedTags::decode(value));
+  metadata.tags = std::move(record.tags);
+  co_return Result<void>();
 }
 
 }  // namespace
@@ -106,6 +121,8 @@ Task<Receipt> InheritedVersions::rewrite(const Context& context, Member& primary
   } else if (current) {
     const ObjectInfo& info = current->object.info;
     options.metadata = replica::without_stamp(info.metadata);
+    const std::string tags = replica::ChangedTags::record_key(key, current->version.time);
+    GODWIT_CO_CHECK(co_await inherit_tags(context, *primary.replica, tags, options.metadata));
     GODWIT_CO_TRY(const catalog::KeyState state, co_await primary.replica->catalog().find(key));
     const transfer::Incoming incoming{.body = current->object.body.get(),
                                       .size = info.size,

@@ -212,7 +212,6 @@ def test_unsupported_operations_return_not_implemented(gateway):
     s3, location = gateway.start().s3, {"Bucket": "bucket", "Key": "k"}
     gateway.put("k", b"unchanged")
     for call in (lambda: s3.put_object_acl(**location, ACL="private"),
-                 lambda: s3.delete_object_tagging(**location),
                  lambda: s3.delete_bucket_policy(Bucket="bucket"),
                  lambda: gateway.put("k", ACL="public-read"),
                  lambda: gateway.put("k", ServerSideEncryption="AES256"),

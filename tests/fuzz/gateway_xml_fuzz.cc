@@ -2,6 +2,7 @@
 #include <cstdint>
 
 #include "gateway/version_xml.h"
+#include "objects/lifecycle.h"
 #include "store/s3/s3_xml.h"
 #include "support/must.h"
 
@@ -24,6 +25,14 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   must(!gateway::parse_retention(text) || !gateway::parse_legal_hold(text));
   const auto label = replica::Label::parse(text);  // comes from the metadata in a store
   must(replica::Label::parse(label.to_text()) == label);
+  if (const auto tags = objects::parse_tagging(text, objects::kMaxBucketTags)) {
+    must(objects::parse_tagging(objects::tagging_document(*tags), tags->size()).value() == *tags);
+  }
+  if (const auto document = objects::normalize_lifecycle(text, "")) {
+    const objects::Lifecycle rules = objects::Lifecycle::parse(*document).value();
+    const auto expiration = rules.expiration_of({.key = "logs/a", .size = size});
+    must(!expiration || (!expiration->rule_id.empty() && !rules.prefixes().empty()));
+  }
   must(s3::root_name(gateway::error_document({objects::kNoSuchKey, text}, "")) == "Error");
   if (text.empty()) return 0;
   const std::string written = gateway::XmlWriter("Delete").open("Object").add("Key", text).finish();

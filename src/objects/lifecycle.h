@@ -1,0 +1,84 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "objects/tags.h"
+
+/// Parses and evaluates lifecycle rules. All functions are pure; expiry.h executes the rules.
+/// Source: docs.aws.amazon.com, Amazon S3 User Guide, "Lifecycle configuration elements".
+namespace godwit::objects {
+
+inline constexpr Duration kLifecycleDay = std::chrono::days(1);
+
+/// A version, a delete marker or an upload, as the rules see it.
+struct LifecycleSubject {
+  enum class Kind : std::uint8_t {
+    current,
+    noncurrent,   ///< a version or a marker that has a successor
+    lone_marker,  ///< a delete marker that is the only version of its key
+    upload
+  };
+
+  Kind kind = Kind::current;
+  std::string key;   ///< without the bucket's prefix
+  WallTime since{};  ///< the creation time; for a noncurrent version, that of its successor
+  std::optional<Bytes> size = {};      ///< absent for markers and uploads
+  std::optional<Tags> tags = {};       ///< absent if not read yet: matches every tag filter
+  std::uint64_t newer_noncurrent = 0;  ///< the key's newer noncurrent versions, without markers
+};
+[[nodiscard]] const char* name_of(LifecycleSubject::Kind kind);
+
+/// Selects the subjects that meet all conditions.
+struct LifecycleFilter {
+  std::string prefix;
+  Tags tags;
+  std::optional<Bytes> larger_than;
+  std::optional<Bytes> smaller_than;
+
+  [[nodiscard]] bool is_prefix_only() const {
+    return tags.empty() && !larger_than && !smaller_than;
+  }
+  [[nodiscard]] bool matches(const LifecycleSubject& subject) const;
+};
+
+struct LifecycleRule {
+  std::string id;
+  LifecycleFilter filter;
+  std::optional<std::uint64_t> days;
+  std::optional<WallTime> date;
+  bool expires_lone_markers = false;
+  std::optional<std::uint64_t> noncurrent_days;
+  std::uint64_t kept_noncurrent = 0;  ///< NewerNoncurrentVersions
+  std::optional<std::uint64_t> upload_days;
+};
+
+/// The enabled rules of a bucket.
+struct Lifecycle {
+  struct Expiration {
+    WallTime time;
+    std::string rule_id;
+  };
+
+  std::vector<LifecycleRule> rules;
+
+  /// Parses a <LifecycleConfiguration>. Errors: MalformedXML, InvalidArgument or InvalidTag, naming
+  /// the element. Transitions are invalid, because godwit has one storage class.
+  [[nodiscard]] static S3Result<Lifecycle> parse(std::string_view xml);
+  /// Returns the earliest expiration of `subject`. As in S3, periods end at midnight UTC. Tests may
+  /// pass a shorter `day`, which is not rounded.
+  [[nodiscard]] std::optional<Expiration> expiration_of(const LifecycleSubject& subject,
+                                                        Duration day = kLifecycleDay) const;
+  /// Returns disjoint prefixes that cover all versions that the rules can expire.
+  [[nodiscard]] std::vector<std::string> prefixes() const;
+};
+
+/// Validates a document like `Lifecycle::parse`, and gives every rule an ID.
+[[nodiscard]] S3Result<std::string> normalize_lifecycle(std::string_view xml,
+                                                        const std::string& bucket);
+inline constexpr BucketSetting kLifecycle{
+    "lifecycle", {404, "NoSuchLifecycleConfiguration"}, normalize_lifecycle};
+
+}  // namespace godwit::objects
