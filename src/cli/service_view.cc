@@ -70,6 +70,16 @@ std::string failover_text(const ServiceJson& group) {
   return text + "\n";
 }
 
+/// Lists the release of each node. Returns "" for a group with one node.
+std::string node_versions_text(const ServiceJson& group) {
+  std::vector<std::string> nodes;
+  for (const ServiceJson& node : list_of(group, "nodes")) {
+    nodes.push_back(fmt::format("{} {} (protocol {})", text_of(node, "store"),
+                                text_of(node, "release"), count_of(node, "newest_protocol")));
+  }
+  return nodes.size() < 2 ? "" : fmt::format("  nodes: {}\n", fmt::join(nodes, ", "));
+}
+
 std::string group_text(const ServiceJson& group) {
   const std::string name = text_of(group, "name");
   if (!group.value("open", true)) return name + ": not open\n";
@@ -78,7 +88,7 @@ std::string group_text(const ServiceJson& group) {
   std::string text = fmt::format("{}: primary {} ({}), epoch {}\n", name, text_of(group, "primary"),
                                  text_of(group, "primary_health"), count_of(group, "epoch"));
   if (has_no_primary) text = fmt::format("{}: {}\n", name, quorums_of(group));
-  text += failover_text(group);
+  text += failover_text(group) + node_versions_text(group);
   if (const auto in_doubt = count_of(group, "in_doubt"); in_doubt > 0) {
     text += fmt::format("  {} in-doubt writes are being resolved\n", in_doubt);
   }
