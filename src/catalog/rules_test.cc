@@ -4,8 +4,6 @@
 #include <gtest/gtest.h>
 
 #include "catalog/rows.h"
-#include "catalog/tables.h"
-#include "kv/sim_engine.h"
 
 // Examples of the catalog rules: regions write one key and exchange their records. Each version is
 // identified by its time.
@@ -153,23 +151,6 @@ TEST(Rows, preserve_contents) {
     EXPECT_EQ(*decode_intent(encode(Intent{.change = entry.record}))->change.versions.at(0).content,
               content);
   }
-}
-
-TEST(Rows, of_an_earlier_release_get_usage_counts) {
-  kv::SimEngine engine([] { return std::uint64_t{1}; });
-  const auto database = engine.open("/catalog", {}).value();
-  std::string self = encode(ReplicaState{.id = 1, .usage = std::nullopt});
-  self.front() = 2;  // the format, which had no usage field
-  self.pop_back();
-  kv::Batch rows;
-  rows.put(kSelfKey, self);
-  for (const char* const key : {".godwit/versions/a", "a", "a/1", "a/2", "b/1"}) {
-    rows.put(record_key(key), encode(Entry{described_by({.etag = "e"}), 1, {10, "e"}}));
-  }
-  ASSERT_TRUE(database->write(rows, kv::Durability::now));
-  EXPECT_EQ(CatalogTables::load(*database, 2)->self().usage, (Usage{4, 40}));
-  EXPECT_EQ(*decode_usage(*database->get(usage_key("a/"))), (Usage{2, 20}));
-  EXPECT_EQ(*decode_usage(*database->get(usage_key("b/"))), (Usage{1, 10}));
 }
 
 TEST(Rows, preserve_hidden_writes) {

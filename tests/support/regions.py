@@ -47,11 +47,15 @@ class Regions:
     def __init__(self, make_daemon):
         self.daemons = {region: make_daemon(region) for region in REGIONS}
         self.extra = dict.fromkeys(REGIONS, "")  # Additional config sections, per region.
+        self.env = {}  # Additional environment variables, per region.
         self._node_ports = {region: reserve_port() for region in REGIONS}
         self._etcd_endpoints, self._group = [], ""
 
     def __getitem__(self, region):
         return self.daemons[region]
+
+    def node_port(self, region):
+        return self._node_ports[region]
 
     def region_at(self, port):
         """Returns the region whose daemon listens for other nodes on `port`."""
@@ -84,7 +88,7 @@ class Regions:
             text = re.sub("^mode =.*", "", text, flags=re.MULTILINE)
         text += f'{self._group}failover_cooldown = "0s"\n'
         text += f'[api]\nlisten = "127.0.0.1:{daemon.port}"\n'
-        daemon.write_config(edit(text + self.extra[region])).launch()
+        daemon.write_config(edit(text + self.extra[region])).launch(env=self.env.get(region))
 
     def request(self, region, method, path, body=None, headers=None):
         """Returns (status, body). `path` is relative to the group."""
