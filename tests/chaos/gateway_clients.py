@@ -75,6 +75,8 @@ def classify(response):
 class GatewayClient(Client):
     """A client for groups that behave as one register per key. Uses any daemon."""
 
+    refusals = REFUSALS
+
     def __init__(self, load, name):
         super().__init__(load, name)
         options, mode = self.cluster.options, self.cluster.daemons[0].mode
@@ -113,7 +115,7 @@ class GatewayClient(Client):
             response = 404, response[1], b"<Error><Code>NoSuchKey</Code></Error>"
         status, _, body = response
         # A failover of an async group can lose the latest parts of an upload.
-        refusals = REFUSALS if self.copies else {*REFUSALS, "InvalidPart"}
+        refusals = self.refusals if self.copies else {*self.refusals, "InvalidPart"}
         if status == 501 or 300 <= status < 500 and field("Code", body) not in refusals:
             self.cluster.violation(f"the valid request {method} {path}?{query} was refused: {body}")
         return begin, self.cluster.now(), response

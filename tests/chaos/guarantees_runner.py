@@ -10,6 +10,7 @@ cover one daemon and three daemons, with no latency (half of the rounds), 70 ms 
 examples:
   python3 tests/chaos guarantees GODWIT --rounds 150 --jobs 4
   python3 tests/chaos guarantees GODWIT --rounds 100 --jobs 4 --partial
+  python3 tests/chaos guarantees GODWIT --rounds 60 --jobs 4 --versions
   python3 tests/chaos guarantees GODWIT --rounds 1 --seed 17 -v
   python3 tests/chaos guarantees GODWIT --daemons 3 --mode sync --plan 2:stop:7
 
@@ -29,6 +30,7 @@ from concurrent.futures import ProcessPoolExecutor, as_completed
 from chaos import runner
 from chaos.cluster import NAMES, Clock, Cluster
 from chaos.guarantees import GuaranteesRound, prefill
+from chaos.locked_versions import VersionsRound
 from support.linearizability import Outcome
 from support.sick_disk import SickDisk
 
@@ -64,6 +66,7 @@ class Scenario:
     is_prefilled: bool = False
     has_direct_writer: bool = False
     has_sick_disks: bool = False
+    has_versions: bool = False
 
     def __str__(self):
         words = [f"seed {self.seed:<3}", "1 daemon " if self.daemons == 1 else "3 daemons",
@@ -99,11 +102,13 @@ def choose_scenario(seed, options):
     # A prefilled object has only one copy at first, and with detect_changes an emptied store may be
     # the work of a direct writer.
     is_emptied = any(name in ("primary_wiped", "primary_unmounted") for _, name, _ in plan)
+    # In a bucket with object lock, a direct overwrite is archived and reverted by design.
+    may_write_directly = stores == "file" and not is_emptied and not options.versions
     return Scenario(seed, daemons, options.mode or rng.choice(["sync", "semi_sync"]), plan,
                     round_trip, stores, tuple(rng.sample(SKEWS, 3)) if has_skew else (),
                     is_prefilled=rng.random() < 0.3 and not is_emptied,
-                    has_direct_writer=rng.random() < 0.3 and stores == "file" and not is_emptied,
-                    has_sick_disks=options.partial)
+                    has_direct_writer=rng.random() < 0.3 and may_write_directly,
+                    has_sick_disks=options.partial, has_versions=options.versions)
 
 
 def choose_plan(rng, faults):
@@ -141,7 +146,8 @@ def run_round(scenario, godwit, directory=None, is_verbose=False):
         initial = prefill(cluster.stores[NAMES[0]]) if scenario.is_prefilled else {}
         if not cluster.start():
             raise RuntimeError("the daemons did not start")
-        round_ = GuaranteesRound(cluster, scenario.seed, scenario.plan, initial)
+        kind = VersionsRound if scenario.has_versions else GuaranteesRound
+        round_ = kind(cluster, scenario.seed, scenario.plan, initial)
         round_.run()
         report = report_round(scenario, round_)
     except Exception:
@@ -166,7 +172,8 @@ def report_round(scenario, round_):
         lines.append("\n    ".join(["\n" + message, *history]))
     if cluster.violations:
         lines.append("\n    ".join(["\nEvents:", *cluster.events]))
-    known = ("G1", "G2", "unreadable", "diverged", "direct write lost")
+    known = ("G1", "G2", "unreadable", "diverged", "direct write lost", "version lost",
+             "locked version removed", "deleted version returned")
     labels = {message.partition(":")[0] for message, _ in cluster.violations}
     return Report(verdict, "\n".join(lines),
                   frozenset(label if label in known else "other" for label in labels),
@@ -209,6 +216,8 @@ def parse_options(arguments):
     add("--seed", type=int, default=1, metavar="N", help="first seed; each round adds 1")
     add("--partial", action="store_true",
         help="inject hung, slow, failing, full and throttling stores, and one-way partitions")
+    add("--versions", action="store_true",
+        help="check S3 versioning and object lock instead of G1 and G2")
     add("--daemons", type=int, choices=(1, 3), help="three daemons also run etcd")
     add("--mode", choices=("sync", "semi_sync"))
     add("--round-trip", type=int, metavar="MS", help="latency between the regions")

@@ -1,4 +1,4 @@
-"""Two rounds of `python3 tests/chaos guarantees`, and unit tests of that command."""
+"""Three rounds of `python3 tests/chaos guarantees`, and unit tests of that command."""
 import collections
 
 import pytest
@@ -14,6 +14,8 @@ from support.linearizability import ANY, Kind, Outcome
 SCENARIOS = {
     "frozen-primary": Scenario(31, daemons=3, mode="sync", plan=[(2, "stop", 7)], round_trip=230),
     "lost-store": Scenario(32, daemons=1, mode="semi_sync", plan=[(2, "primary_unmounted", 7)]),
+    "locked-versions": Scenario(31, daemons=3, mode="semi_sync", plan=[(2, "down", 7)],
+                                round_trip=70, has_versions=True),
 }
 
 
