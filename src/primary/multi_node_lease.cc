@@ -39,7 +39,14 @@ struct Neighbour {
   MonoTime follows_until{};  ///< until when the node has promised not to start a failover
   int refusals = 0;          ///< consecutive refused connections
   bool is_removed = false;
+  ClockReading newest = {};       ///< of the node's newest heartbeat, whether request or response
+  bool is_reconfiguring = false;  ///< according to that heartbeat
 
+  void observe(const Heartbeat& heartbeat) {
+    if (heartbeat.clock.process == newest.process && heartbeat.clock.time < newest.time) return;
+    newest = heartbeat.clock;
+    is_reconfiguring = heartbeat.is_reconfiguring;
+  }
   [[nodiscard]] const std::string& store() const { return node->replica().name(); }
 };
 
@@ -88,7 +95,8 @@ class MultiNodeLease final : public PrimaryLease {
             .knows_epoch = !other->failure && other->response.state.epoch == role_.epoch(),
             .can_use_coordinator = other->response.coordinator_is_reachable,
             .is_stopping = other->response.is_stopping,
-            .is_reconfiguring = !other->failure && other->response.is_reconfiguring,
+            .is_reconfiguring = !other->failure && other->is_reconfiguring,
+            .forwards_streams = !other->failure && other->response.forwards_streams,
             .clock = {.reading = other->response.clock, .arrival = other->responded}};
   }
 
@@ -99,6 +107,8 @@ class MultiNodeLease final : public PrimaryLease {
 
   Heartbeat receive(const Heartbeat& heartbeat) override {
     learn(heartbeat);
+    const auto sender = std::ranges::find(others_, heartbeat.store, &Neighbour::store);
+    if (sender != others_.end()) sender->observe(heartbeat);
     const bool is_from_primary = heartbeat.store == role_.primary();
     if (is_from_primary) last_primary_heartbeat_ = world_.mono_now();
     Heartbeat response = own_heartbeat();
@@ -303,6 +313,7 @@ class MultiNodeLease final : public PrimaryLease {
     if (response) {
       other.failure.reset();
       other.response = *std::move(response);
+      other.observe(other.response);
       other.responded = world_.mono_now();
       other.reachable_until = other.responded + ttl_;
       other.vouches_until =
@@ -325,7 +336,8 @@ class MultiNodeLease final : public PrimaryLease {
             .finds_primary_dead = finds_primary_dead(),
             .is_stopping = is_stopping_,
             .is_reconfiguring = role_.is_reconfiguring(),
-            .clock = {.process = process_, .time = world_.mono_now().time_since_epoch()}};
+            .clock = {.process = process_, .time = world_.mono_now().time_since_epoch()},
+            .forwards_streams = role_.forwarded_streams() > 0};
   }
 
   /// Adopts the sender's group state. If that names an unknown primary, `renew` reports the error.

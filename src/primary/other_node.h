@@ -28,6 +28,7 @@ struct Heartbeat {
   bool is_stopping = false;
   bool is_reconfiguring = false;  ///< see PrimaryRole::is_reconfiguring
   ClockReading clock = {};        ///< the sender's time
+  bool forwards_streams = false;  ///< see PrimaryRole::forwarded_streams
 };
 
 /// The result of one attempt at a write.

@@ -51,6 +51,7 @@ struct NodeView {
   bool can_use_coordinator = true;
   bool is_stopping = false;
   bool is_reconfiguring = false;  ///< another node reports a switchover or failover in progress
+  bool forwards_streams = false;  ///< see PrimaryRole::forwarded_streams
   RemoteClock clock = {};
 };
 

@@ -55,6 +55,18 @@ Task<void> until_caught_up(const Context& context, PrimaryLocation primary,
   co_return Result<void>();
 }
 
+/// Announces the switchover to the node of `store`, which then delays new streamed writes. Waits
+/// until the node has forwarded its current streams, or is unreachable, or `context` ends.
+asio::awaitable<void> await_forwarded_streams(Context context, PrimaryLease& lease,
+                                              std::string store) {
+  if (!lease.node_of(store).knows_epoch) co_return;
+  while (true) {
+    co_await lease.refresh(context, store);
+    if (!lease.node_of(store).forwards_streams) co_return;
+    if (!co_await context.sleep(kRecheckInterval)) co_return;
+  }
+}
+
 /// Returns the keys that `target` has not yet read from the primary's change feed, and the keys
 /// being written, each with the time of its change.
 Task<std::map<std::string, HybridTime>> unread_by(const Context& context, replica::Replica& primary,
@@ -240,7 +252,13 @@ Task<void> PrimaryMover::drain_to(const Context& context, const MoveOptions& opt
   // Large uploads and the backlog can take a long time, so do not block other calls yet.
   World& world = context.world();
   const MonoTime deadline = world.mono_now() + options.patience;
-  Result<void> drained = co_await role_.drain_large_writes(context, options.patience);
+  TaskGroup nodes(world.executor());
+  for (const replica::RemoteReplica* const remote : replicas_.options().remote) {
+    nodes.spawn(await_forwarded_streams(context.with_deadline(deadline), lease_, remote->name()));
+  }
+  if (nodes.running() > 0) co_await nodes.join();
+  const Duration left = std::max(deadline - world.mono_now(), Duration());
+  Result<void> drained = co_await role_.drain_large_writes(context, left);
   if (!drained) co_return still_in_flight(drained.error());
   // The uploads may have used up the patience, so allow a little time to copy the last of them.
   const Duration extra = std::min<Duration>(options.patience, std::chrono::seconds(5));

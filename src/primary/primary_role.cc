@@ -111,6 +111,7 @@ asio::awaitable<void> PrimaryRole::sleep(const Context& context, Duration interv
 
 void PrimaryRole::end_reconfiguration() {
   is_reconfiguring_ = false;
+  is_draining_ = false;
   if (std::exchange(blocks_writes_, false)) changed_.notify_all();
   availability_.notify_all();
 }
@@ -130,6 +131,7 @@ PrimaryRole::WriteInFlight::~WriteInFlight() {
 
 Task<void> PrimaryRole::drain_large_writes(const Context& context, Duration patience) {
   constexpr Duration kInterruptTimeout = std::chrono::seconds(5);
+  is_draining_ = true;
   const auto is_drained = [this] { return streamed_.empty(); };
   const Context patient = context.with_timeout(patience);
   const Result<void> drained = co_await availability_.wait_until(patient, is_drained);

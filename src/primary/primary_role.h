@@ -81,6 +81,11 @@ class PrimaryRole {
     const transfer::Incoming* const streamed_;  ///< null unless the write is large
   };
   [[nodiscard]] bool has_writes() const { return writes_ > 0; }
+  /// Counts the streamed writes that this node is forwarding. A stream cannot be sent again to the
+  /// next primary, so a switchover waits for these writes, even if they have not arrived yet.
+  [[nodiscard]] std::size_t& forwarded_streams() { return forwarded_streams_; }
+  /// Returns true from `drain_large_writes` until `end_reconfiguration`.
+  [[nodiscard]] bool is_draining() const { return is_draining_; }
   // The next two calls require a reconfiguration. Errors: cancelled, timed_out.
   /// Waits until no write with a streamed body is in flight. After `patience`, interrupts the
   /// bodies that clients are still sending, and waits a little longer.
@@ -101,7 +106,9 @@ class PrimaryRole {
   MonoTime since_;
   std::size_t writes_ = 0;                           ///< local writes in flight
   std::vector<const transfer::Incoming*> streamed_;  ///< the bodies of the large `writes_`
+  std::size_t forwarded_streams_ = 0;
   bool is_reconfiguring_ = false;
+  bool is_draining_ = false;
   bool blocks_writes_ = false;
   CancelSource abandoned_;
   ConditionVariable changed_;  ///< ends `sleep`

@@ -27,7 +27,9 @@ asio::awaitable<WriteAttempt> WriteForwarder::forward(const Context& context, Ot
                                                       group::ClientWrite& write, int retries) {
   const std::uint32_t epoch = role_.epoch();
   const Context until_expiry = context.with_timeout(time_to_start(write, retries));
+  if (write.is_streamed()) ++role_.forwarded_streams();
   Result<WriteAttempt> response = co_await send(context, primary, write, until_expiry.deadline());
+  if (write.is_streamed()) --role_.forwarded_streams();
   if (response) {
     // A streamed body has been consumed, whatever the primary's node did with the bytes.
     response->should_retry = response->should_retry && !write.is_streamed();

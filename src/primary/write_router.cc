@@ -58,7 +58,12 @@ asio::awaitable<WriteAttempt> WriteRouter::write_forwarded(const Context& contex
                                                            ClockReading deadline) {
   const auto is_stale = [&] { return epoch != role_.epoch() || !lease_.is_own(deadline); };
   Result<PrimaryLocation> primary;
-  if (!is_stale()) primary = co_await until_writable(context, write);
+  if (!is_stale()) {
+    // A switchover first waits for the streams that other nodes have begun to forward.
+    const bool is_awaited = write.is_streamed() && !role_.is_draining();
+    auto waiting = is_awaited ? locator_.until_serving(context) : until_writable(context, write);
+    primary = co_await std::move(waiting);
+  }
   WriteAttempt rejected{.result = fail(primary_changed()), .should_retry = true};
   if (is_stale() || (primary && primary->local == nullptr)) co_return rejected;
   if (!primary) co_return WriteAttempt{.result = std::unexpected(primary.error())};
