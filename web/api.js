@@ -1,13 +1,13 @@
 // Client for the daemon's HTTP API.
 
+import {sentence} from './format.js';
+
 const kTokenName = 'godwit.token';
-const kDefaultTimeout = 10_000;
-/** Idle timeout of a stream, in ms. The daemon sends a keep-alive every 15 s. */
-const kStreamIdleTimeout = 40_000;
+const kReadTimeout = 30_000;
 
 /** The daemon responded with an error. */
 export class ApiError extends Error {
-  constructor(status, error) {
+  constructor(status, error = {message: `status ${status}`}) {
     super(error.message);
     this.status = status;
     this.hint = error.hint ?? '';
@@ -15,105 +15,87 @@ export class ApiError extends Error {
   }
 }
 
-/** The daemon is unreachable. */
-export class UnreachableError extends Error {}
+/** The daemon did not respond, so the outcome of a change is unknown. */
+export class UnreachableError extends Error {
+  constructor(message, method) {
+    super(message);
+    this.outcome = ['GET', 'HEAD'].includes(method) ? '' : 'unknown';
+  }
+}
 
-// The token is kept in sessionStorage, so it is private to this tab and discarded with the tab.
+// The token is kept in sessionStorage, which is private to this tab and discarded with the tab.
 export const token = {
   get: () => sessionStorage.getItem(kTokenName) ?? '',
   set: (text) => sessionStorage.setItem(kTokenName, text),
   forget: () => sessionStorage.removeItem(kTokenName),
 };
 
-function headers() {
-  return token.get() ? {Authorization: `Bearer ${token.get()}`} : {};
+/** A template tag that builds an API path and escapes each value: api`/groups/${name}`. */
+export function api(parts, ...values) {
+  // Browsers resolve dot segments even if they are escaped, which would address another resource.
+  const dots = values.find((value) => value === '.' || value === '..');
+  if (dots) throw new Error(`a browser cannot address the name "${dots}"; use the command line`);
+  return `/api/v1${String.raw(parts, ...values.map(encodeURIComponent))}`;
 }
 
-async function send(path, options) {
-  try {
-    return await fetch(path, {cache: 'no-store', credentials: 'omit', ...options});
-  } catch (error) {
-    throw new UnreachableError(
-        error.name === 'TimeoutError' ? 'the request timed out' : 'the connection failed');
-  }
+/** Appends the parameters that are not empty to `path`. */
+export function withQuery(path, parameters = {}) {
+  const query = Object.entries(parameters).filter(([, value]) => (value ?? '') !== '')
+      .map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join('&');
+  return query ? `${path}?${query}` : path;
 }
 
-async function errorOf(response) {
-  const body = await response.json().catch(() => ({}));
-  return new ApiError(response.status, body.error ?? {message: `status ${response.status}`});
-}
-
-/**
- * Calls the API and returns the response body, or null if empty. `timeout` is in ms; 0 disables it.
- * Throws ApiError or UnreachableError.
- */
-export async function call(method, path, body, timeout = kDefaultTimeout) {
-  const response = await send(path, {
-    method,
-    headers: headers(),
-    body: body === undefined ? undefined : JSON.stringify(body),
-    signal: timeout ? AbortSignal.timeout(timeout) : undefined,
+/** Returns the successful Response to a request. Throws ApiError or UnreachableError. */
+export async function send(method, path, {headers, ...options} = {}) {
+  const login = token.get() && {Authorization: `Bearer ${token.get()}`};
+  const response = await fetch(path, {
+    method, cache: 'no-store', credentials: 'omit', headers: {...login, ...headers}, ...options,
+  }).catch((error) => {
+    const why = error.name === 'TimeoutError' ? 'the request timed out' : 'the connection failed';
+    throw new UnreachableError(why, method);
   });
-  if (!response.ok) throw await errorOf(response);
+  if (response.ok) return response;
+  throw new ApiError(response.status, (await response.json().catch(() => ({}))).error);
+}
+
+async function call(method, path, options) {
+  const response = await send(method, path, options);
   if (response.status === 204) return null;
-  try {
-    return await response.json();
-  } catch {
-    throw new UnreachableError('the response was incomplete');
-  }
+  return response.json().catch(() => {
+    throw new UnreachableError('the response was incomplete', method);
+  });
 }
 
-export function get(path) {
-  return call('GET', path);
+export function get(path, parameters, timeout = kReadTimeout) {
+  return call('GET', withQuery(path, parameters), {signal: AbortSignal.timeout(timeout)});
 }
 
-/** POSTs without a timeout, for operations that may wait for stores. */
-export function post(path, body = {}) {
-  return call('POST', path, body, 0);
+// Changes have no timeout here, because the daemon enforces its own deadlines.
+export const post = (path, body = {}) => call('POST', path, {body: JSON.stringify(body)});
+export const remove = (path) => call('DELETE', path);
+
+/** PUTs a Blob. Uses XMLHttpRequest, because fetch does not report the bytes sent. */
+export function upload(path, blob, onProgress, signal) {
+  const request = new XMLHttpRequest();
+  const abort = () => request.abort();
+  signal.addEventListener('abort', abort);
+  return new Promise((resolve, reject) => {
+    request.open('PUT', path);
+    request.responseType = 'json';
+    if (token.get()) request.setRequestHeader('Authorization', `Bearer ${token.get()}`);
+    request.upload.onprogress = (event) => onProgress(event.loaded);
+    request.onloadend = () => {
+      signal.removeEventListener('abort', abort);
+      if (request.status === 200) resolve();
+      else if (request.status === 0) reject(new UnreachableError('the upload was interrupted', 'PUT'));
+      else reject(new ApiError(request.status, request.response?.error));
+    };
+    request.send(blob);
+  });
 }
 
-export function groupPath(group, rest = '') {
-  return `/api/v1/groups/${encodeURIComponent(group)}${rest}`;
-}
-
-export function targetPath(group, target, rest = '') {
-  return groupPath(group, `/targets/${encodeURIComponent(target)}${rest}`);
-}
-
-/**
- * Calls `onEvent` for each server-sent event until `signal` is aborted. Uses fetch, because an
- * EventSource cannot send the token. Throws ApiError, or UnreachableError if the stream ends or
- * goes idle.
- */
-export async function follow(path, onEvent, signal) {
-  const idle = new AbortController();
-  let timer = setTimeout(() => idle.abort(), kStreamIdleTimeout);
-  const either = AbortSignal.any([signal, idle.signal]);
-  try {
-    const response = await send(path, {headers: headers(), signal: either});
-    if (!response.ok) throw await errorOf(response);
-    const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
-    let rest = '';
-    for (;;) {
-      const {value, done} = await reader.read();
-      if (done) throw new UnreachableError('the connection was closed');
-      clearTimeout(timer);
-      timer = setTimeout(() => idle.abort(), kStreamIdleTimeout);
-      const blocks = (rest + value).split('\n\n');
-      rest = blocks.pop();
-      blocks.map(dataOf).filter(Boolean).forEach((data) => onEvent(JSON.parse(data)));
-    }
-  } catch (error) {
-    if (error instanceof ApiError || error instanceof UnreachableError) throw error;
-    throw new UnreachableError(
-        idle.signal.aborted ? 'the event stream timed out' : 'the connection was lost');
-  } finally {
-    clearTimeout(timer);
-  }
-}
-
-/** Returns the data of one server-sent event, or '' for a comment. */
-export function dataOf(block) {
-  return block.split('\n').filter((line) => line.startsWith('data:'))
-      .map((line) => line.slice(5).trimStart()).join('\n');
+/** Describes an error and its remedy for the user. */
+export function explain(error) {
+  const hint = error.hint ? `; ${error.hint}` : '';
+  return `${sentence(error.message + hint)}${error.outcome === 'unknown' ? ' The outcome is unknown.' : ''}`;
 }

@@ -1,123 +1,123 @@
-// Charts of lag, queue length and throughput, drawn by dygraphs, with text equivalents.
+// Charts of lag, queue length and throughput, drawn by dygraphs, with moves of the primary marked.
 
-import {byId, fill, h} from './dom.js';
-import {clock, count, duration, plural, rate} from './format.js';
+import {api, get} from './api.js';
+import {clock, count, duration, rate} from './format.js';
+import {useLayoutEffect, useLoad, useRef, useState} from './state.js';
+import {html, loaded} from './ui.js';
 
 /* global Dygraph */
 
-// The built-in legend sets styles that the Content Security Policy forbids. We use a text legend.
+// The built-in legend sets styles that the Content Security Policy forbids.
 Dygraph.PLUGINS = Dygraph.PLUGINS.filter((plugin) => plugin !== Dygraph.Plugins.Legend);
 
-// `minRange` is the minimum range of the y axis, and `width` is the width of its labels.
-const kCharts = [
-  {field: 'lag_ms', title: 'Lag', show: duration, axis: duration, width: 44, minRange: 1000},
-  {field: 'tasks', title: 'Queue', show: (value) => plural(value, 'write', 'writes'),
-   axis: count, width: 44, minRange: 10},
-  {field: 'bytes_per_second', title: 'Bytes', show: rate, width: 64, minRange: 1024,
-   axis: (value) => rate(value).replace(/\.0+ /, ' ')},
-  {field: 'writes_per_second', title: 'Writes', show: perSecond, axis: perSecond, width: 44,
-   minRange: 10},
-];
+// `minRange` is the minimum range of the y axis.
+const kCharts = {
+  lag_ms: {title: 'Lag', format: duration, minRange: 1000},
+  tasks: {title: 'Queued writes', format: count, minRange: 10},
+  bytes_per_second: {title: 'Throughput', format: (value) => rate(value).replace(/\.0+ /, ' '), minRange: 1024},
+  writes_per_second: {title: 'Replicated writes', format: (value) => `${count(value)}/s`, minRange: 10},
+};
 // Dash patterns distinguish the series without relying on colour.
 const kPatterns = [null, [7, 3], [2, 2], [9, 3, 2, 3]];
-const kColours = 4;
-
-// Lengths of the time axis, in ms: the minimum, and the maximum whose labels include seconds.
+const kSampleInterval = 5000;
 const kMinTimeSpan = 60_000;
-const kMaxSpanWithSeconds = 240_000;
+const kMaxSpanWithSeconds = 360_000;
 
-/** The graph of each chart, by field, with the inputs that it was last drawn from. */
-const drawn = new Map();
-
-function perSecond(value) {
-  return `${count(value)}/s`;
+export function useHistory(group) {
+  return useLoad(() => get(api`/groups/${group.name}/history`), [group.name], kSampleInterval);
 }
 
-export function showCharts(group, history, colours) {
-  const names = [...history.targets.keys()];
-  const from = Math.max(0, history.at.findIndex((at) => at >= axisStart(history)));
-  fill(byId('charts'), kCharts.map((chart) => figure(group, chart, names, history, from)));
-  for (const chart of kCharts) draw(group, chart, names, history, colours);
+/** Charts the last `range` ms. `history` and `events` come from useHistory and useEvents. */
+export function Charts({fields = Object.keys(kCharts), history, events, range}) {
+  return loaded(history, (samples) => {
+    const moves = movesIn(events.data?.events ?? []);
+    const end = Math.max(samples.at_ms.at(-1) ?? Date.now(), ...moves.map(({at}) => at));
+    const start = Math.max(end - range, Math.min(samples.at_ms[0] ?? end, end - kMinTimeSpan));
+    const marks = moves.filter(({at}) => at >= start);
+    return html`
+      <div class="columns" id="charts">
+        ${fields.map((field) => html`<${Chart} key=${field} ...${{field, samples, marks, start, end}}/>`)}
+      </div>`;
+  });
 }
 
-/** Returns the start of the time axis, which is shortened while there is little history. */
-function axisStart(history) {
-  const until = history.at.at(-1) ?? 0;
-  const first = Math.min(history.at[0] ?? 0, until - kMinTimeSpan);
-  return Math.max(until - Number(byId('range').value), first);
+/** A node reports a failover as failover_triggered, directly followed by primary_moved. */
+function movesIn(events) {
+  return events.flatMap(({event, at_ms: at, target}, i) => {
+    const kind = events[i - 1]?.event === 'failover_triggered' ? 'Failover' : 'Switchover';
+    return event === 'primary_moved' ? {at, text: `${kind} to ${target}`} : [];
+  });
 }
 
-function figure(group, chart, names, history, from) {
-  return h('figure', {'data-key': `${group.name} ${chart.field}`},
-           h('figcaption', null, h('h3', null, chart.title), h('ul', {class: 'legend'},
-             names.map((name, i) => legend(chart, name, i, history, from)))),
-           h('div', {class: 'plot', 'data-opaque': true, 'aria-hidden': 'true',
-                     id: plotId(group, chart)}));
+function Chart(props) {
+  const {field, samples, marks, start, end} = props;
+  const {title, format} = kCharts[field];
+  const plot = useRef();
+  const graph = useRef();
+  const [hovered, setHovered] = useState(-1);
+  useLayoutEffect(() => {
+    if (samples.at_ms.length === 0 || samples.targets.length === 0) return;
+    const options = {
+      ...optionsOf(props),
+      highlightCallback: (event, x, points, row) => setHovered(row),
+      unhighlightCallback: () => setHovered(-1),
+    };
+    if (graph.current) graph.current.updateOptions(options);
+    else graph.current = new Dygraph(plot.current, options.file, options);
+  }, [samples, start, end, marks.length]);
+  useLayoutEffect(() => () => graph.current?.destroy(), []);
+  const description = [title, ...marks.map(({at, text}) => `${text} at ${clock(at)}`)].join('. ');
+  return html`
+    <figure class="card chart">
+      <figcaption>
+        <h2>${title} ${hovered >= 0 && html`<small>at ${clock(samples.at_ms[hovered])}</small>`}</h2>
+        <ul class="row">${samples.targets.map((series, i) => {
+          const value = series[field].at(hovered) ?? null;
+          return html`<li class="series-${i % kPatterns.length}">${series.name} <b>${value === null ? '–' : format(value)}</b></li>`;
+        })}</ul>
+      </figcaption>
+      <div class="plot" ref=${plot} role="img" aria-label=${description}/>
+    </figure>`;
 }
 
-function legend(chart, name, i, history, from) {
-  const series = history.targets.get(name);
-  const values = series[chart.field].slice(from).filter((value) => value !== null);
-  const last = series[chart.field].at(-1) ?? null;
-  const missing = (series.tasks.at(-1) ?? null) === null ? 'not a target now' : 'no data yet';
-  const now = last === null ? missing : chart.show(last);
-  const peak = values.length ? `, most ${chart.show(Math.max(...values))}` : '';
-  return h('li', {'data-key': name},
-           h('span', {class: `swatch series-${i % kColours}`, 'aria-hidden': 'true'}), name,
-           ` ${now}`, h('span', {class: 'quiet'}, peak));
-}
+const colour = (name) => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`);
 
-function plotId(group, chart) {
-  return `plot ${group.name} ${chart.field}`;
-}
-
-function draw(group, chart, names, history, colours) {
-  const id = plotId(group, chart);
-  const container = byId(id);
-  const previous = drawn.get(chart.field);
-  const key = `${id} ${names.join('\n')} ${colours.join(' ')}`;
-  const options = optionsOf(chart, names, history, colours);
-  if (previous?.key === key && previous.container === container) {
-    if (previous.last !== history.last || previous.range !== byId('range').value) {
-      previous.graph.updateOptions(options);
-    }
-  } else {
-    previous?.graph.destroy();
-    drawn.delete(chart.field);
-    if (names.length === 0 || history.at.length === 0) return;
-    drawn.set(chart.field, {key, container, graph: new Dygraph(container, options.file, options)});
-  }
-  Object.assign(drawn.get(chart.field), {last: history.last, range: byId('range').value});
-}
-
-function optionsOf(chart, names, history, colours) {
-  const series = names.map((name) => history.targets.get(name)[chart.field]);
-  const until = history.at.at(-1);
-  const peak = Math.max(chart.minRange, ...series.flat().filter((value) => value !== null));
-  const [grid, ...lines] = colours;
-  const digits = until - axisStart(history) < kMaxSpanWithSeconds ? 8 : 5;
+function optionsOf({field, samples, marks, start, end}) {
+  const {format, minRange} = kCharts[field];
+  const rows = samples.at_ms.map((at, i) => [new Date(at), ...samples.targets.map((series) => series[field][i])]);
+  const peak = Math.max(minRange, ...rows.filter(([at]) => at >= start).map((row) => Math.max(...row.slice(1))));
+  const digits = end - start < kMaxSpanWithSeconds ? 8 : 5;
   return {
-    file: history.at.map((at, i) => [new Date(at), ...series.map((values) => values[i])]),
-    labels: ['time', ...names],
-    colors: names.map((_, i) => lines[i % lines.length]),
-    series: Object.fromEntries(names.map((name, i) =>
-      [name, {strokePattern: kPatterns[i % kPatterns.length]}])),
-    dateWindow: [axisStart(history), until],
-    valueRange: [0, 1.1 * peak],
+    file: rows,
+    labels: ['', ...samples.targets.map(({name}) => name)],
+    series: Object.fromEntries(samples.targets.map(({name}, i) => [name, {
+      color: colour(`series-${i % kPatterns.length}`), strokePattern: kPatterns[i % kPatterns.length],
+    }])),
+    dateWindow: [start, end],
+    valueRange: [0, 1.25 * peak],
     strokeWidth: 2,
-    // A single sample draws no line, so draw points until there are more.
-    drawPoints: history.at.length < 3,
-    pointSize: 2,
-    labelsKMG2: chart.field === 'bytes_per_second',
+    fillGraph: true,
+    fillAlpha: 0.07,
+    labelsKMG2: field === 'bytes_per_second',
     interactionModel: {},
-    highlightCircleSize: 0,
-    gridLineColor: grid,
-    axisLineColor: grid,
-    axisLabelFontSize: 12,
+    gridLineColor: '#8496a930',  // translucent, because the grid is drawn over the marks
+    gridLineWidth: 1,
+    axisLineColor: colour('line'),
+    axisLabelFontSize: 11,
     axes: {
-      x: {axisLabelFormatter: (at) => clock(at.getTime(), at.getTime()).slice(0, digits),
-          pixelsPerLabel: 90},
-      y: {axisLabelFormatter: chart.axis, axisLabelWidth: chart.width, pixelsPerLabel: 30},
+      x: {axisLabelFormatter: (at) => clock(at, at).slice(0, digits), pixelsPerLabel: 80, drawGrid: false},
+      y: {axisLabelFormatter: (value) => format(value), axisLabelWidth: 60, pixelsPerLabel: 32},
     },
+    underlayCallback: (canvas, area, graph) =>
+      marks.forEach(({at, text}) => drawMark(canvas, area, graph.toDomXCoord(at), text)),
   };
+}
+
+function drawMark(canvas, area, x, text) {
+  const isOnRight = x > area.x + area.w / 2;
+  canvas.fillStyle = colour('bad');
+  canvas.fillRect(x - 1.5, area.y, 1.5, area.h);
+  canvas.font = `600 11px ${getComputedStyle(document.body).fontFamily}`;
+  canvas.textAlign = isOnRight ? 'right' : 'left';
+  canvas.fillText(text, x + (isOnRight ? -7 : 6), area.y + 11);
 }

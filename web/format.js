@@ -1,6 +1,7 @@
 // Pure functions that format values for display, using the same wording as the CLI.
 
 export function duration(ms) {
+  if (ms === null) return 'unknown';
   if (!(ms > 0)) return '0';
   if (ms < 1000) return `${Math.ceil(ms)}ms`;
   const seconds = ms / 1000;
@@ -11,6 +12,7 @@ export function duration(ms) {
   if (minutes < 60) return `${minutes}m ${pad(Math.floor(seconds) % 60)}s`;
   const hours = Math.floor(minutes / 60);
   if (hours < 48) return `${hours}h ${pad(minutes % 60)}m`;
+  if (hours % 24 === 0) return `${hours / 24}d`;
   return `${Math.floor(hours / 24)}d ${pad(hours % 24)}h`;
 }
 
@@ -30,25 +32,19 @@ export function rate(count) {
   return `${bytes(count)}/s`;
 }
 
-/** Formats a rate in decimal units (kB/s, MB/s), the units in which goals are configured. */
-export function decimalRate(count) {
-  const [size, unit] = count >= 1e6 ? [1e6, 'MB'] : [1e3, 'kB'];
-  return `${Number((count / size).toPrecision(3))} ${unit}/s`;
-}
-
 /** Formats 1234567 as "1,234,567". Values below 10 keep one decimal. */
 export function count(value) {
   const digits = value < 10 ? 1 : 0;
   return value.toLocaleString('en-US', {maximumFractionDigits: digits});
 }
 
-export function plural(number, singular, pluralForm) {
+export function plural(number, singular, pluralForm = `${singular}s`) {
   return `${count(number)} ${number === 1 ? singular : pluralForm}`;
 }
 
 /** Formats a time in the local time zone, with the date unless it is today. */
-export function clock(ms, now = Date.now()) {
-  const at = new Date(ms);
+export function clock(when, now = Date.now()) {
+  const at = new Date(when);
   const pad = (number) => String(number).padStart(2, '0');
   const time = `${pad(at.getHours())}:${pad(at.getMinutes())}:${pad(at.getSeconds())}`;
   if (new Date(now).toDateString() === at.toDateString()) return time;
@@ -58,4 +54,19 @@ export function clock(ms, now = Date.now()) {
 /** Converts "write_replicated" to "write replicated". */
 export function words(name) {
   return String(name ?? '').replaceAll('_', ' ');
+}
+
+/** Adds a full stop to a message of the daemon, unless the message ends with punctuation. */
+export function sentence(text) {
+  return /[.?]$/.test(text) ? text : `${text}.`;
+}
+
+export function capitalize(text) {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
+/** Escapes the control and text-direction characters with which a key could imitate another key. */
+export function visible(key) {
+  return key.replace(/[\p{Cc}\p{Bidi_Control}]/gu,
+      (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }

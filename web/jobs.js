@@ -1,90 +1,85 @@
-// The jobs panel: lists running and finished sync, verify and repair jobs, and starts new jobs.
+// The jobs page: starts, lists and cancels verify, repair, sync and drill jobs.
 
-import {groupPath, post} from './api.js';
-import {actions, actionsDisabledReason} from './actions.js';
-import {byId, h, announce} from './dom.js';
-import {clock, count, duration, plural, words} from './format.js';
+import {api, get, post, remove, withQuery} from './api.js';
+import {ask, Button, inform} from './dialog.js';
+import {capitalize, count, duration, plural, words} from './format.js';
+import {kLive, useLoad, useSession} from './state.js';
+import {Badge, Card, Empty, html, Key, loaded, PageHeader, Select, Table, Time} from './ui.js';
 
-const kMaxRows = 10;
-const kCounts = ['total', 'same', 'missing', 'different', 'extra', 'metadata_only', 'unreadable',
-                 'unproven', 'in_flight', 'replicated', 'skipped', 'repaired', 'unchanged',
-                 'pending', 'failed'];
+const kKinds = {
+  verify: 'Compares a target with the primary, and changes nothing.',
+  repair: 'Copies the objects that are missing or different at a target.',
+  sync: 'Scans the stores, and copies everything that a target lacks.',
+  drill: 'Writes a test object, checks it in every region, and deletes it.',
+};
+const kCounts = ['same', 'missing', 'different', 'extra', 'metadata_only', 'unreadable', 'unproven',
+  'in_flight', 'replicated', 'skipped', 'repaired', 'unchanged', 'pending', 'failed'];
 
-export function jobsPanel(group, state) {
-  const jobs = state.jobs.filter((job) => job.group === group.name).slice(0, kMaxRows);
-  // A daemon compares only its own stores. A group without a primary needs two local stores.
-  const localTargets = group.targets.filter((target) => !target.remote);
-  const canCompare = localTargets.length >= (group.primary ? 1 : 2);
-  const disabledReason = canCompare ? actionsDisabledReason(state)
-    : 'This daemon serves no store to compare, so it cannot start jobs.';
-  return [
-    disabledReason ? h('p', {class: 'quiet'}, disabledReason) : form(group, localTargets),
-    jobs.length === 0 ? h('p', {class: 'quiet'}, 'No jobs since the daemon started.')
-      : h('ul', {class: 'rows'}, jobs.map(row)),
+export function Jobs({group}) {
+  const {canOperate} = useSession();
+  const load = async () => (await get(api`/jobs`)).jobs.filter((job) => job.group === group.name);
+  const actions = (job) => html`
+    ${job.findings_count > 0 && html`<${Button} kind="small" action=${() => showFindings(job)}>Findings<//>`}
+    ${canOperate && job.state === 'running' && html`<${Button} kind="small" action=${() => remove(pathOf(job))}>Cancel<//>`}`;
+  return html`
+    <${PageHeader} title="Jobs" subtitle="Check and repair the stores of ${group.name}">
+      ${canOperate && Object.keys(kKinds).map((kind) =>
+        html`<${Button} action=${() => start(group, kind)}>${capitalize(kind)}<//>`)}
+    <//>
+    <${Card} id="jobs">${loaded(useLoad(load, [], kLive), (jobs) => (jobs.length === 0
+      ? html`<${Empty} icon="jobs" title="No jobs since the daemon started"/>`
+      : html`<${Table} items=${jobs} keyOf=${pathOf} columns=${[
+        ['Job', describe],
+        ['Started', (job) => html`<${Time} at=${job.began}/>`, 'optional number'],
+        ['Duration', (job) => duration(job.elapsed_ms), 'optional number'],
+        ['Actions', actions, 'actions'],
+      ]}/>`))}
+    <//>`;
+}
+
+const pathOf = ({id, at}) => withQuery(api`/jobs/${id}`, {at});
+
+function verdictOf({state, all_well: isClean, findings_count: findings, report}) {
+  if (state === 'completed' && !isClean && findings === 0 && report?.in_flight > 0) return ['warn', 'inconclusive'];
+  if (state === 'completed') return isClean ? ['good', 'succeeded'] : ['bad', 'found problems'];
+  return [{running: 'accent', failed: 'bad'}[state], state];
+}
+
+function describe(job) {
+  const [tone, verdict] = verdictOf(job);
+  // In a repair report, `found` holds the counts of the comparison.
+  const report = {...job.report?.found, ...job.report};
+  const details = [
+    job.error,
+    job.state === 'running' && job.done >= 0 && `${count(job.done)} done`,
+    ...kCounts.map((name) => report[name] > 0 && `${count(report[name])} ${words(name)}`),
+    ...(report.targets ?? []).map(({target, error}) => error && `${target}: ${error}`),
+    ...(report.stores ?? []).map(({store, result, why}) => `${store}: ${why || words(result)}`),
   ];
+  return html`
+    <p><strong>${capitalize(job.kind)} ${job.target || 'all stores'}</strong> <${Badge} tone=${tone}>${verdict}<//></p>
+    ${job.state === 'running' && html`<progress aria-label="Progress" max="100" value=${job.percent}/>`}
+    <p class="quiet">${details.filter(Boolean).join(' · ')}</p>`;
 }
 
-function form(group, targets) {
-  return h('form', {class: 'row', 'data-submit': 'job', 'data-group': group.name, 'data-key': 'form'},
-           h('label', null, 'Job ', h('select', {id: 'job-kind'},
-             h('option', {value: 'verify'}, 'verify'), h('option', {value: 'repair'}, 'repair'),
-             h('option', {value: 'sync'}, 'sync'))),
-           h('label', null, 'of ', h('select', {id: 'job-target'},
-             targets.map((target) => h('option', {value: target.name}, target.name)))),
-           h('button', {type: 'submit'}, 'Begin'));
+function start(group, kind) {
+  return ask({
+    title: `Start a ${kind} job`,
+    body: html`
+      <p>${kKinds[kind]}</p>
+      ${kind !== 'drill' && html`<${Select} label="Target" name="target" options=${group.targets.map(({name}) => name)}/>`}
+      ${['verify', 'repair'].includes(kind) &&
+        html`<${Select} label="Compare by" name="level" options=${['listing', 'checksum', 'content']}/>`}`,
+    label: 'Start',
+    submit: (fields) => post(api`/groups/${group.name}/jobs`, {kind, ...fields}),
+  });
 }
 
-function row(job) {
-  const chip = job.state === 'running' ? 'plain'
-    : job.state === 'completed' && job.all_well ? 'good' : 'bad';
-  return h('li', {'data-key': String(job.id)},
-           h('div', {class: 'what'},
-             h('p', null, `${job.kind} of `, h('strong', null, job.target || 'all targets'), ' ',
-               h('span', {class: `chip ${chip}`}, verdict(job))),
-             job.state === 'running' ? bar(job) : null,
-             h('p', {class: 'quiet'}, detail(job))));
+async function showFindings(job) {
+  const {findings, findings_count: total} = await get(pathOf(job));
+  inform(plural(total, 'finding'), html`
+    <ul class="samples">
+      ${findings.map(({key, finding, error}) => html`<li><${Key} name=${key}/> ${words(finding)} ${error}</li>`)}
+      ${total > findings.length && html`<li>and ${count(total - findings.length)} more</li>`}
+    </ul>`);
 }
-
-/** Returns a progress bar, which is indeterminate if the total is unknown. */
-function bar(job) {
-  const label = {'aria-label': `${job.kind} of ${job.target || 'all targets'}`};
-  return h('progress', job.percent === undefined ? label
-    : {...label, max: '100', value: String(job.percent)});
-}
-
-/** Formats progress as "1,200 of about 2,400 done", omitting unknown values. */
-function progressText(job) {
-  if (job.state !== 'running' || job.done === undefined) return [];
-  if (job.total === undefined) return [`${count(job.done)} done`];
-  const about = job.total_is_estimate ? 'about ' : '';
-  return [`${count(job.done)} of ${about}${count(job.total)} done`];
-}
-
-function verdict(job) {
-  if (job.state === 'running') return job.percent === undefined ? 'running' : `running ${job.percent} %`;
-  if (job.state === 'failed') return 'failed';
-  return job.all_well ? 'succeeded' : 'found problems';
-}
-
-function detail(job) {
-  const took = `${job.state === 'running' ? 'for' : 'took'} ${duration(job.elapsed_ms)}`;
-  const parts = [`started ${clock(Date.parse(job.began))}, ${took}`];
-  if (job.findings_count > 0) parts.push(plural(job.findings_count, 'finding', 'findings'));
-  if (job.error) parts.push(job.error);
-  const broken = (job.report?.targets ?? []).filter((target) => target.error);
-  parts.push(...broken.map((target) => `${target.target}: ${target.error}`));
-  return [...parts, ...progressText(job), ...counts(job.report)].join('; ');
-}
-
-/** Formats the report's non-zero counts. In a repair report, `found` holds the verify counts. */
-function counts(report) {
-  const all = {...report?.found, ...report};
-  return kCounts.filter((name) => all[name] > 0).map((name) => `${count(all[name])} ${words(name)}`);
-}
-
-actions.set('job', async ({group}) => {
-  const kind = byId('job-kind').value;
-  const target = byId('job-target').value;
-  await post(groupPath(group, '/jobs'), {kind, target});
-  announce(`The ${kind} of ${target} has started.`);
-});

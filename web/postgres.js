@@ -1,40 +1,55 @@
-// The PostgreSQL panel: each cluster's primary, standby lag and proxied connections.
+// The PostgreSQL page: each cluster's servers, proxied sessions and history.
 
-import {h} from './dom.js';
-import {bytes, count, duration} from './format.js';
-import {chip, kHealth, pairs} from './targets.js';
+import {kEventInterval, Timeline} from './activity.js';
+import {api, get} from './api.js';
+import {Banner} from './banner.js';
+import {bytes, count, duration, sentence} from './format.js';
+import {useLoad, useSession} from './state.js';
+import {Badge, Card, Empty, Facts, html, kHealthTones, loaded, PageHeader, Table, Time} from './ui.js';
 
-export function postgresPanel(clusters) {
-  return clusters.filter((cluster) => cluster.open).map((cluster) => [
-    h('h3', {'data-key': `${cluster.name} title`, id: cluster.name}, cluster.name),
-    h('ul', {'data-key': cluster.name, class: 'cards'},
-      cluster.servers.map(serverCard), clientsCard(cluster)),
-  ]);
+export function Postgres() {
+  return html`
+    <${PageHeader} title="PostgreSQL" subtitle="Patroni clusters, as this node sees them"/>
+    ${useSession().clusters.map((cluster) => html`
+      <section class="stack" key=${cluster.name}>
+        <h2>${cluster.name}</h2>
+        ${cluster.attention.map(({target = '', message, todo}) => html`
+          <${Banner} tone="warn" title="${target} ${sentence(message)}" text=${todo && `Suggested action: ${todo}`}/>`)}
+        ${cluster.open && html`<${Cluster} cluster=${cluster}/>`}
+      </section>`)}`;
 }
 
-function serverCard(server) {
-  const lag = server.lag_ms === null ? 'unknown' : duration(server.lag_ms);
+function Cluster({cluster}) {
+  const {name, proxy, history, may_lose_bytes: atRisk} = cluster;
+  const events = useLoad(() => get(api`/postgres/${name}/events`), [name], kEventInterval);
   // The last known role of an unreachable server may be out of date.
-  const role = server.health === 'unhealthy' ? 'unknown' : server.role;
-  return h('li', {'data-key': server.name, class: role === 'primary' ? 'card primary-card' : 'card'},
-           h('h4', null, h('span', {class: 'who'}, server.name), h('span', {class: 'chips'},
-             chip('plain', role), chip(kHealth[server.health], server.health))),
-           server.why ? h('p', null, server.why) : null,
-           pairs([
-             role === 'standby' && ['Lag', lag],
-             server.lag_bytes > 0 && ['Lacks', bytes(server.lag_bytes)],
-             ['Timeline', server.timeline],
-           ]));
-}
-
-function clientsCard({proxy, synchronous, may_lose_bytes: mayLose}) {
-  return h('li', {'data-key': 'clients', class: 'card'},
-           h('h4', null, h('span', {class: 'who'}, 'Clients through this node')),
-           pairs([
-             ['Sessions', count(proxy.sessions)],
-             proxy.waiting > 0 && ['Waiting for a leader', count(proxy.waiting)],
-             proxy.cut > 0 && ['Closed after a leader change', count(proxy.cut)],
-             ['Synchronous', synchronous],
-             mayLose > 0 && ['A failover may lose', bytes(mayLose)],
-           ]));
+  const roleOf = ({health, role}) => (health === 'unhealthy' ? 'unknown' : role);
+  return html`
+    <${Facts} layout="tiles" rows=${[
+      ['Leader', cluster.leader || 'none'],
+      ['Sessions', count(proxy.sessions) + (proxy.waiting > 0 ? ` (${count(proxy.waiting)} waiting)` : '')],
+      ['Synchronous mode', cluster.synchronous],
+      ['A failover may lose', atRisk === null ? 'unknown' : bytes(atRisk)],
+    ]}/>
+    <${Card} title="Servers">
+      <${Table} items=${cluster.servers} keyOf=${(server) => server.name} columns=${[
+        ['Server', (server) => html`<strong>${server.name}</strong>`],
+        ['State', (server) => html`
+          <${Badge} tone=${roleOf(server) === 'primary' ? 'accent' : 'plain'}>${roleOf(server)}<//>${' '}
+          <${Badge} tone=${kHealthTones[server.health]}>${server.health}<//>`],
+        ['Lag', (server) => roleOf(server) === 'standby' &&
+          duration(server.lag_ms) + (server.lag_bytes > 0 ? `, ${bytes(server.lag_bytes)}` : ''), 'number'],
+        ['Timeline', (server) => server.timeline, 'optional number'],
+      ]}/>
+    <//>
+    <${Card} title="Leader history">
+      ${history.length === 0 ? html`<${Empty} icon="postgres" title="No change of leader is known"/>` : html`
+        <${Table} items=${[...history].reverse()} keyOf=${({timeline}) => timeline} columns=${[
+          ['New leader', ({leader}) => leader || 'not recorded'],
+          ['Timeline', ({timeline}) => `${timeline} → ${timeline + 1}`],
+          ['Reason', ({why}) => why, 'optional'],
+          ['Time', ({when}) => when && html`<${Time} at=${when}/>`, 'number'],
+        ]}/>`}
+    <//>
+    <${Card} title="Events">${loaded(events, (data) => html`<${Timeline} ...${data}/>`)}<//>`;
 }

@@ -119,6 +119,7 @@ struct LastMove {
   WallTime at{};
   /// The number of writes that only `from` held at that time. Absent if unknown to this node.
   std::optional<std::uint64_t> at_risk = {};
+  bool is_fenced = false;  ///< `from` has not yet rejoined and handed over those writes
 };
 
 /// Background work on a store that keeps failing, such as the expiry of older versions.

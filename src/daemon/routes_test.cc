@@ -98,6 +98,10 @@ struct Operation {
     }
     return found;
   }
+  [[nodiscard]] bool needs_key() const {
+    const Json names = parameters("query");
+    return !names.empty() && names.front() == "key";
+  }
   /// The schema of the JSON body; null if the operation takes no JSON body.
   [[nodiscard]] Json schema() const {
     const Json::json_pointer at("/requestBody/content/application~1json/schema");
@@ -151,7 +155,7 @@ void add_names(const Operation& operation, Table& table) {
     // A PUT creates a missing key, and a DELETE of a missing key succeeds.
     if (name == "key" && (operation.method == "PUT" || operation.method == "DELETE")) continue;
     const InvalidValue& wrong = kInvalid.at(name);
-    const std::string query = operation.parameters("query") == Json::array({"key"}) ? "?key=k" : "";
+    const std::string query = operation.needs_key() ? "?key=k" : "";
     table.push_back({"unknown " + name, operation.target(name, wrong.value) + query,
                      operation.body(), wrong.status});
   }
@@ -164,10 +168,11 @@ void add_queries(const Operation& operation, Table& table) {
     // An unknown key has an empty version list.
     if (name == "key") continue;
     InvalidValue wrong = kInvalid.at(name);
-    // On this route, `store` names a member of the group, so an unknown name yields 404.
-    if (name == "store") wrong.status = 404;
+    // In a query, `store` and `at` name a member of the group, so an unknown name yields 404.
+    if (name == "store" || name == "at") wrong.status = 404;
     table.push_back({"wrong " + name,
-                     operation.target() + "?" + name + "=" + wrong.value.get<std::string>(),
+                     operation.target() + (operation.needs_key() ? "?key=k&" : "?") + name + "=" +
+                         wrong.value.get<std::string>(),
                      operation.body(), wrong.status});
   }
 }

@@ -97,6 +97,7 @@ std::vector<Schema> group_schemas() {
       derive(Refusal()),
       derive(FailoverHold()),
       derive(LastMove()),
+      derive(NodeVersion()),
       derive(Attention()),
       derive(LastComparison()),
       derive(SyncProgress()),

@@ -32,19 +32,26 @@ Shape shape_of(const ObjectLocation& location) {
 
 namespace godwit::objects {
 
-Shape shape_of(const BucketSettings& /*settings*/, const replica::VersioningPolicy& versioning) {
+Shape shape_of(const BucketSettings& settings, const replica::VersioningPolicy& versioning) {
   constexpr std::array kStates{"off", "enabled", "suspended"};
   constexpr std::array kModes{"none", "governance", "compliance"};
   const replica::DefaultRetention& retention = versioning.retention;
-  return {"BucketSettings",
-          {{"versioning",
-            JsonValue(kStates.at(std::to_underlying(versioning.state)), "off|enabled|suspended")},
-           {"object_lock", versioning.has_lock},
-           {"retention_mode",
-            JsonValue(kModes.at(std::to_underlying(retention.mode)), "none|governance|compliance"),
-            "the default for new versions"},
-           {"retention_days", retention.days},
-           {"retention_years", retention.years}}};
+  JsonValue documents(JsonValue::Json::object(), "{string}");
+  for (const char* name : {"acl", "cors", "lifecycle", "policy", "tagging"}) {
+    const auto found = settings.fields.find(name);
+    if (found != settings.fields.end()) documents.json[name] = found->second;
+  }
+  return {
+      "BucketSettings",
+      {{"versioning",
+        JsonValue(kStates.at(std::to_underlying(versioning.state)), "off|enabled|suspended")},
+       {"object_lock", versioning.has_lock},
+       {"retention_mode",
+        JsonValue(kModes.at(std::to_underlying(retention.mode)), "none|governance|compliance"),
+        "the default for new versions"},
+       {"retention_days", retention.days},
+       {"retention_years", retention.years},
+       {"documents", documents, "those of acl, cors, lifecycle, policy and tagging that are set"}}};
 }
 
 Shape shape_of(const BucketInfo& bucket) {
@@ -91,6 +98,7 @@ Shape shape_of(const LastMove& move) {
           {{"kind", move.kind},
            {"from", move.from, "the former primary"},
            {"at", move.at},
+           {"fenced", move.is_fenced, "`from` has not rejoined since the failover"},
            {"at_risk", or_null(move.at_risk), "writes that only `from` held; null if unknown"}}};
 }
 
@@ -111,6 +119,7 @@ Shape shape_of(const GroupStatus& status, const ReplicationConfig& config,
        {"mode", config.mode, "the default for writes"},
        {"may_degrade", config.on_insufficient_acks == OnInsufficientAcks::degrade,
         "writes succeed even if too few targets acknowledge them"},
+       {"automatic_failover", config.failover.automatic, "as configured; see `failover_paused`"},
        {"keep_versions_ms", config.keep_versions, "0: off"},
        {"last_move",
         only_if(status.last_move.has_value(), shape_of(status.last_move.value_or(LastMove())))},

@@ -124,6 +124,7 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
   if (!last_move_ && status.last_failover && fenced.size() == 1) {
     status.last_move = LastMove{MoveKind::failover, *fenced.begin(), last_failover};
   }
+  if (status.last_move) status.last_move->is_fenced = fenced.contains(status.last_move->from);
   status.failover_is_paused = role_.state().failover_is_paused;
   if (const auto error = lease_.etcd_error()) status.etcd_error = error->to_string();
 }

@@ -19,7 +19,16 @@ from urllib.parse import quote
 from support.browser import Page, open_browser
 from support.daemon import Daemon
 
-GROUP = "/api/v1/groups/backups"
+GROUP = "/api/v1/groups/production"
+REPORT = "documents/reports/revenue.csv"
+
+
+def add_documents(daemon):
+    for name in ("backups", "documents"):
+        daemon.request("POST", "/api/v1/buckets", {"name": name})
+    for name in ("2024/q4.pdf", "2025/q4.pdf", "annual-report.pdf", "board-meeting.odp",
+                 "customers.parquet", "forecast.ods", "suppliers.json", "tax-return.zip"):
+        daemon.put(f"documents/reports/{name}", os.urandom(sum(name.encode()) ** 3 % 3_000_000), GROUP)
 
 
 def make_history(daemon):
@@ -75,12 +84,12 @@ def terminal_page(command, text):
     )
 
 
-def take_screenshots(page, daemon):
-    for name, width, scheme in (
-        ("light", 1280, "light"),
-        ("dark", 1280, "dark"),
-        ("phone", 360, "light"),
-        ("phone-dark", 360, "dark"),
+def take_screenshots(page, directory):
+    report = {"bucket": "documents", "prefix": "documents/reports/", "key": REPORT}
+    for name, screen, view, parameters in (
+        ("console", (1360, 840, "light"), "overview", {}),
+        ("console-phone", (390, 880, "dark"), "overview", {}),
+        ("console-objects", (1360, 840, "dark"), "objects", report),
     ):
         page.emulate(width, 800, scheme)
         page.visit("Regions of backups")

@@ -1,0 +1,63 @@
+// The banner that describes an outage or a recent failover in plain words.
+
+import {clock, plural} from './format.js';
+import {Badge, html, Icon} from './ui.js';
+
+/** How long a failover stays in the banner although every store is back, in ms. */
+const kRecentFailover = 3_600_000;
+
+export const Banner = ({tone, title, text, label}) => html`
+  <div class="banner ${tone}">
+    <${Icon} name=${tone}/><p><strong>${title}</strong> ${text}</p>
+    ${label && html`<${Badge}>${label}<//>`}
+  </div>`;
+
+/** Returns the {tone, title, text} for a group's status, or null if no banner is needed. */
+export function headlineOf(group) {
+  if (!group.open) return null;
+  const isPrimaryDown = Boolean(group.primary) && group.primary_health === 'unhealthy';
+  const down = group.targets.filter(({health}) => health === 'unhealthy').map(({name}) => name);
+  if (isPrimaryDown) down.unshift(group.primary);
+  const outage = down.length > 0 &&
+      `${new Intl.ListFormat('en').format(down)} ${down.length > 1 ? 'are' : 'is'} down.`;
+  if (isPrimaryDown) {
+    const hold = group.failover_hold ? ` No failover: ${group.failover_hold.why}.` : '';
+    return {tone: 'bad', title: outage, text: `Writes wait for a primary.${hold}`};
+  }
+
+  const move = relevantMove(group);
+  const takeover = move && `${group.primary} took over${down.includes(move.from) ? '' : ` from ${move.from}`} ` +
+      `at ${clock(move.at).slice(0, -3)}.`;
+  const title = [outage, takeover].filter(Boolean).join(' ');
+  const refusal = group.refusal?.why ?? group.attention.find(({kind}) => kind === 'no_quorum')?.message;
+  if (refusal) return {tone: 'bad', title, text: `Writes are refused: ${refusal}.`};
+  if (!title) return null;
+  if (move?.hasRejoined && !outage) return {tone: 'good', title, text: `${move.from} is back as a target.`};
+  // A sync write needs every target, except for a primary that a failover has replaced.
+  const needsAll = group.mode === 'sync' && down.some((name) => name !== move?.from);
+  const needsOne = group.mode === 'semi_sync' && down.length === group.targets.length;
+  const mayWait = group.primary && !group.may_degrade && (needsAll || needsOne);
+  const risk = move && !move.hasRejoined ? `; ${riskOf(group, move, down)}` : '';
+  return {tone: 'warn', title, text: `Writes ${mayWait ? 'may wait for a target' : 'continue'}${risk}.`};
+}
+
+/** Returns the last move of the primary if it was a recent failover, or the old primary is down. */
+function relevantMove({last_move: move, targets, at}) {
+  const former = targets.find(({name}) => name === move?.from);
+  if (!former) return null;
+  const isRecent = move.kind === 'failover' && Date.parse(at) - Date.parse(move.at) < kRecentFailover;
+  const hasRejoined = move.kind === 'failover' && !move.fenced;
+  const isRelevant = isRecent || move.fenced || former.health === 'unhealthy';
+  return isRelevant ? {...move, hasRejoined} : null;
+}
+
+/** Says "none" only if the daemon has counted the writes, or the group's mode guarantees it. */
+function riskOf(group, move, down) {
+  const until = `at risk until ${move.from} returns`;
+  if (group.primary_sync) return `objects that ${group.primary} has not copied are ${until}`;
+  if (move.at_risk === 0) return 'none at risk';
+  if (move.at_risk > 0) return `${plural(move.at_risk, 'write is', 'writes are')} ${until}`;
+  const isOnlyLoss = down.every((name) => name === move.from);
+  if (group.mode !== 'async' && !group.may_degrade && isOnlyLoss) return `no ${group.mode} write is at risk`;
+  return `writes that had not left ${move.from} are ${until}`;
+}

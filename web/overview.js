@@ -1,0 +1,84 @@
+// The overview page: problems, key figures, the map of regions and two charts.
+
+import {useEvents} from './activity.js';
+import {api, get} from './api.js';
+import {Banner, headlineOf} from './banner.js';
+import {Charts, useHistory} from './charts.js';
+import {bytes, count, duration, plural, sentence} from './format.js';
+import {MoveButtons} from './moves.js';
+import {RegionMap} from './region_map.js';
+import {href, useLoad, useSession} from './state.js';
+import {Card, Facts, html, PageHeader} from './ui.js';
+
+const kUsageInterval = 5000;
+const kChartRange = 900_000;
+/** The page on which each kind of problem can be resolved. */
+const kRemedyPages = {
+  dead_letters: 'review', conflicts: 'review', removals_held: 'review', differs: 'jobs', extra: 'jobs',
+};
+
+export function Overview({group}) {
+  const {canOperate} = useSession();
+  const history = useHistory(group);
+  const events = useEvents(group);
+  const stores = plural(group.targets.length + (group.primary ? 1 : 0), 'store');
+  return html`
+    <${PageHeader} title="Overview" subtitle="${group.name} · ${stores} · ${group.topology.replace('_', '-')} · ${group.mode} writes">
+      ${canOperate && group.primary && html`<${MoveButtons} group=${group}/>`}
+    <//>
+    <${Summary}/>
+    <${Figures} group=${group}/>
+    <${RegionMap} group=${group} history=${history.data}/>
+    <${Charts} fields=${['lag_ms', 'bytes_per_second']} history=${history} events=${events} range=${kChartRange}/>
+    <${Attention}/>`;
+}
+
+function useProblems() {
+  const {groups, clusters} = useSession();
+  return [
+    ...groups.flatMap(({name, attention}) => attention.map((problem) =>
+      ({...problem, name, link: href(kRemedyPages[problem.kind] ?? 'overview', {group: name})}))),
+    ...clusters.flatMap(({name, attention}) => attention.map((problem) =>
+      ({...problem, name, link: href('postgres')}))),
+  ];
+}
+
+/** Summarizes the problems, unless the banner of an outage is already shown. */
+function Summary() {
+  const {groups, isStale} = useSession();
+  const problems = useProblems();
+  if (isStale || groups.some(headlineOf)) return null;
+  if (problems.length === 0) return html`<${Banner} tone="good" title="All is well." text="Nothing needs attention."/>`;
+  const [{target = '', message}] = problems;
+  return html`
+    <${Banner} tone="warn" title="${plural(problems.length, 'problem needs', 'problems need')} attention:"
+               text="${target} ${sentence(message)}${problems.length > 1 ? ' See the list below.' : ''}"/>`;
+}
+
+function Attention() {
+  const problems = useProblems();
+  return problems.length > 0 && html`
+    <${Card} title="Needs attention" id="attention">
+      <ul class="rows">${problems.map(({name, link, target, message, todo}) => html`
+        <li>
+          <p><a href=${link}>${name}</a>: <strong>${target}</strong> ${message}</p>
+          ${todo && html`<p class="quiet">Suggested action: ${todo}</p>`}
+        </li>`)}
+      </ul>
+    <//>`;
+}
+
+function Figures({group}) {
+  const {data, error} = useLoad(() => get(api`/groups/${group.name}/usage`), [group.name], kUsageInterval);
+  const usage = (field, format) => (error ? 'unknown' : data ? format(data[field]) : '…');
+  const highest = (field, format) => {
+    const values = group.targets.map((target) => target[field]);
+    return values.includes(null) ? 'unknown' : format(Math.max(0, ...values));
+  };
+  return html`<${Facts} layout="tiles" rows=${[
+    ['Objects', usage('objects', count)],
+    ['Size', usage('bytes', bytes)],
+    ['Highest lag', highest('lag_ms', duration)],
+    ['Longest queue', highest('tasks', count)],
+  ]}/>`;
+}
