@@ -8,6 +8,7 @@
 #include "daemon/service.h"
 #include "daemon/shapes.h"
 #include "node/objects.h"
+#include "objects/acl.h"
 #include "objects/registry.h"
 #include "repair/versions.h"
 #include "store/objects.h"
@@ -112,7 +113,7 @@ http::Headers headers_of(const Head& head) {
   headers.set("Content-Security-Policy", "sandbox");
   headers.set("X-Content-Type-Options", "nosniff");
   for (const auto& [name, value] : metadata.user) {
-    headers.add(std::string(kMetaPrefix) + name, value);
+    if (name != objects::kAclMetadata) headers.add(std::string(kMetaPrefix) + name, value);
   }
   return headers;
 }

@@ -15,7 +15,7 @@ struct AccessRecord {
   WallTime time{};  ///< when the request began
   std::string request_id;
   std::string address;
-  std::string key = {};        ///< the access key ID, once its signature is verified
+  std::string key = {};        ///< the verified access key ID, or "(anonymous)"
   std::string operation = {};  ///< such as "GetObject"
   std::string bucket = {};
   std::string object = {};

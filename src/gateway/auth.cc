@@ -123,6 +123,17 @@ std::string text_to_sign_v2(const Request& request, std::string_view expires) {
 
 }  // namespace
 
+bool has_credentials(const Request& request) {
+  return request.headers.find("authorization") || request.query.contains(kPresignedSignature) ||
+         request.query.contains("Signature");
+}
+
+Authenticated anonymous_client(const Request& request) {
+  const std::string_view payload =
+      request.headers.find("x-amz-content-sha256").value_or(http::kUnsignedPayload);
+  return {std::make_shared<const AccessKey>(AccessKey{.id = "(anonymous)"}), std::string(payload)};
+}
+
 /// The unverified SigV4 fields of a request.
 struct Authenticator::SignatureFields {
   std::string_view credential;  ///< "KEY/DATE/REGION/s3/aws4_request"
@@ -155,6 +166,34 @@ S3Result<Authenticated> Authenticator::check(const Request& request, WallTime no
   return refuse(kAccessDenied, "the request is not signed");
 }
 
+S3Result<Authenticated> Authenticator::check_form(const Form& form) {
+  const bool is_v4 = form.field("x-amz-algorithm") == kAlgorithm;
+  const std::string_view signature = form.field(is_v4 ? "x-amz-signature" : "signature");
+  const auto credential = split(form.field(is_v4 ? "x-amz-credential" : "awsaccesskeyid"), '/');
+  const ByteSpan policy = as_bytes(form.field("policy"));
+  if (policy.empty() || signature.empty() || credential.size() != (is_v4 ? 5U : 1U)) {
+    return refuse(
+        kInvalidArgument,
+        "a signed form needs policy, x-amz-algorithm, x-amz-credential and x-amz-signature");
+  }
+  GODWIT_TRY(const KeyEntry* const entry, find(credential[0]));
+  const std::string& secret = entry->key->secret;
+  std::string expected;
+  if (is_v4) {
+    Sha256Digest key = hmac_sha256(as_bytes("AWS4" + secret), as_bytes(credential[1]));
+    for (const auto step : std::to_array<std::string_view>({credential[2], "s3", "aws4_request"})) {
+      key = hmac_sha256(key, as_bytes(step));
+    }
+    expected = to_hex(hmac_sha256(key, policy));
+  } else {
+    expected = to_base64(hmac_sha1(as_bytes(secret), policy));
+  }
+  if (!is_same_secret(signature, expected)) {
+    return refuse(kSignatureMismatch, "the signature does not match the form's policy");
+  }
+  return Authenticated{entry->key, std::string(http::kUnsignedPayload)};
+}
+
 S3Result<Authenticator::SignatureFields> Authenticator::parse_authorization_header(
     const Request& request, WallTime now) {
   const std::string_view header = request.headers.find("authorization").value_or("");
@@ -185,6 +224,7 @@ S3Result<Authenticator::SignatureFields> Authenticator::parse_presigned_url(cons
     return request.parameter(name).value_or("");
   };
   const auto time = parse_amz_date(parameter("X-Amz-Date"));
+  if (parameter("X-Amz-Expires").starts_with('-')) return expired();
   const auto seconds = s3::to_size(parameter("X-Amz-Expires"));
   if (parameter("X-Amz-Algorithm") != kAlgorithm || !time || !seconds ||
       std::cmp_greater(*seconds, kMaxPresignedLifetime.count())) {

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "gateway/form.h"
 #include "gateway/request.h"
 #include "http/sigv4.h"
 
@@ -19,6 +20,13 @@ struct Authenticated {
   std::optional<http::ChunkSigner> chunks = {};  ///< set if the body has signed chunks
 };
 
+/// Returns true if `request` has any part of a signature.
+[[nodiscard]] bool has_credentials(const Request& request);
+/// Returns the identity of unsigned requests. They share one key, which has no rights, and so
+/// together get one key's share of the node.
+[[nodiscard]] Authenticated anonymous_client(const Request& request);
+[[nodiscard]] inline bool is_anonymous(const AccessKey& key) { return key.secret.empty(); }
+
 /// Verifies SigV4 in headers and presigned URLs, and SigV2 in presigned URLs. A check takes a few
 /// microseconds because the daily signing key is cached. Not thread-safe.
 /// Source: docs.aws.amazon.com, Amazon S3 API Reference, "Authenticating Requests".
@@ -30,6 +38,8 @@ class Authenticator {
   /// unsigned `x-amz-` header, an expired URL or clock skew over 15 minutes. Fails with 400 for a
   /// malformed signature.
   [[nodiscard]] S3Result<Authenticated> check(const Request& request, WallTime now);
+  /// Verifies the SigV4 or SigV2 signature of a form's policy. Errors: as for a request.
+  [[nodiscard]] S3Result<Authenticated> check_form(const Form& form);
 
  private:
   struct KeyEntry {

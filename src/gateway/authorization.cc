@@ -1,30 +1,167 @@
+// Decides whether a client may perform an action. A Deny in the bucket's policy wins. Otherwise the
+// key's rights, the policy or an ACL must allow the action. See decision 54.
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "gateway/call.h"
+#include "objects/policy.h"
 
 namespace godwit::gateway {
+namespace {
+
+/// One question of authorization.
+struct Attempt {
+  const AccessKey& client;
+  const BucketSettings* settings;  ///< null if the bucket has no record
+  Action action;
+  const std::string& bucket;
+  std::string_view key;
+  PolicyTags tags = {};
+
+  [[nodiscard]] PolicyEffect decide() const {
+    const bool has_right = action.right == Right::any ? client.may_somewhere(Right::any, bucket)
+                                                      : client.may(action.right, bucket, key);
+    // An owner can always repair the policy.
+    if (has_right && action.name.ends_with("BucketPolicy")) return PolicyEffect::allow;
+    if (settings == nullptr) return has_right ? PolicyEffect::allow : PolicyEffect::none;
+    if (settings->is_policy_unreadable) return PolicyEffect::deny;
+    const PolicyEffect effect = settings->policy
+                                    ? settings->policy->evaluate(client.id, action, key, tags)
+                                    : PolicyEffect::none;
+    if (effect != PolicyEffect::none) return effect;
+    return has_right || bucket_acl_allows(settings->acl, action) ? PolicyEffect::allow : effect;
+  }
+
+  [[nodiscard]] bool is_allowed_somewhere() const {
+    if (client.may_somewhere(action.right, bucket)) return true;
+    return settings != nullptr &&
+           (bucket_acl_allows(settings->acl, action) ||
+            (settings->policy && settings->policy->allows_somewhere(client.id, action)));
+  }
+
+  [[nodiscard]] std::string reason_for_denial() const {
+    if (is_anonymous(client))
+      return fmt::format("the request is not signed, and s3:{} is not public here", action.name);
+    if (settings != nullptr && settings->is_policy_unreadable) {
+      return "the bucket's policy cannot be verified with this node's cluster_secret: an owner "
+             "must replace or delete the policy";
+    }
+    if (decide() == PolicyEffect::deny)
+      return fmt::format("the bucket's policy denies s3:{}", action.name);
+    if (action.right == Right::own) {
+      return fmt::format("s3:{} needs the rights read, write, delete and list on all of '{}'",
+                         action.name, bucket);
+    }
+    const char* const scope =
+        client.may_somewhere(action.right, bucket) ? " outside its prefixes" : "";
+    return fmt::format("the access key '{}' may not {} in '{}'{}", client.id, name_of(action.right),
+                       bucket, scope);
+  }
+
+  [[nodiscard]] S3Result<void> check() const {
+    if (decide() == PolicyEffect::allow) return {};
+    return refuse(kAccessDenied, reason_for_denial());
+  }
+};
+
+Attempt attempt_of(const Call& call, Action action, std::string_view key) {
+  return {call.signer, call.settings, action, call.request.bucket, key};
+}
+
+/// Returns true if the object's ACL or tags can allow a request that nothing else allows.
+bool depends_on_object(const Call& call, const Route& route, Action action) {
+  if (call.settings == nullptr) return false;
+  const bool is_plain_read = route.handler == &get_object && action.name == "GetObject";
+  return (is_plain_read && call.settings->admits_anonymous()) ||
+         (call.settings->policy &&
+          call.settings->policy->needs_object_tags(call.signer.id, action));
+}
+
+/// Returns the tags that a write gives to its object. A copy may take them from its source instead.
+Tags requested_tags(const Request& request) {
+  if (request.headers.find("x-amz-copy-source") || request.query.contains("uploadId")) return {};
+  const Query tags =
+      parse_query(request.headers.find("x-amz-tagging").value_or("")).value_or(Query());
+  return {tags.begin(), tags.end()};
+}
+
+S3Task<void> authorize_by_object(Call& call, const Attempt& attempt) {
+  GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
+  const Context context = object.bucket.operation_context();
+  Result<group::ReadResult> head = co_await object.head(context);
+  if (!head && head.error().code() == Code::not_found) {
+    // Only a client that may list the key may learn that the key is absent.
+    if (!attempt_of(call, iam("ListBucket"), attempt.key).check()) co_return attempt.check();
+  }
+  GODWIT_CO_TRY(const auto found, map_error(std::move(head), Code::not_found, kNoSuchKey));
+  GODWIT_CO_CHECK(co_await authorize_by_version(call, attempt.action, object, found));
+  call.authorized_version = found.version;
+  co_return S3Result<void>();
+}
+
+bool overrides_response(const Request& request) {
+  return std::ranges::any_of(request.query, [](const auto& parameter) {
+    return parameter.first.starts_with("response-");
+  });
+}
+
+}  // namespace
 
 S3Task<void> Call::authorize(Action action, const std::string& bucket_name,
                              std::string_view key) const {
-  if (signer.may(action.right, bucket_name, key)) co_return S3Result<void>();
-  const bool has_prefixes = signer.may_somewhere(action.right, bucket_name);
-  if (has_prefixes && action.right == Right::any) co_return S3Result<void>();
-  co_return refuse(kAccessDenied, fmt::format("the access key '{}' may not {} in '{}'{}", signer.id,
-                                              name_of(action.right), bucket_name,
-                                              has_prefixes ? " outside its prefixes" : ""));
+  GODWIT_CO_TRY(const auto current, co_await buckets.settings(bucket_name));
+  const Attempt attempt{signer, current.get(), action, bucket_name, key};
+  co_return attempt.check();
 }
 
-S3Task<void> authorize_route(const Call& call, const Route& route) {
+S3Task<void> authorize_route(Call& call, const Route& route) {
   const Request& request = call.request;
+  if (route.level == Route::Level::service && !is_anonymous(call.signer))
+    co_return S3Result<void>();
+  // A link could otherwise make any public object a web page.
+  if (is_anonymous(call.signer) && overrides_response(request)) {
+    co_return refuse(kInvalidRequest, "the response-* parameters need a signed request");
+  }
   const Action action = route.action.on_version(request.parameter("versionId").value_or(""));
+  const bool is_listing = action.right == Right::list;
+  const std::string_view key = is_listing ? request.parameter("prefix").value_or("") : request.key;
+  Attempt attempt = attempt_of(call, action, key);
+  if (action.name == "PutObject" && request.headers.find("x-amz-tagging")) {
+    const Attempt tagging = attempt_of(call, iam("PutObjectTagging"), key);
+    if (tagging.decide() == PolicyEffect::deny) co_return tagging.check();
+    attempt.tags.requested = requested_tags(request);
+  }
+  const PolicyEffect effect = attempt.decide();
   const bool handler_checks = route.name == "DeleteObjects" || route.name == "CreateBucket";
-  if (route.level == Route::Level::service ||
-      (handler_checks && call.signer.may_somewhere(action.right, request.bucket))) {
+  if (effect == PolicyEffect::allow || (handler_checks && attempt.is_allowed_somewhere())) {
     co_return S3Result<void>();
   }
-  std::string_view key = request.key;
-  if (action.right == Right::list) key = request.parameter("prefix").value_or("");
-  co_return co_await call.authorize(action, request.bucket, key);
+  if (effect == PolicyEffect::none && depends_on_object(call, route, action)) {
+    co_return co_await authorize_by_object(call, attempt);
+  }
+  co_return attempt.check();
+}
+
+S3Task<void> authorize_by_version(const Call& call, Action action, const Object& object,
+                                  const group::ReadResult& read) {
+  Attempt attempt = attempt_of(call, action.on_version(object.version_id), call.request.key);
+  if (attempt.action.name == "GetObject" && call.settings->has_public_objects) {
+    const ObjectAcl stored = call.acl_of(object);
+    GODWIT_CO_TRY(const Acl acl, co_await stored.get(read));
+    if (acl == Acl::public_read) co_return S3Result<void>();
+  }
+  const auto& policy = call.settings->policy;
+  if (policy && policy->needs_object_tags(call.signer.id, attempt.action)) {
+    GODWIT_CO_TRY(attempt.tags.existing, co_await tags_of(object, read));
+  }
+  co_return attempt.check();
+}
+
+S3Result<void> authorize_public_write(const Call& call) {
+  const Attempt attempt = attempt_of(call, iam("PutObjectAcl"), call.request.key);
+  const bool is_open = call.settings != nullptr && call.settings->acl == Acl::public_read_write;
+  return is_open && attempt.decide() != PolicyEffect::deny ? S3Result<void>() : attempt.check();
 }
 
 }  // namespace godwit::gateway

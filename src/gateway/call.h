@@ -7,6 +7,7 @@
 #include "gateway/admission_control.h"
 #include "gateway/payload.h"
 #include "gateway/xml.h"
+#include "objects/acl.h"
 #include "objects/action.h"
 #include "objects/buckets.h"
 #include "objects/uploads.h"
@@ -26,10 +27,13 @@ struct Call {
   http::Exchange& exchange;
   const std::string& id;  ///< request ID
   const Request& request;
-  const AccessKey& signer;  ///< the access key that signed the request
+  const AccessKey& signer;  ///< may be anonymous (see `is_anonymous`)
   Payload& payload;
-  AccessRecord& record;    ///< operations add the details that only they know
-  http::Headers& headers;  ///< added to the response, even if that is an error
+  AccessRecord& record;            ///< operations add the details that only they know
+  http::Headers& headers;          ///< added to the response, even if that is an error
+  const BucketSettings* settings;  ///< as of the start of the request; null without a record
+  /// The version whose ACL or tags have authorized this request, if nothing else has.
+  std::optional<Version> authorized_version = {};
 
   [[nodiscard]] AdmissionControl::Holder holder() const { return {signer.id, exchange}; }
   /// Returns a response with the common headers and no body.
@@ -40,6 +44,9 @@ struct Call {
   [[nodiscard]] http::ServerResponse upload_response(const std::string& etag) const;
   /// Resolves the bucket that the request addresses. Errors: see `Buckets::find`.
   [[nodiscard]] S3Task<Bucket> bucket() const { return buckets.find(request.bucket, id); }
+  [[nodiscard]] ObjectAcl acl_of(const Object& object) const {
+    return {buckets, config, request.bucket, id, object};
+  }
   /// Checks that the client may perform `action` on an object, on a listed prefix, or with an empty
   /// `key` on a whole bucket. The route's own action is checked before its handler runs.
   /// Errors: AccessDenied; see `Buckets::find`.
@@ -73,7 +80,14 @@ struct Route {
 [[nodiscard]] S3Result<const Route*> find_route(const Request& request);
 /// Authorizes the route's action. DeleteObjects and CreateBucket need the right only on some part
 /// of the bucket, and their handlers check the rest. Errors: see `Call::authorize`.
-[[nodiscard]] S3Task<void> authorize_route(const Call& call, const Route& route);
+[[nodiscard]] S3Task<void> authorize_route(Call& call, const Route& route);
+/// Checks that the ACL or the tags of the version in `read` allow `action`.
+/// Errors: AccessDenied; those of the group.
+[[nodiscard]] S3Task<void> authorize_by_version(const Call& call, Action action,
+                                                const Object& object,
+                                                const group::ReadResult& read);
+/// Checks that the client may give a public ACL to the object that it writes. Errors: AccessDenied.
+[[nodiscard]] S3Result<void> authorize_public_write(const Call& call);
 
 /// An XML request body, and the reservation of its memory.
 struct Document {
@@ -91,6 +105,8 @@ struct Document {
 /// Returns the object or the version that a request addresses.
 [[nodiscard]] S3Task<Object> resolve_object(const Call& call);
 
+/// Returns the metadata, the ACL and the lock that a request gives to a new object.
+[[nodiscard]] S3Task<WriteOptions> new_object_options(const Call& call, const Object& object);
 /// Converts a write's `If-Match` or `If-None-Match` to a precondition. `If-Match` costs a HEAD.
 [[nodiscard]] S3Task<std::optional<Expected>> write_precondition(const Call& call,
                                                                  const Object& object);

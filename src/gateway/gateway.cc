@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "gateway/form_upload.h"
+#include "gateway/web_calls.h"
 #include "http/stream.h"
 
 namespace godwit::gateway {
@@ -23,11 +25,26 @@ http::Login failed_login(const S3Error& error) {
           .reason = error.message};
 }
 
+/// Rejects an unsigned request unless its bucket has public content.
+S3Result<void> check_anonymous(const Config& config, const std::string& bucket,
+                               const BucketSettings* settings) {
+  if (settings != nullptr && settings->admits_anonymous()) return {};
+  // A folder without a record counts as absent, because finding the folder would cost a listing.
+  if (settings == nullptr && !bucket.empty() && !config.buckets.contains(bucket)) {
+    return refuse(kNoSuchBucket, "the request is not signed, and there is no such public bucket");
+  }
+  return refuse(kAccessDenied, "the request is not signed");
+}
+
 }  // namespace
 
-struct Gateway::SignedRequest {
+/// What is known about a request before its operation starts.
+struct Gateway::Visitor {
   Request request;
-  Authenticated authenticated;
+  Authenticated authenticated;  ///< has no key until the authentication succeeds
+  std::shared_ptr<const BucketSettings> settings;
+  std::unique_ptr<FormUpload> upload;  ///< set for POST Object
+  SizeRange upload_sizes;
 };
 
 Gateway::Gateway(World& world, Config config, Groups groups, LogSink& log)
@@ -88,60 +105,116 @@ asio::awaitable<void> Gateway::handle(http::Exchange& exchange) {
   if (observer_) observer_(record);
 }
 
-/// Parses and authenticates a request. The client signed the host name that it used, which a proxy
-/// either preserves in Host or reports in X-Forwarded-Host.
-S3Result<Gateway::SignedRequest> Gateway::authenticate(const http::RequestHead& head) {
+/// Checks the signature of a request or of its form. A preflight repeats the URL, and so the
+/// signature, of another request, and is always anonymous.
+S3Result<void> Gateway::authenticate(const http::RequestHead& head, Visitor& visitor) {
   const AccessKeys& keys = registry_.keys();
   if (std::exchange(keys_generation_, keys.generation()) != keys.generation()) {
     authenticator_ = Authenticator(keys.usable());
   }
-  const auto authenticate_for = [&](std::string_view host) -> S3Result<SignedRequest> {
-    GODWIT_TRY(Request request, parse_request(head, host, registry_.config().domain));
-    GODWIT_TRY(Authenticated authenticated, authenticator_.check(request, world_.wall_now()));
-    return SignedRequest{std::move(request), std::move(authenticated)};
-  };
-  auto signed_request = authenticate_for(head.headers.find("Host").value_or(""));
-  if (signed_request || signed_request.error().code != kSignatureMismatch) return signed_request;
-  const auto forwarded = head.headers.find("X-Forwarded-Host");
-  return forwarded ? authenticate_for(forwarded->substr(0, forwarded->find(','))) : signed_request;
+  Request& request = visitor.request;
+  const WallTime now = world_.wall_now();
+  if (visitor.upload && visitor.upload->form().has_credentials()) {
+    GODWIT_TRY(visitor.authenticated, authenticator_.check_form(visitor.upload->form()));
+    GODWIT_TRY(visitor.upload_sizes, visitor.upload->form().check_policy(request.bucket, now));
+    return {};
+  }
+  if (visitor.upload || request.method == "OPTIONS" || !has_credentials(request)) {
+    visitor.authenticated = anonymous_client(visitor.upload ? Request() : request);
+    return {};
+  }
+  S3Result<Authenticated> checked = authenticator_.check(request, now);
+  // The client signed the host name that it used, which a proxy may have moved to this header.
+  const bool is_mismatch = !checked && checked.error().code == kSignatureMismatch;
+  if (const auto hosts = is_mismatch ? head.headers.find("X-Forwarded-Host") : std::nullopt) {
+    const std::string_view host = hosts->substr(0, hosts->find(','));
+    GODWIT_TRY(request, parse_request(head, host, registry_.config().domain));
+    checked = authenticator_.check(request, now);
+  }
+  GODWIT_TRY(visitor.authenticated, std::move(checked));
+  return {};
+}
+
+/// Parses and authenticates a request.
+S3Task<void> Gateway::identify(http::Exchange& exchange, Visitor& visitor) {
+  const http::RequestHead& head = exchange.head();
+  const std::string_view host = head.headers.find("Host").value_or("");
+  GODWIT_CO_TRY(visitor.request, parse_request(head, host, registry_.config().domain));
+  if (is_form_upload(visitor.request)) {
+    visitor.upload = std::make_unique<FormUpload>(exchange);
+    GODWIT_CO_CHECK(co_await visitor.upload->read_fields());
+  }
+  const S3Result<void> checked = authenticate(head, visitor);
+  const bool is_unknown_key = !checked && checked.error().code == kInvalidAccessKey;
+  if (!is_unknown_key || registry_.keys().is_loaded()) co_return checked;
+  GODWIT_CO_CHECK(co_await registry_.keys().wait_until_loaded());
+  co_return authenticate(head, visitor);
+}
+
+/// Identifies the client and logs it in. Adds the CORS headers in any case, so that a web page can
+/// read the error.
+S3Task<void> Gateway::admit(http::Exchange& exchange, Visitor& visitor, AccessRecord& record,
+                            http::Headers& headers) {
+  S3Result<void> admitted = co_await identify(exchange, visitor);
+  const Request& request = visitor.request;
+  const auto settings = co_await registry_.buckets().settings(request.bucket);
+  visitor.settings = settings.value_or(nullptr);
+  const bool has_cors_rule = add_cors_headers(visitor.settings.get(), request, headers);
+  if (admitted && settings && is_anonymous(*visitor.authenticated.key)) {
+    if (request.method != "OPTIONS") {
+      admitted = check_anonymous(registry_.config(), request.bucket, visitor.settings.get());
+    } else if (!has_cors_rule) {
+      admitted = std::unexpected(preflight_error(request));
+    }
+  }
+  if (admitted) record.key = visitor.authenticated.key->id;
+  const http::Login login =
+      admitted ? http::Login{.client = record.key} : failed_login(admitted.error());
+  const Result<void> logged_in = co_await exchange.log_in(login);
+  GODWIT_CO_CHECK(admitted);
+  record.bucket = request.bucket;
+  record.object = visitor.upload ? visitor.upload->form().field("key") : request.key;
+  if (!logged_in) co_return refuse(kSlowDown, logged_in.error().message());
+  GODWIT_CO_CHECK(settings);  // the unknown settings may hold a Deny
+  co_return S3Result<void>();
 }
 
 Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record, http::Headers& headers) {
-  S3Result<SignedRequest> signed_request = authenticate(exchange.head());
-  const bool is_unknown_key = !signed_request && signed_request.error().code == kInvalidAccessKey;
-  if (is_unknown_key && !registry_.keys().is_loaded()) {
-    GODWIT_CO_CHECK(co_await registry_.keys().wait_until_loaded());
-    signed_request = authenticate(exchange.head());
+  Visitor visitor;
+  GODWIT_CO_CHECK(co_await admit(exchange, visitor, record, headers));
+  Request& request = visitor.request;
+  const AccessKey& key = *visitor.authenticated.key;
+  if (request.method == "OPTIONS") {
+    record.operation = "Preflight";
+    http::ServerResponse response = new_response(world_, record.request_id);
+    for (const auto& [name, value] : headers.fields()) response.headers.add(name, value);
+    co_return response;
   }
-  if (signed_request) record.key = signed_request->authenticated.key->id;
-  const http::Login login =
-      signed_request ? http::Login{.client = record.key} : failed_login(signed_request.error());
-  const Result<void> logged_in = co_await exchange.log_in(login);
-  if (!signed_request) co_return std::unexpected(signed_request.error());
-  const Request& request = signed_request->request;
-  const AccessKey& key = *signed_request->authenticated.key;
-  record.bucket = request.bucket;
-  record.object = request.key;
-  if (!logged_in) co_return refuse(kSlowDown, logged_in.error().message());
+  if (visitor.upload) {
+    GODWIT_CO_TRY(request, visitor.upload->form().to_put(request));
+  }
   GODWIT_CO_TRY(const Route* route, find_route(request));
-  record.operation = route->name;
+  record.operation = visitor.upload ? "PostObject" : route->name;
   GODWIT_CO_CHECK(admission_.for_request(key));
   GODWIT_CO_TRY(const auto payload,
-                Payload::open(world_, exchange, request, signed_request->authenticated));
-  const Call call{world_,
-                  registry_.config(),
-                  registry_.buckets(),
-                  uploads_,
-                  admission_,
-                  exchange,
-                  record.request_id,
-                  request,
-                  key,
-                  *payload,
-                  record,
-                  headers};
+                Payload::open(world_, exchange, request, visitor.authenticated));
+  Call call{world_,
+            registry_.config(),
+            registry_.buckets(),
+            uploads_,
+            admission_,
+            exchange,
+            record.request_id,
+            request,
+            key,
+            *payload,
+            record,
+            headers,
+            visitor.settings.get()};
   GODWIT_CO_CHECK(co_await authorize_route(call, *route));
-  S3Result<http::ServerResponse> reply = co_await route->handler(call);
+  Reply operation = visitor.upload ? post_object(call, *visitor.upload, visitor.upload_sizes)
+                                   : route->handler(call);
+  S3Result<http::ServerResponse> reply = co_await std::move(operation);
   record.bytes_received = payload->bytes_read();
   // If the request body was rejected, report why: the store's error only says that a read failed.
   if (const auto& why = payload->refusal()) co_return std::unexpected(*why);

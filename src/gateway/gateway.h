@@ -42,10 +42,13 @@ class Gateway {
   [[nodiscard]] asio::awaitable<void> stop(Duration grace);
 
  private:
-  struct SignedRequest;
+  struct Visitor;
 
   [[nodiscard]] asio::awaitable<void> handle(http::Exchange& exchange);
-  [[nodiscard]] S3Result<SignedRequest> authenticate(const http::RequestHead& head);
+  [[nodiscard]] S3Result<void> authenticate(const http::RequestHead& head, Visitor& visitor);
+  [[nodiscard]] S3Task<void> identify(http::Exchange& exchange, Visitor& visitor);
+  [[nodiscard]] S3Task<void> admit(http::Exchange& exchange, Visitor& visitor, AccessRecord& record,
+                                   http::Headers& headers);
   [[nodiscard]] Reply serve(http::Exchange& exchange, AccessRecord& record, http::Headers& headers);
   [[nodiscard]] http::ServerResponse error_response(const S3Error& error, const std::string& id);
   [[nodiscard]] std::string new_request_id();

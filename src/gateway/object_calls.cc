@@ -9,6 +9,7 @@
 #include "gateway/object_headers.h"
 #include "gateway/tag_calls.h"
 #include "gateway/version_calls.h"
+#include "gateway/web_calls.h"
 #include "world/signal.h"
 
 namespace godwit::gateway {
@@ -99,6 +100,8 @@ S3Task<std::string> copy_object(const Call& call, const Object& object, WriteOpt
   if (!has_metadata) options.metadata = source.info.metadata;
   options.metadata.tags = std::move(tags);
   options.metadata.storage_class.clear();
+  // A copy never inherits the ACL of its source.
+  GODWIT_CO_CHECK(co_await apply_requested_acl(call, object, options.metadata));
   CopiedBody bytes(*source.body);
   transfer::Incoming body{.body = &bytes, .size = source.info.size, .s3_etag = true};
   body.interrupt = [&bytes] { bytes.is_interrupted = true; };
@@ -138,6 +141,9 @@ Reply get_object(const Call& call) {
     found->object.body.reset();
     found = co_await read();
   }
+  if (found && call.authorized_version && found->version != *call.authorized_version) {
+    GODWIT_CO_CHECK(co_await authorize_by_version(call, iam("GetObject"), object, *found));
+  }
   GODWIT_CO_TRY(auto version, co_await describe_version(call, object, std::move(found)));
   GetResult& got = version.object;
   if (has_tag_changes(object.bucket)) {
@@ -163,11 +169,17 @@ Reply get_object(const Call& call) {
   co_return co_await send_body(call, std::move(response), *got.body, size);
 }
 
-Reply put_object(const Call& call) {
-  GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
+S3Task<WriteOptions> new_object_options(const Call& call, const Object& object) {
   WriteOptions options;
   GODWIT_CO_TRY(options.metadata, metadata_of(call.request));
   GODWIT_CO_TRY(options.history, co_await requested_lock(call, object));
+  GODWIT_CO_CHECK(co_await apply_requested_acl(call, object, options.metadata));
+  co_return options;
+}
+
+Reply put_object(const Call& call) {
+  GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
+  GODWIT_CO_TRY(WriteOptions options, co_await new_object_options(call, object));
   GODWIT_CO_TRY(options.expected, co_await write_precondition(call, object));
   if (call.request.headers.find("x-amz-copy-source")) {
     call.record.operation = "CopyObject";

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "gateway/xml.h"
 #include "http/server.h"
+#include "objects/acl.h"
 #include "objects/tags.h"
 #include "store/objects.h"
 #include "store/s3/s3_headers.h"
@@ -79,7 +80,7 @@ void add_object_headers(const ObjectInfo& object, const Request& request, http::
     if (!value.empty()) response.add(name, std::string(value));
   }
   for (const auto& [name, value] : metadata.user) {
-    response.add(std::string(s3::kUserPrefix) + name, value);
+    if (name != kAclMetadata) response.add(std::string(s3::kUserPrefix) + name, value);
   }
   if (!metadata.tags.empty()) {
     response.add("x-amz-tagging-count", std::to_string(metadata.tags.size()));

@@ -168,7 +168,8 @@ void Payload::add_checksum_header(http::Headers& response) const {
 Task<std::size_t> Payload::read(MutableByteSpan into) {
   if (refusal_) co_return reject(*refusal_);
   while (!has_ended_) {
-    const Result<std::size_t> count = co_await exchange_.read(into);
+    Task<std::size_t> next = file_ != nullptr ? file_->read(into) : exchange_.read(into);
+    const Result<std::size_t> count = co_await std::move(next);
     if (!count && count.error().code() == Code::cancelled) {
       co_return reject({kUnavailable,
                         "a switchover or another write has interrupted the upload: send it again"});

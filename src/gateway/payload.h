@@ -27,6 +27,11 @@ class Payload final : public Body {
   ~Payload() override;
 
   [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
+  /// Takes the data from the file of a form instead of the exchange. Call before the first `read`.
+  void read_from(Body& file, std::optional<Bytes> size) {
+    file_ = &file;
+    size_ = size;
+  }
   /// Returns the number of decoded bytes that have been read.
   [[nodiscard]] Bytes bytes_read() const { return bytes_read_; }
 
@@ -56,6 +61,7 @@ class Payload final : public Body {
 
   World& world_;
   http::Exchange& exchange_;
+  Body* file_ = nullptr;
   std::optional<ChunkDecoder> chunk_decoder_;
   std::optional<Bytes> size_;
   Bytes bytes_read_ = 0;

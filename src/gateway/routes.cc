@@ -7,6 +7,9 @@
 #include "gateway/call.h"
 #include "gateway/tag_calls.h"
 #include "gateway/version_calls.h"
+#include "gateway/web_calls.h"
+#include "objects/cors.h"
+#include "objects/policy.h"
 
 namespace godwit::gateway {
 namespace {
@@ -27,9 +30,25 @@ constexpr std::string_view kCommonParameters = "AWSAccessKeyId Expires Signature
 /// The first route whose selector is in the query wins, or else the route without a selector.
 constexpr std::array kRoutes = std::to_array<Route>({
     {"ListBuckets", "GET", Level::service, "", iam("ListAllMyBuckets"), list_buckets},
-    {"CreateBucket", "PUT", Level::bucket, "", iam("CreateBucket"), create_bucket},
+    {"CreateBucket", "PUT", Level::bucket, "", iam("CreateBucket"), create_bucket_with_acl},
     {"HeadBucket", "HEAD", Level::bucket, "", {"ListBucket", Right::any}, head_bucket},
     {"DeleteBucket", "DELETE", Level::bucket, "", iam("DeleteBucket"), delete_bucket},
+    {"PutBucketCors", "PUT", Level::bucket, "cors", iam("PutBucketCORS"),
+     setting_call<kCorsSetting>},
+    {"GetBucketCors", "GET", Level::bucket, "cors", iam("GetBucketCORS"),
+     setting_call<kCorsSetting>},
+    {"DeleteBucketCors", "DELETE", Level::bucket, "cors", iam("PutBucketCORS"),
+     setting_call<kCorsSetting>},
+    {"PutBucketPolicy", "PUT", Level::bucket, "policy", iam("PutBucketPolicy"), put_policy},
+    {"GetBucketPolicy", "GET", Level::bucket, "policy", iam("GetBucketPolicy"), get_policy},
+    {"DeleteBucketPolicy", "DELETE", Level::bucket, "policy", iam("DeleteBucketPolicy"),
+     setting_call<kPolicySetting>},
+    {"GetBucketPolicyStatus", "GET", Level::bucket, "policyStatus", iam("GetBucketPolicyStatus"),
+     get_policy_status},
+    {"PutBucketAcl", "PUT", Level::bucket, "acl", iam("PutBucketAcl"), put_bucket_acl},
+    {"GetBucketAcl", "GET", Level::bucket, "acl", iam("GetBucketAcl"), get_bucket_acl},
+    {"PutObjectAcl", "PUT", Level::object, "acl", iam("PutObjectAcl"), put_object_acl, "versionId"},
+    {"GetObjectAcl", "GET", Level::object, "acl", iam("GetObjectAcl"), get_object_acl, "versionId"},
     {"GetBucketLocation", "GET", Level::bucket, "location", iam("GetBucketLocation"), get_location},
     {"GetBucketVersioning", "GET", Level::bucket, "versioning", iam("GetBucketVersioning"),
      get_versioning},
@@ -91,7 +110,6 @@ struct UnsupportedHeader {
   std::string_view allowed_values = {};  ///< values to accept anyway, separated by spaces
 };
 constexpr std::array kUnsupportedHeaders = std::to_array<UnsupportedHeader>({
-    {"x-amz-acl", "private bucket-owner-full-control"},
     {"x-amz-storage-class", "STANDARD"},
     {"x-amz-bucket-object-lock-enabled", "false False true True"},
     {"x-amz-copy-source-server-side-"},

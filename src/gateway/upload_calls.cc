@@ -125,9 +125,7 @@ void add_uploads(XmlWriter& xml, const Request& request, const PageQuery& query,
 
 Reply create_upload(const Call& call) {
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
-  WriteOptions options;
-  GODWIT_CO_TRY(options.metadata, metadata_of(call.request));
-  GODWIT_CO_TRY(options.history, co_await requested_lock(call, object));
+  GODWIT_CO_TRY(const WriteOptions options, co_await new_object_options(call, object));
   GODWIT_CO_TRY(const std::string id,
                 co_await call.uploads.create(object.bucket, object.key, options));
   XmlWriter xml("InitiateMultipartUploadResult");

@@ -5,8 +5,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/checksum.h"
 #include "base/integer.h"
+#include "objects/acl.h"
+#include "objects/cors.h"
 #include "objects/lifecycle.h"
+#include "objects/policy.h"
 #include "store/objects.h"
 
 namespace godwit::objects {
@@ -46,6 +50,42 @@ Result<BucketSettings> BucketSettings::parse(std::string_view record) {
   }
   settings.fields = std::move(fields);
   return settings;
+}
+
+std::string grant_mac(const std::string& cluster_secret, const std::string& bucket,
+                      const std::string& field, const std::string& value) {
+  if (cluster_secret.empty()) return "";
+  const std::string message = fmt::format("grant {} {} {}", bucket, field, value);
+  return to_hex(hmac_sha256(as_bytes(cluster_secret), as_bytes(message)));
+}
+
+S3Result<void> check_can_grant(const std::string& cluster_secret) {
+  if (!cluster_secret.empty()) return {};
+  return refuse(kNotImplemented,
+                "policies and public ACLs need cluster_secret in [node] of the server's config");
+}
+
+bool BucketSettings::is_public() const {
+  return acl != Acl::owner_only || (policy && policy->is_public());
+}
+
+void BucketSettings::load_access(const std::string& bucket, const std::string& cluster_secret) {
+  const auto value = [&](const std::string& field) {
+    return fields.contains(field) ? fields.at(field) : "";
+  };
+  const auto verified = [&](const std::string& field) {
+    const std::string mac = grant_mac(cluster_secret, bucket, field, value(field));
+    return is_same_secret(value(field + "_mac"), mac) ? value(field) : "";
+  };
+  if (auto parsed = CorsRules::parse(value(kCorsSetting.field))) {
+    cors = std::make_shared<CorsRules>(*std::move(parsed));
+  }
+  if (auto parsed = BucketPolicy::parse(verified(kPolicySetting.field), bucket)) {
+    policy = std::make_shared<BucketPolicy>(*std::move(parsed));
+  }
+  is_policy_unreadable = !policy && fields.contains(kPolicySetting.field);
+  acl = parse_canned_acl(verified(kAclSetting.field)).value_or(Acl::owner_only);
+  has_public_objects = value("has_public_objects") == "1";
 }
 
 S3Result<std::string> Bucket::key_of(const std::string& key) const {

@@ -26,7 +26,20 @@ struct BucketSetting {
   S3Code missing;     ///< the error for reading the setting of a bucket that has none
   /// Validates a client's document, and returns the text to store. XML has no declaration.
   S3Result<std::string> (*normalize)(std::string_view document, const std::string& bucket);
+  bool grants_access = false;  ///< if true, the field FIELD_mac holds the text's `grant_mac`
 };
+
+/// Authenticates a value that grants access to a bucket, so that a value planted in a store grants
+/// nothing. Returns "", which never verifies, without a cluster secret.
+[[nodiscard]] std::string grant_mac(const std::string& cluster_secret, const std::string& bucket,
+                                    const std::string& field, const std::string& value);
+/// Fails with NotImplemented without a cluster secret.
+[[nodiscard]] S3Result<void> check_can_grant(const std::string& cluster_secret);
+
+/// A canned ACL (acl.h). `owner_only` is S3's "private".
+enum class Acl : std::uint8_t { owner_only, public_read, public_read_write };
+struct BucketPolicy;
+struct CorsRules;
 
 /// The parsed system record of a bucket. A bucket without a record has the default settings.
 struct BucketSettings {
@@ -34,6 +47,18 @@ struct BucketSettings {
   Quota quota;
   std::shared_ptr<const Lifecycle> lifecycle;  ///< null without valid rules
   Fields fields;                               ///< the whole record
+  std::shared_ptr<const CorsRules> cors = {};
+  std::shared_ptr<const BucketPolicy> policy = {};
+  bool is_policy_unreadable = false;  ///< the policy is malformed or not authentic, and denies all
+  Acl acl = Acl::owner_only;
+  bool has_public_objects = false;  ///< some object has had a public ACL
+
+  /// Returns true if the bucket's policy or ACL allows something to everyone.
+  [[nodiscard]] bool is_public() const;
+  /// Returns false if every unsigned request can be rejected without I/O.
+  [[nodiscard]] bool admits_anonymous() const { return has_public_objects || is_public(); }
+  /// Sets `cors`, `policy` and the ACL members from `fields`, verifying those that grant access.
+  void load_access(const std::string& bucket, const std::string& cluster_secret);
 
   /// Errors: corrupted.
   [[nodiscard]] static Result<BucketSettings> parse(std::string_view record);

@@ -73,6 +73,17 @@ std::shared_ptr<BucketState> Buckets::state_of(const std::string& name) {
   return state;
 }
 
+Result<std::shared_ptr<BucketState>> Buckets::current_state(const std::string& name,
+                                                            const RecordFolder& records) {
+  std::shared_ptr<BucketState> state = state_of(name);
+  if (state->settings && state->generation == records.generation()) return state;
+  GODWIT_TRY(BucketInfo described, describe(name));
+  state->settings = std::make_shared<BucketSettings>(std::move(described.settings));
+  state->generation = records.generation();
+  if (records.values().contains(name)) state->exists_until = {};
+  return state;
+}
+
 Result<BucketInfo> Buckets::describe(const std::string& name) const {
   BucketInfo info{.name = name,
                   .location = config_.location_of(name),
@@ -82,6 +93,7 @@ Result<BucketInfo> Buckets::describe(const std::string& name) const {
   const RecordFolder::Values& values = records->second.values();
   if (const auto record = values.find(name); record != values.end()) {
     GODWIT_TRY(info.settings, BucketSettings::parse(record->second));
+    info.settings.load_access(name, config_.cluster_secret);
   }
   return info;
 }
@@ -117,14 +129,18 @@ S3Task<Bucket> Buckets::find(const std::string& name, const std::string& request
   if (!config_.buckets.contains(name) && !records.values().contains(name)) {
     GODWIT_CO_CHECK(co_await check_folder(name, bucket));
   }
-  bucket.state = state_of(name);
-  if (!bucket.state->settings || bucket.state->generation != records.generation()) {
-    GODWIT_CO_TRY(BucketInfo described, describe(name));
-    bucket.state->settings = std::make_shared<BucketSettings>(std::move(described.settings));
-    bucket.state->generation = records.generation();
-    if (records.values().contains(name)) bucket.state->exists_until = {};
-  }
+  GODWIT_CO_TRY(bucket.state, current_state(name, records));
   co_return bucket;
+}
+
+S3Task<std::shared_ptr<const BucketSettings>> Buckets::settings(const std::string& name) {
+  const auto found = records_.find(config_.location_of(name).group);
+  if (found == records_.end() || name.empty()) co_return nullptr;
+  RecordFolder& records = found->second;
+  if (!records.is_loaded()) GODWIT_CO_CHECK(co_await records.wait_until_loaded());
+  if (!records.values().contains(name)) co_return nullptr;
+  GODWIT_CO_TRY(const auto state, current_state(name, records));
+  co_return state->settings;
 }
 
 S3Task<std::vector<BucketInfo>> Buckets::all(const std::string& request_id) {
@@ -245,11 +261,17 @@ S3Task<void> Buckets::set(const std::string& name, const std::string& request_id
                           BucketSetting setting, std::optional<std::string_view> document) {
   std::string text;
   if (document) {
+    if (setting.grants_access) GODWIT_CO_CHECK(check_can_grant(config_.cluster_secret));
     GODWIT_CO_TRY(text, setting.normalize(*document, name));
   }
   co_return co_await edit(name, request_id, [&](Fields& fields) {
-    fields.erase(setting.field);
-    if (document) fields[setting.field] = text;
+    const std::string field = setting.field;
+    fields.erase(field);
+    fields.erase(field + "_mac");
+    if (!document) return;
+    fields[field] = text;
+    if (setting.grants_access)
+      fields[field + "_mac"] = grant_mac(config_.cluster_secret, name, field, text);
   });
 }
 

@@ -40,6 +40,9 @@ class Buckets {
 
   /// Resolves a bucket name, usually without I/O. Errors: NoSuchBucket.
   [[nodiscard]] S3Task<Bucket> find(const std::string& name, const std::string& request_id);
+  /// Returns this node's copy of a bucket's settings, or null if the bucket has no record or its
+  /// group is not open. Waits for the first copy, and does no other I/O.
+  [[nodiscard]] S3Task<std::shared_ptr<const BucketSettings>> settings(const std::string& name);
   /// Returns true if the bucket is configured, or if `find` has found it. Does no I/O.
   [[nodiscard]] bool is_known(const std::string& name) const;
   /// Lists all buckets by name, without their usage.
@@ -79,6 +82,9 @@ class Buckets {
   [[nodiscard]] S3Task<void> check_folder(const std::string& name, const Bucket& bucket);
   [[nodiscard]] Result<BucketInfo> describe(const std::string& name) const;
   [[nodiscard]] std::shared_ptr<BucketState> state_of(const std::string& name);
+  /// Returns the bucket's state, with the settings that `records` now holds.
+  [[nodiscard]] Result<std::shared_ptr<BucketState>> current_state(const std::string& name,
+                                                                   const RecordFolder& records);
 
   World& world_;
   const Config& config_;

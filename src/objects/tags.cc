@@ -28,14 +28,16 @@ std::string tag_record_key(const Object& object, const group::ReadResult& read) 
   return ChangedTags::record_key(object.key, version_of(read).written);
 }
 
-/// Returns true if the version that the tag record `record_key` describes does not exist.
+/// Returns true if the version that the tag record `record_key` describes does not exist. The key
+/// has a suffix if the record holds an ACL.
 Task<bool> is_orphaned_tag_record(const Bucket& whole_group, const std::string& record_key) {
   GODWIT_CO_TRY(const auto value, co_await whole_group.read_record(record_key));
   if (!value) co_return false;
   GODWIT_CO_TRY(const ChangedTags record, ChangedTags::decode(*value));
   const Object object{whole_group, record.key, record.version_id};
   GODWIT_CO_TRY(const auto listed, co_await find_version(object));
-  if (listed && ChangedTags::record_key(object.key, listed->version.written) == record_key) {
+  if (listed &&
+      record_key.starts_with(ChangedTags::record_key(object.key, listed->version.written))) {
     co_return false;
   }
   // A listing costs no store request, but can lag after a failover.
@@ -43,7 +45,7 @@ Task<bool> is_orphaned_tag_record(const Bucket& whole_group, const std::string& 
   const Result<group::ReadResult> read = co_await object.head(context);
   if (replica::is_not_found(read)) co_return true;
   if (!read) co_return std::unexpected(read.error());
-  co_return tag_record_key(object, *read) != record_key;
+  co_return !record_key.starts_with(tag_record_key(object, *read));
 }
 
 }  // namespace
@@ -108,7 +110,7 @@ Task<Tags> local_tags_of(const Object& object, const group::ReadResult& read) {
   const std::string key = tag_record_key(object, read);
   const auto records = co_await object.bucket.group->local_view().records(context, key);
   if (!records) co_return co_await tags_of(object, read);
-  if (records->empty()) co_return read.object.info.metadata.tags;
+  if (records->empty() || records->front().key != key) co_return read.object.info.metadata.tags;
   GODWIT_CO_TRY(ChangedTags record, ChangedTags::decode(records->front().value));
   co_return std::move(record.tags);
 }

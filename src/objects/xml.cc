@@ -49,8 +49,9 @@ void write_content(XmlWriter& xml, const XmlElement& element) {
 
 XmlWriter::XmlWriter(std::string_view root) : open_{root} {
   text_.append("<").append(root);
-  // Clients recognize an error only if the root element has no namespace.
-  text_ += root == "Error" ? ">" : " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">";
+  // Clients recognize these two documents only without a namespace.
+  const bool is_plain = root == "Error" || root == "PostResponse";
+  text_ += is_plain ? ">" : " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">";
 }
 
 XmlWriter& XmlWriter::open(std::string_view name) {

@@ -20,7 +20,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const Route* route = find_route(*request).value_or(nullptr)) {
     must(request->bucket.empty() == (route->handler == &list_buckets));
     const bool only_reads = head.method == "GET" || head.method == "HEAD";
-    must(only_reads || route->right == Right::write || route->right == Right::remove);
+    const Right right = route->action.right;
+    must(only_reads || right == Right::write || right == Right::remove || right == Right::own);
   }
   const ObjectInfo object{
       .size = 10, .etag = "e", .metadata = metadata_of(*request).value_or(Metadata())};

@@ -1,0 +1,297 @@
+#include "objects/policy.h"
+
+#include <fmt/format.h>
+
+#include <nlohmann/json.hpp>
+
+#include "base/text.h"
+#include "objects/wildcard.h"
+
+namespace godwit::objects {
+namespace {
+
+using nlohmann::json;
+
+constexpr Bytes kMaxPolicySize = 20 * kKiB;
+constexpr std::string_view kResourceArn = "arn:aws:s3:::";
+constexpr std::string_view kUserArn = "arn:aws:iam:::user/";
+
+std::unexpected<S3Error> bad_policy(std::string_view element, std::string_view problem) {
+  return refuse(kMalformedPolicy, fmt::format("'{}' {}", element.substr(0, 100), problem));
+}
+
+/// Returns true if the resource of an action is an object, and false if it is the bucket.
+bool is_object_action(std::string_view name) {
+  return !name.contains("Bucket") && !name.ends_with("Configuration");
+}
+
+/// Returns true if `s3:ExistingObjectTag` applies to an action.
+bool sees_object_tags(std::string_view name) {
+  return name.starts_with("GetObject") || (is_object_action(name) && name.ends_with("Tagging"));
+}
+
+/// Parses JSON. Rejects duplicate members, because one of them would be ignored.
+S3Result<json> parse_policy_json(std::string_view text) {
+  std::vector<std::set<std::string>> open_objects;
+  std::optional<std::string> duplicate;
+  const auto watch = [&](int /*depth*/, json::parse_event_t event, const json& value) {
+    if (event == json::parse_event_t::object_start) open_objects.emplace_back();
+    if (event == json::parse_event_t::object_end) open_objects.pop_back();
+    if (event == json::parse_event_t::key &&
+        !open_objects.back().insert(value.get<std::string>()).second) {
+      duplicate = value.get<std::string>();
+    }
+    return true;
+  };
+  json document = json::parse(text, watch, /*allow_exceptions=*/false);
+  if (document.is_discarded()) return bad_policy("Policy", "is not valid JSON");
+  if (duplicate) return bad_policy(*duplicate, "occurs twice");
+  return S3Result<json>(std::in_place, std::move(document));
+}
+
+/// Checks the members of the object `name`. Both lists are separated by spaces.
+S3Result<void> expect_members(const json& object, std::string_view name, std::string_view required,
+                              std::string_view optional) {
+  if (!object.is_object()) return bad_policy(name, "must be a JSON object");
+  for (const auto& member : object.items()) {
+    const auto is_in = [&](std::string_view list) {
+      return std::ranges::count(split(list, ' '), member.key()) > 0;
+    };
+    if (!is_in(required) && !is_in(optional)) {
+      return bad_policy(member.key(), fmt::format("is not supported in '{}'", name));
+    }
+  }
+  for (const std::string_view member : split(required, ' ')) {
+    if (!object.contains(member))
+      return bad_policy(member, fmt::format("is missing in '{}'", name));
+  }
+  return {};
+}
+
+/// Reads a member that is a string or a list of strings. REQUIRES: the member exists.
+S3Result<std::vector<std::string>> policy_strings(const json& object, const std::string& name) {
+  const json& member = object.at(name);
+  const auto is_string = [](const json& item) { return item.is_string(); };
+  // Iterating over a string yields the string itself.
+  if (member.empty() || member.is_object() || !std::ranges::all_of(member, is_string)) {
+    return bad_policy(name, "must be a string or a list of strings");
+  }
+  std::vector<std::string> values;
+  for (const json& item : member) {
+    values.push_back(item.get<std::string>());
+    if (values.back().contains("${"))
+      return bad_policy(values.back(), "has a variable, which is not supported");
+  }
+  return values;
+}
+
+S3Result<void> check_policy_pattern(std::string_view pattern) {
+  if (is_wildcard_pattern(pattern) && !pattern.contains('?')) return {};
+  return bad_policy(pattern, "may have at most one '*' and no '?'");
+}
+
+S3Result<void> add_principals(const json& principal, PolicyStatement& statement) {
+  if (principal == "*") {
+    statement.principals.emplace("*");
+    return {};
+  }
+  GODWIT_CHECK(expect_members(principal, "Principal", "AWS", ""));
+  GODWIT_TRY(const auto names, policy_strings(principal, "AWS"));
+  for (const std::string& name : names) {
+    const std::string id = name.starts_with(kUserArn) ? name.substr(kUserArn.size()) : "";
+    if (name != "*" && (id.empty() || id.find_first_of("*?(") != std::string::npos)) {
+      return bad_policy(name, fmt::format("is not a Principal: write * or {}KEY_ID", kUserArn));
+    }
+    statement.principals.insert(name == "*" ? name : id);
+  }
+  return {};
+}
+
+/// Adds the actions that `pattern` names. REQUIRES: the effect and the principals are set.
+S3Result<void> add_actions(const std::string& pattern, PolicyStatement& statement) {
+  GODWIT_CHECK(check_policy_pattern(pattern));
+  const bool is_deny = statement.effect == PolicyEffect::deny;
+  const bool is_public = !is_deny && statement.principals.contains("*");
+  const auto matches = [lowered = lower(pattern)](std::string_view name) {
+    return matches_wildcard(lowered, "s3:" + lower(name));
+  };
+  std::set<std::string_view> names;
+  for (const Action& action : kActions) {
+    // Everyone could otherwise take over a bucket whose policy allows "s3:*".
+    if (is_public && (action.right == Right::own || action.name == "DeleteBucket")) continue;
+    if (action.name == "ListAllMyBuckets") continue;
+    if (matches(action.name)) names.insert(action.name);
+    if (action.version_name.empty()) continue;
+    // A key's right covers both actions, so adding "?versionId" must not evade a Deny.
+    if (matches(action.version_name) || (is_deny && matches(action.name)))
+      names.insert(action.version_name);
+  }
+  if (names.empty()) {
+    return bad_policy(pattern, is_public ? "is not an Action that can be allowed to everyone"
+                                         : "is not a supported Action");
+  }
+  statement.actions.merge(names);
+  return {};
+}
+
+/// REQUIRES: the actions are set.
+S3Result<void> add_resources(const std::vector<std::string>& arns, const std::string& bucket,
+                             PolicyStatement& statement) {
+  bool has_bucket = false;
+  bool has_objects = false;
+  for (const std::string& arn : arns) {
+    GODWIT_CHECK(check_policy_pattern(arn));
+    const std::string pattern =
+        arn.starts_with(kResourceArn) ? arn.substr(kResourceArn.size()) : "";
+    if (!matches_wildcard(pattern.substr(0, pattern.find('/')), bucket)) {
+      return bad_policy(arn, fmt::format("is not a Resource in {}{}", kResourceArn, bucket));
+    }
+    has_bucket = has_bucket || !pattern.contains('/');
+    has_objects = has_objects || pattern != bucket;
+    statement.resources.push_back(pattern);
+  }
+  const auto applies = [&](std::string_view name) {
+    return is_object_action(name) ? has_objects : has_bucket;
+  };
+  if (std::ranges::any_of(statement.actions, applies)) return {};
+  return bad_policy("Action", "does not apply to any Resource of its statement");
+}
+
+/// Parses the operator and the key of a condition, and checks that `statement` can have it.
+S3Result<PolicyCondition> parse_condition(std::string_view operation, const std::string& key,
+                                          const PolicyStatement& statement) {
+  PolicyCondition condition;
+  condition.has_wildcards = operation.ends_with("Like");
+  condition.is_negated = operation.contains("Not");
+  if (key.starts_with("s3:ExistingObjectTag/")) condition.tags = &PolicyTags::existing;
+  if (key.starts_with("s3:RequestObjectTag/")) condition.tags = &PolicyTags::requested;
+  if (condition.tags != nullptr) {
+    if (condition.is_negated || statement.effect == PolicyEffect::deny) {
+      return bad_policy(key, "is supported only in an Allow, with StringEquals or StringLike");
+    }
+    condition.tag = key.substr(key.find('/') + 1);
+  } else if (key != "s3:prefix") {
+    return bad_policy(key, "is not a supported condition key");
+  }
+  const auto applies = [&](std::string_view action) {
+    if (condition.tags == nullptr) return action.starts_with("ListBucket");
+    return condition.tags == &PolicyTags::existing ? sees_object_tags(action)
+                                                   : action == "PutObject";
+  };
+  if (std::ranges::any_of(statement.actions, applies)) return condition;
+  return bad_policy(key, "does not apply to any Action of its statement");
+}
+
+S3Result<void> add_conditions(const json& conditions, PolicyStatement& statement) {
+  GODWIT_CHECK(expect_members(conditions, "Condition", "",
+                              "StringEquals StringNotEquals StringLike StringNotLike"));
+  for (const auto& block : conditions.items()) {
+    if (!block.value().is_object()) return bad_policy(block.key(), "must be a JSON object");
+    for (const auto& member : block.value().items()) {
+      GODWIT_TRY(PolicyCondition condition, parse_condition(block.key(), member.key(), statement));
+      GODWIT_TRY(condition.values, policy_strings(block.value(), member.key()));
+      for (const std::string& value : condition.values) {
+        if (condition.has_wildcards) GODWIT_CHECK(check_policy_pattern(value));
+      }
+      statement.conditions.push_back(std::move(condition));
+    }
+  }
+  return {};
+}
+
+S3Result<PolicyStatement> parse_statement(const json& object, const std::string& bucket) {
+  GODWIT_CHECK(
+      expect_members(object, "Statement", "Effect Principal Action Resource", "Sid Condition"));
+  const json& effect = object.at("Effect");
+  if (effect != "Allow" && effect != "Deny") return bad_policy("Effect", "must be Allow or Deny");
+  PolicyStatement statement;
+  statement.effect = effect == "Allow" ? PolicyEffect::allow : PolicyEffect::deny;
+  GODWIT_CHECK(add_principals(object.at("Principal"), statement));
+  GODWIT_TRY(const auto actions, policy_strings(object, "Action"));
+  for (const std::string& pattern : actions) GODWIT_CHECK(add_actions(pattern, statement));
+  GODWIT_TRY(const auto resources, policy_strings(object, "Resource"));
+  GODWIT_CHECK(add_resources(resources, bucket, statement));
+  if (object.contains("Condition")) GODWIT_CHECK(add_conditions(object.at("Condition"), statement));
+  return statement;
+}
+
+bool has_value(const PolicyCondition& condition, std::string_view value) {
+  return condition.has_wildcards ? matches_any_wildcard(condition.values, value)
+                                 : std::ranges::count(condition.values, value) > 0;
+}
+
+bool is_about(const PolicyStatement& statement, std::string_view principal, Action action) {
+  return statement.actions.contains(action.name) &&
+         (statement.principals.contains("*") || statement.principals.contains(principal));
+}
+
+}  // namespace
+
+S3Result<BucketPolicy> BucketPolicy::parse(std::string_view text, const std::string& bucket_name) {
+  if (text.size() > kMaxPolicySize) return bad_policy("Policy", "exceeds 20 KiB");
+  GODWIT_TRY(const json document, parse_policy_json(text));
+  GODWIT_CHECK(expect_members(document, "Policy", "Statement", "Version Id"));
+  const auto version = document.find("Version");
+  if (version != document.end() && *version != "2012-10-17" && *version != "2008-10-17") {
+    return bad_policy("Version", "must be 2012-10-17");
+  }
+  BucketPolicy policy{bucket_name};
+  const json& listed = document.at("Statement");
+  if (!listed.is_array()) {
+    GODWIT_TRY(policy.statements.emplace_back(), parse_statement(listed, bucket_name));
+    return policy;
+  }
+  for (const json& statement : listed) {
+    GODWIT_TRY(policy.statements.emplace_back(), parse_statement(statement, bucket_name));
+  }
+  return policy;
+}
+
+PolicyEffect BucketPolicy::evaluate(std::string_view principal, Action action, std::string_view key,
+                                    const PolicyTags& tags) const {
+  const std::string resource =
+      is_object_action(action.name) ? fmt::format("{}/{}", bucket, key) : bucket;
+  const auto is_met = [&](const PolicyCondition& condition) {
+    if (condition.tags == nullptr)
+      return (action.right == Right::list && has_value(condition, key)) != condition.is_negated;
+    const Tags& known = tags.*condition.tags;
+    return known.contains(condition.tag) && has_value(condition, known.at(condition.tag));
+  };
+  PolicyEffect effect = PolicyEffect::none;
+  for (const PolicyStatement& statement : statements) {
+    if (is_about(statement, principal, action) &&
+        matches_any_wildcard(statement.resources, resource) &&
+        std::ranges::all_of(statement.conditions, is_met)) {
+      effect = std::max(effect, statement.effect);
+    }
+  }
+  return effect;
+}
+
+bool BucketPolicy::needs_object_tags(std::string_view principal, Action action) const {
+  const auto needs_tags = [&](const PolicyStatement& statement) {
+    return is_about(statement, principal, action) &&
+           std::ranges::count(statement.conditions, &PolicyTags::existing, &PolicyCondition::tags) >
+               0;
+  };
+  return sees_object_tags(action.name) && std::ranges::any_of(statements, needs_tags);
+}
+
+bool BucketPolicy::allows_somewhere(std::string_view principal, Action action) const {
+  return std::ranges::any_of(statements, [&](const PolicyStatement& statement) {
+    return statement.effect == PolicyEffect::allow && is_about(statement, principal, action);
+  });
+}
+
+bool BucketPolicy::is_public() const {
+  return std::ranges::any_of(statements, [](const PolicyStatement& statement) {
+    return statement.effect == PolicyEffect::allow && statement.principals.contains("*");
+  });
+}
+
+S3Result<std::string> normalize_policy(std::string_view text, const std::string& bucket) {
+  GODWIT_CHECK(BucketPolicy::parse(text, bucket));
+  return std::string(text);
+}
+
+}  // namespace godwit::objects

@@ -1,0 +1,69 @@
+#pragma once
+
+#include <set>
+#include <string>
+#include <vector>
+
+#include "objects/action.h"
+#include "objects/tags.h"
+
+/// Bucket policies: the subset of the IAM policy language in docs/guides/s3-web.md.
+/// All functions are pure.
+namespace godwit::objects {
+
+inline constexpr S3Code kMalformedPolicy{400, "MalformedPolicy"};
+
+enum class PolicyEffect : std::uint8_t { none, allow, deny };
+
+/// The tags that conditions can test. A condition on a tag can only add access, so it is safe to
+/// evaluate a policy without them.
+struct PolicyTags {
+  Tags existing = {};
+  Tags requested = {};
+};
+
+/// A condition on a tag, or on the prefix of a listing.
+struct PolicyCondition {
+  Tags PolicyTags::* tags = nullptr;  ///< null for the prefix
+  std::string tag;
+  std::vector<std::string> values;
+  bool has_wildcards = false;
+  bool is_negated = false;
+};
+
+struct PolicyStatement {
+  PolicyEffect effect = PolicyEffect::deny;
+  std::set<std::string, std::less<>> principals;  ///< access key IDs, or "*" for everyone
+  std::set<std::string_view> actions;             ///< names from `kActions`
+  std::vector<std::string> resources;             ///< patterns for BUCKET or BUCKET/KEY
+  std::vector<PolicyCondition> conditions;
+};
+
+struct BucketPolicy {
+  std::string bucket;
+  std::vector<PolicyStatement> statements = {};
+
+  /// Errors: MalformedPolicy, naming the element that is invalid or would not be enforced.
+  [[nodiscard]] static S3Result<BucketPolicy> parse(std::string_view text,
+                                                    const std::string& bucket_name);
+
+  /// Returns the policy's decision, in which a Deny overrides every Allow. `key` is the object, or
+  /// the prefix of a listing.
+  [[nodiscard]] PolicyEffect evaluate(std::string_view principal, Action action,
+                                      std::string_view key, const PolicyTags& tags = {}) const;
+  /// Returns true if the decision can depend on `PolicyTags::existing`.
+  [[nodiscard]] bool needs_object_tags(std::string_view principal, Action action) const;
+  /// Returns true if a statement allows `principal` the action on any resource.
+  [[nodiscard]] bool allows_somewhere(std::string_view principal, Action action) const;
+  /// Returns true if a statement allows something to everyone.
+  [[nodiscard]] bool is_public() const;
+};
+
+[[nodiscard]] S3Result<std::string> normalize_policy(std::string_view text,
+                                                     const std::string& bucket);
+inline constexpr BucketSetting kPolicySetting{.field = "policy",
+                                              .missing = {404, "NoSuchBucketPolicy"},
+                                              .normalize = normalize_policy,
+                                              .grants_access = true};
+
+}  // namespace godwit::objects
