@@ -72,6 +72,8 @@ struct ObjectInfo {
   std::optional<Bytes> part_size;
   /// Identifies the version in a bucket with S3 versioning, and is otherwise empty. Opaque.
   std::string label = {};
+  /// The checksums and part sizes that an S3 client has stored with the object. Opaque.
+  std::string attributes = {};
 };
 
 }  // namespace godwit

@@ -50,6 +50,8 @@ struct WriteOptions {
   std::string request_id = {};
   /// Reserved for the S3 gateway, which passes version IDs and object locks here. Leave it empty.
   std::string history = {};
+  /// Becomes ObjectInfo::attributes. Leave empty, or copy from an object with the same data.
+  std::string attributes = {};
 };
 
 struct ReadOptions {

@@ -8,7 +8,7 @@ namespace godwit {
 
 namespace catalog {
 BOOST_DESCRIBE_STRUCT(Dot, (), (replica, counter))
-BOOST_DESCRIBE_STRUCT(Content, (), (etag, is_rebuilt, checksum, value, region, replaced))
+BOOST_DESCRIBE_STRUCT(Content, (), (etag, is_rebuilt, attributes, value, region, replaced))
 }  // namespace catalog
 
 template <>

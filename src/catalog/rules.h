@@ -62,9 +62,9 @@ inline constexpr std::uint32_t kFirstEpoch = 1;
 
 /// The attributes of a version that travel with it, so that all replicas report the same values.
 struct Content {
-  std::string etag = {};      ///< the ETag at the store that accepted the write; empty if unknown
-  bool is_rebuilt = false;    ///< read from a store's copy, because a catalog was lost
-  std::string checksum = {};  ///< the client's checksum of the object; empty if there is none
+  std::string etag = {};        ///< the ETag at the store that accepted the write; empty if unknown
+  bool is_rebuilt = false;      ///< read from a store's copy, because a catalog was lost
+  std::string attributes = {};  ///< encoded transfer::Attributes, such as the client's checksum
 
   // Only system records have the following fields, from which any replica can write the object.
   std::string value = {};

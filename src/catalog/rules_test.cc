@@ -145,7 +145,7 @@ TEST(Contents, converge_on_the_description_of_the_writer) {
 
 TEST(Rows, preserve_contents) {
   for (const Content& content :
-       {Content{.etag = "e"}, Content{.etag = "f", .checksum = "c", .value = "v"}}) {
+       {Content{.etag = "e"}, Content{.etag = "f", .attributes = "c", .value = "v"}}) {
     const Entry entry{.record = described_by(content), .position = 5, .stored = {1, "e"}};
     EXPECT_EQ(*decode_entry(encode(entry))->record.versions.at(0).content, content);
     EXPECT_EQ(*decode_intent(encode(Intent{.change = entry.record}))->change.versions.at(0).content,

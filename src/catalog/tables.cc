@@ -114,6 +114,16 @@ const Intent& CatalogTables::open(RowBatch& changes, const std::string& key, Int
   return intents_[key] = std::move(intent);
 }
 
+void CatalogTables::amend(const std::string& key, std::string attributes) {
+  const auto intent = intents_.find(key);
+  if (intent == intents_.end() || intent->second.change.versions.empty()) return;
+  SharedContent& shared = intent->second.change.versions.front().content;
+  Content content = shared ? *shared : Content();
+  content.attributes = std::move(attributes);
+  shared = std::make_shared<const Content>(std::move(content));
+  pending_.push_back(pending_of(intent->second));
+}
+
 Result<void> CatalogTables::finish(RowBatch& changes, const std::string& key,
                                    const std::optional<StoredObject>& stored) {
   auto ended = intents_.extract(key);
@@ -259,7 +269,8 @@ Result<FeedPage> CatalogTables::page(FeedPosition after, std::size_t limit) cons
     if (values >= kMaxPageValues) return page;
     GODWIT_TRY(Entry entry, find(none, row.value));
     for (const Version& version : entry.record.versions) {
-      if (version.content) values += version.content->value.size();
+      if (!version.content) continue;
+      values += version.content->value.size() + version.content->attributes.size();
     }
     page.end = number_of(row.key);
     page.offers.push_back({row.value, std::move(entry.record), page.end, std::move(entry.stored)});

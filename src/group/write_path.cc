@@ -294,7 +294,8 @@ Task<replica::Written> WritePath::attempt(const Context& context, const Member& 
                                     .keeps_replaced = write.keeps_replaced,
                                     .guard = write.guard,
                                     .is_pushed = is_pushed,
-                                    .history = history};
+                                    .history = history,
+                                    .attributes = options.attributes};
   co_return co_await to.replica->put(context, write.key, request);
 }
 

@@ -59,6 +59,7 @@ struct Config {
   std::string new_buckets_in = {};
   std::string keys_in = {};         ///< the group that stores the run-time access keys
   std::string cluster_secret = {};  ///< never printed; empty disables run-time access keys
+  bool signature_v2 = false;        ///< accept Signature Version 2 in the Authorization header
 
   /// Returns true if `group` holds buckets or access keys.
   [[nodiscard]] bool uses(const std::string& group) const;

@@ -27,7 +27,7 @@ GODWIT_MAP(Metadata, Metadata,
            (content_type, cache_control, content_disposition, content_encoding, content_language,
             expires, storage_class, user, tags));
 GODWIT_MAP_PART(ObjectInfo, ObjectInfo,
-                (key, size, etag, modified, metadata, parts, part_size, label),
+                (key, size, etag, modified, metadata, parts, part_size, label, attributes),
                 /*not sent:*/ (permissions));
 GODWIT_MAP_PART(ListEntry, ListEntry, (key, size, etag, modified, is_prefix, label),
                 /*not sent:*/ (changed));
@@ -40,7 +40,8 @@ GODWIT_MAP(KeyRequest, KeyRequest, (key));
 GODWIT_MAP(RemoteObjectInfo, RemoteObjectInfo, (info, etag_is_md5));
 
 GODWIT_MAP(catalog::Dot, Dot, (replica, counter));
-GODWIT_MAP(catalog::Content, Content, (etag, is_rebuilt, checksum, value, region, replaced, label));
+GODWIT_MAP(catalog::Content, Content,
+           (etag, is_rebuilt, attributes, value, region, replaced, label));
 GODWIT_MAP(catalog::Version, KeyVersion, (dot, time, epoch, content));
 GODWIT_MAP(catalog::Record, Record, (versions, context, hidden));
 GODWIT_MAP(catalog::StoredObject, StoredObject, (size, etag, gap, part_sizes));
@@ -80,7 +81,8 @@ GODWIT_MAP(primary::Heartbeat, Heartbeat,
 
 GODWIT_MAP(Version, Version, (epoch, time, region));
 GODWIT_MAP(Expected, Expected, (version));
-GODWIT_MAP_PART(WriteOptions, WriteOptions, (metadata, expected, mode, priority, history),
+GODWIT_MAP_PART(WriteOptions, WriteOptions,
+                (metadata, expected, mode, priority, history, attributes),
                 /*not sent:*/ (region, time, merge, timeout, receipt, request_id));
 GODWIT_MAP_PART(ReadOptions, ReadOptions, (at_least, from, range),
                 /*not sent:*/ (preference, region, max_bytes, timeout, request_id));
@@ -89,7 +91,8 @@ GODWIT_MAP_PART(MoveOptions, MoveOptions, (kind, to, dry_run, patience),
 GODWIT_MAP(Forwarded, Forwarded,
            (state, timeout, key, write, replaced, read, list, move, s3_etag, etag, deadline,
             keeps_replaced));
-GODWIT_MAP(transfer::UploadedPart, UploadedPart, (number, size, etag, token, modified));
+GODWIT_MAP_PART(transfer::UploadedPart, UploadedPart, (number, size, etag, token, modified),
+                /*not sent:*/ (attributes));
 GODWIT_MAP(transfer::Uploaded, Uploaded, (id, token, etag, parts));
 GODWIT_MAP(TargetAck, TargetAck, (target, ack));
 GODWIT_MAP(Receipt, Receipt, (version, etag, superseded, targets, label));

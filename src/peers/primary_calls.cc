@@ -9,6 +9,7 @@
 #include "peers/remote_store.h"
 #include "peers/wire.h"
 #include "replica/upload_state.h"
+#include "transfer/attributes.h"
 
 namespace godwit::peers {
 namespace {
@@ -33,12 +34,20 @@ struct ForwardedBody final : Body {
   Bytes bytes_read = 0;
 };
 
+/// Returns the kind of checksum that the sender could not know yet, which this node must compute.
+transfer::ChecksumKind awaited_checksum(const WriteOptions& options) {
+  const auto attributes = transfer::Attributes::decode(options.attributes);
+  return attributes.awaits_digest() ? attributes.kind : transfer::ChecksumKind::none;
+}
+
 /// Prepares the body of a put or of an upload completion. The result may refer to `uploaded`.
 Task<transfer::PrefetchedBody> receive_body(const std::string& name, const Forwarded& call,
-                                            ForwardedBody& bytes, transfer::Uploaded& uploaded,
-                                            http::ProtocolRange own) {
-  transfer::Incoming incoming{&bytes, bytes.exchange.body_size(), call.s3_etag, call.etag};
-  incoming.interrupt = [&exchange = bytes.exchange] { exchange.abort_body(); };
+                                            http::Exchange& exchange,
+                                            transfer::ChecksummedBody& bytes,
+                                            transfer::Uploaded& uploaded, http::ProtocolRange own) {
+  transfer::Incoming incoming{&bytes, exchange.body_size(), call.s3_etag, call.etag};
+  incoming.interrupt = [&exchange] { exchange.abort_body(); };
+  incoming.digest = [&bytes] { return bytes.digest(); };
   if (name == "complete") {
     GODWIT_CO_TRY(const std::string text, co_await read_all(bytes, replica::kMaxUploadStateSize));
     GODWIT_CO_TRY(uploaded, decode<transfer::Uploaded>(text, own));
@@ -57,9 +66,10 @@ Task<std::string> serve_write(const Context& context, PrimaryReplica& group,
                            .replaced = call.replaced,
                            .keeps_replaced = call.keeps_replaced};
   transfer::Uploaded uploaded;
+  transfer::ChecksummedBody hashed(context.world(), bytes, awaited_checksum(call.write));
   Result<transfer::PrefetchedBody> body;
   if (name != "remove") {
-    body = co_await receive_body(name, call, bytes, uploaded, own);
+    body = co_await receive_body(name, call, bytes.exchange, hashed, uploaded, own);
     if (!body) {
       result.error = body.error();
       co_return encode(result);

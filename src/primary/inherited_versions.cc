@@ -121,6 +121,7 @@ Task<Receipt> InheritedVersions::rewrite(const Context& context, Member& primary
   } else if (current) {
     const ObjectInfo& info = current->object.info;
     options.metadata = replica::without_stamp(info.metadata);
+    options.attributes = info.attributes;
     const std::string tags = replica::ChangedTags::record_key(key, current->version.time);
     GODWIT_CO_CHECK(co_await inherit_tags(context, *primary.replica, tags, options.metadata));
     GODWIT_CO_TRY(const catalog::KeyState state, co_await primary.replica->catalog().find(key));

@@ -372,6 +372,7 @@ class Restore {
     const ReadOptions from_primary{.preference = ReadPreference::primary};
     GODWIT_CO_TRY(const group::ReadResult got, co_await group_.get(context_, kept, from_primary));
     write_options.metadata = got.object.info.metadata;
+    write_options.attributes = got.object.info.attributes;
     // Keep an MD5 ETag, because S3 clients use it to verify downloads.
     const bool had_md5 = ContentEtag::parse(got.object.info.etag).has_value();
     const transfer::Incoming body{got.object.body.get(), got.object.info.size, had_md5};

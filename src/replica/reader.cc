@@ -34,6 +34,7 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
     if (!response) co_return std::unexpected(response.error());
     ReadResult current{*std::move(response), *std::move(version)};
     if (!merges) co_return current;
+    current.object.info.attributes.clear();  // they describe only one of the merged versions
     const auto missing = attempt + 1 == kMaxAttempts ? IfMissing::skip : IfMissing::fail;
     auto merged = co_await merger_.read_merged(context, key, options, std::move(current), missing);
     if (!is_not_found(merged)) co_return merged;

@@ -42,6 +42,9 @@ template <class Object>
 void set_public_attributes(Object& object, const catalog::Version& version) {
   object.modified = version.time.wall();
   if (version.content && !version.content->etag.empty()) object.etag = version.content->etag;
+  if constexpr (requires { object.attributes; }) {
+    if (version.content) object.attributes = version.content->attributes;
+  }
   object.label = version.label();
   if (object.label.empty()) return;
   const Label label = Label::parse(object.label);

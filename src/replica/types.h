@@ -114,6 +114,7 @@ struct PutRequest {
   WriteGuard guard = {};
   bool is_pushed = false;  ///< the write will be pushed; see Written::object
   HistoryWrite history = {};
+  std::string attributes = {};  ///< see WriteOptions::attributes
 };
 
 /// How far a replica has applied a peer's change feed.

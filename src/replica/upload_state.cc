@@ -19,14 +19,6 @@ std::unexpected<Error> damaged_upload() {
   return fail(Code::corrupted, "cannot decode the state of a multipart upload");
 }
 
-template <class T>
-Result<T> decode_described(std::string_view text) {
-  Unpacker packed(text);
-  T value;
-  if (!unpack_from(packed, value)) return damaged_upload();
-  return value;
-}
-
 }  // namespace
 
 std::string upload_record_key(std::string_view id) {
@@ -61,11 +53,11 @@ std::string encode_upload(const UploadRecord& record) {
   Packer packer;
   pack(packer, record.metadata);
   pack_into(packer, record.key, record.changed, record.etag, record.parts_etag);
-  pack_into(packer, record.history, record.label);
+  pack_into(packer, record.history, record.label, record.attributes);
   return packer.take();
 }
 
-std::string encode_part(const transfer::UploadedPart& part) { return pack(part); }
+std::string encode_part(const transfer::UploadedPart& part) { return pack(part, part.attributes); }
 
 std::string encode_part_list(const transfer::Uploaded& upload) { return pack(upload); }
 
@@ -76,16 +68,24 @@ Result<UploadRecord> decode_upload(std::string_view text) {
     return damaged_upload();
   }
   const bool has_versions = !packed.is_complete();  // false in records of earlier releases
-  if (has_versions && !unpack_from(packed, record.history, record.label)) return damaged_upload();
+  if (has_versions && !unpack_from(packed, record.history, record.label, record.attributes))
+    return damaged_upload();
   return record;
 }
 
 Result<transfer::UploadedPart> decode_part(std::string_view text) {
-  return decode_described<transfer::UploadedPart>(text);
+  Unpacker packed(text);
+  transfer::UploadedPart part;
+  if (!unpack_from(packed, part)) return damaged_upload();
+  part.attributes = packed.text();  // absent in records of earlier releases
+  return part;
 }
 
 Result<transfer::Uploaded> decode_part_list(std::string_view text) {
-  return decode_described<transfer::Uploaded>(text);
+  Unpacker packed(text);
+  transfer::Uploaded upload;
+  if (!unpack_from(packed, upload)) return damaged_upload();
+  return upload;
 }
 
 }  // namespace godwit::replica

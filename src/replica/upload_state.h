@@ -30,6 +30,7 @@ struct UploadRecord {
   std::string parts_etag = {};  ///< identifies the part list of the completion
   std::string history = {};     ///< the WriteOptions::history of the completion
   std::string label = {};       ///< the Receipt::label of the completion
+  std::string attributes = {};  ///< the kind of checksum, and after the completion its value
 
   [[nodiscard]] bool is_open() const { return parts_etag.empty(); }
 };

@@ -6,6 +6,7 @@
 #include "replica/archive.h"
 #include "store/errors.h"
 #include "store/etag.h"
+#include "transfer/attributes.h"
 #include "transfer/modified.h"
 
 namespace godwit::replica {
@@ -26,11 +27,37 @@ HybridTime exact_time(WallTime time) {
   return {rounded.value + (rest << HybridTime::kCounterBits) / kNanoseconds};
 }
 
-/// Writes `body` to the store, and returns the attributes for the catalog.
-Task<StoredObject> store_body(const Context& context, Store& store, const std::string& key,
-                              transfer::PrefetchedBody& body, const PutOptions& options) {
+/// Returns the content that is known before the object is written, or null if there is none.
+catalog::SharedContent object_content(const PutRequest& request) {
+  if (request.attributes.empty() || request.merges) return nullptr;
+  return std::make_shared<const catalog::Content>(catalog::Content{
+      .attributes = request.body.is_whole
+                        ? transfer::with_digest(request.attributes, request.body.rest)
+                        : request.attributes});
+}
+
+/// Adds the checksum that followed a streamed body to the key's intent. The store has applied the
+/// write, so a failure only leaves the object without a checksum.
+asio::awaitable<void> record_trailer(const Context& context, ReplicaCore& core,
+                                     const std::string& key, const PutRequest& request) {
+  const std::string attributes = transfer::with_digest(request.attributes, request.body.rest);
+  if (attributes == request.attributes) co_return;
+  auto step = [key, attributes](catalog::CatalogTables& tables, catalog::RowBatch& /*changes*/) {
+    tables.amend(key, attributes);
+    return Result<void>();
+  };
+  core.report("record a checksum",
+              co_await core.catalog.write(context, std::move(step), kv::Durability::later));
+}
+
+/// Writes the request's body to the store, and describes the stored object for the catalog.
+Task<StoredObject> store_body(const Context& context, ReplicaCore& core, const std::string& key,
+                              const PutRequest& request, const PutOptions& options) {
+  transfer::PrefetchedBody& body = request.body;
   std::vector<Bytes> part_sizes = transfer::part_sizes_of(body);
-  GODWIT_CO_TRY(PutResult put, co_await transfer::put_body(context, store, key, body, options));
+  GODWIT_CO_TRY(PutResult put,
+                co_await transfer::put_body(context, core.store, key, body, options));
+  if (!body.is_whole) co_await record_trailer(context, core, key, request);
   co_return StoredObject{.size = body.is_whole ? body.begun.size() : body.rest.size.value_or(0),
                          .etag = std::move(put.etag),
                          .part_sizes = std::move(part_sizes)};
@@ -113,6 +140,7 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
   transfer::PrefetchedBody& body = request.body;
   PutOptions options{.metadata = request.metadata};
   LocalWrite write{.replaced = request.replaced, .guard = request.guard};
+  write.content = object_content(request);
   if (is_system_key(key)) {
     GODWIT_CO_TRY(write.content, record_content(core_, request));
     options.metadata = {};
@@ -133,7 +161,7 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
   const IntentLog::Send send = [&](const catalog::Intent& intent) {
     put_stamp(options.metadata, core_.options.owner_of(key), intents_.stamp(intent));
     if (upload != nullptr) return store_upload(context, fetcher_.assembler(), key, body, options);
-    return store_body(context, core_.store, key, body, options);
+    return store_body(context, core_, key, request, options);
   };
   const auto resend = body.is_whole ? IntentLog::Resend::if_in_doubt : IntentLog::Resend::never;
   auto executed = co_await intents_.execute(context, held, write, send, resend);

@@ -16,6 +16,7 @@ struct UploadedPart {
   std::string etag = {};    ///< the MD5 of the data
   std::uint64_t token = 0;  ///< random; distinguishes the attempts to upload the part
   WallTime modified{};
+  std::string attributes = {};  ///< the checksum, as encoded Attributes; only in the part's record
 };
 
 /// The parts from which a completion creates its object. The parts are objects of the group.
@@ -46,6 +47,8 @@ struct Incoming {
   /// If set, makes reads of `body` fail, so that a slow client cannot delay a switchover
   /// or other writes of the key.
   std::function<void()> interrupt = {};
+  /// Returns the checksum that the write's Attributes await, once `body` has been read to its end.
+  std::function<std::string()> digest = {};
 };
 
 /// An incoming body whose first bytes have been read into memory.
