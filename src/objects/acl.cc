@@ -9,7 +9,6 @@
 #include "objects/uploads_table.h"
 #include "objects/versions.h"
 #include "objects/xml.h"
-#include "replica/changed_tags.h"
 
 namespace godwit::objects {
 namespace {
@@ -30,9 +29,9 @@ std::unexpected<S3Error> unsupported_grant() {
                 "public-read-write: use a bucket policy for other grants");
 }
 
-/// A changed ACL is stored like changed tags and next to them, so that `sweep_tags` deletes both.
 std::string acl_record_key(const Object& object, const group::ReadResult& read) {
-  return replica::ChangedTags::record_key(object.key, version_of(read).written) + ".acl";
+  return replica::ChangedTags::record_key(object.key, version_of(read).written) +
+         replica::kAclRecordSuffix;
 }
 
 std::string public_object_mac(const ObjectAcl& acl) {

@@ -4,12 +4,12 @@
 
 #include "objects/action.h"
 #include "objects/buckets.h"
+#include "replica/changed_tags.h"
 
 /// Canned ACLs of buckets and objects (docs/decisions/0054-public-access.md).
 namespace godwit::objects {
 
-/// The user metadata of an object that was written with `public-read`. Front ends hide it.
-inline constexpr const char* kAclMetadata = "godwit-acl";
+using replica::kAclMetadata;
 
 /// Errors: NotImplemented for the other canned ACLs of S3; InvalidArgument.
 [[nodiscard]] S3Result<Acl> parse_canned_acl(std::string_view name);

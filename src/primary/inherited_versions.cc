@@ -32,17 +32,30 @@ std::vector<Bytes> parts_to_keep(const ObjectInfo& object, const catalog::Stored
   return std::ranges::all_of(sizes, is_usable) ? sizes : std::vector<Bytes>();
 }
 
-/// Moves changed tags into `metadata`, because their record does not apply to a rewritten object.
-Task<void> inherit_tags(const Context& context, replica::Replica& source, std::string record_key,
-                        Metadata& metadata) {
+Task<std::optional<replica::ChangedTags>> find_change(const Context& context,
+                                                      replica::Replica& source,
+                                                      std::string record_key) {
   const GetOptions whole;
   const auto read = co_await source.get(context, record_key, whole);
-  if (replica::is_not_found(read)) co_return Result<void>();
+  if (replica::is_not_found(read)) co_return std::nullopt;
   if (!read) co_return std::unexpected(read.error());
   GODWIT_CO_TRY(const auto value,
                 co_await read_all(*read->object.body, replica::kMaxSystemRecordSize));
-  GODWIT_CO_TRY(auto record, replica::ChangedTags::decode(value));
-  metadata.tags = std::move(record.tags);
+  co_return replica::ChangedTags::decode(value);
+}
+
+/// Moves changed tags and a changed ACL into `metadata`, because their records do not apply to a
+/// rewritten object.
+Task<void> inherit_changes(const Context& context, replica::Replica& source, std::string record_key,
+                           Metadata& metadata) {
+  GODWIT_CO_TRY(const auto tags, co_await find_change(context, source, record_key));
+  if (tags) metadata.tags = tags->tags;
+  GODWIT_CO_TRY(auto acl,
+                co_await find_change(context, source, record_key + replica::kAclRecordSuffix));
+  if (acl) {
+    metadata.user.erase(replica::kAclMetadata);
+    metadata.user.merge(acl->tags);
+  }
   co_return Result<void>();
 }
 
@@ -123,7 +136,7 @@ Task<Receipt> InheritedVersions::rewrite(const Context& context, Member& primary
     options.metadata = replica::without_stamp(info.metadata);
     options.attributes = info.attributes;
     const std::string tags = replica::ChangedTags::record_key(key, current->version.time);
-    GODWIT_CO_CHECK(co_await inherit_tags(context, *primary.replica, tags, options.metadata));
+    GODWIT_CO_CHECK(co_await inherit_changes(context, *primary.replica, tags, options.metadata));
     GODWIT_CO_TRY(const catalog::KeyState state, co_await primary.replica->catalog().find(key));
     const transfer::Incoming incoming{.body = current->object.body.get(),
                                       .size = info.size,

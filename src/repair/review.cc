@@ -7,6 +7,7 @@
 
 #include "group/ping.h"
 #include "replica/archive.h"
+#include "replica/changed_tags.h"
 #include "store/objects.h"
 
 namespace godwit::repair {
@@ -151,7 +152,8 @@ Task<void> restore_conflict(const Context& context, group::GroupInterface& group
   GODWIT_CO_TRY(const GetResult entry, co_await replica::open_archived(context, archive, name));
   const transfer::Incoming incoming{.body = entry.body.get(), .size = entry.info.size};
   GODWIT_CO_TRY(transfer::PrefetchedBody body, co_await transfer::prefetch_body(incoming));
-  const WriteOptions options{.metadata = entry.info.metadata};
+  WriteOptions options{.metadata = entry.info.metadata};
+  options.metadata.user.erase(replica::kAclMetadata);  // may have been revoked since
   group::ClientWrite write{
       .key = entry.info.key, .body = &body, .options = options, .keeps_replaced = true};
   GODWIT_CO_CHECK(check_user_key(write.key));

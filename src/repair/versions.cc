@@ -9,6 +9,7 @@
 #include "base/duration.h"
 #include "base/timestamp.h"
 #include "repair/verify.h"
+#include "replica/changed_tags.h"
 #include "replica/version_key.h"
 #include "store/etag.h"
 #include "transfer/content_check.h"
@@ -331,9 +332,13 @@ class Restore {
     const std::string name = replica::version_key(version.key, version.id);
     GODWIT_CO_TRY(const Head kept, co_await home_.head(context_, name));
     GODWIT_CO_TRY(const Head current, co_await home_.head(context_, version.key));
+    const auto restorable = [](const Head& head) {
+      Metadata metadata = replica::without_stamp(head.info.metadata);
+      metadata.user.erase(replica::kAclMetadata);
+      return metadata;
+    };
     const bool may_be_equal =
-        kept.info.size == current.info.size &&
-        replica::without_stamp(kept.info.metadata) == replica::without_stamp(current.info.metadata);
+        kept.info.size == current.info.size && restorable(kept) == restorable(current);
     if (!may_be_equal) co_return false;
     co_return co_await transfer::same_content(context_, home_.store(), kept.info, current.info);
   }
@@ -373,6 +378,7 @@ class Restore {
     GODWIT_CO_TRY(const group::ReadResult got, co_await group_.get(context_, kept, from_primary));
     write_options.metadata = got.object.info.metadata;
     write_options.attributes = got.object.info.attributes;
+    write_options.metadata.user.erase(replica::kAclMetadata);  // may have been revoked since
     // Keep an MD5 ETag, because S3 clients use it to verify downloads.
     const bool had_md5 = ContentEtag::parse(got.object.info.etag).has_value();
     const transfer::Incoming body{got.object.body.get(), got.object.info.size, had_md5};

@@ -13,6 +13,11 @@
 namespace godwit::replica {
 
 inline constexpr std::string_view kTagRecords = ".godwit/system/tags/";
+/// The user metadata of an object that was written with a public ACL. Front ends hide it.
+inline constexpr const char* kAclMetadata = "godwit-acl";
+/// A changed ACL is stored like changed tags, under their record's key plus this suffix. Its only
+/// entry, if any, replaces `kAclMetadata`.
+inline constexpr const char* kAclRecordSuffix = ".acl";
 
 /// The system record that overrides the tags in the metadata of one version. Like a lock record, it
 /// is named after the key and the time of the write, so it never applies to a later object.
