@@ -6,5 +6,5 @@ godwit_add_library(gateway
   DEPS base world http store store_s3 transfer group objects
   LINK PkgConfig::ZLIB nlohmann_json::nlohmann_json
   TESTS auth_test.cc chunk_decoder_test.cc gateway_failure_test.cc gateway_multipart_test.cc gateway_test.cc
-        xml_test.cc
+        xml_test.cc gateway_web_test.cc
   TEST_DEPS primary gateway_client store_layers store_memory)

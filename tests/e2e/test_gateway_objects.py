@@ -211,8 +211,8 @@ def test_every_checksum_algorithm_is_verified(gateway):
 def test_unsupported_operations_return_not_implemented(gateway):
     s3, location = gateway.start().s3, {"Bucket": "bucket", "Key": "k"}
     gateway.put("k", b"unchanged")
-    for call in (lambda: s3.put_object_acl(**location, ACL="private"),
-                 lambda: s3.delete_bucket_policy(Bucket="bucket"),
+    for call in (lambda: s3.put_object_acl(**location, ACL="authenticated-read"),
+                 lambda: s3.delete_bucket_website(Bucket="bucket"),
                  lambda: gateway.put("k", ACL="public-read"),
                  lambda: gateway.put("k", ServerSideEncryption="AES256"),
                  lambda: gateway.get("k", PartNumber=1)):

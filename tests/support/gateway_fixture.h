@@ -120,7 +120,7 @@ class GatewayTest : public testing::Test {
   static constexpr Duration kTimeout = 60s;  ///< timeout of each call to a group
   static constexpr Duration kHang = 24h;     ///< a delay that outlasts every test
 
-  GatewayTest() {
+  explicit GatewayTest(const std::string& cluster_secret = "") {
     registry_.add(memory_scheme());
     coordinator_ = run(LocalCoordinator::open(context_, "/coordinator")).value();
     Groups groups;
@@ -135,7 +135,9 @@ class GatewayTest : public testing::Test {
                         .buckets = {{"data", {"main", "data/"}},
                                     {"other", {"main", "other/"}},
                                     {"offline", {"closed"}}},
-                        .new_buckets_in = "created"};
+                        .new_buckets_in = "created",
+                        .keys_in = "main",
+                        .cluster_secret = cluster_secret};
     gateway_ = std::make_unique<Gateway>(world_, config, groups, null_log());
     client_.emplace(*gateway_, http::Credentials{admin_.id, admin_.secret});
     advance(3s);

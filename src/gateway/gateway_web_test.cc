@@ -1,0 +1,268 @@
+#include <fmt/format.h>
+
+#include "support/gateway_fixture.h"
+
+namespace godwit::gateway {
+namespace {
+
+/// Adds the keys "writer", which lacks the right to delete, "tenant", which is limited to a prefix,
+/// and "guest", which has no rights.
+class GatewayWebTest : public GatewayTest {
+ protected:
+  using FormFields = std::vector<http::Headers::Field>;
+
+  GatewayWebTest() : GatewayTest("the secret of the cluster") {
+    const std::vector<std::string> own{"data/own/"};
+    gateway_->registry().keys().configure({admin_,
+                                           {"writer", "secret", {"*"}, {"*"}, {}, {"*"}},
+                                           {"tenant", "secret", own, own, own, own},
+                                           {"guest", "secret"}});
+  }
+
+  /// Sends a request with this access key, or unsigned if `key` is empty.
+  std::string as(const std::string& key, S3Request request) {
+    request.credentials = http::Credentials{key, "secret"};
+    if (key.empty()) request.signing = Signing::anonymous;
+    return status(std::move(request));
+  }
+  static std::string statement(std::string_view effect, const std::string& key,
+                               std::string_view action, std::string_view resource,
+                               std::string_view more = "") {
+    return fmt::format(R"({{"Effect":"{}","Principal":{{"AWS":"{}"}},"Action":"s3:{}",)"
+                       R"("Resource":"arn:aws:s3:::{}"{}}})",
+                       effect, key == "*" ? key : "arn:aws:iam:::user/" + key, action, resource,
+                       more);
+  }
+  static S3Request policy(const std::vector<std::string>& statements) {
+    return {"PUT", "/data?policy",
+            fmt::format(R"({{"Statement":[{}]}})", fmt::join(statements, ","))};
+  }
+  static S3Request with_acl(const std::string& target, const std::string& acl) {
+    return {"PUT", target, "", {{"x-amz-acl", acl}}};
+  }
+  /// Changes a bucket's record without authenticating the change.
+  void plant(const std::string& bucket, const Buckets::Edit& change) {
+    const auto edit = [&]() -> Task<void> {
+      co_return to_result(co_await gateway_->registry().buckets().edit(bucket, "", change));
+    };
+    ASSERT_TRUE(run(edit()));
+  }
+  /// Returns a form for the key "up/a.txt", which the admin has signed.
+  S3Request form(const std::string& file, std::string_view conditions = "", FormFields fields = {},
+                 int expiry_year = 2200) {
+    const std::string encoded =
+        to_base64(as_bytes(fmt::format(R"({{"expiration":"{}-01-01T00:00:00Z","conditions":)"
+                                       R"([{{"bucket":"data"}},["starts-with","$key","up/"]{}]}})",
+                                       expiry_year, conditions)));
+    const std::string signature = to_base64(hmac_sha1(as_bytes(admin_.secret), as_bytes(encoded)));
+    fields.insert(fields.end(), {{"key", "up/${filename}"},
+                                 {"AWSAccessKeyId", "admin"},
+                                 {"policy", encoded},
+                                 {"signature", signature},
+                                 {"file", file},
+                                 {"submit", "Upload"}});
+    std::string body;
+    for (const auto& [name, value] : fields) {
+      body += fmt::format(
+          "--end\r\nContent-Disposition: form-data; name=\"{}\"; "
+          "filename=\"C:\\a.txt\"\r\n\r\n{}\r\n",
+          name, value);
+    }
+    return {"POST",
+            "/data",
+            body + "--end--\r\n",
+            {{"content-type", "multipart/form-data; boundary=end"}},
+            Signing::anonymous};
+  }
+
+  const std::string denied_ = "403 AccessDenied";
+};
+
+TEST_F(GatewayWebTest, cors_headers_are_on_preflights_errors_and_streamed_responses) {
+  const auto rules = [](const std::string& more) {
+    return "<CORSConfiguration><CORSRule><AllowedOrigin>https://*.test</AllowedOrigin>"
+           "<AllowedMethod>GET</AllowedMethod>" +
+           more + "</CORSRule></CORSConfiguration>";
+  };
+  put("/data?cors", rules("<AllowedHeader>X-App-*</AllowedHeader>"));
+  EXPECT_THAT(send({"PUT", "/data?cors", rules("<Typo/>")}).body, HasSubstr("Typo"));
+  put("/data/large", pattern(kMiB));
+  const auto allowed_origin = [&](S3Request request, const std::string& origin = "https://a.test") {
+    request.headers.emplace_back("origin", origin);
+    return send(std::move(request)).header("Access-Control-Allow-Origin");
+  };
+  EXPECT_EQ(allowed_origin({"GET", "/data/large"}), "https://a.test");
+  EXPECT_EQ(allowed_origin({"GET", "/data/absent"}), "https://a.test");
+  EXPECT_EQ(allowed_origin({.method = "GET", .target = "/data/k", .clock_skew = 1h}),
+            "https://a.test");
+  EXPECT_EQ(allowed_origin({"GET", "/data/large"}, "https://a.test.evil"), "");
+  EXPECT_THAT(send({"GET", "/data/large"}).header("Vary"), HasSubstr("Origin"));
+  const auto preflight = [&](const std::string& method, const std::string& headers) {
+    return as("", {"OPTIONS",
+                   "/data/k",
+                   "",
+                   {{"origin", "https://a.test"},
+                    {"access-control-request-method", method},
+                    {"access-control-request-headers", headers}}});
+  };
+  EXPECT_EQ(preflight("GET", "x-app-a, X-App-B"), "200");
+  EXPECT_EQ(preflight("GET", "x-app-a, other"), "403 AccessForbidden");
+  EXPECT_EQ(preflight("PUT", ""), "403 AccessForbidden");
+}
+
+TEST_F(GatewayWebTest, only_an_owner_changes_settings_or_publishes) {
+  for (const char* const key : {"writer", "tenant", "guest", ""}) {
+    for (const std::string setting : {"policy", "acl", "cors", "lifecycle", "versioning"}) {
+      EXPECT_EQ(as(key, {"PUT", "/data?" + setting}), denied_) << key << " " << setting;
+    }
+    EXPECT_EQ(as(key, with_acl("/data/own/k", "public-read")), denied_);
+    EXPECT_EQ(as(key, with_acl("/data", "public-read-write")), denied_);
+  }
+  ASSERT_EQ(status(policy({statement("Allow", "*", "*", "data*")})), "204");
+  EXPECT_EQ(as("", {"PUT", "/data/k"}), "200");
+  EXPECT_EQ(as("", {"DELETE", "/data?policy"}), denied_);
+  EXPECT_EQ(as("", {"PUT", "/data/k", "", {{"x-amz-copy-source", "other/k"}}}), denied_);
+}
+
+TEST_F(GatewayWebTest, a_policy_allows_by_principal_action_prefix_and_tag) {
+  put("/data/public/k", "1");
+  put("/data/k", "1");
+  ASSERT_EQ(status({"PUT", "/data/tagged", "", {{"x-amz-tagging", "a=b"}}}), "200");
+  const char* const prefix = R"(,"Condition":{"StringLike":{"s3:prefix":"public*"}})";
+  const char* const tag = R"(,"Condition":{"StringEquals":{"s3:ExistingObjectTag/a":"b"}})";
+  ASSERT_EQ(status(policy({statement("Allow", "*", "GetObject", "data/public/*"),
+                           statement("Allow", "*", "GetObject", "data/*", tag),
+                           statement("Allow", "guest", "ListBucket", "data", prefix)})),
+            "204");
+  EXPECT_EQ(as("", {"GET", "/data/public/k"}), "200");
+  EXPECT_EQ(as("", {"GET", "/data/tagged"}), "200");
+  EXPECT_EQ(as("guest", {"GET", "/data?prefix=public"}), "200");
+  EXPECT_EQ(as("guest", {"GET", "/data"}), denied_);
+  for (const char* const target :
+       {"/", "/data/k", "/data/absent", "/data?prefix=public", "/data/public/k?versionId=null"}) {
+    EXPECT_EQ(as("", {"GET", target}), denied_) << target;
+  }
+  EXPECT_EQ(as("", {"GET", "/data/public/k?response-content-type=a"}), "400 InvalidRequest");
+}
+
+TEST_F(GatewayWebTest, a_deny_covers_copies_batches_and_versions_but_never_locks_out_an_owner) {
+  put("/data/k", "1");
+  ASSERT_EQ(status(policy({statement("Deny", "admin", "*Object", "data/k")})), "204");
+  EXPECT_EQ(status({"GET", "/data/k?versionId=null"}), denied_);
+  EXPECT_EQ(status({"PUT", "/other/k", "", {{"x-amz-copy-source", "data/k"}}}), denied_);
+  const S3Response batch =
+      send({"POST", "/data?delete", "<Delete><Object><Key>k</Key></Object></Delete>"});
+  EXPECT_EQ(batch.element("Code"), "AccessDenied");
+  ASSERT_EQ(status(policy({statement("Deny", "*", "*", "*")})), "204");
+  EXPECT_EQ(status(form("1")), denied_);
+  EXPECT_EQ(status({"DELETE", "/data?policy"}), "204");
+  EXPECT_EQ(get("/data/k"), "1");
+}
+
+TEST_F(GatewayWebTest, a_policy_that_would_not_be_enforced_is_rejected_and_changes_nothing) {
+  const S3Request valid = policy({statement("Allow", "*", "GetObject", "data/*")});
+  ASSERT_EQ(status(valid), "204");
+  const std::map<std::string, std::string> by_element{
+      {"NotAction", statement("Deny", "*", "*", "*", R"(,"NotAction":"s3:*")")},
+      {"Effect", statement("Deny", "*", "*", "*", R"(,"Effect":"Allow")")},
+      {"IpAddress", statement("Deny", "*", "*", "*", R"(,"Condition":{"IpAddress":{}})")},
+      {"GetObjet", statement("Deny", "*", "GetObjet", "*")},
+      {"PutBucketPolicy", statement("Allow", "*", "PutBucketPolicy", "*")},
+      {"Resource", statement("Deny", "*", "GetObject", "data")},
+      {"other/", statement("Allow", "*", "*", "other/*")},
+      {"${", statement("Deny", "*", "*", "data/${aws:username}")}};
+  for (const auto& [element, text] : by_element) {
+    const S3Response response = send(policy({text}));
+    EXPECT_EQ(response.summary(), "400 MalformedPolicy");
+    EXPECT_THAT(response.element("Message"), HasSubstr(element));
+  }
+  EXPECT_EQ(get("/data?policy"), valid.body);
+}
+
+TEST_F(GatewayWebTest, the_record_of_another_bucket_grants_nothing_and_fails_closed) {
+  ASSERT_EQ(status(policy({statement("Allow", "*", "*", "*")})), "204");
+  ASSERT_EQ(status(with_acl("/data?acl", "public-read")), "200");
+  Fields stolen;
+  plant("data", [&](const Fields& fields) { stolen = fields; });
+  plant("other", [&](Fields& fields) { fields = stolen; });
+  EXPECT_EQ(as("", {"GET", "/other"}), denied_);
+  EXPECT_EQ(status({"GET", "/other"}), denied_);
+  EXPECT_EQ(status({"DELETE", "/other?policy"}), "204");
+  EXPECT_EQ(status({"GET", "/other"}), "200");
+  EXPECT_EQ(as("", {"GET", "/other"}), denied_);
+}
+
+TEST_F(GatewayWebTest, the_acl_of_an_object_belongs_to_one_write) {
+  ASSERT_EQ(status(with_acl("/data/k", "public-read")), "200");
+  EXPECT_EQ(as("", {"GET", "/data/k"}), "200");
+  EXPECT_EQ(send({"GET", "/data/k"}).header("x-amz-meta-godwit-acl"), "");
+  ASSERT_EQ(status({"PUT", "/data/copy", "", {{"x-amz-copy-source", "data/k"}}}), "200");
+  EXPECT_EQ(as("", {"GET", "/data/copy"}), denied_);
+  const std::string public_acl = get("/data/k?acl");
+  ASSERT_EQ(status(with_acl("/data/k?acl", "private")), "200");
+  EXPECT_EQ(as("", {"GET", "/data/k"}), denied_);
+  put("/data/k?acl", public_acl);
+  EXPECT_EQ(as("", {"GET", "/data/k"}), "200");
+  put("/data/k", "secret");
+  EXPECT_EQ(as("", {"GET", "/data/k"}), denied_);
+}
+
+TEST_F(GatewayWebTest, a_public_read_never_returns_the_private_object_that_replaces_it) {
+  faults_.delay = 100ms;
+  for (Duration lead = 0ms; lead < 300ms; lead += 30ms) {
+    ASSERT_EQ(status(with_acl("/data/k", "public-read")), "200");
+    const S3Response& read = start({"GET", "/data/k", "", {}, Signing::anonymous});
+    advance(lead);
+    put("/data/k", "secret");
+    join();
+    EXPECT_NE(read.body, "secret");
+  }
+}
+
+TEST_F(GatewayWebTest, a_form_ends_its_file_at_the_delimiter_wherever_that_falls) {
+  const std::size_t first_read = Form::kMaxFieldsSize - form("DATA").body.find("DATA");
+  for (std::size_t size = first_read - 16; size < first_read + 2; ++size) {
+    const std::string file = pattern(size) + "\r\n--en";
+    ASSERT_EQ(status(form(file)), "204");
+    EXPECT_TRUE(get("/data/up/a.txt") == file) << size;
+  }
+}
+
+TEST_F(GatewayWebTest, a_form_stores_only_a_complete_file_of_an_allowed_size) {
+  for (const std::size_t size : {kKiB, 8 * kMiB}) {
+    const std::string file = pattern(size);
+    const auto exactly = [](std::size_t n) {
+      return fmt::format(R"(,["content-length-range",{0},{0}])", n);
+    };
+    EXPECT_EQ(status(form(file, exactly(size - 1))), "400 EntityTooLarge");
+    EXPECT_EQ(status(form(file, exactly(size + 1))), "400 EntityTooSmall");
+    EXPECT_EQ(status(form(file, "", {{"x-amz-checksum-crc32", "AAAAAA=="}})), "400 BadDigest");
+    S3Request truncated = form(file);
+    truncated.body.resize(truncated.body.size() - 200);
+    EXPECT_EQ(status(truncated), "400 IncompleteBody");
+    EXPECT_EQ(get("/data/up/a.txt"), "404 NoSuchKey");
+    EXPECT_THAT(send({"GET", "/data?uploads"}).elements("Upload"), IsEmpty());
+    EXPECT_EQ(status(form(file, exactly(size))), "204");
+    EXPECT_TRUE(get("/data/up/a.txt") == file);
+    EXPECT_EQ(status({"DELETE", "/data/up/a.txt"}), "204");
+  }
+}
+
+TEST_F(GatewayWebTest, the_holder_of_a_form_cannot_exceed_its_policy) {
+  EXPECT_EQ(status(form("", "", {{"acl", "public-read"}})), denied_);
+  EXPECT_EQ(status(form("", "", {}, 1990)), denied_);
+  EXPECT_EQ(status(form("", "", {{"Key", "elsewhere"}})), "400 MalformedPOSTRequest");
+  const char* const images = R"(,["starts-with","$Content-Type","image/"])";
+  EXPECT_EQ(status(form("", images, {{"Content-Type", "image/png,text/html"}})), denied_);
+  S3Request request = form("", images, {{"Content-Type", "image/png"}});
+  request.headers.emplace_back("x-amz-acl", "public-read");
+  EXPECT_EQ(status(request), "204");
+  EXPECT_EQ(as("", {"GET", "/data/up/a.txt"}), denied_);
+  request.target = "/other";
+  EXPECT_EQ(status(request), denied_);
+  request.body.replace(request.body.find("admin"), 5, "guest");
+  EXPECT_EQ(status(request), "403 SignatureDoesNotMatch");
+}
+
+}  // namespace
+}  // namespace godwit::gateway
