@@ -37,6 +37,8 @@ MARKERS = {
 def pytest_addoption(parser):
     parser.addoption("--build", type=pathlib.Path, default=ROOT / "build/quick",
                      help="the build folder to test (default: build/quick)")
+    parser.addoption("--console-objects", type=int, default=1000,
+                     help="the size of the large bucket in the console's tests (default: 1000)")
     parser.addoption("--quick", action="store_true",
                      help="run only the tests that need nothing but godwit and directories")
 

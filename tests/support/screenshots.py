@@ -1,4 +1,4 @@
-"""Takes the screenshots of the dashboard and of `godwit status` for the documentation.
+"""Takes the screenshots of the console and of `godwit status` for the documentation.
 
     PYTHONPATH=tests /usr/bin/python3 -m support.screenshots build/release/godwit DIRECTORY
 
@@ -7,17 +7,19 @@ This is not a test. It writes for more than a minute, so that the charts have a 
 
 import argparse
 import html
+import math
 import os
 import pty
 import re
 import subprocess
 import tempfile
-import threading
 import time
 from urllib.parse import quote
 
 from support.browser import Page, open_browser
-from support.daemon import Daemon
+from support.daemon import Daemon, break_store
+from support.gateway import KEY_SECTION
+from support.wait import eventually
 
 GROUP = "/api/v1/groups/production"
 REPORT = "documents/reports/revenue.csv"
@@ -28,35 +30,28 @@ def add_documents(daemon):
         daemon.request("POST", "/api/v1/buckets", {"name": name})
     for name in ("2024/q4.pdf", "2025/q4.pdf", "annual-report.pdf", "board-meeting.odp",
                  "customers.parquet", "forecast.ods", "suppliers.json", "tax-return.zip"):
-        daemon.put(f"documents/reports/{name}", os.urandom(sum(name.encode()) ** 3 % 3_000_000), GROUP)
+        daemon.put(f"documents/reports/{name}", os.urandom(len(name) ** 5), GROUP)
 
 
 def make_history(daemon):
-    """Writes continuously while a target is paused and resumed, and causes one conflict."""
-    done = threading.Event()
+    """Writes continuously while a target is paused and resumed, and then loses the primary."""
+    rows = ["month,region,orders,revenue"]
 
-    def write():
-        i = 0
-        while not done.wait(0.01 + 0.05 * (i // 200 % 3)):
-            daemon.put(f"db/{i % 500:05}.bak", os.urandom(20_000 + i * 97 % 90_000), GROUP)
-            i += 1
+    def write_for(seconds):
+        rows.append(f"2026-{len(rows):02},europe,{1200 + 37 * len(rows)},{48000 + 1913 * len(rows)}")
+        daemon.request("PUT", f"{GROUP}/objects/{REPORT}", "\n".join(rows), {"Content-Type": "text/csv"})
+        end = time.time() + seconds
+        while (now := time.time()) < end:
+            daemon.put(f"backups/{now}", os.urandom(int(200_000 + 80_000 * math.sin(now / 4))), GROUP)
+            time.sleep(0.2)
 
-    writer = threading.Thread(target=write)
-    writer.start()
-    try:
-        for seconds, action in ((25, "pause"), (20, "resume")):
-            time.sleep(seconds)
-            daemon.request("POST", f"{GROUP}/targets/fra1/{action}")
-        time.sleep(15)
-        (daemon.home / "nyc3/orders.db").write_text("theirs")
-        daemon.put("orders.db?mode=sync", os.urandom(80_000), GROUP)
-        daemon.put("orders.db", os.urandom(90_000), GROUP)
-        daemon.request("POST", f"{GROUP}/jobs", {"kind": "verify", "target": "fra1"})
-        daemon.request("POST", f"{GROUP}/targets/fra1/pause")
-        time.sleep(10)
-    finally:
-        done.set()
-        writer.join()
+    write_for(20)
+    for seconds, action in ((12, "pause"), (25, "resume")):
+        daemon.request("POST", f"{GROUP}/targets/nyc3/{action}")
+        write_for(seconds)
+    break_store(daemon.wait_settled(GROUP).home / "sgp1")
+    eventually(lambda: daemon.status(GROUP)["primary"] != "sgp1")
+    write_for(20)
 
 
 def in_terminal(*command):
@@ -87,26 +82,22 @@ def terminal_page(command, text):
 def take_screenshots(page, directory):
     report = {"bucket": "documents", "prefix": "documents/reports/", "key": REPORT}
     for name, screen, view, parameters in (
-        ("console", (1360, 840, "light"), "overview", {}),
+        ("console", (1280, 880, "light"), "overview", {}),
         ("console-phone", (390, 880, "dark"), "overview", {}),
-        ("console-objects", (1360, 840, "dark"), "objects", report),
+        ("console-objects", (1280, 880, "dark"), "objects", report),
     ):
-        page.emulate(width, 800, scheme)
-        page.visit("Regions of backups")
-        page.wait_text("orders.db", "#review")
-        page.look_up_versions("orders.db")
-        page.select("#range", "300000")
-        page.run_script(
-            "document.activeElement.blur(); document.getElementById('said').textContent = ''"
-        )
+        page.emulate(*screen, scale=1.5)
+        page.go(view, **parameters)
+        page.find("#preview" if parameters else ".plot canvas")
+        eventually(lambda: page.count(".loading") == 0)
         time.sleep(0.5)  # The charts redraw.
-        page.screenshot(name)
-    page.emulate(1080, 100, "dark")
-    status = in_terminal(daemon.godwit.binary, "status", "--api", daemon.url)
+        page.browser.save_screenshot(f"{directory}/{name}.png")
+    status = in_terminal(page.daemon.godwit.binary, "status", "-c", page.daemon.config_path)
+    page.emulate(1280, 17 * status.count("\n") + 50, "dark")
     page.browser.get(
         "data:text/html;charset=utf-8," + quote(terminal_page("godwit status", status))
     )
-    page.screenshot("status")
+    page.browser.save_screenshot(f"{directory}/status.png")
 
 
 def main():
@@ -117,12 +108,15 @@ def main():
     with tempfile.TemporaryDirectory() as home, Daemon(options.godwit, home) as daemon:
         stores = {name: f"file://{home}/{name}" for name in ("sgp1", "nyc3", "fra1")}
         daemon.configure(
-            stores=stores, group='conflict_resolution = "manual"\nkeep_versions = "30d"\n'
-        )
-        daemon.write_config(daemon.config_path.read_text().replace("groups.g", "groups.backups"))
-        make_history(daemon.start())
+            stores=stores, failover=True, group='mode = "semi_sync"\nkeep_versions = "30d"\n',
+            extra=f'[s3]\nlisten = "127.0.0.1:0"\nnew_buckets_in = "production"\n{KEY_SECTION}')
+        daemon.write_config(daemon.config_path.read_text().replace("groups.g", "groups.production"))
+        add_documents(daemon.start())
         with open_browser() as browser:
-            take_screenshots(Page(browser, daemon.url, options.directory), daemon)
+            page = Page(browser, daemon)
+            page.visit("buckets")
+            make_history(daemon)
+            take_screenshots(page, options.directory)
 
 
 if __name__ == "__main__":
