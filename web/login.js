@@ -27,7 +27,7 @@ function show(problem) {
              'aria-describedby': 'token-note',
            })),
          h('p', {id: 'token-note', role: 'alert', class: problem ? 'bad' : null}, problem),
-         h('p', null, h('button', {type: 'submit', class: 'primary'}, 'Show the dashboard'))),
+         h('p', null, h('button', {type: 'submit', class: 'primary'}, 'Show the console'))),
        h('p', {class: 'quiet'}, 'Enter the read_token or the operate_token of [api] in ' +
          'godwit.toml. The token is kept until you close this tab.'));
   byId('token').value = '';

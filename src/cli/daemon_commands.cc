@@ -145,7 +145,7 @@ int init_cluster(const config::ClusterStarter& starter, const GlobalOptions& opt
     rows.push_back(
         {node.name, node.s3_url, node.api_url, node.runs_etcd ? node.name + "/etcd.env" : "-"});
     json["nodes"][node.name] = {
-        {"endpoint", node.s3_url}, {"dashboard", node.api_url}, {"runs_etcd", node.runs_etcd}};
+        {"endpoint", node.s3_url}, {"console", node.api_url}, {"runs_etcd", node.runs_etcd}};
   }
   if (options.format == Format::json) {
     streams.out << json.dump() << "\n";
