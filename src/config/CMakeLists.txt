@@ -1,6 +1,7 @@
 find_package(tomlplusplus REQUIRED)
 godwit_add_library(config
-  SOURCES cluster_starter.cc config.cc environment_group.cc keys.cc node_view.cc starter.cc value.cc
+  SOURCES cluster_starter.cc config.cc environment_group.cc keys.cc listen.cc load.cc
+          node_view.cc starter.cc value.cc
   DEPS base world http store store_coding objects node patroni
   LINK tomlplusplus::tomlplusplus
   TESTS config_test.cc node_view_test.cc)

@@ -1,14 +1,10 @@
 #include "config/config.h"
 
 #include <fmt/format.h>
-#include <sys/stat.h>
 #include <toml++/toml.h>
-#include <unistd.h>
 #include <algorithm>
-#include <boost/asio/ip/address.hpp>
 #include <ranges>
 
-#include "base/integer.h"
 #include "base/suggest.h"
 #include "base/text.h"
 #include "config/keys.h"
@@ -16,12 +12,10 @@
 #include "http/transport.h"
 #include "store/coding/coding_spec.h"
 #include "store/objects.h"
-#include "world/disk.h"
 
 namespace godwit::config {
 namespace {
 
-constexpr Bytes kMaxFileSize = kMiB;
 const std::vector<std::string> kSections = {"node", "nodes",  "api",    "s3",
                                             "log",  "stores", "groups", "postgres"};
 
@@ -633,14 +627,6 @@ Result<void> apply_override(World& world, const Overrides::value_type& given, Co
                   .with_hint(suggest(given.first, names)));
 }
 
-/// Replaces a leading "~" or "." of `path`.
-std::string expand_path(const std::string& path, const std::string& home,
-                        const std::string& working_directory) {
-  if (path.starts_with("~/")) return home + path.substr(1);
-  if (path.starts_with("./")) return working_directory + path.substr(1);
-  return path;
-}
-
 /// Rejects a line with very many dots. The TOML parser overflows the stack on a key with thousands
 /// of dotted parts.
 Result<void> check_dots(const std::string& text, const std::string& file) {
@@ -653,24 +639,6 @@ Result<void> check_dots(const std::string& text, const std::string& file) {
                 fmt::format("{}:{}: the line has more than {} dots", file, number, kMaxDots));
   }
   return {};
-}
-
-/// Rejects a config that another user has put in the working directory, such as /tmp. Such a config
-/// could send this user's tokens anywhere.
-Result<void> check_owner(Disk& disk, const std::string& path) {
-  GODWIT_TRY(const FileStat stat, disk.stat(path));
-  const Permissions& permissions = stat.permissions;
-  const bool is_trusted = permissions.owner == ::geteuid() || permissions.owner == 0;
-  if (is_trusted && (permissions.mode & S_IWOTH) == 0) return {};
-  return fail(Error(Code::invalid_argument, path + " belongs to another user, or all may write it")
-                  .with_hint("if you trust the file, name it with --config"));
-}
-
-Result<void> check_inline_secret(Disk& disk, const Config& config) {
-  if (config.inline_secret.empty()) return {};
-  auto is_private = read_secret_if_there(disk, config.file, kMaxFileSize);
-  if (is_private) return {};
-  return fail(std::move(is_private).error().with_context(config.inline_secret + " is a secret"));
 }
 
 /// Returns the node that a flag, the environment or the file chooses, in that order, or "".
@@ -724,15 +692,6 @@ std::string with_node_name(std::string text, const std::string& name) {
   return text;
 }
 
-Result<void> check_listen_security(const ApiConfig& api) {
-  GODWIT_TRY(const ListenAt at, parse_listen(api.listen));
-  if (at.is_loopback() || !api.operate_token.empty()) return {};
-  return fail(Error(Code::invalid_argument,
-                    fmt::format("api.listen: {} is reachable from other hosts, but no token is set",
-                                api.listen))
-                  .with_hint("set api.operate_token, or listen on 127.0.0.1"));
-}
-
 std::string generated_token_path(const NodeConfig& node) { return node.data_dir + "/api_token"; }
 
 std::vector<SectionInfo> config_sections() {
@@ -755,12 +714,6 @@ std::string variable_of(const std::string& section, const std::string& key) {
   std::ranges::transform(name, name.begin(),
                          [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
   return name;
-}
-
-const std::vector<std::string>& config_search_path() {
-  static const std::vector<std::string> paths = {"./godwit.toml", "~/.config/godwit/godwit.toml",
-                                                 "/etc/godwit/godwit.toml"};
-  return paths;
 }
 
 Result<Config> parse_config(World& world, const std::string& text, const std::string& file,
@@ -802,30 +755,6 @@ Result<Config> parse_config(World& world, const std::string& text, const std::st
   return config;
 }
 
-Result<Config> load_config(World& world, const std::string& explicit_path,
-                           const std::string& working_directory, const Overrides& overrides) {
-  const std::string home = world.environment("HOME").value_or("");
-  std::vector<std::string> paths;
-  for (const std::string& path : config_search_path()) {
-    paths.push_back(expand_path(path, home, working_directory));
-  }
-  const std::string wanted =
-      explicit_path.empty() ? world.environment("GODWIT_CONFIG").value_or("") : explicit_path;
-  if (!wanted.empty()) paths = {wanted};
-  for (const std::string& path : paths) {
-    GODWIT_TRY(const auto text, read_file_if_there(world.disk(), path, kMaxFileSize));
-    if (!text) continue;
-    const bool is_in_working_directory = wanted.empty() && path == paths.front();
-    if (is_in_working_directory) GODWIT_CHECK(check_owner(world.disk(), path));
-    GODWIT_TRY(Config config, parse_config(world, *text, path, overrides, working_directory));
-    GODWIT_CHECK(check_inline_secret(world.disk(), config));
-    return config;
-  }
-  if (!wanted.empty())
-    return fail(Code::invalid_argument, fmt::format("config {} does not exist", wanted));
-  return parse_config(world, "", "", overrides, working_directory);
-}
-
 std::vector<std::string> ineffective_keys(const Config& config, const ReplicationConfig& group) {
   if (group.topology == Topology::primary_replica) return {};
   std::vector<std::string> ineffective;
@@ -837,41 +766,6 @@ std::vector<std::string> ineffective_keys(const Config& config, const Replicatio
     if (config.settings.contains(path + key)) ineffective.emplace_back(key);
   }
   return ineffective;
-}
-
-bool ListenAt::is_loopback() const {
-  return address.starts_with("127.") || address == "::1" || address == "0:0:0:0:0:0:0:1";
-}
-
-std::string ListenAt::to_string() const {
-  return address.contains(':') ? fmt::format("[{}]:{}", address, port)
-                               : fmt::format("{}:{}", address, port);
-}
-
-ListenAt listen_for(const std::string& host, std::uint16_t port) {
-  ListenAt at{.address = host == "localhost" ? "127.0.0.1" : host, .port = port};
-  if (!at.is_loopback()) at.address = host.contains(':') ? "::" : "0.0.0.0";
-  return at;
-}
-
-Result<ListenAt> parse_listen(const std::string& text) {
-  const std::size_t colon = text.rfind(':');
-  const auto invalid_address = [](std::string_view part, std::string_view problem) {
-    return fail(Error(Code::invalid_argument, fmt::format("'{}' {}", part, problem))
-                    .with_hint("such as 127.0.0.1:7070 or [::1]:7070"));
-  };
-  if (colon == std::string::npos) return invalid_address(text, "has no port");
-  ListenAt at{.address = text.substr(0, colon)};
-  if (at.address.starts_with('[') && at.address.ends_with(']')) {
-    at.address = at.address.substr(1, at.address.size() - 2);
-  }
-  if (at.address == "localhost") at.address = "127.0.0.1";
-  boost::system::error_code parse_error;
-  asio::ip::make_address(at.address, parse_error);
-  if (parse_error) return invalid_address(at.address, "is not an IP address");
-  const std::string port = text.substr(colon + 1);
-  if (!parse_integer_into(port, at.port)) return invalid_address(port, "is not a valid port");
-  return at;
 }
 
 }  // namespace godwit::config
