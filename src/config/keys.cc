@@ -549,6 +549,8 @@ Keys<S3Config> s3_keys() {
           "region reported to clients; signatures for any region are accepted"),
       key("domain", GODWIT_FIELD(gateway.domain),
           "enables virtual-hosted addressing as `BUCKET.DOMAIN` (default: path style only)"),
+      key("signature_v2", GODWIT_FIELD(gateway.signature_v2),
+          "also accepts Signature Version 2 in the `Authorization` header, for old clients"),
       key("new_buckets_in", GODWIT_FIELD(gateway.new_buckets_in),
           "the group whose top-level folders are buckets, and in which new buckets are created "
           "(default: only configured buckets exist)"),

@@ -1,6 +1,9 @@
 #include "daemon/s3_endpoint.h"
 
+#include <algorithm>
 #include <utility>
+
+#include "daemon/attention.h"
 
 namespace godwit::daemon {
 namespace {
@@ -28,6 +31,21 @@ objects::Groups open_groups(const objects::Config& config, const Groups& groups)
   return open;
 }
 
+/// Returns a function that applies the rule of /readyz to the gateway's groups, on their thread.
+std::function<bool()> readiness_check(const objects::Config& config, const Groups& groups) {
+  std::vector<std::pair<group::GroupInterface*, ReplicationConfig>> used;
+  for (const auto& [name, served] : groups.all()) {
+    if (!config.uses(name)) continue;
+    if (!served.host) return [] { return false; };
+    used.emplace_back(&served.host->session().group(), *served.config);
+  }
+  return [used = std::move(used)] {
+    return std::ranges::all_of(used, [](const auto& group) {
+      return readiness_of(group.first->status(), group.second) == "open";
+    });
+  };
+}
+
 }  // namespace
 
 S3Endpoint::S3Endpoint(const config::S3Config& config, const Groups& groups, LogSink& log,
@@ -35,6 +53,7 @@ S3Endpoint::S3Endpoint(const config::S3Config& config, const Groups& groups, Log
     : engine_(kMaxCalls, loop_of(config.gateway, groups)),
       gateway_(std::in_place, engine_.world(), config.gateway, open_groups(config.gateway, groups),
                log) {
+  gateway_->set_readiness(readiness_check(config.gateway, groups));
   gateway_->observe([&access_log](const gateway::AccessRecord& record) { access_log.add(record); });
 }
 

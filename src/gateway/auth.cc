@@ -22,9 +22,10 @@ constexpr std::chrono::seconds kMaxPresignedLifetime = std::chrono::days(7);
 
 /// Query parameters that SigV2 covers, in addition to "response-*". The other SigV2 subresources
 /// are rejected as not implemented.
-constexpr std::array<std::string_view, 12> kSubresources = {
-    "delete",  "legal-hold", "location", "object-lock", "partNumber", "retention",
-    "tagging", "uploadId",   "uploads",  "versionId",   "versioning", "versions"};
+constexpr std::array kSubresources = std::to_array<std::string_view>(
+    {"acl", "attributes", "cors", "delete", "legal-hold", "lifecycle", "location", "object-lock",
+     "partNumber", "policy", "policyStatus", "retention", "tagging", "uploadId", "uploads",
+     "versionId", "versioning", "versions"});
 
 /// Parses "20130524T000000Z".
 std::optional<WallTime> parse_amz_date(std::string_view text) {
@@ -99,10 +100,10 @@ std::unexpected<S3Error> signature_mismatch() {
 
 std::unexpected<S3Error> expired() { return refuse(kAccessDenied, "Request has expired"); }
 
-std::string text_to_sign_v2(const Request& request, std::string_view expires) {
+std::string text_to_sign_v2(const Request& request, std::string_view time, std::string_view path) {
   std::string text = fmt::format("{}\n{}\n{}\n{}\n", request.method,
                                  request.headers.find("content-md5").value_or(""),
-                                 request.headers.find("content-type").value_or(""), expires);
+                                 request.headers.find("content-type").value_or(""), time);
   std::map<std::string_view, std::string> amz;
   for (const auto& [name, value] : request.headers.fields()) {
     if (!name.starts_with("x-amz-")) continue;
@@ -111,7 +112,7 @@ std::string text_to_sign_v2(const Request& request, std::string_view expires) {
   }
   for (const auto& [name, value] : amz) text += fmt::format("{}:{}\n", name, value);
   if (request.is_bucket_in_host) text.append("/").append(request.bucket);
-  text += request.raw_path;
+  text += path;
   char separator = '?';
   for (const auto& [name, value] : request.query) {
     if (!name.starts_with("response-") && !std::ranges::count(kSubresources, name)) continue;
@@ -121,7 +122,31 @@ std::string text_to_sign_v2(const Request& request, std::string_view expires) {
   return text;
 }
 
+/// `time` is the Date header, or the expiry of a presigned URL.
+bool is_signed_v2(const Request& request, const AccessKey& key, std::string_view time,
+                  std::string_view signature) {
+  const auto matches = [&](std::string_view path) {
+    const std::string text = text_to_sign_v2(request, time, path);
+    return is_same_secret(signature, to_base64(hmac_sha1(as_bytes(key.secret), as_bytes(text))));
+  };
+  // boto3 sends "/BUCKET" but signs "/BUCKET/".
+  const bool lacks_slash = request.key.empty() && !request.raw_path.ends_with('/');
+  return matches(request.raw_path) || (lacks_slash && matches(request.raw_path + '/'));
+}
+
+S3Result<WallTime> check_request_time(std::optional<WallTime> time, WallTime now) {
+  if (!time || *time < WallTime())
+    return refuse(kAccessDenied, "the request has no valid x-amz-date");
+  if (*time <= now + kMaxClockSkew && *time >= now - kMaxClockSkew) return *time;
+  return refuse(kTimeSkewed, "the client's clock is off by over 15 minutes: the server's time is " +
+                                 http::amz_date(now));
+}
+
 }  // namespace
+
+bool has_v2_header(const Request& request) {
+  return request.headers.find("authorization").value_or("").starts_with("AWS ");
+}
 
 bool has_credentials(const Request& request) {
   return request.headers.find("authorization") || request.query.contains(kPresignedSignature) ||
@@ -154,6 +179,7 @@ S3Result<Authenticator::KeyEntry*> Authenticator::find(std::string_view id) {
 }
 
 S3Result<Authenticated> Authenticator::check(const Request& request, WallTime now) {
+  if (has_v2_header(request)) return check_v2_header(request, now);
   if (request.headers.find("authorization")) {
     GODWIT_TRY(const SignatureFields claim, parse_authorization_header(request, now));
     return check_v4(request, claim);
@@ -162,7 +188,7 @@ S3Result<Authenticated> Authenticator::check(const Request& request, WallTime no
     GODWIT_TRY(const SignatureFields claim, parse_presigned_url(request, now));
     return check_v4(request, claim);
   }
-  if (request.query.contains("Signature")) return check_v2(request, now);
+  if (request.query.contains("Signature")) return check_v2_url(request, now);
   return refuse(kAccessDenied, "the request is not signed");
 }
 
@@ -203,19 +229,14 @@ S3Result<Authenticator::SignatureFields> Authenticator::parse_authorization_head
   const auto amz_date = request.headers.find("x-amz-date");
   const auto time = amz_date ? parse_amz_date(*amz_date)
                              : s3::parse_http_date(request.headers.find("date").value_or(""));
-  if (!time) return refuse(kAccessDenied, "the request has no valid x-amz-date");
-  if (*time > now + kMaxClockSkew || *time < now - kMaxClockSkew) {
-    return refuse(kTimeSkewed,
-                  "the client's clock is off by over 15 minutes: the server's time is " +
-                      http::amz_date(now));
-  }
+  GODWIT_TRY(const WallTime signed_at, check_request_time(time, now));
   const auto payload = request.headers.find("x-amz-content-sha256");
   if (!payload) return refuse(kInvalidRequest, "the header x-amz-content-sha256 is missing");
   return SignatureFields{.credential = field_of(header, "Credential="),
                          .headers = field_of(header, "SignedHeaders="),
                          .signature = field_of(header, "Signature="),
                          .payload = *payload,
-                         .time = *time};
+                         .time = signed_at};
 }
 
 S3Result<Authenticator::SignatureFields> Authenticator::parse_presigned_url(const Request& request,
@@ -273,20 +294,38 @@ S3Result<Authenticated> Authenticator::check_v4(const Request& request,
   return authenticated;
 }
 
-S3Result<Authenticated> Authenticator::check_v2(const Request& request, WallTime now) {
+S3Result<Authenticated> Authenticator::check_v2_url(const Request& request, WallTime now) {
   const std::string_view expires = request.parameter("Expires").value_or("");
   const auto expiry = s3::to_size(expires);
   if (!expiry)
     return refuse(kAccessDenied, "a presigned URL needs AWSAccessKeyId, Expires and Signature");
   GODWIT_TRY(const KeyEntry* const entry, find(request.parameter("AWSAccessKeyId").value_or("")));
-  const auto expected =
-      hmac_sha1(as_bytes(entry->key->secret), as_bytes(text_to_sign_v2(request, expires)));
-  if (!is_same_secret(request.parameter("Signature").value_or(""), to_base64(expected))) {
+  if (!is_signed_v2(request, *entry->key, expires, request.parameter("Signature").value_or(""))) {
     return signature_mismatch();
   }
   const auto seconds = std::chrono::floor<std::chrono::seconds>(now.time_since_epoch());
   if (std::cmp_greater(seconds.count(), *expiry)) return expired();
   return Authenticated{entry->key, std::string(http::kUnsignedPayload)};
+}
+
+S3Result<Authenticated> Authenticator::check_v2_header(const Request& request, WallTime now) {
+  std::string_view signature = request.headers.find("authorization").value_or("");
+  signature.remove_prefix(signature.find(' ') + 1);
+  const std::string_view id = take_until(signature, ':');
+  if (signature.empty())
+    return refuse(kInvalidArgument, "Authorization is not 'AWS KEY:SIGNATURE'");
+  // x-amz-date replaces Date, and is signed like the other x-amz- headers.
+  const auto amz_date = request.headers.find("x-amz-date");
+  const std::string_view date = amz_date ? "" : request.headers.find("date").value_or("");
+  GODWIT_CHECK(check_request_time(s3::parse_http_date(amz_date.value_or(date)), now));
+  GODWIT_TRY(const KeyEntry* const entry, find(id));
+  if (!is_signed_v2(request, *entry->key, date, signature)) return signature_mismatch();
+  const auto payload =
+      request.headers.find("x-amz-content-sha256").value_or(http::kUnsignedPayload);
+  if (payload.starts_with(http::kSignedChunks)) {
+    return refuse(kInvalidRequest, "signed chunks require AWS4-HMAC-SHA256");
+  }
+  return Authenticated{entry->key, std::string(payload)};
 }
 
 }  // namespace godwit::gateway

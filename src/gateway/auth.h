@@ -22,12 +22,14 @@ struct Authenticated {
 
 /// Returns true if `request` has any part of a signature.
 [[nodiscard]] bool has_credentials(const Request& request);
+/// Returns true if `request` has a SigV2 signature in its Authorization header.
+[[nodiscard]] bool has_v2_header(const Request& request);
 /// Returns the identity of unsigned requests. They share one key, which has no rights, and so
 /// together get one key's share of the node.
 [[nodiscard]] Authenticated anonymous_client(const Request& request);
 [[nodiscard]] inline bool is_anonymous(const AccessKey& key) { return key.secret.empty(); }
 
-/// Verifies SigV4 in headers and presigned URLs, and SigV2 in presigned URLs. A check takes a few
+/// Verifies SigV4 and SigV2, both in headers and in presigned URLs. A check takes a few
 /// microseconds because the daily signing key is cached. Not thread-safe.
 /// Source: docs.aws.amazon.com, Amazon S3 API Reference, "Authenticating Requests".
 class Authenticator {
@@ -55,7 +57,8 @@ class Authenticator {
                                                                      WallTime now);
   [[nodiscard]] S3Result<Authenticated> check_v4(const Request& request,
                                                  const SignatureFields& claim);
-  [[nodiscard]] S3Result<Authenticated> check_v2(const Request& request, WallTime now);
+  [[nodiscard]] S3Result<Authenticated> check_v2_url(const Request& request, WallTime now);
+  [[nodiscard]] S3Result<Authenticated> check_v2_header(const Request& request, WallTime now);
 
   std::map<std::string, KeyEntry, std::less<>> keys_;
 };

@@ -10,6 +10,8 @@
 namespace godwit::gateway {
 namespace {
 
+constexpr Bytes kMaxBucketsPerPage = 10'000;
+
 bool is_list_v2(const Request& request) { return request.parameter("list-type") == "2"; }
 
 /// Adds the pagination fields for the current page and the next page.
@@ -83,16 +85,32 @@ std::string encode_listed_name(const Request& request, std::string_view name) {
 }
 
 Reply list_buckets(const Call& call) {
-  GODWIT_CO_TRY(const std::vector<BucketInfo> buckets, co_await call.buckets.all(call.id));
+  const Request& request = call.request;
+  GODWIT_CO_TRY(const PageQuery query, page_query_of(request, "continuation-token"));
+  GODWIT_CO_TRY(const Bytes limit, integer_parameter(request, "max-buckets", kMaxBucketsPerPage));
+  if (limit < 1 || limit > kMaxBucketsPerPage) {
+    co_return refuse(kInvalidArgument, "max-buckets must be from 1 to 10,000");
+  }
+  const std::string& region = call.config.region;
+  const bool is_this_region = request.parameter("bucket-region").value_or(region) == region;
+  GODWIT_CO_TRY(std::vector<BucketInfo> buckets, co_await call.buckets.all(call.id));
+  std::erase_if(buckets, [&](const BucketInfo& bucket) {
+    return !is_this_region || bucket.name <= query.after ||
+           !bucket.name.starts_with(query.prefix) ||
+           !call.signer.may_somewhere(Right::any, bucket.name);
+  });
   XmlWriter xml("ListAllMyBucketsResult");
   add_owner(xml);
+  if (!query.prefix.empty()) xml.add("Prefix", query.prefix);
+  // A client that asks for no pages would not read the token.
+  if (buckets.size() > limit && request.query.contains("max-buckets")) {
+    buckets.resize(limit);
+    xml.add("ContinuationToken", to_hex(as_bytes(buckets.back().name)));
+  }
   xml.open("Buckets");
   for (const BucketInfo& bucket : buckets) {
-    if (!call.signer.may_somewhere(Right::any, bucket.name)) continue;
-    xml.open("Bucket")
-        .add("Name", bucket.name)
-        .add("CreationDate", timestamp(bucket.settings.created));
-    xml.close();
+    xml.open("Bucket").add("Name", bucket.name);
+    xml.add("CreationDate", timestamp(bucket.settings.created)).add("BucketRegion", region).close();
   }
   co_return call.xml_response(xml.finish());
 }

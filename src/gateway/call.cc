@@ -58,10 +58,11 @@ http::ServerResponse Call::xml_response(const std::string& document) const {
   return with_document(response(), document);
 }
 
-http::ServerResponse Call::upload_response(const std::string& etag) const {
+http::ServerResponse Call::upload_response(const std::string& etag,
+                                           const Attributes& checksum) const {
   http::ServerResponse result = response();
   result.headers.add("ETag", quoted(etag));
-  payload.add_checksum_header(result.headers);
+  add_checksum(result.headers, checksum);
   return result;
 }
 
@@ -117,24 +118,6 @@ S3Task<Object> resolve_object(const Call& call) {
   const auto version = call.request.parameter("versionId");
   if (version) GODWIT_CO_CHECK(check_version_id(*version));
   co_return Object{std::move(bucket), std::move(key), std::string(version.value_or(""))};
-}
-
-S3Task<std::optional<Expected>> write_precondition(const Call& call, const Object& object) {
-  const auto none_match = call.request.headers.find("if-none-match");
-  const auto match = call.request.headers.find("if-match");
-  if (!none_match && !match) co_return std::nullopt;
-  if (none_match && (*none_match != "*" || match)) {
-    co_return refuse(kNotImplemented,
-                     "writes support either If-Match or, for puts, If-None-Match: *");
-  }
-  if (none_match) co_return Expected();
-  const Context context = object.bucket.operation_context();
-  GODWIT_CO_TRY(const auto current,
-                map_error(co_await object.head(context), Code::not_found, kNoSuchKey));
-  if (!matches_etag(*match, current.object.info.etag)) {
-    co_return refuse(kPreconditionFailed, "the object's ETag does not match If-Match");
-  }
-  co_return Expected{current.version};
 }
 
 S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> range) {

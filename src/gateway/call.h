@@ -40,8 +40,9 @@ struct Call {
   [[nodiscard]] http::ServerResponse response(unsigned status = 200) const;
   /// Returns a 200 response whose body is `document`.
   [[nodiscard]] http::ServerResponse xml_response(const std::string& document) const;
-  /// Returns the response to PutObject or UploadPart. REQUIRES: `payload` has been read to its end.
-  [[nodiscard]] http::ServerResponse upload_response(const std::string& etag) const;
+  /// Returns the response to PutObject or UploadPart.
+  [[nodiscard]] http::ServerResponse upload_response(const std::string& etag,
+                                                     const Attributes& checksum) const;
   /// Resolves the bucket that the request addresses. Errors: see `Buckets::find`.
   [[nodiscard]] S3Task<Bucket> bucket() const { return buckets.find(request.bucket, id); }
   [[nodiscard]] ObjectAcl acl_of(const Object& object) const {
@@ -107,9 +108,6 @@ struct Document {
 
 /// Returns the metadata, the ACL and the lock that a request gives to a new object.
 [[nodiscard]] S3Task<WriteOptions> new_object_options(const Call& call, const Object& object);
-/// Converts a write's `If-Match` or `If-None-Match` to a precondition. `If-Match` costs a HEAD.
-[[nodiscard]] S3Task<std::optional<Expected>> write_precondition(const Call& call,
-                                                                 const Object& object);
 /// The opened source object of a copy.
 struct OpenSource {
   GetResult object;

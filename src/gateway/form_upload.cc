@@ -58,21 +58,24 @@ Reply post_small_file(const Call& call, FormUpload& upload, SizeRange allowed) {
 S3Task<Receipt> send_form_parts(const Call& call, const Bucket& bucket, const UploadId& id,
                                 Bytes known, SizeRange allowed) {
   Completion completion;
-  const auto send = [&](Body& bytes, Bytes size) {
+  const auto send = [&](Body& bytes, Bytes size) -> S3Task<void> {
     const auto number = static_cast<std::uint32_t>(completion.parts.size() + 1);
+    const transfer::Incoming body{.body = &bytes, .size = size, .may_buffer = false};
+    GODWIT_CO_TRY(const auto part, co_await call.uploads.put_part(bucket, id, number, body));
     completion.parts.emplace_back().number = number;
-    return call.uploads.put_part(bucket, id, number,
-                                 {.body = &bytes, .size = size, .may_buffer = false});
+    completion.parts.back().etag = part.etag;
+    co_return S3Result<void>();
   };
   LeadingBytes first(call.payload, known);
-  GODWIT_CO_TRY(completion.parts.back().etag, co_await send(first, known));
+  GODWIT_CO_CHECK(co_await send(first, known));
   GODWIT_CO_TRY(const std::string rest, co_await read_all(call.payload, Form::kMaxFieldsSize));
   GODWIT_CO_CHECK(check_file_size({known + rest.size(), known + rest.size()}, allowed));
   if (!rest.empty()) {
     ViewBody last(as_bytes(rest));
-    GODWIT_CO_TRY(completion.parts.back().etag, co_await send(last, rest.size()));
+    GODWIT_CO_CHECK(co_await send(last, rest.size()));
   }
-  co_return co_await call.uploads.complete(bucket, id, completion);
+  GODWIT_CO_TRY(CompletedUpload completed, co_await call.uploads.complete(bucket, id, completion));
+  co_return std::move(completed.receipt);
 }
 
 /// Streams the file. A store needs the size of a stream in advance, but a form reveals only that
@@ -93,7 +96,7 @@ Reply post_large_file(const Call& call, FormUpload& upload, Bytes known, SizeRan
     co_return std::unexpected(receipt.error());
   }
   add_version_header(call, *receipt);
-  co_return call.upload_response(receipt->etag);
+  co_return call.upload_response(receipt->etag, call.payload.checksum());
 }
 
 /// Converts the response of a PUT to the response that the form asks for.

@@ -36,6 +36,17 @@ S3Result<void> check_anonymous(const Config& config, const std::string& bucket,
   return refuse(kAccessDenied, "the request is not signed");
 }
 
+/// Returns the name of the MinIO health check that `head` requests, or "". A signed request
+/// addresses a bucket named "minio" instead.
+std::string_view health_check_of(const http::RequestHead& head) {
+  constexpr std::string_view kPrefix = "/minio/health/";
+  if (!head.target.starts_with(kPrefix) || head.headers.find("Authorization")) return {};
+  if (head.method != "GET" && head.method != "HEAD") return {};
+  const std::string_view name = std::string_view(head.target).substr(kPrefix.size());
+  return name == "live" || name == "ready" || name == "cluster" || name == "cluster/read" ? name
+                                                                                          : "";
+}
+
 }  // namespace
 
 /// What is known about a request before its operation starts.
@@ -123,6 +134,11 @@ S3Result<void> Gateway::authenticate(const http::RequestHead& head, Visitor& vis
     visitor.authenticated = anonymous_client(visitor.upload ? Request() : request);
     return {};
   }
+  if (!registry_.config().signature_v2 && has_v2_header(request)) {
+    return refuse(
+        kNotImplemented,
+        "signature version 2 is disabled: use AWS4-HMAC-SHA256, or set signature_v2 in [s3]");
+  }
   S3Result<Authenticated> checked = authenticator_.check(request, now);
   // The client signed the host name that it used, which a proxy may have moved to this header.
   const bool is_mismatch = !checked && checked.error().code == kSignatureMismatch;
@@ -180,6 +196,11 @@ S3Task<void> Gateway::admit(http::Exchange& exchange, Visitor& visitor, AccessRe
 }
 
 Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record, http::Headers& headers) {
+  if (const std::string_view check = health_check_of(exchange.head()); !check.empty()) {
+    record.operation = "HealthCheck";
+    const bool is_healthy = check == "live" || !is_ready_ || is_ready_();
+    co_return new_response(world_, record.request_id, is_healthy ? 200 : kUnavailable.status);
+  }
   Visitor visitor;
   GODWIT_CO_CHECK(co_await admit(exchange, visitor, record, headers));
   Request& request = visitor.request;
@@ -235,7 +256,8 @@ std::string Gateway::new_request_id() {
 /// Logs a request. Omits the query string, because a presigned URL's query is a credential.
 void Gateway::log_request(const http::RequestHead& head, const AccessRecord& record,
                           const std::string& cause) {
-  const bool is_server_fault = record.status >= 500 && record.status != kNotImplemented.status;
+  const bool is_server_fault =
+      record.status >= 500 && !record.error.empty() && record.status != kNotImplemented.status;
   // One client can cause any number of SlowDown responses, so log only some of them as warnings.
   const bool is_flood =
       record.error == kSlowDown.name && slow_down_lines_.take(record.key, world_.mono_now());

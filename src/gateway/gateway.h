@@ -37,6 +37,8 @@ class Gateway {
   void observe(std::function<void(const AccessRecord&)> observer) {
     observer_ = std::move(observer);
   }
+  /// Sets the function that decides MinIO's readiness checks, on the gateway's executor.
+  void set_readiness(std::function<bool()> is_ready) { is_ready_ = std::move(is_ready); }
   [[nodiscard]] const RequestMetrics& metrics() const { return metrics_; }
   /// Stops accepting requests and cancels any that are still running after `grace`.
   [[nodiscard]] asio::awaitable<void> stop(Duration grace);
@@ -67,6 +69,7 @@ class Gateway {
   RequestMetrics metrics_;
   Expiry expiry_{world_, registry_, uploads_, log_, metrics_.expired};
   std::function<void(const AccessRecord&)> observer_;
+  std::function<bool()> is_ready_;
   std::unique_ptr<http::Server> server_;
 };
 

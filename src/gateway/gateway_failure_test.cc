@@ -70,8 +70,12 @@ TEST_F(GatewayFailureTest, a_request_in_flight_survives_the_removal_of_its_acces
   put("/data/source", "x");
   faults_.delay = 2s;
   // If-Match costs a slow HEAD, so the copy checks its read permission after the key is removed.
-  const S3Response& copy =
-      start({"PUT", "/data/source", "", {{"x-amz-copy-source", "data/source"}, {"if-match", "*"}}});
+  const S3Response& copy = start({"PUT",
+                                  "/data/source",
+                                  "",
+                                  {{"x-amz-copy-source", "data/source"},
+                                   {"x-amz-metadata-directive", "REPLACE"},
+                                   {"if-match", "*"}}});
   advance(1s);
   gateway_->registry().keys().configure({});
   EXPECT_EQ(get("/data/source"), "403 InvalidAccessKeyId");

@@ -49,7 +49,6 @@ TEST_F(GatewayTest, invalid_and_unsupported_requests_are_rejected) {
   EXPECT_EQ(put_with("x-amz-meta-godwit-version", "1"), "400 InvalidArgument");
   EXPECT_EQ(put_with("x-amz-meta-a", std::string(3000, 'x')), "400 MetadataTooLarge");
   EXPECT_EQ(put_with("x-amz-acl", "public-read"), "501 NotImplemented");
-  EXPECT_EQ(put_with("if-none-match", "\"etag\""), "501 NotImplemented");
   EXPECT_EQ(status({"PUT", "/data/" + std::string(1024, 'k')}), "400 KeyTooLongError");
   EXPECT_EQ(get("/data/k?versionId=1"), "400 InvalidArgument");
   EXPECT_EQ(get("/data/%zz"), "400 InvalidURI");

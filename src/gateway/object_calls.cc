@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "base/timestamp.h"
+#include "gateway/attribute_calls.h"
 #include "gateway/call.h"
+#include "gateway/conditions.h"
 #include "gateway/object_headers.h"
 #include "gateway/tag_calls.h"
 #include "gateway/version_calls.h"
@@ -86,12 +88,38 @@ struct CopiedBody final : Body {
   bool is_interrupted = false;
 };
 
-/// Implements CopyObject. The data streams through this node, because the source and the
-/// destination may be in different replication groups.
-S3Task<std::string> copy_object(const Call& call, const Object& object, WriteOptions options) {
+/// Rejects a copy of an object onto itself that would change nothing, as S3 does.
+S3Result<void> check_copy_has_effect(const Request& request) {
+  const http::Headers& headers = request.headers;
+  GODWIT_TRY(const ObjectName source,
+             parse_copy_source(headers.find("x-amz-copy-source").value_or("")));
+  if (source.bucket != request.bucket || source.key != request.key || source.version_id) return {};
+  for (const char* const name : {"x-amz-acl", "x-amz-checksum-algorithm", "x-amz-storage-class"}) {
+    if (headers.find(name)) return {};
+  }
+  return refuse(kInvalidRequest,
+                "to copy an object onto itself, set x-amz-metadata-directive to REPLACE");
+}
+
+/// Returns the attributes of a copy. A copy has no parts, so a composite checksum is computed
+/// again.
+S3Result<Attributes> attributes_of_copy(const Call& call, const ObjectInfo& source) {
+  const Attributes original = Attributes::decode(source.attributes);
+  Attributes copy{.request = request_token(call)};
+  GODWIT_TRY(copy.kind, requested_algorithm(call.request));
+  if (copy.kind == ChecksumKind::none) copy.kind = original.kind;
+  if (copy.kind == original.kind && !original.is_composite) copy.digest = original.digest;
+  return copy;
+}
+
+/// Writes the object of a CopyObject. The data streams through this node, because the source and
+/// the destination may be in different replication groups.
+S3Task<WrittenObject> write_copy(const Call& call, const Object& object, WriteOptions& options) {
+  GODWIT_CO_TRY(options.expected, co_await write_precondition(call, object));
   GODWIT_CO_TRY(const bool has_metadata, replaces(call.request, "x-amz-metadata-directive"));
   GODWIT_CO_TRY(const bool has_tags, replaces(call.request, "x-amz-tagging-directive"));
   GODWIT_CO_TRY(const OpenSource open, co_await open_copy_source(call, std::nullopt));
+  if (!has_metadata && !has_tags) GODWIT_CO_CHECK(check_copy_has_effect(call.request));
   const GetResult& source = open.object;
   if (source.info.size > kMaxCopySize) {
     co_return refuse(kInvalidRequest, "the source is over 5 GiB: copy it in parts");
@@ -102,9 +130,14 @@ S3Task<std::string> copy_object(const Call& call, const Object& object, WriteOpt
   options.metadata.storage_class.clear();
   // A copy never inherits the ACL of its source.
   GODWIT_CO_CHECK(co_await apply_requested_acl(call, object, options.metadata));
-  CopiedBody bytes(*source.body);
+  GODWIT_CO_TRY(Attributes attributes, attributes_of_copy(call, source.info));
+  options.attributes = attributes.encode();
+  transfer::ChecksummedBody hashed(
+      call.world, *source.body, attributes.awaits_digest() ? attributes.kind : ChecksumKind::none);
+  CopiedBody bytes(hashed);
   transfer::Incoming body{.body = &bytes, .size = source.info.size, .s3_etag = true};
   body.interrupt = [&bytes] { bytes.is_interrupted = true; };
+  body.digest = [&hashed] { return hashed.digest(); };
   GODWIT_CO_TRY(const AdmissionControl::Share admission,
                 co_await call.admission.for_put(call.holder(), body));
   S3Result<Receipt> written = co_await call.uploads.put(object, body, options);
@@ -112,12 +145,44 @@ S3Task<std::string> copy_object(const Call& call, const Object& object, WriteOpt
     co_return refuse(kUnavailable,
                      "a switchover or another write has interrupted the copy: send it again");
   }
-  GODWIT_CO_TRY(const Receipt receipt, std::move(written));
-  add_version_header(call, receipt);
-  add_expiration_header(call, object, receipt.version.time.wall(), source.info.size,
+  GODWIT_CO_TRY(Receipt receipt, std::move(written));
+  if (attributes.awaits_digest()) attributes.digest = hashed.digest();
+  co_return WrittenObject{std::move(receipt), std::move(attributes), source.info.size};
+}
+
+/// Writes the object of a PutObject.
+S3Task<WrittenObject> write_payload(const Call& call, const Object& object, WriteOptions& options) {
+  GODWIT_CO_TRY(options.expected, co_await write_precondition(call, object));
+  GODWIT_CO_TRY(transfer::Incoming body, call.payload.incoming());
+  Attributes attributes = call.payload.checksum();
+  attributes.request = request_token(call);
+  options.attributes = attributes.encode();
+  GODWIT_CO_TRY(const AdmissionControl::Share admission,
+                co_await call.admission.for_put(call.holder(), body));
+  GODWIT_CO_TRY(Receipt receipt, co_await call.uploads.put(object, body, options));
+  co_return WrittenObject{std::move(receipt), call.payload.checksum(), body.size.value_or(0)};
+}
+
+/// Runs `write`, recognises a retry, and adds the headers that describe the new version.
+S3Task<WrittenObject> write_object(const Call& call, const Object& object,
+                                   decltype(write_copy)* write) {
+  GODWIT_CO_TRY(WriteOptions options, co_await new_object_options(call, object));
+  S3Result<WrittenObject> written = co_await write(call, object, options);
+  if (!written) written = co_await find_earlier_attempt(call, object, written.error());
+  if (!written) co_return written;
+  add_version_header(call, written->receipt);
+  add_expiration_header(call, object, written->receipt.version.time.wall(), written->size,
                         options.metadata.tags);
+  co_return written;
+}
+
+S3Task<std::string> copy_object(const Call& call, const Object& object) {
+  GODWIT_CO_TRY(const WrittenObject copy, co_await write_object(call, object, write_copy));
   XmlWriter xml("CopyObjectResult");
-  xml.add("LastModified", timestamp(receipt.version.time.wall())).add("ETag", quoted(receipt.etag));
+  xml.add("LastModified", timestamp(copy.receipt.version.time.wall()));
+  xml.add("ETag", quoted(copy.receipt.etag));
+  add_checksum(xml, copy.checksum);
+  add_checksum_type(xml, copy.checksum);
   co_return xml.finish();
 }
 
@@ -132,8 +197,10 @@ Reply get_object(const Call& call) {
   call.exchange.set_response_deadline(object.bucket.operation_context().deadline());
   const bool is_head = request.method == "HEAD";
   auto requested = parse_range(request.headers.find("range").value_or(""));
+  GODWIT_CO_TRY(const std::uint32_t part, requested_part(request));
   const auto read = [&] {
-    return is_head ? object.head(context) : object.open(context, requested);
+    if (is_head) return object.head(context);
+    return part > 0 ? open_part(context, object, part) : object.open(context, requested);
   };
   Result<group::ReadResult> found = co_await read();
   if (found && requested && is_if_range_stale(request, found->object.info)) {
@@ -157,6 +224,12 @@ Reply get_object(const Call& call) {
   add_object_headers(got.info, request, response.headers);
   if (conditions == ConditionResult::not_modified) co_return response;
   Bytes size = got.info.size;
+  if (part > 0) {
+    GODWIT_CO_TRY(const ByteRange range, range_of_part(got.info, part));
+    if (range.size > 0) requested = RequestedRange{range.offset, range.size};
+    if (range.size == 0) size = 0;  // Content-Range cannot describe an empty part
+  }
+  if (part > 0 || !requested) add_attribute_headers(got.info, request, part, response.headers);
   if (requested) {
     const auto range = requested->within(size);
     if (!range) co_return refuse(kInvalidRange, fmt::format("the object has {} bytes", size));
@@ -166,6 +239,7 @@ Reply get_object(const Call& call) {
     size = range->size;
   }
   if (is_head) co_return co_await send_head(call, std::move(response), size);
+  if (!got.body) co_return response;
   co_return co_await send_body(call, std::move(response), *got.body, size);
 }
 
@@ -179,23 +253,13 @@ S3Task<WriteOptions> new_object_options(const Call& call, const Object& object) 
 
 Reply put_object(const Call& call) {
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
-  GODWIT_CO_TRY(WriteOptions options, co_await new_object_options(call, object));
-  GODWIT_CO_TRY(options.expected, co_await write_precondition(call, object));
   if (call.request.headers.find("x-amz-copy-source")) {
     call.record.operation = "CopyObject";
-    auto work = copy_object(call, object, std::move(options));
-    co_return co_await reply_with_version(call, object, std::move(work));
+    co_return co_await reply_with_version(call, object, copy_object(call, object));
   }
-  GODWIT_CO_TRY(const Bytes size, call.payload.size());
-  transfer::Incoming body{
-      .body = &call.payload, .size = size, .s3_etag = true, .etag = call.payload.md5()};
-  body.interrupt = [&call] { call.exchange.abort_body(); };
-  GODWIT_CO_TRY(const AdmissionControl::Share admission,
-                co_await call.admission.for_put(call.holder(), body));
-  GODWIT_CO_TRY(const Receipt receipt, co_await call.uploads.put(object, body, options));
-  add_version_header(call, receipt);
-  add_expiration_header(call, object, receipt.version.time.wall(), size, options.metadata.tags);
-  co_return call.upload_response(receipt.etag);
+  GODWIT_CO_TRY(const WrittenObject written, co_await write_object(call, object, write_payload));
+  add_checksum_type(call.headers, written.checksum);
+  co_return call.upload_response(written.receipt.etag, written.checksum);
 }
 
 }  // namespace godwit::gateway

@@ -1,76 +1,18 @@
 #include "gateway/payload.h"
 
-#include <zlib.h>
+#include <fmt/format.h>
 
 #include <utility>
-#include <variant>
 
-#include "base/crc.h"
 #include "base/text.h"
 #include "store/s3/s3_headers.h"
 
 namespace godwit::gateway {
 namespace {
 
-constexpr std::string_view kChecksumPrefix = "x-amz-checksum-";
 constexpr Bytes kMaxPutSize = 5 * kGiB;
 
-/// CRC-32 of ISO 3309, as in gzip.
-class Crc32 {
- public:
-  void update(ByteSpan bytes) {
-    state_ = ::crc32_z(state_, reinterpret_cast<const Bytef*>(bytes.data()), bytes.size());
-  }
-  [[nodiscard]] std::uint32_t value() const { return static_cast<std::uint32_t>(state_); }
-
- private:
-  uLong state_ = 0;
-};
-
-std::string digest_of(Sha& hash) { return hash.finish(); }
-
-/// Returns the CRC in big-endian byte order.
-std::string digest_of(const auto& crc) {
-  const auto value = crc.value();
-  std::string bytes;
-  for (std::size_t i = sizeof value; i-- > 0;) bytes += static_cast<char>(value >> (8 * i));
-  return bytes;
-}
-
-/// Returns true if `header` carries a checksum value, not a checksum setting.
-bool is_checksum(std::string_view header) {
-  if (!header.starts_with(kChecksumPrefix)) return false;
-  const std::string_view kind = header.substr(kChecksumPrefix.size());
-  return kind != "mode" && kind != "type" && kind != "algorithm";
-}
-
 }  // namespace
-
-class Payload::Checksum {
- public:
-  using Hash = std::variant<Crc32, Crc32c, Crc64Nvme, Sha>;
-  explicit Checksum(Hash hash) : hash_(std::move(hash)) {}
-
-  /// Returns null if `header` does not name a supported checksum.
-  static std::unique_ptr<Checksum> of(std::string_view header) {
-    const std::string_view kind = is_checksum(header) ? header.substr(kChecksumPrefix.size()) : "";
-    if (kind == "crc32") return std::make_unique<Checksum>(Crc32());
-    if (kind == "crc32c") return std::make_unique<Checksum>(Crc32c());
-    if (kind == "crc64nvme") return std::make_unique<Checksum>(Crc64Nvme());
-    if (kind == "sha1") return std::make_unique<Checksum>(Sha(Sha::Kind::sha1));
-    if (kind == "sha256") return std::make_unique<Checksum>(Sha(Sha::Kind::sha256));
-    return nullptr;
-  }
-  void update(ByteSpan bytes) {
-    std::visit([bytes](auto& hash) { hash.update(bytes); }, hash_);
-  }
-  std::string finish() {
-    return to_base64(as_bytes(std::visit([](auto& hash) { return digest_of(hash); }, hash_)));
-  }
-
- private:
-  Hash hash_;
-};
 
 /// The running hashes that the client asked for.
 struct Payload::Hashes {
@@ -82,7 +24,7 @@ struct Payload::Hashes {
 
   std::optional<Md5> md5;
   std::optional<Sha> sha256;
-  std::unique_ptr<Checksum> checksum;
+  std::optional<transfer::Checksummer> checksum;
 };
 
 Payload::Payload(World& world, http::Exchange& exchange)
@@ -115,7 +57,8 @@ S3Result<void> Payload::parse_framing_headers(const Request& request,
     size_ = s3::to_size(request.headers.find("x-amz-decoded-content-length").value_or(""));
     return {};
   }
-  if (request.headers.find("content-encoding").value_or("").contains("aws-chunked")) {
+  if (request.headers.find("content-encoding").value_or("").contains("aws-chunked") &&
+      request.headers.find("x-amz-decoded-content-length")) {
     return refuse(kInvalidRequest,
                   "aws-chunked requires a STREAMING value in x-amz-content-sha256");
   }
@@ -137,18 +80,16 @@ S3Result<void> Payload::parse_checksum_headers(const Request& request) {
     }
     hashes_->md5.emplace();
   }
-  for (const auto& [name, value] : request.headers.fields()) {
-    const bool is_trailer = name == "x-amz-trailer";
-    if (!is_trailer && !is_checksum(name)) continue;
-    if (hashes_->checksum) return refuse(kInvalidRequest, "the request has several checksums");
-    if (is_trailer && !chunk_decoder_)
-      return refuse(kInvalidRequest, "trailers require aws-chunked");
-    has_trailer_ = is_trailer;
-    expected_checksum_ = {is_trailer ? lower(value) : name, value};
-    hashes_->checksum = Checksum::of(expected_checksum_.first);
-    if (!hashes_->checksum)
-      return refuse(kNotImplemented, "unsupported checksum " + expected_checksum_.first);
+  // The checksum of a completion describes the object, not the part list in the body.
+  if (request.method == "POST" && request.query.contains("uploadId")) return {};
+  GODWIT_TRY(checksum_, declared_checksum(request));
+  if (checksum_.kind == ChecksumKind::none) return {};
+  if (checksum_.part_count > 0) return refuse(kBadDigest, "a body's checksum has no part count");
+  trailer_name_ = lower(request.headers.find("x-amz-trailer").value_or(""));
+  if (!trailer_name_.empty() && !chunk_decoder_) {
+    return refuse(kInvalidRequest, "trailers require aws-chunked");
   }
+  hashes_->checksum.emplace(checksum_.kind);
   return {};
 }
 
@@ -161,8 +102,14 @@ S3Result<Bytes> Payload::size() const {
 
 std::string Payload::md5() const { return to_hex(as_bytes(expected_md5_)); }
 
-void Payload::add_checksum_header(http::Headers& response) const {
-  if (has_checksum()) response.add(expected_checksum_.first, expected_checksum_.second);
+S3Result<transfer::Incoming> Payload::incoming() {
+  GODWIT_TRY(const Bytes declared, size());
+  return transfer::Incoming{.body = this,
+                            .size = declared,
+                            .s3_etag = true,
+                            .etag = md5(),
+                            .interrupt = [this] { exchange_.abort_body(); },
+                            .digest = [this] { return checksum_.digest; }};
 }
 
 Task<std::size_t> Payload::read(MutableByteSpan into) {
@@ -210,10 +157,10 @@ S3Result<void> Payload::finish() {
   has_ended_ = true;
   if (chunk_decoder_) {
     GODWIT_TRY(const http::Headers::Field trailer, chunk_decoder_->finish());
-    if (trailer.first != (has_trailer_ ? expected_checksum_.first : "")) {
+    if (trailer.first != trailer_name_) {
       return refuse(kInvalidRequest, "the trailer does not match x-amz-trailer");
     }
-    if (has_trailer_) expected_checksum_ = trailer;
+    if (!trailer_name_.empty()) checksum_.digest = from_base64(trailer.second).value_or("");
   }
   if (size_ && bytes_read_ != *size_)
     return refuse(kIncompleteBody, "the body is shorter than declared");
@@ -223,8 +170,9 @@ S3Result<void> Payload::finish() {
   if (hashes_->md5 && as_text(hashes_->md5->finish()) != expected_md5_) {
     return refuse(kBadDigest, "the body does not match Content-MD5");
   }
-  if (hashes_->checksum && hashes_->checksum->finish() != expected_checksum_.second) {
-    return refuse(kBadDigest, "the body does not match " + expected_checksum_.first);
+  if (hashes_->checksum && hashes_->checksum->digest() != checksum_.digest) {
+    return refuse(kBadDigest, fmt::format("the body does not match its {} checksum",
+                                          checksum_name(checksum_.kind)));
   }
   return {};
 }

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "gateway/auth.h"
+#include "gateway/checksums.h"
 #include "gateway/chunk_decoder.h"
 #include "http/server.h"
 #include "world/io_threads.h"
@@ -39,15 +40,14 @@ class Payload final : public Body {
   [[nodiscard]] S3Result<Bytes> size() const;
   /// Returns the Content-MD5 in hexadecimal, or "" if the client sent none.
   [[nodiscard]] std::string md5() const;
-  [[nodiscard]] bool has_checksum() const { return !expected_checksum_.first.empty(); }
-  /// Adds the verified checksum to a response; clients repeat it when they complete a multipart
-  /// upload. REQUIRES: the body has been read to its end.
-  void add_checksum_header(http::Headers& response) const;
+  /// Returns the client's checksum of the body. A trailer's digest is empty until the body ends.
+  [[nodiscard]] const Attributes& checksum() const { return checksum_; }
+  /// Describes this payload as the body of an object or a part. Errors: see `size`.
+  [[nodiscard]] S3Result<transfer::Incoming> incoming();
   /// Returns the S3 error for the client if `read` has rejected the body.
   [[nodiscard]] const std::optional<S3Error>& refusal() const { return refusal_; }
 
  private:
-  class Checksum;
   struct Hashes;
 
   Payload(World& world, http::Exchange& exchange);
@@ -69,8 +69,8 @@ class Payload final : public Body {
   std::optional<IoPipeline> hashing_;  ///< absent if the client sent no hash
   std::string expected_md5_;
   std::string expected_sha256_;
-  http::Headers::Field expected_checksum_;
-  bool has_trailer_ = false;  ///< the expected checksum arrives in a trailer
+  Attributes checksum_;
+  std::string trailer_name_;  ///< empty unless the checksum arrives in a trailer
   bool has_ended_ = false;
   std::optional<S3Error> refusal_;
 };

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "base/text.h"
+#include "gateway/attribute_calls.h"
 #include "gateway/call.h"
 #include "gateway/tag_calls.h"
 #include "gateway/version_calls.h"
@@ -23,13 +24,14 @@ constexpr std::string_view kUploadListParameters =
     "prefix delimiter max-uploads key-marker upload-id-marker encoding-type";
 constexpr std::string_view kReadParameters =
     "response-content-type response-cache-control response-content-disposition "
-    "response-content-encoding response-content-language response-expires versionId";
+    "response-content-encoding response-content-language response-expires versionId partNumber";
 /// Query parameters allowed on any request: those of SigV2, and the operation name that SDKs add.
 constexpr std::string_view kCommonParameters = "AWSAccessKeyId Expires Signature x-id";
 
 /// The first route whose selector is in the query wins, or else the route without a selector.
 constexpr std::array kRoutes = std::to_array<Route>({
-    {"ListBuckets", "GET", Level::service, "", iam("ListAllMyBuckets"), list_buckets},
+    {"ListBuckets", "GET", Level::service, "", iam("ListAllMyBuckets"), list_buckets,
+     "prefix max-buckets continuation-token bucket-region"},
     {"CreateBucket", "PUT", Level::bucket, "", iam("CreateBucket"), create_bucket_with_acl},
     {"HeadBucket", "HEAD", Level::bucket, "", {"ListBucket", Right::any}, head_bucket},
     {"DeleteBucket", "DELETE", Level::bucket, "", iam("DeleteBucket"), delete_bucket},
@@ -98,6 +100,8 @@ constexpr std::array kRoutes = std::to_array<Route>({
      put_tags, "versionId"},
     {"GetObjectTagging", "GET", Level::object, "tagging", iam("GetObjectTagging"), get_tags,
      "versionId"},
+    {"GetObjectAttributes", "GET", Level::object, "attributes", iam("GetObjectAttributes"),
+     get_attributes, "versionId"},
     {"GetObject", "GET", Level::object, "", iam("GetObject"), get_object, kReadParameters},
     {"HeadObject", "HEAD", Level::object, "", iam("GetObject"), get_object, kReadParameters},
     {"PutObject", "PUT", Level::object, "", iam("PutObject"), put_object},
@@ -128,12 +132,19 @@ bool contains_word(std::string_view words, std::string_view word) {
   return false;
 }
 
+/// Returns true for a parameter that a listing ignores, such as another vendor's extension. A name
+/// without a value, or "events" of MinIO, selects an operation that must not return a listing.
+bool is_ignored(const Route& route, std::string_view name, std::string_view value) {
+  return route.name.starts_with("List") &&
+         (!route.selector.empty() || (!value.empty() && name != "events"));
+}
+
 S3Result<void> check_supported(const Request& request, const Route& route) {
   for (const auto& [name, value] : request.query) {
     const bool is_supported = name == route.selector || contains_word(route.parameters, name) ||
                               contains_word(kCommonParameters, name) ||
                               lower(name).starts_with("x-amz-");
-    if (is_supported) continue;
+    if (is_supported || is_ignored(route, name, value)) continue;
     return refuse(kNotImplemented, fmt::format("godwit does not support '?{}' here", name));
   }
   for (const auto& [name, value] : request.headers.fields()) {

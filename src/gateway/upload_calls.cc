@@ -6,7 +6,9 @@
 #include <utility>
 
 #include "base/timestamp.h"
+#include "gateway/attribute_calls.h"
 #include "gateway/call.h"
+#include "gateway/conditions.h"
 #include "gateway/object_headers.h"
 #include "gateway/version_calls.h"
 #include "store/s3/s3_headers.h"
@@ -28,14 +30,14 @@ S3Task<OpenUpload> resolve_upload(const Call& call) {
   co_return OpenUpload{std::move(object), std::move(id)};
 }
 
-/// Stores a part, and returns its ETag.
-S3Task<std::string> send_part(const Call& call, const OpenUpload& upload, std::uint32_t number,
-                              transfer::Incoming body) {
+S3Task<transfer::UploadedPart> send_part(const Call& call, const OpenUpload& upload,
+                                         std::uint32_t number, transfer::Incoming body,
+                                         ChecksumKind verified) {
   GODWIT_CO_TRY(const AdmissionControl::Share stream,
                 co_await call.admission.for_upload(call.holder()));
   body.may_buffer = body.size <= AdmissionControl::kMaxExemptSize;
-  co_return co_await call.uploads.put_part(upload.object.bucket, upload.id, number,
-                                           std::move(body));
+  co_return co_await call.uploads.put_part(upload.object.bucket, upload.id, number, std::move(body),
+                                           verified);
 }
 
 S3Task<std::string> copy_part(const Call& call, const OpenUpload& upload, std::uint32_t number) {
@@ -55,26 +57,31 @@ S3Task<std::string> copy_part(const Call& call, const OpenUpload& upload, std::u
   }
   if (copied.size > kMaxPartSize) co_return refuse(kEntityTooLarge, "a part is over 5 GiB");
   const transfer::Incoming body{.body = source.body.get(), .size = copied.size};
-  GODWIT_CO_TRY(const std::string etag, co_await send_part(call, upload, number, body));
+  GODWIT_CO_TRY(const auto part,
+                co_await send_part(call, upload, number, body, ChecksumKind::none));
   XmlWriter xml("CopyPartResult");
-  xml.add("LastModified", timestamp(call.world.wall_now())).add("ETag", quoted(etag));
+  xml.add("LastModified", timestamp(call.world.wall_now())).add("ETag", quoted(part.etag));
+  add_checksum(xml, Attributes::decode(part.attributes));
   co_return xml.finish();
 }
 
-S3Task<std::string> complete(const Call& call, const OpenUpload& upload,
-                             std::vector<PartInfo> parts) {
-  Completion request{.parts = std::move(parts)};
+S3Task<std::string> complete(const Call& call, const OpenUpload& upload, Completion request) {
+  GODWIT_CO_TRY(request.checksum, declared_checksum(call.request));
+  GODWIT_CO_TRY(request.is_composite, requests_composite(call.request));
   request.precondition = [&] { return write_precondition(call, upload.object); };
   if (const auto declared = call.request.headers.find("x-amz-mp-object-size")) {
     request.size = s3::to_size(*declared);
     if (!request.size) co_return refuse(kInvalidRequest, "x-amz-mp-object-size is not a number");
   }
-  GODWIT_CO_TRY(const Receipt receipt,
+  GODWIT_CO_TRY(const CompletedUpload completed,
                 co_await call.uploads.complete(upload.object.bucket, upload.id, request));
+  const Receipt& receipt = completed.receipt;
   add_version_header(call, receipt);
   XmlWriter xml("CompleteMultipartUploadResult");
   xml.add("Location", call.request.raw_path).add("Bucket", call.request.bucket);
   xml.add("Key", call.request.key).add("ETag", quoted(receipt.etag));
+  add_checksum(xml, completed.checksum);
+  add_checksum_type(xml, completed.checksum);
   co_return xml.finish();
 }
 
@@ -93,6 +100,11 @@ std::vector<UploadId> uploads_after_markers(const Request& request, const Bucket
   return uploads;
 }
 
+void add_initiator_and_owner(XmlWriter& xml) {
+  xml.open("Initiator").add("ID", "godwit").add("DisplayName", "godwit").close();
+  add_owner(xml);
+}
+
 void add_uploads(XmlWriter& xml, const Request& request, const PageQuery& query,
                  const std::vector<UploadId>& uploads) {
   std::string_view last_prefix = query.after;
@@ -108,6 +120,7 @@ void add_uploads(XmlWriter& xml, const Request& request, const PageQuery& query,
       xml.open("Upload")
           .add("Key", encode_listed_name(request, upload.key))
           .add("UploadId", upload.id);
+      add_initiator_and_owner(xml);
       xml.add("StorageClass", "STANDARD").add("Initiated", timestamp(upload.started)).close();
       last = upload;
     } else {
@@ -125,9 +138,15 @@ void add_uploads(XmlWriter& xml, const Request& request, const PageQuery& query,
 
 Reply create_upload(const Call& call) {
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
-  GODWIT_CO_TRY(const WriteOptions options, co_await new_object_options(call, object));
+  GODWIT_CO_TRY(WriteOptions options, co_await new_object_options(call, object));
+  GODWIT_CO_TRY(const Attributes checksum, upload_checksum(call.request));
+  options.attributes = checksum.encode();
   GODWIT_CO_TRY(const std::string id,
                 co_await call.uploads.create(object.bucket, object.key, options));
+  if (checksum.kind != ChecksumKind::none) {
+    call.headers.add("x-amz-checksum-algorithm", std::string(checksum_name(checksum.kind)));
+    call.headers.add("x-amz-checksum-type", std::string(checksum_type(checksum)));
+  }
   XmlWriter xml("InitiateMultipartUploadResult");
   xml.add("Bucket", call.request.bucket).add("Key", call.request.key);
   xml.add("UploadId", id);
@@ -135,20 +154,17 @@ Reply create_upload(const Call& call) {
 }
 
 Reply put_part(const Call& call) {
-  GODWIT_CO_TRY(const Bytes declared, integer_parameter(call.request, "partNumber", 0));
-  if (declared < 1 || declared > kMaxPartNumber)
-    co_return refuse(kInvalidArgument, "partNumber must be from 1 to 10,000");
-  const auto number = static_cast<std::uint32_t>(declared);
+  GODWIT_CO_TRY(const std::uint32_t number, requested_part(call.request));
+  if (number == 0) co_return refuse(kInvalidArgument, "partNumber is missing");
   GODWIT_CO_TRY(const OpenUpload upload, co_await resolve_upload(call));
   if (call.request.headers.find("x-amz-copy-source")) {
     call.record.operation = "UploadPartCopy";
     co_return co_await reply_when_done(call, copy_part(call, upload, number));
   }
-  GODWIT_CO_TRY(const Bytes size, call.payload.size());
-  transfer::Incoming body{.body = &call.payload, .size = size, .etag = call.payload.md5()};
-  body.interrupt = [&call] { call.exchange.abort_body(); };
-  GODWIT_CO_TRY(const std::string etag, co_await send_part(call, upload, number, body));
-  co_return call.upload_response(etag);
+  GODWIT_CO_TRY(const transfer::Incoming body, call.payload.incoming());
+  GODWIT_CO_TRY(const auto part,
+                co_await send_part(call, upload, number, body, call.payload.checksum().kind));
+  co_return call.upload_response(part.etag, Attributes::decode(part.attributes));
 }
 
 Reply list_parts(const Call& call) {
@@ -156,7 +172,8 @@ Reply list_parts(const Call& call) {
   GODWIT_CO_TRY(Bytes max_entries, integer_parameter(call.request, "max-parts", kMaxPageSize));
   max_entries = std::min<Bytes>(max_entries, kMaxPageSize);
   GODWIT_CO_TRY(const OpenUpload upload, co_await resolve_upload(call));
-  GODWIT_CO_TRY(auto parts, co_await Uploads::parts(upload.object.bucket, upload.id));
+  GODWIT_CO_TRY(UploadParts listed, co_await Uploads::parts(upload.object.bucket, upload.id));
+  auto& [parts, checksum] = listed;
   std::erase_if(parts, [after](const auto& part) { return part.number <= after; });
   XmlWriter xml("ListPartsResult");
   xml.add("Bucket", call.request.bucket).add("Key", call.request.key);
@@ -165,22 +182,24 @@ Reply list_parts(const Call& call) {
   xml.flag("IsTruncated", parts.size() > max_entries);
   if (parts.size() > max_entries) parts.resize(max_entries);
   xml.add("NextPartNumberMarker", parts.empty() ? after : parts.back().number);
+  add_initiator_and_owner(xml);
+  if (checksum.kind != ChecksumKind::none) {
+    xml.add("ChecksumAlgorithm", checksum_name(checksum.kind));
+    xml.add("ChecksumType", checksum_type(checksum));
+  }
   for (const transfer::UploadedPart& part : parts) {
     xml.open("Part").add("PartNumber", part.number).add("LastModified", timestamp(part.modified));
+    add_checksum(xml, Attributes::decode(part.attributes));
     xml.add("ETag", quoted(part.etag)).add("Size", part.size).close();
   }
   co_return call.xml_response(xml.finish());
 }
 
 Reply complete_upload(const Call& call) {
-  if (call.payload.has_checksum()) {
-    co_return refuse(kNotImplemented,
-                     "godwit supports part checksums but not full-object checksums");
-  }
   GODWIT_CO_TRY(const OpenUpload upload, co_await resolve_upload(call));
   GODWIT_CO_TRY(const Document body, co_await read_document(call));
-  GODWIT_CO_TRY(std::vector<PartInfo> parts, parse_completion(body.text));
-  auto work = complete(call, upload, std::move(parts));
+  GODWIT_CO_TRY(Completion request, parse_completion(body.text));
+  auto work = complete(call, upload, std::move(request));
   co_return co_await reply_with_version(call, upload.object, std::move(work));
 }
 

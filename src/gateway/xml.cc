@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/utf8.h"
+#include "gateway/checksums.h"
 #include "store/s3/s3_headers.h"
 #include "store/s3/s3_xml.h"
 #include "store/s3/s3_xml_reader.h"
@@ -91,15 +92,20 @@ S3Result<DeleteRequest> parse_deletions(std::string_view xml) {
   return request;
 }
 
-S3Result<std::vector<PartInfo>> parse_completion(std::string_view xml) {
-  std::vector<PartInfo> parts;
+S3Result<Completion> parse_completion(std::string_view xml) {
+  constexpr std::string_view kChecksum = "Checksum";
+  Completion completion;
+  std::vector<PartInfo>& parts = completion.parts;
   PartInfo part;
-  // Ignore checksums: each part was verified on upload, and its ETag identifies the data.
+  Attributes checksum;
   const auto on_element = [&](const Element& element) -> S3Result<void> {
     if (element.name == "ETag") part.etag = s3::unquote(element.text);
     if (element.name == "PartNumber") {
       const Bytes number = s3::to_size(element.text).value_or(0);
       part.number = number <= kMaxPartNumber ? static_cast<std::uint32_t>(number) : 0;
+    }
+    if (element.name.starts_with(kChecksum) && !element.text.empty()) {
+      GODWIT_TRY(checksum, parse_checksum(element.name.substr(kChecksum.size()), element.text));
     }
     if (element.is_inner) return {};
     if (element.name != "Part" || part.number == 0 || part.etag.empty()) {
@@ -108,12 +114,14 @@ S3Result<std::vector<PartInfo>> parse_completion(std::string_view xml) {
     if (!parts.empty() && part.number <= parts.back().number) {
       return refuse(kInvalidPartOrder, "the parts are not in ascending order");
     }
+    if (!checksum.digest.empty())
+      completion.part_checksums[part.number] = std::exchange(checksum, {});
     parts.push_back(std::exchange(part, {}));
     return {};
   };
   GODWIT_CHECK(read_elements(xml, "CompleteMultipartUpload", on_element));
   if (parts.empty()) return malformed("an upload must have at least one part");
-  return parts;
+  return completion;
 }
 
 }  // namespace godwit::gateway

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "gateway/names.h"
+#include "objects/uploads.h"
 #include "objects/xml.h"
 #include "store/store.h"
 
@@ -36,8 +37,8 @@ struct DeleteRequest {
 [[nodiscard]] S3Result<DeleteRequest> parse_deletions(std::string_view xml);
 
 inline constexpr std::uint32_t kMaxPartNumber = 10'000;
-/// Parses a CompleteMultipartUpload body into part numbers and ETags.
-/// Errors: MalformedXML, InvalidPartOrder.
-[[nodiscard]] S3Result<std::vector<PartInfo>> parse_completion(std::string_view xml);
+/// Parses a CompleteMultipartUpload body into part numbers, ETags and checksums.
+/// Errors: MalformedXML, InvalidPartOrder; see `parse_checksum`.
+[[nodiscard]] S3Result<Completion> parse_completion(std::string_view xml);
 
 }  // namespace godwit::gateway

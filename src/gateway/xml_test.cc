@@ -38,7 +38,8 @@ TEST(GatewayXml, completion_requires_ascending_part_numbers) {
     }
     return parse_completion(xml + "</CompleteMultipartUpload>");
   };
-  EXPECT_EQ(of({"1", "10000"}).value().back().etag, "e");
+  EXPECT_EQ(of({"1", "10000"}).value().parts.back().etag, "e");
+  EXPECT_EQ(of({"7"}).value().part_checksums.at(7).digest, std::string(4, '\0'));
   EXPECT_EQ(code_of(of({"1", "1"})), "InvalidPartOrder");
   for (const char* number : {"0", "10001", "4294967297", "x"}) {
     EXPECT_EQ(code_of(of({number})), "MalformedXML");

@@ -13,6 +13,8 @@ namespace godwit::objects {
 namespace {
 
 using replica::UploadRecord;
+using transfer::Attributes;
+using transfer::ChecksumKind;
 using transfer::Uploaded;
 using transfer::UploadedPart;
 
@@ -32,10 +34,10 @@ S3Task<UploadRecord> find_upload(const UploadTable& table, const UploadId& uploa
   co_return *std::move(record);
 }
 
-S3Task<void> check_open(const UploadTable& table, const UploadId& upload) {
-  GODWIT_CO_TRY(const UploadRecord record, co_await find_upload(table, upload));
+S3Task<UploadRecord> find_open(const UploadTable& table, const UploadId& upload) {
+  GODWIT_CO_TRY(UploadRecord record, co_await find_upload(table, upload));
   if (!record.is_open()) co_return no_upload();
-  co_return S3Result<void>();
+  co_return record;
 }
 
 /// Writes a part's data under a new key, so that concurrent attempts never wait for each other.
@@ -84,6 +86,43 @@ S3Task<Uploaded> select_parts(const UploadTable& table, const std::string& id,
   co_return selected;
 }
 
+/// Returns the attributes of the object that `parts` form, and verifies the client's checksums.
+S3Result<Attributes> combine_parts(const UploadRecord& record, std::span<const UploadedPart> parts,
+                                   const Completion& request) {
+  const Attributes& expected = request.checksum;
+  Attributes object = Attributes::decode(record.attributes);
+  if (object.kind == ChecksumKind::none && expected.kind != ChecksumKind::none) {
+    object.kind = expected.kind;
+    object.is_composite = !is_crc(object.kind) ||
+                          request.is_composite.value_or(object.kind != ChecksumKind::crc64nvme);
+  }
+  object.part_count = static_cast<std::uint32_t>(parts.size());
+  const bool has_checksum = object.kind != ChecksumKind::none;
+  for (const UploadedPart& part : parts) {
+    const Attributes own = Attributes::decode(part.attributes);
+    const auto listed = request.part_checksums.find(part.number);
+    const bool differs = listed != request.part_checksums.end() &&
+                         listed->second.kind == own.kind && listed->second.digest != own.digest;
+    if (differs || (has_checksum && own.kind != object.kind)) {
+      return refuse(
+          kInvalidPart,
+          fmt::format("the checksum of part {} is missing or does not match", part.number));
+    }
+    object.parts.push_back({part.size, has_checksum ? own.digest : ""});
+  }
+  if (!has_checksum) return object;
+  if (request.is_composite.value_or(object.is_composite) != object.is_composite) {
+    return refuse(kBadDigest, "the upload was created with another x-amz-checksum-type");
+  }
+  object.digest = object.is_composite ? composite_digest(object.kind, object.parts)
+                                      : combined_crc(object.kind, object.parts);
+  if (expected.kind == ChecksumKind::none) return object;
+  const bool is_same_count = expected.part_count == 0 || expected.part_count == object.part_count;
+  if (expected.kind == object.kind && expected.digest == object.digest && is_same_count)
+    return object;
+  return refuse(kBadDigest, "the parts do not match the checksum of the object");
+}
+
 /// Writes the part list for the targets, then the object, and then marks the upload as completed.
 /// A store assembles only open uploads, so no other completion takes effect once this call returns.
 S3Task<Receipt> commit_upload(const Bucket& bucket, const std::string& key, Uploaded upload,
@@ -105,18 +144,21 @@ S3Task<Receipt> commit_upload(const Bucket& bucket, const std::string& key, Uplo
                                .changed = world.wall_now(),
                                .etag = receipt.etag,
                                .parts_etag = upload.etag,
-                               .label = receipt.label};
+                               .label = receipt.label,
+                               .attributes = options.attributes};
   auto marked = co_await table.write(replica::upload_record_key(upload.id),
                                      replica::encode_upload(completed));
   if (!marked) co_return fail(std::move(marked).error().with(Outcome::applied));
   co_return receipt;
 }
 
-S3Task<Receipt> complete_open(const Bucket& bucket, const std::string& id,
-                              const UploadRecord& record, const Completion& request) {
+S3Task<CompletedUpload> complete_open(const Bucket& bucket, const std::string& id,
+                                      const UploadRecord& record, const Completion& request) {
   const UploadTable table(bucket);
   GODWIT_CO_TRY(Uploaded upload, co_await select_parts(table, id, request));
   WriteOptions options{.metadata = record.metadata, .history = record.history};
+  GODWIT_CO_TRY(Attributes attributes, combine_parts(record, upload.parts, request));
+  options.attributes = attributes.encode();
   if (request.precondition) {
     auto expected = co_await request.precondition();
     // An earlier attempt of this completion may have changed the object. Only the store can detect
@@ -124,7 +166,9 @@ S3Task<Receipt> complete_open(const Bucket& bucket, const std::string& id,
     if (!expected && expected.error().code == kPreconditionFailed) expected = Expected{Version()};
     GODWIT_CO_TRY(options.expected, std::move(expected));
   }
-  co_return co_await commit_upload(bucket, record.key, std::move(upload), options);
+  GODWIT_CO_TRY(Receipt receipt,
+                co_await commit_upload(bucket, record.key, std::move(upload), options));
+  co_return CompletedUpload{std::move(receipt), std::move(attributes)};
 }
 
 }  // namespace
@@ -136,68 +180,78 @@ S3Task<std::string> Uploads::create(const Bucket& bucket, const std::string& key
   const UploadRecord record{.key = key,
                             .metadata = options.metadata,
                             .changed = world_.wall_now(),
-                            .history = options.history};
+                            .history = options.history,
+                            .attributes = options.attributes};
   GODWIT_CO_CHECK(
       co_await table.write(replica::upload_record_key(id), replica::encode_upload(record)));
   co_return id;
 }
 
-S3Task<std::string> Uploads::put_part(const Bucket& bucket, const UploadId& upload,
-                                      std::uint32_t number, transfer::Incoming body) {
+S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upload,
+                                       std::uint32_t number, transfer::Incoming body,
+                                       ChecksumKind verified) {
   const UploadTable table(bucket);
-  GODWIT_CO_CHECK(co_await check_open(table, upload));
+  GODWIT_CO_TRY(const UploadRecord record, co_await find_open(table, upload));
   // Fail early if even this part exceeds the quota. Only the completion holds a reservation.
   GODWIT_CO_CHECK(co_await bucket.reserve(upload.key, body.size));
-  GODWIT_CO_TRY(const UploadedPart part,
-                co_await write_part_data(bucket, upload.id, number, std::move(body)));
+  Attributes checksum{.kind = Attributes::decode(record.attributes).kind};
+  if (checksum.kind == ChecksumKind::none) checksum.kind = verified;
+  const bool is_verified = checksum.kind == verified && body.digest;
+  transfer::ChecksummedBody hashed(world_, *body.body,
+                                   is_verified ? ChecksumKind::none : checksum.kind);
+  body.body = &hashed;
+  GODWIT_CO_TRY(UploadedPart part, co_await write_part_data(bucket, upload.id, number, body));
+  checksum.digest = is_verified ? body.digest() : hashed.digest();
+  part.attributes = checksum.encode();
   GODWIT_CO_CHECK(co_await table.write(replica::part_record_key(upload.id, number),
                                        replica::encode_part(part)));
   // The upload may have been completed or aborted while the part was in flight.
-  const S3Result<void> open = co_await check_open(table, upload);
+  const S3Result<UploadRecord> open = co_await find_open(table, upload);
   if (!open && open.error().code == kNoSuchUpload) release_parts(bucket, upload.id);
   GODWIT_CO_CHECK(open);
-  co_return part.etag;
+  co_return part;
 }
 
-S3Task<Receipt> Uploads::complete(const Bucket& bucket, const UploadId& upload,
-                                  const Completion& request) {
+S3Task<CompletedUpload> Uploads::complete(const Bucket& bucket, const UploadId& upload,
+                                          const Completion& request) {
   const UploadTable table(bucket);
   GODWIT_CO_TRY(const KeyLocks::Held lock, co_await closing_.acquire(bucket.context, upload.id));
   GODWIT_CO_TRY(UploadRecord record, co_await find_upload(table, upload));
   if (record.is_open()) {
-    const S3Result<Receipt> receipt = co_await complete_open(bucket, upload.id, record, request);
-    if (receipt) {
+    auto completed = co_await complete_open(bucket, upload.id, record, request);
+    if (completed) {
       release_parts(bucket, upload.id);
-      co_return receipt;
+      co_return completed;
     }
-    if (receipt.error().code.status >= 500) co_return std::unexpected(receipt.error());
+    if (completed.error().code.status >= 500) co_return std::unexpected(completed.error());
     // Another node may have completed or aborted the upload meanwhile.
     GODWIT_CO_TRY(record, co_await find_upload(table, upload));
-    if (record.is_open()) co_return std::unexpected(receipt.error());
+    if (record.is_open()) co_return std::unexpected(completed.error());
   }
   if (record.parts_etag != compose_etag(request.parts)) co_return no_upload();
-  co_return Receipt{.etag = record.etag, .label = record.label};
+  co_return CompletedUpload{{.etag = record.etag, .label = record.label},
+                            Attributes::decode(record.attributes)};
 }
 
 S3Task<void> Uploads::abort(const Bucket& bucket, const UploadId& upload) {
   const UploadTable table(bucket);
   GODWIT_CO_TRY(const KeyLocks::Held lock, co_await closing_.acquire(bucket.context, upload.id));
-  GODWIT_CO_CHECK(co_await check_open(table, upload));
+  GODWIT_CO_CHECK(co_await find_open(table, upload));
   GODWIT_CO_CHECK(co_await table.remove(replica::upload_record_key(upload.id)));
   release_parts(bucket, upload.id);
   co_return S3Result<void>();
 }
 
-S3Task<std::vector<UploadedPart>> Uploads::parts(const Bucket& bucket, const UploadId& upload) {
+S3Task<UploadParts> Uploads::parts(const Bucket& bucket, const UploadId& upload) {
   const UploadTable table(bucket);
-  GODWIT_CO_CHECK(co_await check_open(table, upload));
+  GODWIT_CO_TRY(const UploadRecord record, co_await find_open(table, upload));
   GODWIT_CO_TRY(const auto records,
                 co_await table.read_below(fmt::format("{}{}.", replica::kPartRecords, upload.id)));
   std::vector<UploadedPart> parts;
   for (const auto& [key, text] : records) {
     GODWIT_CO_TRY(parts.emplace_back(), replica::decode_part(text));
   }
-  co_return parts;
+  co_return UploadParts{std::move(parts), Attributes::decode(record.attributes)};
 }
 
 S3Task<std::vector<UploadId>> Uploads::list(const Bucket& bucket, std::string prefix) {
@@ -245,7 +299,9 @@ S3Task<Receipt> Uploads::put_staged(const Bucket& bucket, const std::string& key
   S3Result<Receipt> receipt;
   if (part) {
     Uploaded upload{.id = id, .etag = part->etag, .parts = {*part}};
-    receipt = co_await commit_upload(bucket, key, std::move(upload), options);
+    WriteOptions finished = options;
+    finished.attributes = transfer::with_digest(options.attributes, body);
+    receipt = co_await commit_upload(bucket, key, std::move(upload), finished);
   } else {
     receipt = std::unexpected(part.error());
   }

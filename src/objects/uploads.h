@@ -1,12 +1,14 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "objects/object.h"
 #include "replica/rewritten_keys.h"
+#include "transfer/attributes.h"
 #include "world/failure_log.h"
 #include "world/key_locks.h"
 #include "world/signal.h"
@@ -19,6 +21,22 @@ struct Completion {
   std::optional<Bytes> size = {};  ///< the object's size, if the client has declared it
   /// Returns the write's precondition. May be null. Not called for a repeated completion.
   std::function<S3Task<std::optional<Expected>>()> precondition = {};
+  // The checksums that the client expects, of the object and of each part by its number.
+  transfer::Attributes checksum = {};
+  std::map<std::uint32_t, transfer::Attributes> part_checksums = {};
+  std::optional<bool> is_composite = {};  ///< the type of checksum, if the client has named it
+};
+
+/// The result of a completion.
+struct CompletedUpload {
+  Receipt receipt;
+  transfer::Attributes checksum;
+};
+
+/// The parts of an open upload, ordered by number.
+struct UploadParts {
+  std::vector<transfer::UploadedPart> parts;
+  transfer::Attributes checksum;  ///< the kind and type with which the upload was created
 };
 
 /// Multipart uploads (decision 48). Each step is an ordinary write of the group, so a part is as
@@ -32,24 +50,24 @@ class Uploads {
   /// Both arguments must outlive this object.
   Uploads(World& world, LogSink& log) : world_(world), failures_(world, log) {}
 
-  /// Starts an upload, and returns its ID. Uses the metadata and the lock in `options`.
+  /// Starts an upload, and returns its ID. Uses the metadata, lock and attributes in `options`.
   [[nodiscard]] S3Task<std::string> create(const Bucket& bucket, const std::string& key,
                                            const WriteOptions& options);
-  /// Stores or replaces a part, and returns its MD5. REQUIRES: `body.size` is set, and `body.etag`
-  /// is empty or an MD5 that the body verifies at its end.
-  [[nodiscard]] S3Task<std::string> put_part(const Bucket& bucket, const UploadId& upload,
-                                             std::uint32_t number, transfer::Incoming body);
+  /// Stores or replaces a part. `verified` is the kind of `body.digest`. If the upload has another
+  /// kind of checksum, computes that checksum instead. REQUIRES: `body.size` is set, and
+  /// `body.etag` is empty or an MD5 that the body verifies at its end.
+  [[nodiscard]] S3Task<transfer::UploadedPart> put_part(
+      const Bucket& bucket, const UploadId& upload, std::uint32_t number, transfer::Incoming body,
+      transfer::ChecksumKind verified = transfer::ChecksumKind::none);
   /// Creates the object. For at least an hour, a repetition with the same
   /// parts returns the same ETag and label, and changes nothing. Additional errors, all of which
   /// leave the upload open: InvalidPart, EntityTooSmall, InvalidRequest (wrong size),
-  /// PreconditionFailed, QuotaExceeded.
-  [[nodiscard]] S3Task<Receipt> complete(const Bucket& bucket, const UploadId& upload,
-                                         const Completion& request);
+  /// BadDigest, PreconditionFailed, QuotaExceeded.
+  [[nodiscard]] S3Task<CompletedUpload> complete(const Bucket& bucket, const UploadId& upload,
+                                                 const Completion& request);
   /// Ends the upload. Its parts are deleted in the background.
   [[nodiscard]] S3Task<void> abort(const Bucket& bucket, const UploadId& upload);
-  /// Returns the upload's parts, ordered by number.
-  [[nodiscard]] static S3Task<std::vector<transfer::UploadedPart>> parts(const Bucket& bucket,
-                                                                         const UploadId& upload);
+  [[nodiscard]] static S3Task<UploadParts> parts(const Bucket& bucket, const UploadId& upload);
   /// Returns the open uploads whose keys start with `prefix`. Reads all uploads of the group.
   [[nodiscard]] static S3Task<std::vector<UploadId>> list(const Bucket& bucket, std::string prefix);
 

@@ -21,7 +21,7 @@ Bytes size_of(const replica::Push& push) {
   constexpr Bytes kOverhead = 2 * kKiB;  // key, versions and metadata
   Bytes size = kOverhead + (push.object ? push.object->body.size() : 0);
   for (const catalog::Version& version : push.entry.record.versions) {
-    if (version.content) size += version.content->value.size();
+    if (version.content) size += version.content->value.size() + version.content->attributes.size();
   }
   return size;
 }

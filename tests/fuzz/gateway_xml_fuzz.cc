@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "gateway/checksums.h"
 #include "gateway/version_xml.h"
 #include "objects/lifecycle.h"
 #include "store/s3/s3_xml.h"
@@ -14,9 +15,15 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     must(!deletions->objects.empty() &&
          std::ranges::count(deletions->objects, "", &gateway::Deletion::key) == 0);
   }
-  if (const auto parts = gateway::parse_completion(text)) {
-    must(check_parts(*parts).has_value() && parts->back().number <= gateway::kMaxPartNumber);
+  if (const auto completion = gateway::parse_completion(text)) {
+    const auto& parts = completion->parts;
+    must(check_parts(parts).has_value() && parts.back().number <= gateway::kMaxPartNumber);
   }
+  if (const auto checksum = gateway::parse_checksum("crc32", text))
+    must(checksum->digest.size() == 4);
+  const auto attributes = transfer::Attributes::decode(text);
+  must(attributes.parts.empty() || attributes.parts.size() == attributes.part_count);
+  must(transfer::Attributes::decode(attributes.encode()).digest == attributes.digest);
   must(gateway::parse_versioning(text) != replica::Versioning::off);
   if (const auto retention = gateway::parse_lock_configuration(text)) {
     const replica::VersioningPolicy policy{.retention = *retention};
