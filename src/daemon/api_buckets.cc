@@ -112,7 +112,8 @@ template <auto edit>
 Task<Reply> edit_rights(Registry& registry, const Call& call) {
   objects::Grant grant{.pattern = field(call, "pattern")};
   for (const std::string rights = field(call, "rights"); const auto name : split(rights, ',')) {
-    const auto* const right = std::ranges::find(objects::kRights, name, objects::name_of);
+    const auto* const right =
+        std::ranges::find(objects::kRights, name, [](auto each) { return objects::name_of(each); });
     if (right == objects::kRights.end()) {
       co_return fail(Code::invalid_argument,
                      fmt::format("'{}' is not one of read, write, delete and list", name));
