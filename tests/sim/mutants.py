@@ -241,12 +241,10 @@ MUTANTS = [
      " ++found_.unreadable;\n      report(EventKind::unreadable, job.source"),
     ("verify_metadata_not_compared", "src/transfer/content_check.cc", "if (!source.user_metadata ||",
      "if (BUG || !source.user_metadata ||"),
-    ("gateway_failure_is_no_such_key", "src/gateway/object_calls.cc",
-     "return map_error(std::move(result), Code::not_found, kNoSuchKey);",
-     "if (BUG && !result) return refuse(kNoSuchKey, result.error().message());"
-     " return map_error(std::move(result), Code::not_found, kNoSuchKey);"),
-    ("gateway_if_match_not_atomic", "src/gateway/call.cc", "co_return Expected{current.version};",
-     "if (BUG) co_return std::nullopt; co_return Expected{current.version};"),
+    ("gateway_failure_is_no_such_key", "src/gateway/version_calls.cc",
+     "if (error.code() != Code::not_found)", "if (!BUG && error.code() != Code::not_found)"),
+    ("gateway_if_match_not_atomic", "src/gateway/conditions.cc", "co_return Expected{current->version};",
+     "if (BUG) co_return std::nullopt; co_return Expected{current->version};"),
 ]
 NAMES = list(dict.fromkeys(name for name, *_ in MUTANTS))
 SWITCH = """#pragma once
