@@ -5,6 +5,7 @@
 #include <array>
 
 #include "peers/codec_mapping.h"
+#include "replica/versioning.h"
 
 namespace godwit::peers {
 namespace codec {
@@ -18,6 +19,22 @@ std::uint32_t required_protocol(const catalog::Content& value) {
 template <>
 std::uint32_t required_protocol(const WriteOptions& value) {
   return value.history.empty() ? kOldestProtocol : kVersioningProtocol;
+}
+
+/// An older node would store a bucket's versioning policy, but as the primary would not apply it.
+std::uint32_t protocol_to_store(std::string_view key) {
+  static const std::string policies =
+      fmt::format("{}{}/", catalog::kSystemKeys, replica::kPolicyFolder);
+  return key.starts_with(policies) ? kVersioningProtocol : kOldestProtocol;
+}
+template <>
+std::uint32_t required_protocol(const catalog::FeedEntry& value) {
+  return value.record.versions.empty() ? kOldestProtocol : protocol_to_store(value.key);
+}
+template <>
+std::uint32_t required_protocol(const Forwarded& value) {
+  const bool is_write = value.deadline.process != 0;
+  return is_write ? protocol_to_store(value.key) : kOldestProtocol;
 }
 
 // If the compiler reports that a type "decomposes into N elements", its struct has a new member.

@@ -118,6 +118,10 @@ class Load:
             self._rounds[region, workload] += 1
 
 
+def with_long_drain(config):
+    return config.replace("[node]\n", '[node]\ndrain = "2m"\n')
+
+
 def has_rejoined(regions, region):
     """Returns True if every node reports `region` as a healthy, active target."""
     return all(any((each["name"], each["health"], each["state"]) == (region, "healthy", "active")
@@ -130,14 +134,14 @@ def test_a_rolling_upgrade_under_load_fails_no_request(regions, clients, etcd):
     for region in REGIONS:
         regions.env[region] = OLD_NODE
         regions[region].godwit.binary = os.environ.get("GODWIT_PREVIOUS", new_binary)
-    regions.start(etcd, group=NO_FAILOVER_BY_LOAD)
+    regions.start(etcd, group=NO_FAILOVER_BY_LOAD, edit=lambda _: with_long_drain)
     protocols, load = dict.fromkeys(REGIONS, OLD), Load(clients)
     # A target goes first, and the primary second, so that the role moves between mixed versions.
     for region in ("nyc3", "sgp1", "fra1"):
         with load.at(set(REGIONS) - {region}):
             assert regions[region].stop() == 0
             regions.env[region], regions[region].godwit.binary = {}, new_binary
-            regions.launch(region)
+            regions.launch(region, with_long_drain)
             eventually(lambda: has_rejoined(regions, region))
         assert not load.failures, "\n".join(load.failures)
         protocols[region] = NEW
@@ -158,10 +162,13 @@ def test_an_old_primary_rejects_only_what_it_would_misread(regions, clients):
     assert f"(protocol {OLD})" in regions.cli("nyc3", "status")
     s3 = clients["nyc3"]
     body = small_object(s3, "key")
-    s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
-    # Ignoring the request to keep the older version would destroy that version.
+    # The old primary would accept this setting, and then keep no versions.
     with raises_s3_error(501, "NotImplemented", f"requires protocol version {NEW}"):
-        s3.put_object(Bucket="bucket", Key="key", Body=b"second")
+        s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
+    assert "Status" not in s3.get_bucket_versioning(Bucket="bucket")
+    # The old primary would ignore the version ID, and delete whichever version is current.
+    with raises_s3_error(501, "NotImplemented", f"requires protocol version {NEW}"):
+        s3.delete_object(Bucket="bucket", Key="key", VersionId="null")
     assert regions.get("sgp1", "key") == body
 
 
