@@ -247,11 +247,12 @@ S3Result<Authenticator::SignatureFields> Authenticator::parse_presigned_url(cons
   const auto time = parse_amz_date(parameter("X-Amz-Date"));
   if (parameter("X-Amz-Expires").starts_with('-')) return expired();
   const auto seconds = s3::to_size(parameter("X-Amz-Expires"));
-  if (parameter("X-Amz-Algorithm") != kAlgorithm || !time || !seconds ||
-      std::cmp_greater(*seconds, kMaxPresignedLifetime.count())) {
+  if (parameter("X-Amz-Algorithm") != kAlgorithm || !time || !seconds) {
     return refuse(kPresignedUrlMalformed,
-                  "a presigned URL needs X-Amz-Algorithm, X-Amz-Date, and X-Amz-Expires of at "
-                  "most 7 days");
+                  "a presigned URL needs X-Amz-Algorithm, X-Amz-Date and X-Amz-Expires");
+  }
+  if (std::cmp_greater(*seconds, kMaxPresignedLifetime.count())) {
+    return refuse(kAccessDenied, "X-Amz-Expires must be at most 7 days");
   }
   if (*time > now + kMaxClockSkew) return refuse(kAccessDenied, "Request is not valid yet");
   if (now > *time + std::chrono::seconds(*seconds)) return expired();

@@ -30,7 +30,8 @@ S3Result<void> check_anonymous(const Config& config, const std::string& bucket,
                                const BucketSettings* settings) {
   if (settings != nullptr && settings->admits_anonymous()) return {};
   // A folder without a record counts as absent, because finding the folder would cost a listing.
-  if (settings == nullptr && !bucket.empty() && !config.buckets.contains(bucket)) {
+  const bool is_folder = !config.new_buckets_in.empty() && !config.buckets.contains(bucket);
+  if (settings == nullptr && !bucket.empty() && is_folder) {
     return refuse(kNoSuchBucket, "the request is not signed, and there is no such public bucket");
   }
   return refuse(kAccessDenied, "the request is not signed");

@@ -145,6 +145,18 @@ TEST_F(GatewayWebTest, a_policy_allows_by_principal_action_prefix_and_tag) {
   EXPECT_EQ(as("", {"GET", "/data/public/k?response-content-type=a"}), "400 InvalidRequest");
 }
 
+TEST_F(GatewayWebTest, an_anonymous_write_needs_the_required_tag_and_is_audited) {
+  const char* const tag = R"(,"Condition":{"StringEquals":{"s3:RequestObjectTag/a":"b"}})";
+  ASSERT_EQ(status(policy({statement("Allow", "*", "PutObject", "data/*", tag)})), "204");
+  std::vector<std::string> lines;
+  gateway_->observe([&](const AccessRecord& record) {
+    lines.push_back(fmt::format("{} {} {}", record.key, record.object, record.status));
+  });
+  as("", {"PUT", "/data/k", "", {{"x-amz-tagging", "a=c"}}});
+  as("", {"PUT", "/data/k", "", {{"x-amz-tagging", "a=b"}}});
+  EXPECT_THAT(lines, ElementsAre("(anonymous) k 403", "(anonymous) k 200"));
+}
+
 TEST_F(GatewayWebTest, a_deny_covers_copies_batches_and_versions_but_never_locks_out_an_owner) {
   put("/data/k", "1");
   ASSERT_EQ(status(policy({statement("Deny", "admin", "*Object", "data/k")})), "204");

@@ -118,6 +118,7 @@ constexpr std::array kUnsupportedHeaders = std::to_array<UnsupportedHeader>({
     {"x-amz-bucket-object-lock-enabled", "false False true True"},
     {"x-amz-copy-source-server-side-"},
     {"x-amz-grant-"},
+    {"x-amz-object-ownership", "BucketOwnerPreferred ObjectWriter"},  // ACLs cannot be disabled
     {"x-amz-if-match-initiated-time"},
     {"x-amz-rename-"},
     {"x-amz-server-side-encryption"},
