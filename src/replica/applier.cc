@@ -243,7 +243,15 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
   GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(offer.key));
   const bool has_successor_label = effect.after && !effect.after->label().empty();
   // Between two objects without labels, the write may predate the bucket's versioning.
-  if (version.label().empty() && !has_successor_label && (effect.after || !is_versioned)) {
+  bool is_plain =
+      version.label().empty() && !has_successor_label && (effect.after || !is_versioned);
+  // A lock proves otherwise. A successor with the same time is the same object, imported again.
+  if (is_plain && is_versioned && effect.after->time != version.time) {
+    const std::string record_key = lock_key(offer.key, version.time);
+    GODWIT_CO_TRY(const catalog::Entry lock, co_await core_.catalog.find_latest(record_key));
+    is_plain = lock.record.versions.empty();
+  }
+  if (is_plain) {
     // A hidden version was never current at the primary that replaced it. It goes to the conflict
     // archive, and not into the key's history.
     if (!core_.keeps_versions_of(offer.key) || effect.hides_before) co_return Result<void>();

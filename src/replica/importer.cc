@@ -19,7 +19,9 @@ std::uint32_t Importer::epoch() const {
 Task<void> Importer::import_write(const Held& held, const ObjectInfo& object, HybridTime time) {
   core_.world.mark("what others have written is taken in");
   const StoredObject stored{object.size, object.etag};
-  GODWIT_CO_CHECK(co_await intents_.record_applied(held, time, epoch(), stored));
+  // A rebuilt catalog may not know the S3 version yet that the object has overwritten.
+  const bool must_lose = is_version_key(held.key()) && !core_.policies.is_empty();
+  GODWIT_CO_CHECK(co_await intents_.record_applied(held, time, must_lose ? 0 : epoch(), stored));
   throttle_.forget(held.key());
   co_return Result<void>();
 }

@@ -32,6 +32,18 @@ bool is_immutable(std::string_view key) {
   return is_version_key(key) || key.starts_with(kPartKeys);
 }
 
+/// Returns true if the store may hold writes of the group that its catalog has not logged.
+bool is_being_rebuilt(const catalog::Catalog& catalog, const StoreTrust& trust) {
+  return trust.is_renewed() || !catalog.self().is_complete || !catalog.self().may_vote;
+}
+
+/// Returns true if `key` is a current or older version in a bucket with object lock.
+Task<bool> is_lockable(PolicyCache& policies, std::string key) {
+  if (auto name = parse_version_key(key)) key = std::move(name->key);
+  GODWIT_CO_TRY(const auto policy, co_await policies.find(key));
+  co_return policy.value_or(VersioningPolicy()).has_lock;
+}
+
 }  // namespace
 
 Task<std::optional<Version>> Reconciler::match(const std::string& key, const ObjectInfo* object) {
@@ -126,8 +138,7 @@ Task<ExternalChange> Reconciler::reconcile_system_record(const Context& context,
                                                          const ObjectInfo* object) {
   const auto stamp = object ? core_.stamp(*object, held.key()) : std::nullopt;
   if (object != nullptr && !(stamp && record.seen.covers(stamp->dot))) {
-    const catalog::ReplicaState& self = core_.catalog.self();
-    const bool is_rebuilding = trust_.is_renewed() || !self.is_complete || !self.may_vote;
+    const bool is_rebuilding = is_being_rebuilt(core_.catalog, trust_);
     if (stamp && is_rebuilding && object->size <= kMaxSystemRecordSize) {
       GODWIT_CO_CHECK(co_await importer_.import_version(context, held, *object, *stamp));
       co_return ExternalChange::none;
@@ -192,6 +203,12 @@ Task<Finding> Reconciler::classify_object(const Context& context, const ObjectIn
                                           const KeyRecord& record, ReconcileOptions options) {
   FoundObject object{core_.stamp(info, info.key), info.size, info.modified};
   Finding finding = classify(object, record, trust_.copy());
+  if (finding == Finding::unknown_write && record.expected && !trust_.copy() &&
+      !is_being_rebuilt(core_.catalog, trust_)) {
+    // A forged stamp in one store must not replace a locked version in all stores.
+    GODWIT_CO_TRY(const bool may_be_locked, co_await is_lockable(core_.policies, info.key));
+    if (may_be_locked) co_return Finding::replaced_write;
+  }
   // Another program can forge a stamp from the future, which would win every later conflict.
   const WallTime latest =
       std::max(core_.world.wall_now(), info.modified) + core_.options.max_clock_drift;

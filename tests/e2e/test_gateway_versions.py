@@ -1,5 +1,7 @@
 """S3 versioning and object lock, through boto3, mc and godwit's own commands."""
 import datetime
+import os
+import re
 import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -84,6 +86,42 @@ def test_a_locked_version_outlives_commands_direct_deletes_and_data_dir(gateway)
     gateway.start()
     assert [(each["VersionId"], each["LastModified"]) for each in versions(gateway)] == before
     assert_locked(gateway, version)
+
+
+def test_locked_versions_outlive_direct_overwrites_while_data_dir_is_lost(gateway):
+    gateway.start().put("k", b"null version")
+    s3 = enable_lock(gateway)
+    s3.put_object_legal_hold(**K, LegalHold={"Status": "ON"})
+    older = gateway.put("other", b"older version", **COMPLIANCE)["VersionId"]
+    gateway.put("other")
+    gateway.daemon.stop()
+    shutil.rmtree(gateway.daemon.data_dir)
+    for name in ("k", f".godwit/versions/other/~{older}"):
+        (gateway.home / "dir" / name).unlink()
+        (gateway.home / "dir" / name).write_bytes(b"damage")
+    gateway.start()
+    eventually(lambda: sorted(each["Size"] for each in versions(gateway)) == [1, 6, 12, 13])
+    assert gateway.get("other", VersionId=older) == b"older version"
+    gateway.s3.delete_object(**K, VersionId="null")
+    assert gateway.get("k") == b"null version"
+    assert_locked(gateway, "null")
+
+
+def test_a_forged_write_id_in_one_store_does_not_replace_a_locked_version(gateway):
+    enable_lock(gateway.start())
+    older, current = (gateway.put("k", b"precious", **COMPLIANCE)["VersionId"] for _ in range(2))
+    gateway.daemon.stop()
+    for name in ("k", f".godwit/versions/k/~{older}"):
+        path = gateway.home / "dir" / name
+        metadata = os.getxattr(path, "user.godwit").replace(b"00000001-", b"00000002-")  # epoch
+        forged = re.sub(rb"(godwit-write.\w{8}-)\w{8}", rb"\g<1>12345678", metadata)
+        path.unlink()
+        path.write_bytes(b"forged")
+        os.setxattr(path, "user.godwit", forged.replace(b"mode=2", b"mode=0"))
+    gateway.start()
+    for version in (older, current):
+        assert gateway.get("k", VersionId=version) == b"precious"
+        assert_locked(gateway, version)
 
 
 def test_all_regions_agree_on_versions_and_locks(make_daemon, etcd):
