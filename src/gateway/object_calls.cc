@@ -125,6 +125,11 @@ S3Task<WrittenObject> write_copy(const Call& call, const Object& object, WriteOp
     co_return refuse(kInvalidRequest, "the source is over 5 GiB: copy it in parts");
   }
   auto tags = has_tags ? options.metadata.tags : source.info.metadata.tags;
+  if (!has_tags && !tags.empty()) {
+    // Inherited tags can publish or expire the copy, just like tags in the request.
+    const Action tagging = iam("PutObjectTagging");
+    GODWIT_CO_CHECK(co_await call.authorize(tagging, call.request.bucket, call.request.key));
+  }
   if (!has_metadata) options.metadata = source.info.metadata;
   options.metadata.tags = std::move(tags);
   options.metadata.storage_class.clear();

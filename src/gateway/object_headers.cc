@@ -37,7 +37,6 @@ S3Result<void> add_user_metadata(const Request& request, Metadata& metadata) {
     if (is_reserved_metadata(name)) {
       return refuse(kInvalidArgument, "metadata names that begin with 'godwit-' are reserved");
     }
-    // Metadata from a presigned URL's query may contain characters that are illegal in headers.
     if (!http::is_field_name(name) || !http::is_field_value(value)) {
       return refuse(kInvalidArgument, fmt::format("'{}' cannot be sent as a header", header));
     }

@@ -34,16 +34,21 @@ ObjectName split_name(std::string_view path) {
 }
 
 /// Adds the `x-amz-` query parameters that are not headers already.
-void add_query_headers(Request& request) {
+S3Result<void> add_query_headers(Request& request) {
   std::set<std::string> names;
   for (const auto& [parameter, value] : request.query) {
     std::string name = lower(parameter);
     if (!name.starts_with("x-amz-")) continue;
+    // SigV2 signs lines of "NAME:VALUE", so such a parameter could stand in for signed headers.
+    if (!http::is_field_name(name) || !http::is_field_value(value)) {
+      return refuse(kInvalidArgument, fmt::format("'{}' cannot be sent as a header", name));
+    }
     if (names.empty()) {
       for (const auto& header : request.headers.fields()) names.insert(header.first);
     }
     if (names.insert(name).second) request.headers.add(name, value);
   }
+  return {};
 }
 
 }  // namespace
@@ -85,7 +90,7 @@ S3Result<Request> parse_request(const http::RequestHead& head, std::string_view 
   request.bucket = std::move(name.bucket);
   request.key = std::move(name.key);
   for (const auto& [field, value] : head.headers.fields()) request.headers.add(lower(field), value);
-  add_query_headers(request);
+  GODWIT_CHECK(add_query_headers(request));
   return request;
 }
 

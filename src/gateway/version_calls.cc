@@ -207,11 +207,18 @@ S3Task<group::ReadResult> describe_version(const Call& call, const Object& objec
   call.headers.add("x-amz-version-id", version_of(*read).id);
   if (policy.has_lock || replica::Label::parse(label).lock != replica::ObjectLock()) {
     GODWIT_CO_TRY(const replica::ObjectLock lock, co_await lock_of(object, *read));
-    if (lock.retention.mode != RetentionMode::none) {
+    const auto authorize = [&call](Action action) {
+      return call.authorize(action, call.request.bucket, call.request.key);
+    };
+    const S3Result<void> sees_retention = co_await authorize(iam("GetObjectRetention"));
+    const S3Result<void> sees_hold = co_await authorize(iam("GetObjectLegalHold"));
+    if (sees_retention && lock.retention.mode != RetentionMode::none) {
       call.headers.add(kLockModeHeader, mode_name(lock.retention.mode));
       call.headers.add(kLockDateHeader, timestamp(lock.retention.until));
     }
-    if (lock.legal_hold) call.headers.add(kLegalHoldHeader, *lock.legal_hold ? "ON" : "OFF");
+    if (sees_hold && lock.legal_hold) {
+      call.headers.add(kLegalHoldHeader, *lock.legal_hold ? "ON" : "OFF");
+    }
   }
   co_return *std::move(read);
 }

@@ -130,6 +130,10 @@ S3Result<void> add_actions(const std::string& pattern, PolicyStatement& statemen
     return bad_policy(pattern, is_public ? "is not an Action that can be allowed to everyone"
                                          : "is not a supported Action");
   }
+  // These actions reveal what the denied action would, and need the same right of a key.
+  if (is_deny && names.contains("ListBucket")) names.insert("ListBucketVersions");
+  if (is_deny && names.contains("GetObject")) names.insert("GetObjectAttributes");
+  if (is_deny && names.contains("GetObjectVersion")) names.insert("GetObjectVersionAttributes");
   statement.actions.merge(names);
   return {};
 }

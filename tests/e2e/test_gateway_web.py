@@ -114,3 +114,33 @@ def test_a_restore_does_not_bring_back_a_revoked_acl(gateway):
     daemon.cli("restore", "k", "--version", first["id"])
     assert gateway.get("k") == b"1"
     assert gateway.send("GET", "/bucket/k") == DENIED
+
+
+def test_related_operations_do_not_evade_a_deny(gateway):
+    s3 = gateway.start(node=CLUSTER_SECRET, s3='new_buckets_in = "g"\n').s3
+    s3.create_bucket(Bucket="bucket", ObjectLockEnabledForBucket=True)
+    gateway.put("k", Tagging="public=yes", ObjectLockLegalHoldStatus="ON")
+
+    def error_despite(action, method, target, headers=None):
+        s3.put_bucket_policy(Bucket="bucket", Policy=json.dumps({"Statement": {
+            "Effect": "Deny", "Principal": "*", "Action": f"s3:{action}",
+            "Resource": "arn:aws:s3:::bucket*"}}))
+        return gateway.send_signed(method, target, None, headers)[1]
+
+    assert [
+        error_despite("ListBucket", "GET", "/bucket?versions"),
+        error_despite("GetObject", "GET", "/bucket/k?attributes",
+                      {"x-amz-object-attributes": "ETag"}),
+        error_despite("PutObjectTagging", "PUT", "/bucket/c", {"x-amz-copy-source": "bucket/k"}),
+        error_despite("GetObjectLegalHold", "GET", "/bucket/k?legal-hold"),
+        gateway.head("k").get("ObjectLockLegalHoldStatus"),
+    ] == ["AccessDenied"] * 4 + [None]
+
+
+def test_the_holder_of_a_version_2_url_cannot_drop_signed_headers(gateway):
+    url = client_of(gateway.start().endpoint, signature_version="s3").generate_presigned_url(
+        "put_object", {"Bucket": "bucket", "Key": "k", "ACL": "private", "Tagging": "expire=yes"})
+    target = url.removeprefix(gateway.endpoint)
+    assert gateway.send("PUT", target, b"1")[0] == 200
+    merged = target.replace("x-amz-acl=private&", "x-amz-acl:private%0A")
+    assert gateway.send("PUT", merged, b"2") == (400, "InvalidArgument")
