@@ -270,6 +270,22 @@ TEST_F(VersionedBucket, the_targets_keep_a_version_that_another_program_overwrot
   EXPECT_EQ(history(), "22*1");
 }
 
+TEST_F(VersionedBucket, does_not_reuse_an_id_after_a_version_from_a_fast_clock) {
+  start();
+  transfer::PrefetchedBody body;
+  body.is_whole = true;
+  const WriteOptions plain;
+  const replica::PutRequest ahead{.body = body,
+                                  .metadata = plain.metadata,
+                                  .expected = plain.expected,
+                                  .time = world_.wall_now() + 24h};
+  ASSERT_TRUE(run(first_store().put(context_, key_, ahead)));
+  const std::string deleted = add("1");
+  ASSERT_EQ(destroy(deleted), "ok");
+  EXPECT_NE(add("2"), deleted);
+  EXPECT_EQ(history(), "2*");
+}
+
 TEST_F(VersionedBucket, restore_uses_versions_that_keep_versions_and_purge_leave_alone) {
   keep_versions_ = 10s;
   start();

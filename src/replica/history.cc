@@ -10,6 +10,9 @@ namespace {
 
 using Action = HistoryRequest::Action;
 
+/// A version ID ends in 12 hexadecimal digits, which are normally the ID of the replica.
+constexpr std::uint64_t kVersionSuffixMask = 0xffff'ffff'ffff;
+
 /// Converts the error of a step that follows a visible change.
 Result<void> after_change(Result<void> step) {
   if (step) return step;
@@ -119,9 +122,15 @@ Task<std::optional<ObjectLock>> History::find_lock_record(const Label& version) 
 Task<Label> History::begin_version(HybridTime time) {
   GODWIT_CO_TRY(const auto newest, co_await newest_older(nullptr));
   // IDs define the order of versions, and a former primary's clock may have been ahead.
-  if (newest) time.value = std::max(time.value, newest->written().value + 1);
-  if (current_) time.value = std::max(time.value, current_->time.value + 1);
-  const Label next{.id = version_id({.dot = {core_.catalog.self().id}, .time = time}),
+  HybridTime latest = newest ? newest->written() : HybridTime();
+  if (current_) latest = std::max(latest, current_->time);
+  auto suffix = core_.catalog.self().id;
+  if (time <= latest) {
+    // The clock does not make this time unique: a deleted version may have followed `latest` too.
+    time.value = latest.value + 1 + (core_.world.random() & HybridTime::kCounterMask);
+    suffix = core_.world.random() & kVersionSuffixMask;
+  }
+  const Label next{.id = version_id({.dot = {suffix}, .time = time}),
                    .is_null = policy_.state == Versioning::suspended};
   if (const std::size_t size = version_key(key_, next.id).size(); size > kLongestKey) {
     co_return fail(
