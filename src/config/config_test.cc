@@ -487,8 +487,8 @@ TEST(ServiceConfig, every_documented_key_is_parsed_and_has_its_documented_defaul
     if (section.name.find('.') != std::string::npos) continue;
     for (const KeyInfo& key : section.keys) {
       if (key.fallback.empty()) continue;
-      const bool number = key.values == "number";
-      const std::string quote = number ? "" : "\"";
+      const bool is_bare = key.values == "number" || key.values == "`true`, `false`";
+      const std::string quote = is_bare ? "" : "\"";
       const std::string text =
           "[" + section.name + "]\n" + key.name + " = " + quote + key.fallback + quote + "\n";
       EXPECT_EQ(message_of(world, section.name == "s3" ? text + rest_of_s3 : text), "fine") << text;
