@@ -32,6 +32,10 @@ bool was_replaced(const Result<void>& applied) {
   return !applied && applied.error().code() == Code::not_found;
 }
 
+bool covers_clock_of(const Member& member, const replica::Peer& peer) {
+  return member.replica->self().clock.covers(peer.self().clock);
+}
+
 Duration age_of(catalog::FeedPosition position, WallTime now) {
   return std::max(now - HybridTime{position}.wall(), Duration::zero());
 }
@@ -191,7 +195,7 @@ void Follower::record_failure(const ReplicationQueue::Attempt& attempt, const Er
 }
 
 bool Follower::has_all() const {
-  return queue_.empty() && position() >= peer_.self().last && covers_peer_clock();
+  return queue_.empty() && position() >= peer_.self().last && covers_clock_of(member_, peer_);
 }
 
 bool Follower::has_all_up_to(catalog::FeedPosition end) const {
@@ -235,10 +239,6 @@ void Follower::clear() {
   last_error_.reset();
 }
 
-bool Follower::covers_peer_clock() const {
-  return member_.replica->self().clock.covers(peer_.self().clock);
-}
-
 /// Returns true if a queued key may start. A bandwidth limit also limits the concurrent copies, so
 /// that each copy is fast enough for its timeout.
 bool Follower::may_start() const {
@@ -252,7 +252,7 @@ bool Follower::may_start() const {
 /// Returns true if the peer's change feed has unread entries and a page should be read now.
 bool Follower::should_read() const {
   if (read_position_ < peer_.self().last) return queue_.wants_more(world_.mono_now());
-  return queue_.empty() && !covers_peer_clock();
+  return queue_.empty() && !covers_clock_of(member_, peer_);
 }
 
 /// Returns true if only deletes that the queue has no room for can make the queue advance.

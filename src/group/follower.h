@@ -89,7 +89,6 @@ class Follower {
     return is_retired_ || member_.is_stopping || member_.is_paused() || peer_.self().is_paused;
   }
   [[nodiscard]] bool is_reading() const;
-  [[nodiscard]] bool covers_peer_clock() const;
   [[nodiscard]] bool may_start() const;
   [[nodiscard]] bool should_read() const;
   [[nodiscard]] bool should_free_space() const;

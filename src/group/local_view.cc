@@ -73,16 +73,6 @@ Task<std::vector<SystemRecord>> LocalView::records(const Context& context,
   co_return records;
 }
 
-std::uint64_t LocalView::generation(std::string_view folder) const {
-  // Replica IDs are random, so the sum also changes when a store is added, removed or rebuilt.
-  std::uint64_t sum = 0;
-  for (const Member* const member : replicas_.members()) {
-    const catalog::Catalog& catalog = member->replica->catalog();
-    sum += catalog.self().id * (knows_records(member) ? 2 : 1) + catalog.generation(folder);
-  }
-  return sum;
-}
-
 Task<replica::VersioningPolicy> LocalView::versioning(const std::string& key) const {
   GODWIT_CO_TRY(const auto policy,
                 co_await replicas_.home().replica->version_keeper().policies().find(key));

@@ -38,9 +38,6 @@ class LocalView {
   /// being rebuilt; invalid_argument unless `prefix` starts with replica::kSystemKeys.
   [[nodiscard]] Task<std::vector<SystemRecord>> records(const Context& context,
                                                         const std::string& prefix) const;
-  /// Returns a number that changes whenever the records in `folder`, such as "keys", may have
-  /// changed. Read the number before `records`, and compare it only for equality. Performs no I/O.
-  [[nodiscard]] std::uint64_t generation(std::string_view folder) const;
   /// Counts the user objects below `prefix`; during an initial sync, those recorded so far.
   /// Cost: constant for "" and for a first segment such as "photos/"; otherwise a catalog scan.
   [[nodiscard]] Task<Usage> usage(const Context& context, const std::string& prefix) const;
