@@ -6,6 +6,20 @@
 #include "replica/upload_state.h"
 
 namespace godwit::replica {
+namespace {
+
+/// Returns true if `before` is a null version with a lock record, and `after` is another program's
+/// object. An object with the same time is the same version, imported again.
+Task<bool> replaces_locked_null(ReplicaCore& core, const std::string& key,
+                                const catalog::Version& before, const catalog::Version& after) {
+  if (core.policies.is_empty() || before.time == after.time) co_return false;
+  if (!before.label().empty() || !after.label().empty()) co_return false;
+  const std::string record_key = lock_key(key, before.time);
+  GODWIT_CO_TRY(const catalog::Entry lock, co_await core.catalog.find_latest(record_key));
+  co_return !lock.record.versions.empty();
+}
+
+}  // namespace
 
 using catalog::CatalogTables;
 using catalog::FeedEntry;
@@ -163,8 +177,14 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const Record& offer
 Task<bool> Applier::adopt_if_equal(const Context& context, const Effect& effect, Peer& peer,
                                    const FeedEntry& offer) {
   if (!effect.before || !effect.after) co_return false;
+  GODWIT_CO_TRY(const bool is_locked,
+                co_await replaces_locked_null(core_, offer.key, *effect.before, *effect.after));
+  if (is_locked) co_return false;  // the lock would not apply to the adopted version
   // A saved copy of an old version needs no comparison: its key contains the version's unique ID.
-  if (!is_version_key(offer.key)) {
+  // The exception is another program's object, which Importer records in epoch 0.
+  const bool is_foreign =
+      effect.before->epoch == 0 && effect.before->label().empty() && !effect.after->label().empty();
+  if (!is_version_key(offer.key) || is_foreign) {
     if (offer.stored.etag.empty() || offer.stored.size != effect.stored.size) co_return false;
     GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, offer.key));
     if (!object || object->etag != effect.stored.etag) co_return false;
@@ -245,11 +265,10 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
   // Between two objects without labels, the write may predate the bucket's versioning.
   bool is_plain =
       version.label().empty() && !has_successor_label && (effect.after || !is_versioned);
-  // A lock proves otherwise. A successor with the same time is the same object, imported again.
-  if (is_plain && is_versioned && effect.after->time != version.time) {
-    const std::string record_key = lock_key(offer.key, version.time);
-    GODWIT_CO_TRY(const catalog::Entry lock, co_await core_.catalog.find_latest(record_key));
-    is_plain = lock.record.versions.empty();
+  if (is_plain && is_versioned && effect.after) {
+    GODWIT_CO_TRY(const bool is_locked,
+                  co_await replaces_locked_null(core_, offer.key, version, *effect.after));
+    is_plain = !is_locked;
   }
   if (is_plain) {
     // A hidden version was never current at the primary that replaced it. It goes to the conflict

@@ -33,7 +33,8 @@ Task<std::optional<VersioningPolicy>> PolicyCache::find(const std::string& key) 
     const auto found = policies_.find(name);
     if (found == policies_.end()) continue;
     // A bucket overrides a bucket that spans the whole group, but cannot lift its object lock.
-    const VersioningPolicy& inner = found->second;
+    VersioningPolicy inner = found->second;
+    if (policy && inner.retention.mode == RetentionMode::none) inner.retention = policy->retention;
     const bool overrides = inner.state != Versioning::off && !(policy && policy->has_lock);
     if (!policy || overrides || inner.has_lock) policy = inner;
   }

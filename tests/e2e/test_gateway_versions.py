@@ -90,17 +90,19 @@ def test_a_locked_version_outlives_commands_direct_deletes_and_data_dir(gateway)
 
 def test_locked_versions_outlive_direct_overwrites_while_data_dir_is_lost(gateway):
     gateway.start().put("k", b"null version")
+    gateway.put("equal", b"same")
     s3 = enable_lock(gateway)
-    s3.put_object_legal_hold(**K, LegalHold={"Status": "ON"})
+    for key in ("k", "equal"):
+        s3.put_object_legal_hold(Bucket="bucket", Key=key, LegalHold={"Status": "ON"})
     older = gateway.put("other", b"older version", **COMPLIANCE)["VersionId"]
     gateway.put("other")
     gateway.daemon.stop()
     shutil.rmtree(gateway.daemon.data_dir)
-    for name in ("k", f".godwit/versions/other/~{older}"):
+    for name in ("k", "equal", f".godwit/versions/other/~{older}"):
         (gateway.home / "dir" / name).unlink()
-        (gateway.home / "dir" / name).write_bytes(b"damage")
+        (gateway.home / "dir" / name).write_bytes(b"same")
     gateway.start()
-    eventually(lambda: sorted(each["Size"] for each in versions(gateway)) == [1, 6, 12, 13])
+    eventually(lambda: sorted(each["Size"] for each in versions(gateway)) == [1, 4, 4, 4, 12, 13])
     assert gateway.get("other", VersionId=older) == b"older version"
     gateway.s3.delete_object(**K, VersionId="null")
     assert gateway.get("k") == b"null version"
@@ -122,6 +124,17 @@ def test_a_forged_write_id_in_one_store_does_not_replace_a_locked_version(gatewa
     for version in (older, current):
         assert gateway.get("k", VersionId=version) == b"precious"
         assert_locked(gateway, version)
+
+
+def test_an_inner_bucket_inherits_the_default_retention(gateway):
+    s3 = gateway.start(extra='[s3.buckets.inner]\ngroup = "g"\nprefix = "in/"\n').s3
+    default = {"Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}}
+    for bucket, rule in (("bucket", default), ("inner", {})):
+        s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+        s3.put_object_lock_configuration(
+            Bucket=bucket, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled", **rule})
+    gateway.put("in/k")
+    assert gateway.head("in/k")["ObjectLockMode"] == "COMPLIANCE"
 
 
 def test_all_regions_agree_on_versions_and_locks(make_daemon, etcd):
