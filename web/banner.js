@@ -6,6 +6,8 @@ import {Badge, html, Icon} from './ui.js';
 /** How long a failover stays in the banner although every store is back, in ms. */
 const kRecentFailover = 3_600_000;
 
+const listOf = (names) => new Intl.ListFormat('en').format(names);
+
 export const Banner = ({tone, title, text, label}) => html`
   <div class="banner ${tone}">
     <${Icon} name=${tone}/><p><strong>${title}</strong> ${text}</p>
@@ -18,8 +20,7 @@ export function headlineOf(group) {
   const isPrimaryDown = Boolean(group.primary) && group.primary_health === 'unhealthy';
   const down = group.targets.filter(({health}) => health === 'unhealthy').map(({name}) => name);
   if (isPrimaryDown) down.unshift(group.primary);
-  const outage = down.length > 0 &&
-      `${new Intl.ListFormat('en').format(down)} ${down.length > 1 ? 'are' : 'is'} down.`;
+  const outage = down.length > 0 && `${listOf(down)} ${down.length > 1 ? 'are' : 'is'} down.`;
   if (isPrimaryDown) {
     const hold = group.failover_hold ? ` No failover: ${group.failover_hold.why}.` : '';
     return {tone: 'bad', title: outage, text: `Writes wait for a primary.${hold}`};
@@ -35,8 +36,9 @@ export function headlineOf(group) {
   if (move?.hasRejoined && !outage) return {tone: 'good', title, text: `${move.from} is back as a target.`};
   // A sync write needs every target, except for a primary that a failover has replaced.
   const needsAll = group.mode === 'sync' && down.some((name) => name !== move?.from);
-  const needsOne = group.mode === 'semi_sync' && down.length === group.targets.length;
-  const mayWait = group.primary && !group.may_degrade && (needsAll || needsOne);
+  const usable = group.targets.filter(({name, state}) => !down.includes(name) && state !== 'paused');
+  const needsMore = group.mode === 'semi_sync' && usable.length < group.min_sync_replicas;
+  const mayWait = group.primary && !group.may_degrade && (needsAll || needsMore);
   const risk = move && !move.hasRejoined ? `; ${riskOf(group, move, down)}` : '';
   return {tone: 'warn', title, text: `Writes ${mayWait ? 'may wait for a target' : 'continue'}${risk}.`};
 }
@@ -55,9 +57,11 @@ function relevantMove({last_move: move, targets, at}) {
 function riskOf(group, move, down) {
   const until = `at risk until ${move.from} returns`;
   if (group.primary_sync) return `objects that ${group.primary} has not copied are ${until}`;
+  // The count and the mode's guarantee rely on the other stores, and ignore earlier failovers.
+  const lost = new Set([move.from, ...down]);
+  if (lost.size > 1) return `writes that only ${listOf(lost)} hold are at risk until they return`;
   if (move.at_risk === 0) return 'none at risk';
   if (move.at_risk > 0) return `${plural(move.at_risk, 'write is', 'writes are')} ${until}`;
-  const isOnlyLoss = down.every((name) => name === move.from);
-  if (group.mode !== 'async' && !group.may_degrade && isOnlyLoss) return `no ${group.mode} write is at risk`;
+  if (group.mode !== 'async' && !group.may_degrade) return `no ${group.mode} write is at risk`;
   return `writes that had not left ${move.from} are ${until}`;
 }

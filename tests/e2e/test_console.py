@@ -189,7 +189,8 @@ def test_every_node_announces_the_failover_of_a_killed_node(page, make_daemon, e
 
 def test_banner_never_understates_the_risk(page, daemon):
     group = daemon.configure().start().wait_settled().status()
-    group["targets"][0]["health"] = "unhealthy"
+    former, other = group["targets"]
+    former["health"] = "unhealthy"
     move = {"kind": "failover", "from": "b", "at": group["at"], "fenced": True, "at_risk": None}
     unknown = "Writes continue; writes that had not left b are at risk until b returns."
     page.visit()
@@ -198,6 +199,11 @@ def test_banner_never_understates_the_risk(page, daemon):
         ({"mode": "sync", "may_degrade": True}, unknown),
         ({"last_move": {**move, "at_risk": 2}},
          "Writes continue; 2 writes are at risk until b returns."),
+        ({"last_move": {**move, "at_risk": 0}, "targets": [former, {**other, "health": "unhealthy"}]},
+         "Writes continue; writes that only b and c hold are at risk until they return."),
+        ({"last_move": None, "mode": "semi_sync", "targets": [former, {**other, "state": "paused"}]},
+         "Writes may wait for a target."),
+        ({"last_move": None, "mode": "semi_sync", "min_sync_replicas": 2}, "Writes may wait for a target."),
         ({"last_move": None, "mode": "sync"}, "Writes may wait for a target."),
         ({"refusal": {"why": "the disk is full"}}, "Writes are refused: the disk is full."),
         ({"primary_health": "unhealthy", "failover_hold": {"why": "paused"}},
