@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cctype>
 #include <filesystem>
+#include <set>
 #include <utility>
 
 #include "base/integer.h"
@@ -125,12 +126,14 @@ Result<PlannedNode> parse_node(const std::string& text) {
   bool is_valid = equals != std::string::npos && is_word(node.name, "-_") && node.name != "secrets";
   const std::size_t colon = node.host.rfind(':');
   if (colon != std::string::npos && !node.host.ends_with(']')) {
-    is_valid = is_valid && parse_integer_into(node.host.substr(colon + 1), node.port);
+    is_valid =
+        is_valid && parse_integer_into(node.host.substr(colon + 1), node.port) && node.port != 0;
     node.host.resize(colon);
   }
   const bool is_v6 = node.host.starts_with('[') && node.host.ends_with(']');
   if (is_v6) node.host = node.host.substr(1, node.host.size() - 2);
-  if (is_valid && is_word(node.host, is_v6 ? ":." : "-_.")) return node;
+  const bool is_wildcard = node.host == "0.0.0.0" || node.host == "::";
+  if (is_valid && !is_wildcard && is_word(node.host, is_v6 ? ":." : "-_.")) return node;
   return fail(Error(Code::invalid_argument, fmt::format("'{}' is not NAME=HOST[:PORT]", text))
                   .with_hint("such as nyc3=nyc3.example.com"));
 }
@@ -156,6 +159,26 @@ Result<void> add_planned(ClusterPlan& plan, const std::string& text, const std::
   return {};
 }
 
+Result<void> check_distinct_ports(const ClusterPlan& plan) {
+  std::set<std::pair<std::string, std::uint16_t>> used;
+  for (const PlannedNode& node : plan.nodes) {
+    const std::string host = node.is_loopback() ? listen_for(node.host, 0).address : node.host;
+    std::vector<std::uint16_t> ports{node.port == 0 ? node.port_for(kNodePort) : node.port,
+                                     node.port_for(plan.api.port), node.port_for(plan.s3.port)};
+    if (node.runs_etcd) {
+      ports.insert(ports.end(), {node.port_for(kEtcdClientPort), node.port_for(kEtcdPeerPort)});
+    }
+    for (const std::uint16_t port : ports) {
+      if (port == 0 || used.emplace(host, port).second) continue;
+      return fail(
+          Error(Code::invalid_argument,
+                fmt::format("'{}': port {} of {} would be used twice", node.name, port, host))
+              .with_hint("omit PORT, and use the same HOST for all nodes of one machine"));
+    }
+  }
+  return {};
+}
+
 Result<ClusterPlan> plan_cluster(const ClusterStarter& starter,
                                  const std::string& working_directory) {
   const std::vector<std::string>& stores = starter.group.stores;
@@ -173,6 +196,7 @@ Result<ClusterPlan> plan_cluster(const ClusterStarter& starter,
     GODWIT_CHECK(add_planned(plan, starter.nodes[i], stores[i % stores.size()], working_directory));
     plan.nodes.back().runs_etcd = starter.etcd.empty() && i < members;
   }
+  GODWIT_CHECK(check_distinct_ports(plan));
   if (!starter.group.data_dir.empty()) {
     plan.data_dir = std::filesystem::path(working_directory) / starter.group.data_dir / "{node}";
   }
@@ -251,6 +275,10 @@ Result<void> save_text(World& world, const std::string& path, const std::string&
 
 Result<void> create_ca(World& world, const std::string& directory) {
   if (world.disk().stat(directory + "/ca.pem")) return {};
+  if (world.disk().stat(directory + "/ca.key")) {
+    return fail(Error(Code::precondition_failed, directory + "/ca.key exists without ca.pem")
+                    .with_hint("add the CA's certificate as ca.pem, or move the key away"));
+  }
   GODWIT_TRY(const http::Identity ca, http::make_ca("godwit CA", world.wall_now()));
   GODWIT_CHECK(save_text(world, directory + "/ca.key", ca.key, Access::owner_only));
   return save_text(world, directory + "/ca.pem", ca.certificate, Access::shared);
