@@ -20,6 +20,12 @@ bool lists_remote(const ReplicationConfig& config, const std::string& store) {
   return std::ranges::count(config.remote_stores(), store, &StoreConfig::name) > 0;
 }
 
+/// Returns how many targets must hold the writes before another target may leave. A `sync` write
+/// waits for the targets that remain, so without any it would be acknowledged with a single copy.
+std::size_t targets_to_keep(Mode mode, const group::Voters& voters) {
+  return mode == Mode::sync ? std::min<std::size_t>(1, voters.needed) : voters.needed;
+}
+
 }  // namespace
 
 Result<void> Membership::check(const ReplicationConfig& config) const {
@@ -123,15 +129,15 @@ bool Membership::may_join(const replica::RemoteReplica& store) const {
   });
 }
 
-/// Returns true if `semi_sync` writes would fail without `store`, as while its replacement syncs.
+/// Returns true if writes would lack targets without `store`, as while its replacement syncs.
 bool Membership::is_needed(const replica::RemoteReplica& store) const {
   const group::GroupOptions& options = replicas().options();
-  if (options.mode != Mode::semi_sync || replicas().is_unavailable(store)) return false;
+  if (replicas().is_unavailable(store)) return false;
   const group::Voters voters = group::voters_of(replicas(), replicas().home(), options.mode);
   const auto remaining = std::ranges::count_if(voters.targets, [&](const replica::Peer* other) {
     return other != &store && !replicas().is_unavailable(*other);
   });
-  return std::cmp_less(remaining, voters.needed);
+  return std::cmp_less(remaining, targets_to_keep(options.mode, voters));
 }
 
 /// Returns true if no acknowledged write depends on the leaving `store` any more.
@@ -148,13 +154,13 @@ bool Membership::may_drop(const replica::RemoteReplica& store, Departure& depart
     if (!departure.theirs) departure.theirs = store.self().last;
     if (!replicas().follower(home, store).has_all_up_to(*departure.theirs)) return false;
   }
-  if (replicas().options().mode != Mode::semi_sync) return true;
+  const Mode mode = replicas().options().mode;
   if (!departure.ours) departure.ours = home.replica->self().last;
-  const group::Voters voters = group::voters_of(replicas(), home, Mode::semi_sync);
+  const group::Voters voters = group::voters_of(replicas(), home, mode);
   const auto holders = std::ranges::count_if(voters.targets, [&](const replica::Peer* target) {
     return group::applied_position(replicas(), home, *target) >= *departure.ours;
   });
-  return std::cmp_greater_equal(holders, voters.needed);
+  return std::cmp_greater_equal(holders, targets_to_keep(mode, voters));
 }
 
 }  // namespace godwit::node

@@ -3,6 +3,7 @@ import contextlib
 import http.client
 import itertools
 import json
+import re
 import secrets
 import shutil
 import subprocess
@@ -116,6 +117,11 @@ class Cluster:
     def wait_logged(self, names, message):
         eventually(lambda: all(message in self[name].log() for name in names))
 
+    def drop(self, name):
+        """Deletes a region from the config."""
+        parts = rf'\[(nodes|stores)\.{name}\]\n(.+\n)+|{{ store = "{name}" }},?'
+        self.config.write_text(re.sub(parts, "", self.config.read_text()))
+
     def configure_syd1(self):
         host = self["syd1"].host
         printed = self.godwit("certificate", f"syd1={host}").stdout
@@ -172,6 +178,22 @@ def test_run_needs_a_node_and_config_check_covers_all(cluster):
     assert "did you mean 'nyc3'" in godwit("run", "--node", "nyc", expect=2).stderr
     checked = godwit("config", "check")
     assert (checked.stdout.count("group main:"), checked.stderr) == (3, "")
+
+
+@pytest.mark.parametrize("nodes, message", [
+    ("a=h:7071,b=h:7071", "port 7071"), ("a=h:7081,b=h", "port 7081"), ("a=h:7070,b=g", "port 7070"),
+    ("a=h:2379,b=g", "port 2379"), ("a=localhost,b=127.0.0.1", "port 7071"),
+    ("a=h:0,b=g", "is not NAME=HOST"), ("a=0.0.0.0,b=g", "is not NAME=HOST")])
+def test_init_rejects_addresses_that_cannot_work(cluster, nodes, message):
+    assert message in cluster.godwit("init", "--nodes", nodes, "{node}/objects", expect=2).stderr
+    assert not (cluster.home / "ca.key").exists()
+
+
+def test_init_keeps_the_key_of_another_ca(cluster):
+    (cluster.home / "ca.key").write_text("mine")
+    refused = cluster.godwit("init", "--nodes", "a=h,b=g", "/objects", expect=None)
+    assert (cluster.home / "ca.key").read_text() == "mine"
+    assert "ca.key exists without ca.pem" in refused.stderr
 
 
 @pytest.mark.etcd
@@ -253,6 +275,20 @@ def test_a_store_acknowledges_only_while_all_nodes_list_it(cluster):
     cluster.cli("nyc3", "reload", "--all")
     cluster.wait_for(REGIONS)
     assert acknowledgers() == {"nyc3", "fra1"}
+
+
+@pytest.mark.etcd
+def test_a_sync_group_keeps_its_last_target_until_the_replacement_joins(cluster):
+    cluster.init("--mode", "sync").start()
+    cluster.configure_syd1()
+    cluster.drop("nyc3")
+    cluster.drop("fra1")
+    cluster.cli("sgp1", "reload")
+    cluster.wait_logged(["sgp1"], "a store has left the group")
+    status, body = cluster["sgp1"].request("PUT", MAIN + "/objects/docs/key", b"1")
+    assert status == 200 and b'"acknowledged"' in body
+    cluster.launch("syd1")
+    cluster.wait_for(["sgp1", "syd1"])
 
 
 @pytest.mark.etcd
