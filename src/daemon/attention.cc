@@ -179,9 +179,8 @@ std::optional<Attention> moved_primary(const GroupStatus& status, const Replicat
   return Attention{.kind = "primary_moved",
                    .message = fmt::format("the primary is {}, but the configured primary is {}",
                                           status.primary, configured),
-                   .todo = fmt::format("godwit failback --group {}, when {} has caught up; or set "
-                                       "primary = \"{}\" in the config",
-                                       config.name, configured, status.primary)};
+                   .todo = fmt::format("godwit failback --group {}, when {} has caught up",
+                                       config.name, configured)};
 }
 
 /// Reports conflicts and withheld deletions that an operator must resolve, but not failed copies.

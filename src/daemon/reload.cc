@@ -221,6 +221,8 @@ asio::awaitable<void> Reload::apply_group(const ReplicationConfig& wanted) {
   apply_hook_secret(**group, wanted.name);
   co_await apply_nodes(**group, wanted);
   co_await apply_alerts(**group, wanted);
+  // The new list of targets is only valid with the new primary, which needs a restart.
+  if ((*group)->config->primary.name != wanted.primary.name) co_return;
   co_await apply_regions(**group, wanted);
   co_await apply_targets(**group, wanted);
 }
@@ -268,8 +270,7 @@ asio::awaitable<void> Reload::apply_regions(ServedGroup& group, const Replicatio
   // between one node and several.
   const bool is_reloadable =
       running.topology == wanted.topology && wanted.topology != Topology::leaderless &&
-      running.primary.name == wanted.primary.name && running.nodes.listen == wanted.nodes.listen &&
-      local_names(running) == local_names(wanted);
+      running.nodes.listen == wanted.nodes.listen && local_names(running) == local_names(wanted);
   Result<void> set;
   if (is_reloadable) set = co_await perform(Groups::set_remote_stores(group, wanted));
   for (const std::string& store : changed) {

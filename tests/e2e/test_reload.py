@@ -55,3 +55,11 @@ def test_a_deprecated_secret_key_warns_and_is_converted_without_a_restart(daemon
     assert replacement in daemon.cli("reload").stdout
     daemon.configure(node=replacement + "\n").config_path.chmod(0o644)
     assert daemon.cli("reload").stdout == "The config is unchanged.\n"
+
+
+def test_a_new_primary_setting_needs_a_restart_and_removes_no_target(daemon):
+    daemon.configure().start().wait_settled()
+    daemon.configure(primary="b")
+    refused = json.loads(daemon.cli("reload", "--json", expect=1).stdout)["refused"]
+    assert refused and all(each["needs_restart"] for each in refused)
+    assert targets_of(daemon) == ["b", "c"]
