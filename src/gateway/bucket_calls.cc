@@ -153,6 +153,14 @@ Reply head_bucket(const Call& call) {
 }
 
 Reply delete_bucket(const Call& call) {
+  // Otherwise, a client could shed the policy by deleting the bucket and creating it again.
+  const BucketSettings* const settings = call.settings;
+  if (settings != nullptr && settings->policy &&
+      !call.signer.may(Right::own, call.request.bucket, "")) {
+    co_return refuse(
+        kAccessDenied,
+        "deleting a bucket with a policy needs the rights read, write, delete and list");
+  }
   GODWIT_CO_CHECK(co_await call.buckets.remove(call.request.bucket, call.id));
   co_return call.response(204);
 }

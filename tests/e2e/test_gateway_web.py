@@ -144,3 +144,15 @@ def test_the_holder_of_a_version_2_url_cannot_drop_signed_headers(gateway):
     assert gateway.send("PUT", target, b"1")[0] == 200
     merged = target.replace("x-amz-acl=private&", "x-amz-acl:private%0A")
     assert gateway.send("PUT", merged, b"2") == (400, "InvalidArgument")
+
+
+def test_only_an_owner_deletes_a_bucket_with_a_policy(gateway):
+    writer = f'[s3.keys.writer]\nsecret_key = "{SECRET}"\nwrite = ["*"]\ndelete = ["*"]\n'
+    s3 = gateway.start(node=CLUSTER_SECRET, s3='new_buckets_in = "g"\n', extra=writer).s3
+    s3.create_bucket(Bucket="bucket")
+    s3.put_bucket_policy(Bucket="bucket", Policy=json.dumps({"Statement": {
+        "Effect": "Deny", "Principal": "*", "Action": "s3:PutObject",
+        "Resource": "arn:aws:s3:::bucket/*"}}))
+    with raises_s3_error(*DENIED):
+        client_of(gateway.endpoint, "writer").delete_bucket(Bucket="bucket")
+    s3.delete_bucket(Bucket="bucket")
