@@ -14,6 +14,8 @@ const kTones = {
   sync_started: 'accent', primary_moved: 'accent', target_unhealthy: 'bad', primary_unhealthy: 'bad',
   write_failed: 'bad', failover_triggered: 'bad', failover_failed: 'bad', taken_over: 'bad',
 };
+/** The words that connect an event's name to its store. */
+const kPrepositions = {primary_moved: ' to', failover_triggered: ' from'};
 
 /** Loads a group's events: by default those of this node, without individual writes. */
 export function useEvents(group, query = {writes: false}) {
@@ -48,7 +50,7 @@ export function Timeline({events, unreachable = []}) {
       <li class=${event.failed ? 'bad' : kTones[event.event] ?? 'warn'}>
         <${Time} at=${event.at_ms}/>
         <p>
-          <strong>${capitalize(words(event.event))}${event.failed && ' with errors'}</strong> <${Key} name=${event.target ?? ''}/>${' '}
+          <strong>${capitalize(words(event.event))}${event.failed && ' with errors'}</strong>${kPrepositions[event.event]} <${Key} name=${event.target ?? ''}/>${' '}
           ${event.key && html`<${Key} name=${event.key}/>`} <span class="quiet">${event.message}</span>
         </p>
         ${event.node && html`<${Badge}>on ${event.node}<//>`}

@@ -65,7 +65,7 @@ export function BucketSettings({bucket, group}) {
   const button = (text, action) => canOperate && html`<${Button} action=${action}>${text}<//>`;
   return loaded(settings, (current) => html`
     <div class="columns">
-      <${Card} title="Versions" actions=${group.primary && button(
+      <${Card} title="Versions" actions=${group.primary && !current.object_lock && button(
           `${current.versioning === 'enabled' ? 'Suspend' : 'Enable'} versioning`, () => toggleVersioning(bucket, current))}>
         <${Facts} rows=${[
           ['S3 versioning', current.versioning],

@@ -29,8 +29,8 @@ export function Overview({group}) {
     <${Summary}/>
     <${Figures} group=${group}/>
     <${RegionMap} group=${group} history=${history.data}/>
-    <${Charts} fields=${['lag_ms', 'bytes_per_second']} history=${history} events=${events} range=${kChartRange}/>
-    <${Attention}/>`;
+    <${Attention}/>
+    <${Charts} fields=${['lag_ms', 'bytes_per_second']} history=${history} events=${events} range=${kChartRange}/>`;
 }
 
 function useProblems() {

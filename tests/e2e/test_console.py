@@ -160,8 +160,8 @@ def test_failover_of_a_store_is_announced_and_marked_on_the_charts(page, daemon)
     page.wait_text("Writes continue; none at risk.", "#banners")
     page.wait_text("b primary healthy", ".map")
     page.click("Activity")
-    page.wait_text("Failover triggered a to b", "#events")
-    assert page.find(".plot[aria-label*='Failover to b at']")
+    page.wait_text(f"Failover triggered from a to {new}", "#events")
+    assert page.find(f".plot[aria-label*='Failover to {new} at']")
 
 
 def test_every_node_announces_the_failover_of_a_killed_node(page, make_daemon, etcd):
@@ -182,7 +182,7 @@ def test_every_node_announces_the_failover_of_a_killed_node(page, make_daemon, e
     page.visit("activity")
     assert announced_primary() == new
     page.wait_text(f"Events are missing from unreachable nodes: {old}.")
-    page.wait_text(f"Primary moved {new}", "#events")
+    page.wait_text(f"Primary moved to {new}", "#events")
     regions.launch(old)
     page.wait_text(f"{old} is back as a target.", "#banners")
 
