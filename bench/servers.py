@@ -90,7 +90,7 @@ def write(path, content):
 # Servers.
 
 @contextlib.contextmanager
-def godwit(home, certificates=None):
+def godwit(home, certificates=None, binary=None):
     api, port = free_ports(2)
     tls = f'certificate_file = "{certificates}/public.crt"\nkey_file = "{certificates}/private.key"\n'
     config = (f'[node]\ndata_dir = "{home}/data"\n[api]\nlisten = "127.0.0.1:{api}"\n'
@@ -100,7 +100,7 @@ def godwit(home, certificates=None):
     config += "".join(f'{right} = ["bench"]\n' for right in ("read", "write", "delete", "list"))
     write(f"{home}/godwit.toml", config.encode())
     os.mkdir(f"{home}/objects")
-    with running([ARGS.godwit, "run", "-c", f"{home}/godwit.toml"], home) as process:
+    with running([binary or ARGS.godwit, "run", "-c", f"{home}/godwit.toml"], home) as process:
         yield Server(home, port, process, certificates)
 
 
@@ -146,7 +146,8 @@ def seaweedfs(home):
         yield server
 
 
-SERVERS = {"godwit": godwit, "MinIO": minio, "Garage": garage, "SeaweedFS": seaweedfs}
+SERVERS = {"godwit": godwit, "MinIO": minio, "Garage": garage, "SeaweedFS": seaweedfs,
+           "baseline": lambda *arguments: godwit(*arguments, binary=ARGS.baseline)}
 PROGRAMS = {"MinIO": "minio", "Garage": "garage", "SeaweedFS": "weed"}
 
 
@@ -255,11 +256,14 @@ def parse_arguments():
     parser.add_argument("--keys", type=int, default=10_000, help="keys in each listed layout (%(default)s)")
     parser.add_argument("--rounds", type=int, default=3, help="rounds after the warm-up (%(default)s)")
     parser.add_argument("--peers", nargs="*", choices=PROGRAMS, default=list(PROGRAMS), help="default: all")
+    parser.add_argument("--baseline", type=os.path.abspath, help="an earlier godwit binary to measure too")
     parser.add_argument("--only", nargs="+", choices=WORKLOADS, default=list(WORKLOADS), help="default: all")
     arguments = parser.parse_args()
     for name in arguments.peers:
         if not shutil.which(PROGRAMS[name]):
             parser.error(f"`{PROGRAMS[name]}` is not in PATH: install it, or choose other --peers")
+    if arguments.baseline:
+        arguments.peers.append("baseline")
     return arguments
 
 
