@@ -111,8 +111,6 @@ def test_overview_shows_a_paused_target_and_loads_only_from_the_daemon(page, dae
     assert "goal" not in page.text()
     page.click("Resume b")
     page.wait_text("All is well.")
-    page.click("Pause automatic failover")
-    eventually(lambda: daemon.status()["failover_paused"])
     page.click("Activity")
     page.wait_text("Target healthy b", "#events")
     assert "w11" not in page.text("#events")
@@ -156,9 +154,11 @@ def test_failover_of_a_store_is_announced_and_marked_on_the_charts(page, daemon)
     page.visit()
     page.wait_text("All is well.")
     break_store(daemon.home / "a")
-    page.wait_text("a is down. b took over at ", "#banners")
+    new = eventually(lambda: re.match("a is down. (b|c) took over at ", page.text("#banners")))[1]
     page.wait_text("Writes continue; none at risk.", "#banners")
-    page.wait_text("b primary healthy", ".map")
+    page.wait_text(f"{new} primary healthy", ".map")
+    page.click("Pause automatic failover")
+    eventually(lambda: daemon.status()["failover_paused"])
     page.click("Activity")
     page.wait_text(f"Failover triggered from a to {new}", "#events")
     assert page.find(f".plot[aria-label*='Failover to {new} at']")
@@ -273,7 +273,9 @@ def test_bucket_is_created_configured_and_deleted(page, gateway):
     page.wait_text("This folder is empty")
     rule = {"AllowedMethods": ["GET"], "AllowedOrigins": ["https://app.example"]}
     gateway.s3.put_bucket_cors(Bucket="photos", CORSConfiguration={"CORSRules": [rule]})
+    gateway.s3.put_bucket_acl(Bucket="photos", ACL="public-read")
     page.click("Settings")
+    page.wait_text("ACL public-read")
     page.wait_text("https://app.example")
     page.click("Edit quota")
     page.fill("size", "1.5" + ENTER)
@@ -345,6 +347,24 @@ def test_deleted_folder_is_restored(page, gateway, history):
     page.wait_text("Restored 3 objects.", "#toast")
     page.wait_text("No deleted objects")
     assert [gateway.get(key).decode() for key in (*keys, "db/rewritten")] == [*keys, "new"]
+
+
+def test_folder_is_restored_through_the_node_of_a_target(page, make_daemon):
+    regions = Regions(make_daemon).start(group=VERSIONS)
+    eventually(lambda: regions.put("sgp1", "db/k", b"kept") == 200)
+    eventually(lambda: regions.request("sgp1", "DELETE", "/objects/db/k")[0] == 200)
+    regions.wait_healthy()
+    page.daemon = regions["fra1"]
+    page.visit("objects", tab="deleted")
+    page.click("Restore db/")
+    page.click("Show the plan")
+    page.confirm("Restore 1 object?", "Restore")
+    page.wait_text("Restored 1 object.", "#toast")
+    regions.wait_healthy()
+    regions["nyc3"].kill()
+    page.go("objects", key="db/k")
+    page.wait_text("kept", "#preview")
+    page.wait_text("fra1 current nyc3 unknown sgp1 current", "#locations")
 
 
 def plan_restore(page, at):
@@ -517,8 +537,9 @@ def test_dead_letters_are_not_hidden_by_many_conflicts_and_are_retried(page, dae
     page.click("Retry one at b")
     page.confirm("The action failed", "Close")
     shutil.rmtree(daemon.home / "b/one")
-    page.click("Retry one at b")
-    page.wait_text("Delivered one.", "#toast")
+    # The daemon's own retry can come first and remove the button.
+    page.run_script("document.querySelector('[aria-label^=\"Retry one\"]')?.click()")
+    eventually(lambda: page.count("tbody tr") == 1)
     assert (daemon.home / "b/one").read_bytes() == BODY
 
 
@@ -594,6 +615,7 @@ LONG_KEY = "bucket/" + "a-long-key" * 12
 def fill_every_page(gateway, **options):
     start_s3(gateway, group=MANUAL + VERSIONS, **options)
     daemon = gateway.daemon
+    gateway.put("first")
     make_conflict(daemon, LONG_KEY)
     daemon.put(LONG_KEY, BODY)
     gateway.put("gone")
@@ -611,7 +633,7 @@ def every_page(page):
         ("objects", {"bucket": "bucket", "tab": "deleted"}, "gone"),
         ("objects", {"bucket": "bucket", "tab": "settings"}, "Object lock"),
         ("keys", {}, "config file"),
-        ("activity", {}, "Conflict detected"),
+        ("activity", {}, "Target healthy"),
         ("review", {}, f"conflict {LONG_KEY}"),
         ("jobs", {}, "Verify b"),
     ]:

@@ -30,7 +30,7 @@ def add_documents(daemon):
         daemon.request("POST", "/api/v1/buckets", {"name": name})
     for name in ("2024/q4.pdf", "2025/q4.pdf", "annual-report.pdf", "board-meeting.odp",
                  "customers.parquet", "forecast.ods", "suppliers.json", "tax-return.zip"):
-        daemon.put(f"documents/reports/{name}", os.urandom(len(name) ** 5), GROUP)
+        daemon.put(f"documents/reports/{name}", os.urandom(sum(name.encode()) ** 3 % 3_000_000), GROUP)
 
 
 def make_history(daemon):
@@ -82,9 +82,9 @@ def terminal_page(command, text):
 def take_screenshots(page, directory):
     report = {"bucket": "documents", "prefix": "documents/reports/", "key": REPORT}
     for name, screen, view, parameters in (
-        ("console", (1280, 880, "light"), "overview", {}),
+        ("console", (1360, 840, "light"), "overview", {}),
         ("console-phone", (390, 880, "dark"), "overview", {}),
-        ("console-objects", (1280, 880, "dark"), "objects", report),
+        ("console-objects", (1360, 840, "dark"), "objects", report),
     ):
         page.emulate(*screen, scale=1.5)
         page.go(view, **parameters)
