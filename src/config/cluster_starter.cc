@@ -123,7 +123,10 @@ bool is_word(std::string_view text, std::string_view punctuation) {
 Result<PlannedNode> parse_node(const std::string& text) {
   const std::size_t equals = text.find('=');
   PlannedNode node{.name = text.substr(0, equals), .host = text.substr(equals + 1)};
-  bool is_valid = equals != std::string::npos && is_word(node.name, "-_") && node.name != "secrets";
+  bool is_valid = equals != std::string::npos && is_word(node.name, "-_");
+  if (node.name == "secrets" || node.name == "all") {
+    return fail(Code::invalid_argument, fmt::format("the node name '{}' is reserved", node.name));
+  }
   const std::size_t colon = node.host.rfind(':');
   if (colon != std::string::npos && !node.host.ends_with(']')) {
     is_valid =
@@ -147,6 +150,10 @@ Result<void> add_planned(ClusterPlan& plan, const std::string& text, const std::
   for (const PlannedNode& other : plan.nodes) {
     if (other.name == node.name) {
       return fail(Code::invalid_argument, fmt::format("--nodes lists '{}' twice", node.name));
+    }
+    if (other.is_loopback() != node.is_loopback()) {
+      return fail(Code::invalid_argument,
+                  "--nodes mixes loopback addresses with other hosts, which cannot reach them");
     }
     if (other.host == node.host) node.offset += kPortStep;
     const bool is_same_machine = other.host == node.host || node.is_loopback();
