@@ -302,6 +302,17 @@ TEST_F(InitialSyncTest, an_emptied_primary_that_reaches_no_target_reports_no_key
   EXPECT_EQ(get("k"), "1");
 }
 
+TEST_F(InitialSyncTest, the_first_missing_object_starts_the_refill_of_an_emptied_store) {
+  check_interval_ = 30s;
+  open();
+  for (const char* const key : {"read", "unread"}) ASSERT_TRUE(put(key, "1"));
+  wait(3s);
+  for (const char* const key : {"read", "unread", ".godwit/group"}) erase("sgp1", key);
+  EXPECT_EQ(get("read"), "1");
+  wait(2s);
+  EXPECT_EQ(held("unread"), "1|1|1");
+}
+
 using InitialSyncWithoutPrimaryTest = GroupFixture;
 
 TEST_F(InitialSyncWithoutPrimaryTest, a_new_region_never_reports_an_uncopied_key_as_absent) {

@@ -183,6 +183,8 @@ Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const
   if (!is_removal) {
     GODWIT_CO_CHECK(
         co_await installer_.restore(context, held, record.expected, nullptr, kAnySource));
+    // If the whole store was emptied, this check starts the refill before the next health check.
+    core_.report("check the store's marker", co_await trust_.marker_state(context));
     co_return ExternalChange::none;
   }
   const bool may_propagate = detection.propagate_removals && options.absence == Absence::import;
