@@ -65,8 +65,8 @@ Reply get_attributes(const Call& call) {
   if (head && call.authorized_version && head->version != *call.authorized_version) {
     GODWIT_CO_CHECK(co_await authorize_by_version(call, iam("GetObjectAttributes"), object, *head));
   }
-  GODWIT_CO_TRY(const auto version, co_await describe_version(call, object, std::move(head)));
-  const ObjectInfo& info = version.object.info;
+  GODWIT_CO_CHECK(co_await describe_version(call, object, head));
+  const ObjectInfo& info = head->object.info;
   const ConditionResult conditions = evaluate_conditions(call.request.headers, "", info);
   if (conditions == ConditionResult::failed) {
     co_return refuse(kPreconditionFailed, "a precondition failed");

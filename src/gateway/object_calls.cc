@@ -216,10 +216,10 @@ Reply get_object(const Call& call) {
   if (found && call.authorized_version && found->version != *call.authorized_version) {
     GODWIT_CO_CHECK(co_await authorize_by_version(call, iam("GetObject"), object, *found));
   }
-  GODWIT_CO_TRY(auto version, co_await describe_version(call, object, std::move(found)));
-  GetResult& got = version.object;
+  GODWIT_CO_CHECK(co_await describe_version(call, object, found));
+  GetResult& got = found->object;
   if (has_tag_changes(object.bucket)) {
-    GODWIT_CO_TRY(got.info.metadata.tags, co_await local_tags_of(object, version));
+    GODWIT_CO_TRY(got.info.metadata.tags, co_await local_tags_of(object, *found));
   }
   add_expiration_header(call, object, got.info.modified, got.info.size, got.info.metadata.tags);
   const ConditionResult conditions = evaluate_conditions(request.headers, "", got.info);

@@ -14,7 +14,8 @@ S3Task<group::ReadResult> find_tagged_version(const Call& call, Object object) {
   if (object.bucket.has_primary) object.bucket.reads.preference = ReadPreference::primary;
   const Context context = object.bucket.operation_context();
   Result<group::ReadResult> read = co_await object.head(context);
-  co_return co_await describe_version(call, object, std::move(read));
+  GODWIT_CO_CHECK(co_await describe_version(call, object, read));
+  co_return *std::move(read);
 }
 
 }  // namespace

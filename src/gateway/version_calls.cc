@@ -45,7 +45,7 @@ S3Task<Bucket> bucket_to_configure(const Call& call) {
 }
 
 /// Converts the error of a read, and reports a delete marker in `call.headers`.
-S3Task<group::ReadResult> failed_read(const Call& call, const Object& object, Error error) {
+S3Task<void> failed_read(const Call& call, const Object& object, Error error) {
   if (error.code() != Code::not_found) co_return fail(std::move(error));
   const bool has_id = !object.version_id.empty();
   GODWIT_CO_TRY(const VersioningPolicy policy, co_await local_versioning(object));
@@ -68,7 +68,7 @@ S3Task<group::ReadResult> head_lockable(const Call& call, const Object& object) 
   GODWIT_CO_CHECK(co_await require_object_lock(object));
   const Context context = object.bucket.operation_context();
   auto read = co_await object.head(context);
-  if (!read) co_return co_await failed_read(call, object, std::move(read).error());
+  if (!read) GODWIT_CO_CHECK(co_await failed_read(call, object, read.error()));
   co_return *std::move(read);
 }
 
@@ -198,12 +198,12 @@ Reply put_legal_hold(const Call& call) {
   co_return call.response();
 }
 
-S3Task<group::ReadResult> describe_version(const Call& call, const Object& object,
-                                           Result<group::ReadResult> read) {
-  if (!read) co_return co_await failed_read(call, object, std::move(read).error());
+S3Task<void> describe_version(const Call& call, const Object& object,
+                              const Result<group::ReadResult>& read) {
+  if (!read) co_return co_await failed_read(call, object, read.error());
   GODWIT_CO_TRY(const VersioningPolicy policy, co_await local_versioning(object));
   const std::string& label = read->object.info.label;
-  if (label.empty() && policy.state == Versioning::off) co_return *std::move(read);
+  if (label.empty() && policy.state == Versioning::off) co_return S3Result<void>();
   call.headers.add("x-amz-version-id", version_of(*read).id);
   if (policy.has_lock || replica::Label::parse(label).lock != replica::ObjectLock()) {
     GODWIT_CO_TRY(const replica::ObjectLock lock, co_await lock_of(object, *read));
@@ -220,7 +220,7 @@ S3Task<group::ReadResult> describe_version(const Call& call, const Object& objec
       call.headers.add(kLegalHoldHeader, *lock.legal_hold ? "ON" : "OFF");
     }
   }
-  co_return *std::move(read);
+  co_return S3Result<void>();
 }
 
 void add_version_header(const Call& call, const Receipt& receipt) {

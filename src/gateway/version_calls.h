@@ -18,10 +18,10 @@ namespace godwit::gateway {
 [[nodiscard]] Reply get_legal_hold(const Call& call);
 [[nodiscard]] Reply put_legal_hold(const Call& call);
 
-/// Passes on the result of a read, and adds the version's ID and lock to `call.headers`.
+/// Fails if `read` has failed. Otherwise adds the version's ID and lock to `call.headers`.
 /// Errors: NoSuchKey; with a version ID, NoSuchVersion, or MethodNotAllowed for a delete marker.
-[[nodiscard]] S3Task<group::ReadResult> describe_version(const Call& call, const Object& object,
-                                                         Result<group::ReadResult> read);
+[[nodiscard]] S3Task<void> describe_version(const Call& call, const Object& object,
+                                            const Result<group::ReadResult>& read);
 /// Adds the ID of a new version to `call.headers`, unless it is a null version.
 void add_version_header(const Call& call, const Receipt& receipt);
 /// Like `reply_when_done`, for work that writes `object`. In a versioned bucket, holds back the

@@ -35,7 +35,8 @@ S3Task<void> set_bucket_acl(const Call& call, Acl acl) {
 S3Task<group::ReadResult> find_acl_version(const Call& call, const Object& object) {
   const Context context = object.bucket.operation_context();
   Result<group::ReadResult> read = co_await object.head(context);
-  co_return co_await describe_version(call, object, std::move(read));
+  GODWIT_CO_CHECK(co_await describe_version(call, object, read));
+  co_return *std::move(read);
 }
 
 }  // namespace

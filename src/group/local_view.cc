@@ -74,8 +74,9 @@ Task<std::vector<SystemRecord>> LocalView::records(const Context& context,
 }
 
 Task<replica::VersioningPolicy> LocalView::versioning(const std::string& key) const {
-  GODWIT_CO_TRY(const auto policy,
-                co_await replicas_.home().replica->version_keeper().policies().find(key));
+  replica::PolicyCache& policies = replicas_.home().replica->version_keeper().policies();
+  if (policies.is_empty()) co_return replica::VersioningPolicy();
+  GODWIT_CO_TRY(const auto policy, co_await policies.find(key));
   co_return policy.value_or(replica::VersioningPolicy());
 }
 

@@ -209,10 +209,10 @@ Task<ReadResult> ReadPath::get_from(const Context& context, std::vector<Member*>
   const GetOptions get_options{.range = options.range, .if_match = {}};
   const auto read = [&](Member& from) { return get_at(context, from, key, get_options); };
   const auto stream = [&](const UncopiedReader& from) { return from.get(context, get_options); };
-  GODWIT_CO_TRY(ReadResult got, co_await read_first<ReadResult>(context, replicas_, order, key,
-                                                                options, read, stream));
+  auto got = co_await read_first<ReadResult>(context, replicas_, order, key, options, read, stream);
+  if (!got) co_return got;
   counts_.read_time.add(context.world().mono_now() - begun);
-  Metadata& metadata = got.object.info.metadata;
+  Metadata& metadata = got->object.info.metadata;
   metadata = replica::without_stamp(std::move(metadata));
   co_return got;
 }
@@ -227,9 +227,8 @@ Task<Head> ReadPath::head_from(const Context& context, std::vector<Member*> orde
                                const std::string& key, const ReadOptions& options) {
   const auto read = [&](Member& from) { return from.replica->head(context, key); };
   const auto stream = [&](const UncopiedReader& from) { return from.head(context); };
-  GODWIT_CO_TRY(Head got,
-                co_await read_first<Head>(context, replicas_, order, key, options, read, stream));
-  got.info.metadata = replica::without_stamp(std::move(got.info.metadata));
+  auto got = co_await read_first<Head>(context, replicas_, order, key, options, read, stream);
+  if (got) got->info.metadata = replica::without_stamp(std::move(got->info.metadata));
   co_return got;
 }
 

@@ -41,9 +41,10 @@ std::optional<RequestedRange> parse_range(std::string_view text) {
 
 Task<group::ReadResult> Object::head(const Context& context) const {
   if (!version_id.empty()) co_return co_await read_version(context, *this, nullptr);
-  GODWIT_CO_TRY(Head found, co_await bucket.group->head(context, key, bucket.reads));
+  Result<Head> found = co_await bucket.group->head(context, key, bucket.reads);
+  if (!found) co_return std::unexpected(std::move(found).error());
   co_return group::ReadResult{
-      {std::move(found.info), nullptr}, std::move(found.version), std::move(found.from)};
+      {std::move(found->info), nullptr}, std::move(found->version), std::move(found->from)};
 }
 
 Task<group::ReadResult> Object::open(const Context& context,
