@@ -133,6 +133,16 @@ Result<objects::Object> object_to_read(node::Session& session, const std::string
   return objects::Object{whole_group(session, options), key};
 }
 
+/// Makes `object` follow the rules of the bucket `name`, if that bucket exists.
+Task<void> apply_bucket(objects::Registry& registry, const std::string& name,
+                        const std::string& request_id, objects::Object& object) {
+  auto found = co_await registry.buckets().find(name, request_id);
+  // A write to a new top-level folder creates the bucket.
+  if (!found && found.error().code == objects::kNoSuchBucket) co_return Result<void>();
+  GODWIT_CO_TRY(object.bucket, objects::to_result(std::move(found)));
+  co_return Result<void>();
+}
+
 /// The key of a write, and the S3 bucket whose rules apply to that key.
 struct WriteAddress {
   explicit WriteAddress(const Call& call) : key(call.path.at("key")), s3(call.service.s3()) {
@@ -146,13 +156,7 @@ struct WriteAddress {
                   object_to_read(session, key,
                                  {.timeout = options.timeout, .request_id = options.request_id}));
     if (bucket.empty()) co_return object;
-    GODWIT_CO_CHECK(co_await s3->call([&](objects::Registry& registry) -> Task<void> {
-      auto found = co_await registry.buckets().find(bucket, options.request_id);
-      // A write to a new top-level folder creates the bucket.
-      if (!found && found.error().code == objects::kNoSuchBucket) co_return Result<void>();
-      GODWIT_CO_TRY(object.bucket, objects::to_result(std::move(found)));
-      co_return Result<void>();
-    }));
+    GODWIT_CO_CHECK(co_await s3->call(apply_bucket, bucket, options.request_id, object));
     co_return object;
   }
 
@@ -336,6 +340,23 @@ class CrossLoopBody final : public Body {
   Body* rest_;
 };
 
+/// Writes a body that is completely in memory.
+Task<Receipt> put_buffered(node::Session& session, const WriteAddress& address,
+                           const transfer::Incoming& incoming, const WriteOptions& options) {
+  const Context context = session.context(options.timeout, options.request_id);
+  GODWIT_CO_TRY(const objects::Object object, co_await address.resolve(session, options));
+  co_return objects::to_result(co_await object.put(context, incoming, options));
+}
+
+/// Writes a body that is still arriving. Cancellation interrupts a read that waits for the client.
+Task<Receipt> put_streamed(node::Session& session, const WriteAddress& address,
+                           const transfer::Incoming& incoming, const WriteOptions& options) {
+  const Context context = session.streaming_context(options.timeout, options.request_id);
+  GODWIT_CO_TRY(const objects::Object object, co_await address.resolve(session, options));
+  const CancelRegistration on_cancel = context.cancel().on_cancel(incoming.interrupt);
+  co_return objects::to_result(co_await object.put(context, incoming, options));
+}
+
 /// Writes the request's body to the group. Buffers a small body, and streams a large one.
 Task<Receipt> put_body(Call& call, node::Host& host, Body& body, const WriteOptions& options) {
   const WriteAddress address(call);
@@ -349,23 +370,14 @@ Task<Receipt> put_body(Call& call, node::Host& host, Body& body, const WriteOpti
   if (is_whole) size = buffered.size();
   World& home = call.service.world();
   CrossLoopBody streamed(home, std::move(buffered), is_whole ? nullptr : &body);
-  co_return co_await host.call([&](node::Session& session) -> Task<Receipt> {
-    const Context context = is_whole
-                                ? session.context(options.timeout, options.request_id)
-                                : session.streaming_context(options.timeout, options.request_id);
-    GODWIT_CO_TRY(const objects::Object object, co_await address.resolve(session, options));
-    transfer::Incoming incoming{
-        .body = &streamed, .size = size, .s3_etag = !address.bucket.empty()};
-    if (is_whole) co_return objects::to_result(co_await object.put(context, incoming, options));
-    // On cancellation, abort a read that waits for the client's body. The abort runs on the HTTP
-    // thread (`home`) before this lambda's result arrives there, so `call` is still alive then.
-    const auto abort = [&home, &call] {
-      asio::post(home.executor(), [&call] { call.exchange.abort_body(); });
-    };
-    const CancelRegistration on_cancel = context.cancel().on_cancel(abort);
-    incoming.interrupt = abort;
-    co_return objects::to_result(co_await object.put(context, incoming, options));
-  });
+  transfer::Incoming incoming{.body = &streamed, .size = size, .s3_etag = !address.bucket.empty()};
+  if (is_whole) co_return co_await host.call(put_buffered, address, incoming, options);
+  // The abort runs on the HTTP thread (`home`) before the result of the write arrives there, so
+  // `call` is still alive then.
+  incoming.interrupt = [&home, &call] {
+    asio::post(home.executor(), [&call] { call.exchange.abort_body(); });
+  };
+  co_return co_await host.call(put_streamed, address, incoming, options);
 }
 
 Task<std::unique_ptr<Budget::Share>> take_memory(Call& call, std::optional<Bytes> size) {
@@ -399,18 +411,26 @@ Task<Reply> put_object(Call& call) {
   co_return write_reply(call, written, receipt);
 }
 
+Task<Receipt> remove_at(node::Session& session, const WriteAddress& address,
+                        const WriteOptions& options) {
+  GODWIT_CO_TRY(const objects::Object object, co_await address.resolve(session, options));
+  const Context context = session.context(options.timeout, options.request_id);
+  co_return objects::to_result(co_await object.remove(context, options));
+}
+
 Task<Reply> remove_object(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(WriteOptions options, write_options(call));
   Receipt receipt;
   options.receipt = &receipt;
   const WriteAddress address(call);
-  const auto written = co_await group->host->call([&](node::Session& session) -> Task<Receipt> {
-    GODWIT_CO_TRY(const objects::Object object, co_await address.resolve(session, options));
-    const Context context = session.context(options.timeout, options.request_id);
-    co_return objects::to_result(co_await object.remove(context, options));
-  });
+  const auto written = co_await group->host->call(remove_at, address, options);
   co_return write_reply(call, written, receipt);
+}
+
+Task<objects::ListPage> list_group_page(node::Session& session, const objects::PageQuery& query,
+                                        const ReadOptions& options) {
+  co_return co_await whole_group(session, options).list(query);
 }
 
 Task<Reply> list_objects(Call& call) {
@@ -422,21 +442,19 @@ Task<Reply> list_objects(Call& call) {
                                  .delimiter = call.argument("delimiter"),
                                  .after = call.argument("start_after"),
                                  .max_entries = limit};
-  const auto list = [&](node::Session& session) -> Task<objects::ListPage> {
-    co_return co_await whole_group(session, options).list(query);
-  };
-  GODWIT_CO_TRY(const objects::ListPage page, co_await group->host->call(list));
+  GODWIT_CO_TRY(const objects::ListPage page,
+                co_await group->host->call(list_group_page, query, options));
   co_return Reply{.body = {{"objects", JsonValue(page.entries).json}, {"more", page.is_truncated}}};
 }
 
-Task<Reply> count_objects(Call& call) {
-  return call_group(call, [&call](node::Session& session) -> Task<Reply> {
-    objects::Bucket keys = whole_group(session, {.request_id = call.id});
-    keys.prefix = call.argument("prefix");
-    GODWIT_CO_TRY(const group::Usage usage, co_await keys.usage());
-    co_return Reply{.body = {{"objects", usage.objects}, {"bytes", usage.bytes}}};
-  });
+Task<Reply> usage_reply(node::Session& session, const Call& call) {
+  objects::Bucket keys = whole_group(session, {.request_id = call.id});
+  keys.prefix = call.argument("prefix");
+  GODWIT_CO_TRY(const group::Usage usage, co_await keys.usage());
+  co_return Reply{.body = {{"objects", usage.objects}, {"bytes", usage.bytes}}};
 }
+
+Task<Reply> count_objects(Call& call) { return call_group(call, usage_reply, call); }
 
 }  // namespace
 

@@ -52,26 +52,32 @@ Task<Reply> restore_versions(Call& call) {
   co_return Reply{.body = shape_of(report, options).json()};
 }
 
-Task<Reply> list_locations(Call& call) {
-  return call_group(call, [&call](node::Session& session) -> Task<Reply> {
-    const Context context = session.context({}, call.id);
-    const std::string key = call.argument("key");
-    GODWIT_CO_TRY(const auto found, co_await repair::locate(context, session.stores(), key));
-    co_return Reply{.body = {{"locations", JsonValue(found).json}}};
-  });
+Task<Reply> locations_reply(node::Session& session, const Call& call) {
+  const Context context = session.context({}, call.id);
+  const std::string key = call.argument("key");
+  GODWIT_CO_TRY(const auto found, co_await repair::locate(context, session.stores(), key));
+  co_return Reply{.body = {{"locations", JsonValue(found).json}}};
 }
 
-Task<Reply> list_deleted_keys(Call& call) {
-  return call_group(call, [&call](node::Session& session) -> Task<Reply> {
-    const repair::DeletedQuery query{
-        .prefix = call.argument("prefix"),
-        .depth = call.argument("recursive") == "true" ? Depth::all : Depth::level,
-        .start_after = call.argument("start_after"),
-        .limit = std::clamp<std::uint64_t>(count_argument(call, "limit", 100), 1, kMaxSteps)};
-    const Context context = session.context({}, call.id);
-    GODWIT_CO_TRY(const auto page, co_await repair::list_deleted(context, session.stores(), query));
-    co_return Reply{.body = JsonValue(page).json};
-  });
+Task<Reply> list_locations(Call& call) { return call_group(call, locations_reply, call); }
+
+Task<Reply> deleted_keys_reply(node::Session& session, const Call& call) {
+  const repair::DeletedQuery query{
+      .prefix = call.argument("prefix"),
+      .depth = call.argument("recursive") == "true" ? Depth::all : Depth::level,
+      .start_after = call.argument("start_after"),
+      .limit = std::clamp<std::uint64_t>(count_argument(call, "limit", 100), 1, kMaxSteps)};
+  const Context context = session.context({}, call.id);
+  GODWIT_CO_TRY(const auto page, co_await repair::list_deleted(context, session.stores(), query));
+  co_return Reply{.body = JsonValue(page).json};
+}
+
+Task<Reply> list_deleted_keys(Call& call) { return call_group(call, deleted_keys_reply, call); }
+
+Task<RestoreReport> run_undelete(node::Session& session, const RestoreOptions& options,
+                                 const std::string& request_id) {
+  const Context context = session.streaming_context({}, request_id);
+  co_return co_await repair::undelete(context, session.group(), session.stores(), options);
 }
 
 Task<Reply> undelete_keys(Call& call) {
@@ -81,11 +87,8 @@ Task<Reply> undelete_keys(Call& call) {
     GODWIT_CO_TRY(const WallTime since, parse_past_time(field(call, "since"), now));
     options.at = std::chrono::floor<std::chrono::milliseconds>(since);
   }
-  const auto run = [&](node::Session& session) -> Task<RestoreReport> {
-    const Context context = session.streaming_context({}, call.id);
-    co_return co_await repair::undelete(context, session.group(), session.stores(), options);
-  };
-  GODWIT_CO_TRY(const RestoreReport report, co_await call_group(call, run));
+  GODWIT_CO_TRY(const RestoreReport report,
+                co_await call_group(call, run_undelete, options, call.id));
   if (!options.dry_run) {
     call.service.log().line(
         LogLevel::info, "an operator restored deleted objects", call.path["group"],

@@ -129,15 +129,18 @@ void Jobs::cancel_all() {
   for (auto& [number, job] : jobs_) job.stop.request_stop();
 }
 
+/// Counts `finding`, and keeps the first `kMaxFindings` findings. Runs on the group's thread.
+Task<void> Jobs::add_finding(Job& job, Finding finding) {
+  const std::lock_guard lock(job.mutex);
+  if (++job.finding_count <= kMaxFindings) job.findings.push_back(std::move(finding));
+  co_return Result<void>();
+}
+
 asio::awaitable<void> Jobs::run(ServedGroup& group, std::uint64_t number) {
   // The reference stays valid because running jobs are never erased.
   Job& job = jobs_.at(number);
   JobInputs inputs{job.request, fmt::format("job-{}", number), job.stop.get_token()};
-  inputs.sink = [&job](Finding finding) -> Task<void> {
-    const std::lock_guard lock(job.mutex);
-    if (++job.finding_count <= kMaxFindings) job.findings.push_back(std::move(finding));
-    co_return Result<void>();
-  };
+  inputs.sink = [&job](Finding finding) { return add_finding(job, std::move(finding)); };
   inputs.progress = [&job](const WorkProgress& progress) {
     const std::lock_guard lock(job.mutex);
     job.progress = progress;

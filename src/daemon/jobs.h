@@ -83,6 +83,7 @@ class Jobs {
 
   [[nodiscard]] Result<void> check_start(const JobRequest& request) const;
   [[nodiscard]] asio::awaitable<void> run(ServedGroup& group, std::uint64_t number);
+  [[nodiscard]] static Task<void> add_finding(Job& job, Finding finding);
   void erase_old_jobs();
   [[nodiscard]] static Shape shape(std::uint64_t number, const Job& job, WallTime now,
                                    Findings findings);

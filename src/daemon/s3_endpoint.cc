@@ -91,13 +91,16 @@ Task<void> S3Endpoint::renew_certificate(const http::TlsOptions& own) {
 
 asio::awaitable<void> S3Endpoint::close(Duration grace) {
   if (!engine_.refuse_calls()) co_return;
-  const auto stop = [&]() -> Task<void> {
-    co_await gateway_->stop(grace);
-    GODWIT_CO_CHECK(co_await engine_.wait_until_idle(Context(engine_.world())));
-    gateway_.reset();
-    co_return Result<void>();
-  };
-  (void)co_await node::run_on(engine_.world(), stop());
+  (void)co_await node::run_on(engine_.world(), stop_gateway(grace));
+}
+
+/// Stops the gateway, waits for the calls in flight, and destroys the gateway. Runs on the
+/// gateway's thread.
+Task<void> S3Endpoint::stop_gateway(Duration grace) {
+  co_await gateway_->stop(grace);
+  GODWIT_CO_CHECK(co_await engine_.wait_until_idle(Context(engine_.world())));
+  gateway_.reset();
+  co_return Result<void>();
 }
 
 }  // namespace godwit::daemon

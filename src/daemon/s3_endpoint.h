@@ -40,6 +40,8 @@ class S3Endpoint {
   [[nodiscard]] asio::awaitable<void> close(Duration grace);
 
  private:
+  [[nodiscard]] Task<void> stop_gateway(Duration grace);
+
   node::Engine engine_;
   http::Endpoint address_;
   std::optional<gateway::Gateway> gateway_;  ///< used and destroyed on the gateway's thread

@@ -54,25 +54,28 @@ Reply post_small_file(const Call& call, FormUpload& upload, SizeRange allowed) {
   co_return co_await put_object(call);
 }
 
+/// Uploads `bytes` as the next part, and appends the part to `completion`.
+S3Task<void> send_form_part(const Call& call, const Bucket& bucket, const UploadId& id, Body& bytes,
+                            Bytes size, Completion& completion) {
+  const auto number = static_cast<std::uint32_t>(completion.parts.size() + 1);
+  const transfer::Incoming body{.body = &bytes, .size = size, .may_buffer = false};
+  GODWIT_CO_TRY(const auto part, co_await call.uploads.put_part(bucket, id, number, body));
+  completion.parts.emplace_back().number = number;
+  completion.parts.back().etag = part.etag;
+  co_return S3Result<void>();
+}
+
 /// Sends the first `known` bytes of the payload as one part, and the rest as another.
 S3Task<Receipt> send_form_parts(const Call& call, const Bucket& bucket, const UploadId& id,
                                 Bytes known, SizeRange allowed) {
   Completion completion;
-  const auto send = [&](Body& bytes, Bytes size) -> S3Task<void> {
-    const auto number = static_cast<std::uint32_t>(completion.parts.size() + 1);
-    const transfer::Incoming body{.body = &bytes, .size = size, .may_buffer = false};
-    GODWIT_CO_TRY(const auto part, co_await call.uploads.put_part(bucket, id, number, body));
-    completion.parts.emplace_back().number = number;
-    completion.parts.back().etag = part.etag;
-    co_return S3Result<void>();
-  };
   LeadingBytes first(call.payload, known);
-  GODWIT_CO_CHECK(co_await send(first, known));
+  GODWIT_CO_CHECK(co_await send_form_part(call, bucket, id, first, known, completion));
   GODWIT_CO_TRY(const std::string rest, co_await read_all(call.payload, Form::kMaxFieldsSize));
   GODWIT_CO_CHECK(check_file_size({known + rest.size(), known + rest.size()}, allowed));
   if (!rest.empty()) {
     ViewBody last(as_bytes(rest));
-    GODWIT_CO_CHECK(co_await send(last, rest.size()));
+    GODWIT_CO_CHECK(co_await send_form_part(call, bucket, id, last, rest.size(), completion));
   }
   GODWIT_CO_TRY(CompletedUpload completed, co_await call.uploads.complete(bucket, id, completion));
   co_return std::move(completed.receipt);

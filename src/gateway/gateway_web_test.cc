@@ -42,10 +42,10 @@ class GatewayWebTest : public GatewayTest {
   }
   /// Changes a bucket's record without authenticating the change.
   void plant(const std::string& bucket, const Buckets::Edit& change) {
-    const auto edit = [&]() -> Task<void> {
-      co_return to_result(co_await gateway_->registry().buckets().edit(bucket, "", change));
-    };
-    ASSERT_TRUE(run(edit()));
+    ASSERT_TRUE(run(edit_record(bucket, change)));
+  }
+  Task<void> edit_record(const std::string& bucket, const Buckets::Edit& change) {
+    co_return to_result(co_await gateway_->registry().buckets().edit(bucket, "", change));
   }
   /// Returns a form for the key "up/a.txt", which the admin has signed.
   S3Request form(const std::string& file, std::string_view conditions = "", FormFields fields = {},

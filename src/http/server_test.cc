@@ -221,31 +221,38 @@ TEST_F(ServerTest, handler_is_notified_when_the_request_is_abandoned) {
   told.wait();
 }
 
-TEST_F(ServerTest, writes_whose_client_disconnected_during_a_stall_are_not_executed) {
-  std::latch stalled(1);
-  std::latch resumed(1);
+/// A handler's stall of the event loop, and the writes that reached the handler.
+struct Stall {
+  std::latch stalled{1};
+  std::latch resumed{1};
   std::promise<bool> has_body;
   std::atomic<int> requests = 0;
-  const auto read_after_stall = [&](Exchange& exchange) -> asio::awaitable<void> {
-    if (exchange.head().method == "GET" || ++requests > 1) co_return;
-    stalled.count_down();
-    resumed.wait();  // blocks the event loop
-    const auto body = co_await exchange.read_body(kKiB);
-    has_body.set_value(body.has_value());
-  };
-  start({}, read_after_stall);
+};
+
+/// Blocks the event loop during the first write, and then reads that write's body.
+asio::awaitable<void> read_after_stall(Exchange& exchange, Stall& stall) {
+  if (exchange.head().method == "GET" || ++stall.requests > 1) co_return;
+  stall.stalled.count_down();
+  stall.resumed.wait();
+  const auto body = co_await exchange.read_body(kKiB);
+  stall.has_body.set_value(body.has_value());
+}
+
+TEST_F(ServerTest, writes_whose_client_disconnected_during_a_stall_are_not_executed) {
+  Stall stall;
+  start({}, [&stall](Exchange& exchange) { return read_after_stall(exchange, stall); });
   {
     const RawClient uploads(port_);
     uploads.send("PUT / HTTP/1.1\r\nContent-Length: 3\r\n\r\nold");
-    stalled.wait();
+    stall.stalled.wait();
     const RawClient deletes(port_);
     deletes.send("DELETE / HTTP/1.1\r\n\r\n");
   }
-  resumed.count_down();
-  EXPECT_FALSE(has_body.get_future().get());
+  stall.resumed.count_down();
+  EXPECT_FALSE(stall.has_body.get_future().get());
   EXPECT_FALSE(ask_for_head("GET / HTTP/1.1\r\n\r\n").empty());  // a barrier
   stop();
-  EXPECT_EQ(requests, 1);
+  EXPECT_EQ(stall.requests, 1);
 }
 
 TEST_F(ServerTest, bad_requests_are_rejected_without_the_handler) {

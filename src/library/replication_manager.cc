@@ -134,6 +134,10 @@ Result<RepairReport> run_comparison(node::Engine& engine, node::Session& session
   });
 }
 
+Task<JobStatus> wait_for_job(node::Session& session, std::uint64_t number, Duration timeout) {
+  co_return co_await session.jobs().wait(session.context(timeout), number);
+}
+
 }  // namespace
 
 Result<VerifyReport> ReplicationManager::verify(std::string_view target,
@@ -176,9 +180,7 @@ Result<JobStatus> ReplicationJob::status() const {
 }
 
 Result<JobStatus> ReplicationJob::wait(Duration timeout) const {
-  return store_->impl_->call([&](node::Session& session) -> Task<JobStatus> {
-    co_return co_await session.jobs().wait(session.context(timeout), number_);
-  });
+  return store_->impl_->call(wait_for_job, number_, timeout);
 }
 
 Result<void> ReplicationManager::set_workers(std::string_view target, std::size_t workers) {

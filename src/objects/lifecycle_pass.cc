@@ -94,14 +94,17 @@ Task<void> LifecyclePass::expire_page() {
     prefixes_.pop_back();
   }
   std::erase_if(candidates, [this](const Candidate& each) { return !due_rule(each.subject); });
-  const auto expire_one = [&](std::size_t i) -> Task<void> {
-    Result<void> expired = co_await expire(candidates[i]);
-    if (expired) co_return expired;
-    result_ = fail(std::move(expired).error().with_context(candidates[i].subject.key));
-    co_return is_done_ || ++failures_ >= kMaxPassFailures ? result_ : Result<void>();
-  };
+  const auto expire_one = [&](std::size_t i) { return try_expire(candidates[i]); };
   co_return co_await for_each_index(bucket_.context.world(), candidates.size(),
                                     kConcurrentExpirations, expire_one);
+}
+
+/// Expires `candidate`, and records a failure in `result_`. Fails only if the pass must end.
+Task<void> LifecyclePass::try_expire(Candidate& candidate) {
+  Result<void> expired = co_await expire(candidate);
+  if (expired) co_return expired;
+  result_ = fail(std::move(expired).error().with_context(candidate.subject.key));
+  co_return is_done_ || ++failures_ >= kMaxPassFailures ? result_ : Result<void>();
 }
 
 /// Advances the cursor to `entry`. The versions of a key arrive from the newest to the oldest.

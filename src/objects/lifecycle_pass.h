@@ -56,6 +56,7 @@ class LifecyclePass {
   [[nodiscard]] Task<void> expire_page();
   void visit(const VersionEntry& entry, std::vector<Candidate>& candidates);
   void end_key(std::vector<Candidate>& candidates);
+  [[nodiscard]] Task<void> try_expire(Candidate& candidate);
   [[nodiscard]] Task<void> expire(Candidate& candidate);
   [[nodiscard]] Task<bool> is_locked(const Candidate& candidate) const;
   [[nodiscard]] Task<void> confirm_rules();

@@ -106,14 +106,14 @@ class BucketWithRules : public group::PrimaryReplicaTest {
     EXPECT_TRUE(run(whole_pass()));
     return remaining();
   }
+  asio::awaitable<void> expect_pass() {
+    const Result<void> passed = co_await whole_pass();
+    EXPECT_TRUE(passed);
+  }
   /// Runs a pass, and `action` after `turns` turns of the event loop.
   Task<void> race(int turns, Task<void> action) {
     TaskGroup tasks(world_.executor());
-    const auto expire = [this]() -> asio::awaitable<void> {
-      const Result<void> passed = co_await whole_pass();
-      EXPECT_TRUE(passed);
-    };
-    tasks.spawn(expire());
+    tasks.spawn(expect_pass());
     for (int i = 0; i < turns; ++i) co_await asio::post(world_.executor(), asio::use_awaitable);
     Result<void> acted = co_await std::move(action);
     co_await tasks.join();

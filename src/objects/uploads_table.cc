@@ -21,6 +21,14 @@ constexpr Duration kCompletedLifetime = std::chrono::hours(1);
 /// In a group without a primary, how long a part may arrive ahead of its upload's record.
 constexpr Duration kMaxRecordDelay = std::chrono::days(7);
 
+/// Adds the value of `key` to `values`, unless the key is absent.
+Task<void> read_into(const UploadTable& table, const std::string& key,
+                     std::map<std::string, std::string>& values) {
+  GODWIT_CO_TRY(auto value, co_await table.read(key));
+  if (value) values[key] = *std::move(value);
+  co_return Result<void>();
+}
+
 }  // namespace
 
 UploadTable::UploadTable(Bucket bucket) : bucket_(std::move(bucket)) {
@@ -74,11 +82,7 @@ Task<std::map<std::string, std::string>> UploadTable::read_below(std::string pre
         outdated.push_back(entry.key);
       }
     }
-    const auto fetch = [&](std::size_t i) -> Task<void> {
-      GODWIT_CO_TRY(auto value, co_await read(outdated[i]));
-      if (value) values[outdated[i]] = *std::move(value);
-      co_return Result<void>();
-    };
+    const auto fetch = [&](std::size_t i) { return read_into(*this, outdated[i], values); };
     GODWIT_CO_CHECK(co_await for_each_index(world_, outdated.size(), kMaxStateRequests, fetch));
   }
 }

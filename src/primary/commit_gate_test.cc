@@ -40,6 +40,11 @@ class CommittedReads : public PrimaryReplicaTest {
     wait(15s);
     fail_over_to(next);
   }
+  /// Overwrites the key "k" until `is_writing` becomes false.
+  asio::awaitable<void> write_while(const bool& is_writing) {
+    const WriteOptions defaults;
+    while (is_writing) EXPECT_TRUE(co_await write("k", "hot", defaults));
+  }
   static WriteOptions expecting(std::optional<Version> version) {
     return {.expected = Expected{.version = std::move(version)}};
   }
@@ -127,12 +132,8 @@ TEST_F(CommittedReads, a_key_that_is_written_constantly_stays_readable) {
   ASSERT_TRUE(put("k", "0"));
   outages_["fra1"] = Outage::is_slow;
   bool is_writing = true;
-  const auto write_constantly = [&]() -> asio::awaitable<void> {
-    const WriteOptions defaults;
-    while (is_writing) EXPECT_TRUE(co_await write("k", "hot", defaults));
-  };
   TaskGroup writers(world_.executor());
-  for (int i = 0; i < 3; ++i) writers.spawn(write_constantly());
+  for (int i = 0; i < 3; ++i) writers.spawn(write_while(is_writing));
   wait(1s);
   for (int i = 0; i < 5; ++i) EXPECT_EQ(get("k"), "hot");
   is_writing = false;

@@ -184,14 +184,8 @@ Task<PutResult> Assembler::assemble(const Context& context, const std::string& k
 Task<PutResult> Assembler::publish(const Context& context, const transfer::Uploaded& upload,
                                    const PutOptions& options) {
   Draft& draft = drafts_.at(upload.id);
-  const auto copy = [&](std::size_t i) -> Task<void> {
-    const transfer::UploadedPart& part = upload.parts[i];
-    const PartSource source{part_key(upload.id, part), part.size, part.etag};
-    // The part may have rested on the disk for days. S3 reports the MD5 of each copy instead.
-    if (drafts_early(core_.store) && draft.parts[part.number].source != source.key) {
-      GODWIT_CO_CHECK(co_await verify_part(context, core_.store, source, copied_bytes_));
-    }
-    co_return co_await copy_part(context, draft, source.key, source.size);
+  const auto copy = [&](std::size_t i) {
+    return ensure_part(context, draft, upload.id, upload.parts[i]);
   };
   const std::size_t limit = drafts_early(core_.store) ? 1 : kMaxPartCopies;
   auto copied = co_await for_each_index(core_.world, upload.parts.size(), limit, copy);
@@ -205,6 +199,17 @@ Task<PutResult> Assembler::publish(const Context& context, const transfer::Uploa
     }
   }
   co_return co_await core_.store.multipart()->complete(context, draft.native, parts, options);
+}
+
+/// Ensures that `draft` has `part` of the upload `id`, and verifies the part where necessary.
+Task<void> Assembler::ensure_part(const Context& context, Draft& draft, const std::string& id,
+                                  const transfer::UploadedPart& part) {
+  const PartSource source{part_key(id, part), part.size, part.etag};
+  // The part may have rested on the disk for days. S3 reports the MD5 of each copy instead.
+  if (drafts_early(core_.store) && draft.parts[part.number].source != source.key) {
+    GODWIT_CO_CHECK(co_await verify_part(context, core_.store, source, copied_bytes_));
+  }
+  co_return co_await copy_part(context, draft, source.key, source.size);
 }
 
 /// Copies the part's data `source` into `draft`, unless the draft has that data already.

@@ -54,6 +54,8 @@ class Assembler {
                                     const std::string& source);
   [[nodiscard]] Task<void> create_draft(const Context& context, const Held& upload,
                                         const std::string& key, const PutOptions& options);
+  [[nodiscard]] Task<void> ensure_part(const Context& context, Draft& draft, const std::string& id,
+                                       const transfer::UploadedPart& part);
   [[nodiscard]] Task<void> copy_part(const Context& context, Draft& draft, std::string source,
                                      Bytes size);
   [[nodiscard]] Task<PutResult> publish(const Context& context, const transfer::Uploaded& upload,
