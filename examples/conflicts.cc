@@ -84,7 +84,7 @@ std::string merge_both(const std::string& lab) {
   config.conflict_resolution = godwit::ConflictPolicy::merge;
   config.merger = "lines";
   config.mergers["lines"] = merge_lines;
-  const auto store = godwit::ReplicatedStore::open(std::move(config)).value();
+  const auto store = godwit::ReplicatedStore::open(config).value();
   write_in_both(*store);
   return store->get("list").value().body;
 }

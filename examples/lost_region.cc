@@ -33,7 +33,7 @@ class Lab {
         {.name = "yalu", .url = url_of("yalu"), .region = "yalu"},
         {.name = "anchorage", .url = url_of("anchorage"), .region = "anchorage", .priority = 2}};
     config.late_write_window = 2s;  // how long a write may still reach the lost region
-    store_ = godwit::ReplicatedStore::open(std::move(config)).value();
+    store_ = godwit::ReplicatedStore::open(config).value();
     store_->on_event([](const godwit::Event& event) { print(event); }).value();
   }
   ~Lab() { fs::remove_all(directory_); }

@@ -157,7 +157,8 @@ class ReplicatedStore {
   /// nested locations, or if a store cannot keep user metadata; not_found if the config omits the
   /// current primary; disk errors; unsupported for state written by a newer release; corrupted;
   /// precondition_failed if another process holds the data_dir or serves the group.
-  [[nodiscard]] static Result<std::unique_ptr<ReplicatedStore>> open(ReplicationConfig config);
+  [[nodiscard]] static Result<std::unique_ptr<ReplicatedStore>> open(
+      const ReplicationConfig& config);
 
   ReplicatedStore(ReplicatedStore&&) = delete;
   /// Closes the store without draining, and waits for a running event handler.

@@ -249,7 +249,8 @@ class NativeReplicatedStore {
     ReplicationConfig config = config_of(spec);
     config.log = make_own_log(*answers_);
     store_ = at_length([&] {
-      auto opened = ReplicatedStore::open(std::move(config));
+      // The config's log refers to `answers_`, so the config must be destroyed first.
+      auto opened = ReplicatedStore::open(std::exchange(config, {}));
       if (!opened) answers_.reset();  // flushes pending log messages to Python
       return opened;
     });

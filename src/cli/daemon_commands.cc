@@ -84,7 +84,7 @@ void print_access(const SavedStarter& saved, const GlobalOptions& options, const
                                         {"console", console},
                                         {"token_file", token_file},
                                         {"config", saved.path}};
-    streams.out << access.dump() << std::endl;
+    streams.out << access.dump() << '\n' << std::flush;
     return;
   }
   streams.out << fmt::format(R"(
@@ -96,7 +96,8 @@ Commands     export GODWIT_CONFIG='{}'
 )",
                              endpoint, config::Starter::kAccessKey, saved.generated.secret_file,
                              console, token_file, saved.path)
-              << std::endl;
+              << '\n'
+              << std::flush;
 }
 
 int serve_stores(const config::Starter& starter, const GlobalOptions& options,

@@ -51,7 +51,7 @@ constexpr const char* kRelativePathHelp =
 
 /// Defines a key whose value is "env:NAME", "file:PATH" or the secret itself.
 template <class T, class SecretField>
-void add_secret(Keys<T>& keys, const std::string& name, SecretField field,
+void add_secret(Keys<T>& keys, const std::string& name, const SecretField& field,
                 const std::string& what) {
   const auto parse = [field](T& into, const Value& given) {
     return read_secret(given, field(into));

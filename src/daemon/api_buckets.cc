@@ -148,8 +148,9 @@ Task<Reply> create_link(Call& call) {
   co_return Reply{.body = {{"url", url}}};
 }
 
-Route change_route(std::string method, std::string path, Handler handler, std::string summary,
-                   std::string response = "", std::vector<Argument> fields = {}) {
+Route change_route(std::string method, const std::string& path, Handler handler,
+                   std::string summary, std::string response = "",
+                   std::vector<Argument> fields = {}) {
   return {.method = std::move(method),
           .path = "/api/v1" + path,
           .access = Access::operate,

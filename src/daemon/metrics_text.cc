@@ -42,9 +42,9 @@ constexpr double kUnknown = std::numeric_limits<double>::quiet_NaN();
 template <class Subject>
 struct Metric {
   std::string name;
-  Kind kind;
-  const char* help;
-  double (*value)(const Subject&);
+  Kind kind = Kind::gauge;
+  const char* help = "";
+  double (*value)(const Subject&) = nullptr;
 };
 using GroupMetric = Metric<GroupMetricsInput>;
 using TargetMetric = Metric<TargetStatus>;

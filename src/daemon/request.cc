@@ -233,9 +233,10 @@ std::vector<std::string> candidate_secrets(std::string_view authorization,
   std::vector<std::string> secrets;
   if (const auto found = query.find("secret"); found != query.end())
     secrets.push_back(found->second);
-  if (!authorization.contains(' ')) {
-    secrets.emplace_back(authorization);
-  } else if (const std::string_view scheme = take_until(authorization, ' '); scheme == "Bearer") {
+  // A value without a scheme is a bearer token.
+  const std::string_view scheme =
+      authorization.contains(' ') ? take_until(authorization, ' ') : "Bearer";
+  if (scheme == "Bearer") {
     secrets.emplace_back(authorization);
   } else if (scheme == "Basic") {
     const std::string credentials = decode_base64_prefix(authorization);

@@ -117,11 +117,13 @@ class Service {
 
 /// Runs `work(session, args...)` on the group that the request's path names. See
 /// `node::Host::call`.
+// NOLINTBEGIN(*-missing-std-forward): `work` borrows `args`, which may be temporaries
 template <class F, class... Args>
 [[nodiscard]] node::TaskOf<F, node::Session, Args...> call_group(const Call& call, F work,
                                                                  Args&&... args) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   co_return co_await group->host->call(std::move(work), args...);
 }
+// NOLINTEND(*-missing-std-forward)
 
 }  // namespace godwit::daemon

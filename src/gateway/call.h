@@ -29,9 +29,10 @@ struct Call {
   const Request& request;
   const AccessKey& signer;  ///< may be anonymous (see `is_anonymous`)
   Payload& payload;
-  AccessRecord& record;            ///< operations add the details that only they know
-  http::Headers& headers;          ///< added to the response, even if that is an error
-  const BucketSettings* settings;  ///< as of the start of the request; null without a record
+  AccessRecord& record;    ///< operations add the details that only they know
+  http::Headers& headers;  ///< added to the response, even if that is an error
+  /// The settings as of the start of the request, or null if the bucket has no record.
+  const BucketSettings* settings = nullptr;
   /// The version whose ACL or tags have authorized this request, if nothing else has.
   std::optional<Version> authorized_version = {};
 

@@ -27,7 +27,7 @@ Task<Receipt> put_from_pipe(node::Session& session, std::string key, const libra
 
 ReplicatedStore::ReplicatedStore(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
-Result<std::unique_ptr<ReplicatedStore>> ReplicatedStore::open(ReplicationConfig config) {
+Result<std::unique_ptr<ReplicatedStore>> ReplicatedStore::open(const ReplicationConfig& config) {
   GODWIT_CHECK(config.validate());
   auto impl = std::make_unique<Impl>(config);
   GODWIT_CHECK(library::run(impl->engine, impl->session.open(config)));

@@ -15,6 +15,7 @@ struct ReplicatedStore::Impl {
 
   /// Runs `work(session, args...)` on the engine thread and blocks until it has ended.
   template <class Work, class... Args>
+  // NOLINTNEXTLINE(*-missing-std-forward): `work` borrows `args`, which may be temporaries
   node::ResultOf<Work, node::Session, Args...> call(Work work, Args&&... args) {
     return library::run(engine, node::deferred(std::move(work), session, args...));
   }

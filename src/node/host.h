@@ -31,6 +31,7 @@ class Host {
   /// value. Nothing else may modify `args` until the call ends.
   /// Errors: those of `work` and Engine::admit.
   template <class Work, class... Args>
+  // NOLINTNEXTLINE(*-missing-std-forward): `work` borrows `args`, which may be temporaries
   [[nodiscard]] TaskOf<Work, Session, Args...> call(Work work, Args&&... args) {
     return engine_.call(deferred(std::move(work), session_, args...));
   }

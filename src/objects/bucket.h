@@ -22,10 +22,11 @@ struct Quota {
 
 /// Describes a setting that clients send as a document, such as the CORS rules.
 struct BucketSetting {
-  const char* field;  ///< the field of the bucket's record
-  S3Code missing;     ///< the error for reading the setting of a bucket that has none
+  const char* field = nullptr;  ///< the field of the bucket's record
+  S3Code missing;               ///< the error for reading the setting of a bucket that has none
   /// Validates a client's document, and returns the text to store. XML has no declaration.
-  S3Result<std::string> (*normalize)(std::string_view document, const std::string& bucket);
+  S3Result<std::string> (*normalize)(std::string_view document,
+                                     const std::string& bucket) = nullptr;
   bool grants_access = false;  ///< if true, the field FIELD_mac holds the text's `grant_mac`
 };
 

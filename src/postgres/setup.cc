@@ -176,11 +176,11 @@ constexpr const char* kCreateCluster = "/usr/bin/pg_createcluster";
 /// Errors: precondition_failed if the copy cannot be registered under its name.
 Result<DebianCluster> debian_cluster_for(const NewReplica& replica, const std::string& version) {
   const std::string directory = fs::absolute(replica.directory).lexically_normal();
-  const DebianCluster cluster{.version = version,
-                              .name = replica.name,
-                              .is_wanted = directory.starts_with("/var/lib/postgresql/") &&
-                                           ::access(kCreateCluster, X_OK) == 0 &&
-                                           ::access("/etc/postgresql", W_OK) == 0};
+  DebianCluster cluster{.version = version,
+                        .name = replica.name,
+                        .is_wanted = directory.starts_with("/var/lib/postgresql/") &&
+                                     ::access(kCreateCluster, X_OK) == 0 &&
+                                     ::access("/etc/postgresql", W_OK) == 0};
   std::error_code error;
   if (!cluster.is_wanted || !fs::exists(cluster.settings(), error)) return cluster;
   return fail(Error(Code::precondition_failed, cluster.settings() + " already exists")

@@ -25,7 +25,7 @@ asio::awaitable<StoreNames> LocalNode::ping_targets(const Context& context,
 }
 
 std::optional<Result<void>> LocalNode::assess(const Member& primary) const {
-  const std::optional<Result<void>> checked = detector.last_result();
+  std::optional<Result<void>> checked = detector.last_result();
   if (!checked || !*checked || primary.health.health() != Health::unhealthy) return checked;
   // The store responds but is unhealthy: its disk may have been replaced, or may reject writes.
   return Result<void>(fail(Code::unavailable, primary.health.last_error()));

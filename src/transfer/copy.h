@@ -52,7 +52,7 @@ struct CopyResources {
   Slots& slots;  ///< concurrency limit; a copy takes more slots for parallel parts
   Progress& progress;
   Observer& observer;
-  const Annotate* annotate;               ///< if null, copies keep the source's metadata
+  const Annotate* annotate = nullptr;     ///< if null, copies keep the source's metadata
   BandwidthLimiter* bandwidth = nullptr;  ///< if set, replaces `TransferOptions::bandwidth`
 };
 
