@@ -232,9 +232,9 @@ void Follower::set_retired(bool is_retired) {
 }
 
 void Follower::clear() {
-  for (const ReplicationQueue::DeadLetter& dead : queue_.dead_letters()) {
-    member_.dead_letters.erase(dead.offer.key);
-  }
+  // The queue no longer counts a key as dead while a retry is pending, but the member still does.
+  std::erase_if(member_.dead_letters,
+                [this](const std::string& key) { return queue_.failure_of(key) != nullptr; });
   queue_.clear();
   last_error_.reset();
 }
