@@ -6,7 +6,7 @@ add_library(godwit_simulation STATIC
 set_source_files_properties(cluster.cc failover_run.cc linearizability.cc mover_run.cc
                             primaries_run.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_link_libraries(godwit_simulation PUBLIC
-  godwit_transfer godwit_repair godwit_peers godwit_store_layers godwit_store_memory
+  godwit_node godwit_store_layers godwit_store_memory
   godwit_store_file godwit_store_coding godwit_gateway_client tomlplusplus::tomlplusplus)
 target_include_directories(godwit_simulation PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 target_precompile_headers(godwit_simulation REUSE_FROM godwit_base)

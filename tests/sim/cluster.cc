@@ -4,13 +4,26 @@
 #include <array>
 #include <utility>
 
+#include "node/settings.h"
 #include "sim/region.h"
-#include "sim/s3_workload.h"
 #include "store/memory/memory_store.h"
 
 namespace godwit::sim {
 
 using namespace std::chrono_literals;
+
+namespace {
+
+std::string data_dir_of(const Cluster::Node& node) { return "/data-" + node.name; }
+
+}  // namespace
+
+group::GroupInterface& Cluster::Node::replicas() const {
+  if (group) return *group;
+  return *without_primary;
+}
+
+group::Group& Cluster::Node::stores() const { return group ? group->stores() : *without_primary; }
 
 /// A node's connection to etcd, with latency and lost messages.
 class Cluster::WayToEtcd final : public Coordinator {
@@ -76,18 +89,22 @@ Cluster::Timeouts Cluster::short_timeouts() {
 Cluster::Cluster(SimWorld& world, Options options)
     : world_(world),
       context_(world),
-      options_(options),
+      options_(std::move(options)),
       network_(world),
       landings_(world.executor()) {
   registry_.add(memory_scheme());
-  network_.set_round_trip(options.round_trip);
-  for (const std::string& name : kStores) {
+  network_.set_round_trip(options_.round_trip);
+  const Names members(options_.stores.begin(), options_.stores.end());
+  Names all = members;
+  all.insert(options_.spares.begin(), options_.spares.end());
+  for (const std::string& name : all) {
     stores_[name] = registry_.open(world, {.scheme = "memory", .name = name}).value();
-    if (!options.nodes && !nodes_.empty()) continue;
+    if (!options_.nodes && !nodes_.empty()) continue;
     nodes_.push_back({.name = name,
                       .engine = kv::SimEngine([&world] { return world.random(); }),
-                      .world = std::make_unique<NodeWorld>(world)});
-    if (options.clock_skew > 0s) nodes_.back().world->reboot();
+                      .world = std::make_unique<NodeWorld>(world, options_.environment),
+                      .config = members.contains(name) ? members : Names()});
+    if (options_.clock_skew > 0s) nodes_.back().world->reboot();
   }
 }
 
@@ -107,9 +124,10 @@ void Cluster::lose(double share) {
 }
 
 std::string Cluster::primary() const {
-  std::pair<std::uint32_t, std::string> latest{0, kStores.front()};
+  std::pair<std::uint32_t, std::string> latest{0, options_.stores.front()};
   for (const Node& node : nodes_) {
-    if (node.is_up) latest = std::max(latest, {node.group->status().epoch, node.group->primary()});
+    if (!node.is_up || !node.group) continue;
+    latest = std::max(latest, {node.stores().replicas().roles().epoch, node.group->primary()});
   }
   return latest.second;
 }
@@ -127,7 +145,9 @@ asio::awaitable<void> Cluster::empty_etcd() {
 
 asio::awaitable<void> Cluster::open() {
   co_await empty_etcd();
-  for (Node& node : nodes_) co_await start(node);
+  for (Node& node : nodes_) {
+    if (!node.config.empty()) co_await start(node);
+  }
 }
 
 asio::awaitable<void> Cluster::close() {
@@ -144,6 +164,8 @@ std::unique_ptr<Store> Cluster::reach(const std::string& store) {
   };
   Border border{.away = &away_[store],
                 .stalls = &stalled_[store],
+                .on_put = [this, store](auto&&...) { on_change_(store); },
+                .on_remove = [this, store] { on_change_(store); },
                 .lateness = lateness,
                 .land = [this](asio::awaitable<void> late) { landings_.spawn(std::move(late)); },
                 .region = stores_.at(store).get()};
@@ -154,90 +176,153 @@ std::unique_ptr<Store> Cluster::reach(const std::string& store) {
   return with_latency(std::move(reached), is_local ? 0s : options_.round_trip);
 }
 
+group::GroupOptions Cluster::group_options(const Node& node) const {
+  group::GroupOptions options{.group = kGroup,
+                              .region = node.name,
+                              .data_dir = data_dir_of(node),
+                              .topology = options_.topology,
+                              .mode = options_.mode,
+                              .late_write_window = options_.timeouts.late_write_window,
+                              .health_check_interval = options_.timeouts.health_check_interval,
+                              .keep_versions = options_.keep_versions,
+                              .detection = options_.detection,
+                              .remote = node.links->peers(),
+                              .log = &options_.log(node.name)};
+  if (options_.topology == Topology::primary_replica) {
+    options.primary = options.configured_primary = options_.stores.front();
+  } else if (options_.topology == Topology::leaderless) {
+    options.mode = Mode::semi_sync;
+    options.min_sync_replicas = node.config.size() / 2;
+    options.read_quorum = node.config.size() / 2 + 1;
+  }
+  return options;
+}
+
+/// Returns a config that lists those of `stores` that other nodes serve.
+ReplicationConfig Cluster::remote_stores(const Node& node, const Names& stores) const {
+  ReplicationConfig config{.name = kGroup};
+  for (const std::string& name : stores) {
+    if (!options_.nodes || name == node.name) continue;
+    config.replicas.push_back({.name = name, .region = name, .node = "http://" + name});
+  }
+  return config;
+}
+
 asio::awaitable<void> Cluster::start(Node& node) {
   NodeWorld& world = *node.world;
-  const Context context(world);
   const Duration skew = options_.clock_skew;
   if (skew > 0s) world.set_clock_error(up_to(world_, skew) - skew / 2);
   node.engine.restart();
   node.reaches_etcd = true;
   node.ended = CancelSource();
   std::vector<group::ReplicaStore> own;
-  std::vector<peers::RemoteOptions> remote;
-  for (const std::string& name : kStores) {
-    if (&node_of(name) == &node) {
-      away_[name] = false;
-      own.push_back({name, name, reach(name)});
-    } else {
-      remote.push_back(
-          {.node = {.endpoint = {.host = name}}, .group = "g", .name = name, .region = name});
-    }
-  }
-  const std::string directory = "/data-" + node.name;
-  const bool has_etcd = options_.nodes && options_.etcd;
-  node.coordinator = std::make_unique<WayToEtcd>(*this, node);
-  if (!has_etcd) {
-    auto local = co_await LocalCoordinator::open(context, directory);
-    node.coordinator = std::move(local).value();
+  for (const std::string& name : node.config) {
+    if (&node_of(name) != &node) continue;
+    away_[name] = false;
+    own.push_back({name, name, reach(name)});
   }
   const auto answer = [&node](http::Exchange& exchange) {
-    return node.server ? node.server->answer(exchange) : http::refuse_call(exchange, 404);
+    if (!node.server) return http::refuse_call(exchange, 404);
+    // `Links` updates only a server that listens on a socket.
+    node.server->set_known(node.links->known_nodes());
+    return node.server->answer(exchange);
   };
   network_.connect(node.name, answer);
   network_.refuse(node.name, false);
   const peers::Transports ways{network_.of(node.name), network_.of(node.name)};
-  node.links = std::make_unique<peers::Links>(world, ways, peers::NodeInfo{.store = node.name},
-                                              std::move(remote));
-  group::GroupOptions all{.group = "g",
-                          .region = node.name,
-                          .data_dir = directory,
-                          .topology = Topology::primary_replica,
-                          .primary = kStores.front(),
-                          .configured_primary = kStores.front(),
-                          .mode = options_.mode,
-                          .late_write_window = options_.timeouts.late_write_window,
-                          .health_check_interval = options_.timeouts.health_check_interval,
-                          .remote = node.links->peers()};
-  all.keep_versions = options_.keep_versions;
-  all.detection = options_.detection;
-  auto stores = co_await group::Group::open(context, node.engine, std::move(all), std::move(own));
-  primary::PrimaryReplicaOptions roles{.first = kStores.front(),
+  node.links = std::make_unique<peers::Links>(
+      world, ways, peers::NodeInfo{.store = node.name},
+      node::remote_replicas_of(remote_stores(node, node.config)).value());
+  const Context context(world);
+  auto stores =
+      co_await group::Group::open(context, node.engine, group_options(node), std::move(own));
+  if (options_.topology == Topology::primary_replica) {
+    co_await start_primary_role(node, std::move(stores).value());
+  } else {
+    node.without_primary = std::move(stores).value();
+  }
+  const peers::PeerServerOptions serving{.known = node.links->known_nodes()};
+  const peers::Served served{node.stores(), node.group.get()};
+  node.server = std::make_unique<peers::PeerServer>(world, serving, served);
+  node.membership = std::make_unique<node::Membership>(world, *node.links, served);
+  if (options_.s3) start_gateway(node);
+  node.is_up = true;
+}
+
+asio::awaitable<void> Cluster::start_primary_role(Node& node,
+                                                  std::unique_ptr<group::Group> stores) {
+  const Context context(*node.world);
+  const bool has_etcd = options_.nodes && options_.etcd;
+  node.coordinator = std::make_unique<WayToEtcd>(*this, node);
+  if (!has_etcd) {
+    auto local = co_await LocalCoordinator::open(context, data_dir_of(node));
+    node.coordinator = std::move(local).value();
+  }
+  primary::PrimaryReplicaOptions roles{.first = options_.stores.front(),
                                        .failover = {.cooldown = 0s, .most_per_day = 1000},
                                        .nodes = node.links->nodes(),
                                        .has_etcd = has_etcd};
-  if (options_.gateway) {
+  if (options_.s3) {
     // S3 requests cannot carry a read preference, so vary the node's default preference at random.
     constexpr std::array kPreferences{ReadPreference::primary, ReadPreference::secondary,
                                       ReadPreference::nearest};
     roles.read_preference = kPreferences[world_.random() % kPreferences.size()];
   }
   auto group = co_await primary::PrimaryReplica::open(context, *node.coordinator, std::move(roles),
-                                                      std::move(stores).value());
+                                                      std::move(stores));
   node.group = std::move(group).value();
   node.group->events().subscribe([this](const Event& event) {
     if (event.type == EventType::primary_moved) moves_.emplace(world_.mono_now(), event.message);
+    if (event.type == EventType::failover_triggered) has_failed_over_ = true;
   });
-  const peers::PeerServerOptions serving{.known = node.links->known_nodes()};
-  const peers::Served served{node.group->stores(), node.group.get()};
-  node.server = std::make_unique<peers::PeerServer>(world, serving, served);
-  if (options_.gateway) start_gateway(node);
-  node.is_up = true;
 }
 
 void Cluster::start_gateway(Node& node) {
   const http::Credentials credentials{.access_key = "simulator", .secret_key = "secret"};
-  const objects::Config config{
-      .keys = {{credentials.access_key, credentials.secret_key, {"*"}, {"*"}, {"*"}, {"*"}}},
-      .buckets = {{S3Workload::kBucket, {.group = "g"}}}};
-  const objects::Groups groups{
-      {"g", {node.group.get(), Context(*node.world), node.name, options_.timeouts.call}}};
-  node.gateway = std::make_unique<gateway::Gateway>(*node.world, config, groups, null_log());
+  objects::Config config = *options_.s3;
+  config.keys.push_back(
+      {credentials.access_key, credentials.secret_key, {"*"}, {"*"}, {"*"}, {"*"}});
+  const objects::Group group{.replicas = &node.replicas(),
+                             .context = Context(*node.world),
+                             .region = node.name,
+                             .timeout = options_.timeouts.call,
+                             .has_primary = node.group != nullptr,
+                             .failures = &node.stores().replicas().failures()};
+  node.gateway = std::make_unique<gateway::Gateway>(
+      *node.world, std::move(config), objects::Groups{{kGroup, group}}, options_.log(node.name));
   node.s3 = std::make_unique<test::GatewayClient>(*node.gateway, credentials);
+}
+
+Task<void> Cluster::reconfigure(Node& node, Names stores) {
+  if (node.is_up && options_.nodes) {
+    GODWIT_CO_CHECK(node.membership->change_to(remote_stores(node, stores)));
+  } else if (node.is_up) {
+    GODWIT_CO_CHECK(co_await change_targets(node, stores));
+  }
+  node.config = std::move(stores);
+  co_return Result<void>();
+}
+
+/// Adds and then removes targets of a single node, as the daemon's reload does.
+Task<void> Cluster::change_targets(Node& node, const Names& stores) {
+  const Context context = Context(*node.world).with_timeout(options_.timeouts.call);
+  const group::TargetRole role;
+  for (const std::string& name : stores) {
+    if (node.config.contains(name)) continue;
+    GODWIT_CO_CHECK(co_await node.group->add_target(context, {name, name, reach(name)}, role));
+    node.config.insert(name);
+  }
+  for (const std::string& name : Names(node.config)) {
+    if (stores.contains(name)) continue;
+    GODWIT_CO_CHECK(co_await node.group->remove_target(name));
+    node.config.erase(name);
+  }
+  co_return Result<void>();
 }
 
 asio::awaitable<void> Cluster::stop(Node& node) {
   const Context context(*node.world);
-  co_await node.group->hand_over(context);
+  if (node.group) co_await node.group->hand_over(context);
   co_await node.server->drain(context);
   // Let responses in flight arrive, as a real socket would after the close.
   (void)co_await context_.sleep(50ms + options_.round_trip);
@@ -247,11 +332,12 @@ asio::awaitable<void> Cluster::stop(Node& node) {
 
 asio::awaitable<void> Cluster::kill(Node& node, Crash how) {
   node.engine.crash(how);
+  node.engine.faults() = {};
   node.reaches_etcd = false;
   network_.refuse(node.name, how == Crash::process);
-  for (const std::string& name : kStores) away_[name] = away_[name] || &node_of(name) == &node;
+  for (const auto& [name, store] : stores_) away_[name] = away_[name] || &node_of(name) == &node;
   // Unlike a real crash, `end` updates the rollback-detection file, so save and restore the file.
-  const std::string path = "/data-" + node.name + "/markers-g";
+  const std::string path = data_dir_of(node) + "/markers-" + kGroup;
   const auto markers = read_file(world_.disk(), path, kMiB);
   co_await end(node);
   if (markers) (void)replace_file(world_.disk(), path, as_bytes(*markers));
@@ -273,11 +359,14 @@ asio::awaitable<void> Cluster::end(Node& node) {
   while (node.calls > 0) (void)co_await context_.sleep(10ms);
   node.s3.reset();
   node.gateway.reset();
-  (void)co_await node.group->close();
+  co_await node.membership->stop();
+  node.membership.reset();
+  (void)co_await node.replicas().close();
   co_await node.links->stop();
-  (void)co_await node.coordinator->close();
+  if (node.coordinator) (void)co_await node.coordinator->close();
   node.server.reset();
   node.group.reset();
+  node.without_primary.reset();
   node.links.reset();
 }
 

@@ -1,14 +1,17 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "coordination/local_coordinator.h"
 #include "gateway/gateway.h"
 #include "kv/sim_engine.h"
+#include "node/membership.h"
 #include "peers/links.h"
 #include "sim/network.h"
 #include "sim/node_world.h"
@@ -18,11 +21,13 @@
 
 namespace godwit::sim {
 
-/// A simulated primary-replica group: the stores "a", "b" and "c", served by one node or by one
-/// node each, and etcd. Await `close` before destroying the cluster.
+/// A simulated group and its etcd. One node serves all stores, or each store has its own node. The
+/// first store is the first primary. Await `close` before destroying the cluster.
 class Cluster {
  public:
   static inline const std::vector<std::string> kStores = {"a", "b", "c"};
+  static constexpr const char* kGroup = "g";
+  using Names = std::set<std::string>;
   struct Timeouts {
     Duration call;  ///< for each client request
     Duration late_write_window;
@@ -35,13 +40,22 @@ class Cluster {
   [[nodiscard]] static Timeouts short_timeouts();
 
   struct Options {
+    Topology topology = Topology::primary_replica;
+    std::vector<std::string> stores = kStores;
+    std::vector<std::string> spares = {};  ///< stores that can join later
     bool nodes = true;
     bool etcd = true;  ///< the nodes coordinate through etcd
     Mode mode = Mode::semi_sync;
     double late = 0;  ///< fraction of store writes that get no response but take effect later
     Duration keep_versions{};
     Detection detection = {};
-    bool gateway = false;  ///< each node serves the group as the S3 bucket S3Workload::kBucket
+    /// If present, each node runs the S3 gateway. The cluster adds a key with all rights.
+    std::optional<objects::Config> s3 = {};
+    NodeWorld::Environment environment = {};
+    /// Returns the log of a node, which must outlive the cluster.
+    std::function<LogSink&(const std::string& node)> log = [](auto&) -> LogSink& {
+      return null_log();
+    };
     /// Between two nodes, and from a node to etcd. A single node is this far from "b" and "c".
     Duration round_trip{};
     Duration clock_skew{};  ///< maximum difference between two wall clocks; drawn at each start
@@ -53,16 +67,23 @@ class Cluster {
     std::string name;
     kv::SimEngine engine;
     std::unique_ptr<NodeWorld> world;  ///< use this world for the context of every call to the node
-    bool is_up = false;                ///< the node serves clients
+    Names config = {};   ///< the stores that the node's config file lists; empty on a spare node
+    bool is_up = false;  ///< the node serves clients
     bool reaches_etcd = true;
     std::size_t calls = 0;    ///< client calls in flight, awaited before the process ends
     CancelSource ended = {};  ///< cancels those calls
     std::unique_ptr<Coordinator> coordinator = {};
     std::unique_ptr<peers::Links> links = {};
-    std::unique_ptr<primary::PrimaryReplica> group = {};
+    std::unique_ptr<primary::PrimaryReplica> group = {};  ///< null in other topologies
+    std::unique_ptr<group::Group> without_primary = {};
+    std::unique_ptr<node::Membership> membership = {};
     std::unique_ptr<peers::PeerServer> server = {};
-    std::unique_ptr<gateway::Gateway> gateway = {};  ///< null without Options::gateway
+    std::unique_ptr<gateway::Gateway> gateway = {};  ///< null without Options::s3
     std::unique_ptr<test::GatewayClient> s3 = {};    ///< sends requests to `gateway`
+
+    // These two functions return the open group in any topology. REQUIRES: the process runs.
+    [[nodiscard]] group::GroupInterface& replicas() const;
+    [[nodiscard]] group::Group& stores() const;
   };
 
   Cluster(SimWorld& world, Options options);
@@ -77,6 +98,10 @@ class Cluster {
   [[nodiscard]] asio::awaitable<void> kill(Node& node, Crash how);
   /// Freezes the process of a node for `duration`. Requests to the node wait in its sockets.
   void freeze(Node& node, Duration duration);
+  /// Writes a node's config file, and reloads the config if the node is up. After an error, the
+  /// node keeps its previous config. Errors: those of `node::Membership`, or of changing the
+  /// targets.
+  [[nodiscard]] Task<void> reconfigure(Node& node, Names stores);
   /// Restarts etcd with no data.
   [[nodiscard]] asio::awaitable<void> empty_etcd();
   void set_away(const std::string& store, bool is_away) { away_[store] = is_away; }
@@ -84,6 +109,10 @@ class Cluster {
   void set_stalled(const std::string& store, bool is_stalled) { stalled_[store] = is_stalled; }
   /// Sets the fraction of lost requests and responses, between nodes and to etcd.
   void lose(double share);
+  /// Sets a hook that runs whenever a node has changed an object in `store`.
+  void on_change(std::function<void(const std::string& store)> hook) {
+    on_change_ = std::move(hook);
+  }
 
   [[nodiscard]] Options& options() { return options_; }
   [[nodiscard]] Network& network() { return network_; }
@@ -92,17 +121,24 @@ class Cluster {
   /// Returns a store for direct access that bypasses its node.
   [[nodiscard]] Store& store(const std::string& name) { return *stores_.at(name); }
   [[nodiscard]] std::vector<Store*> stores();
-  /// Returns the primary of the latest epoch that any node knows.
+  /// Returns the primary of the latest epoch that any node knows, or else the first store.
   [[nodiscard]] std::string primary() const;
   /// Returns the number of nodes that would currently accept a write as the primary.
   [[nodiscard]] std::size_t serving();
   /// Returns the messages in which nodes reported a failover or switchover, by time.
   [[nodiscard]] const std::multimap<MonoTime, std::string>& moves() const { return moves_; }
+  /// Returns true if a node has reported a failover, as opposed to a switchover.
+  [[nodiscard]] bool has_failed_over() const { return has_failed_over_; }
 
  private:
   class WayToEtcd;
   [[nodiscard]] std::unique_ptr<Store> reach(const std::string& store);
+  [[nodiscard]] group::GroupOptions group_options(const Node& node) const;
+  [[nodiscard]] asio::awaitable<void> start_primary_role(Node& node,
+                                                         std::unique_ptr<group::Group> stores);
   void start_gateway(Node& node);
+  [[nodiscard]] ReplicationConfig remote_stores(const Node& node, const Names& stores) const;
+  [[nodiscard]] Task<void> change_targets(Node& node, const Names& stores);
   [[nodiscard]] asio::awaitable<void> end(Node& node);
 
   SimWorld& world_;
@@ -118,6 +154,8 @@ class Cluster {
   std::map<std::string, bool> stalled_;
   std::vector<Node> nodes_;
   std::multimap<MonoTime, std::string> moves_;
+  bool has_failed_over_ = false;
+  std::function<void(const std::string&)> on_change_ = [](const std::string&) {};
 };
 
 }  // namespace godwit::sim

@@ -25,13 +25,15 @@ using Node = Cluster::Node;
 using Status = Operation::Status;
 
 Cluster::Options cluster_options(const FailoverScenario& scenario) {
+  std::optional<objects::Config> s3;
+  if (scenario.gateway) s3 = {.buckets = {{S3Workload::kBucket, {.group = Cluster::kGroup}}}};
   return {.nodes = scenario.nodes,
           .etcd = scenario.etcd,
           .mode = scenario.mode,
           .keep_versions = scenario.keep_versions,
           .detection = {.others_write = scenario.direct_writer,
                         .propagate_removals = scenario.direct_deletes > 0},
-          .gateway = scenario.gateway,
+          .s3 = std::move(s3),
           .round_trip = scenario.round_trip,
           .clock_skew = scenario.clock_skew,
           .timeouts =

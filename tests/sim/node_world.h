@@ -1,5 +1,7 @@
 #pragma once
 
+#include <map>
+#include <string>
 #include <utility>
 
 #include "world/world.h"
@@ -20,7 +22,10 @@ namespace godwit::sim {
 /// no meaning in another world.
 class NodeWorld final : public World {
  public:
-  explicit NodeWorld(World& shared) : shared_(shared) {}
+  using Environment = std::map<std::string, std::string>;
+
+  explicit NodeWorld(World& shared, Environment environment = {})
+      : shared_(shared), environment_(std::move(environment)) {}
 
   /// Sets the error of the wall clock, which may be negative.
   void set_clock_error(Duration error) { clock_error_ = error; }
@@ -53,12 +58,15 @@ class NodeWorld final : public World {
   }
   Disk& disk() override { return shared_.disk(); }
   std::optional<std::string> environment(const std::string& name) override {
-    return shared_.environment(name);
+    const auto found = environment_.find(name);
+    if (found == environment_.end()) return std::nullopt;
+    return found->second;
   }
   void mark(std::string_view path) override { shared_.mark(path); }
 
  private:
   World& shared_;
+  const Environment environment_;
   Duration clock_error_{};
   Duration uptime_offset_{};
   MonoTime frozen_until_{};  ///< on the shared clock

@@ -94,7 +94,11 @@ class Guarded final : public ForwardingStore {
     GODWIT_CO_CHECK(co_await until_writable(context));
     GODWIT_CO_CHECK(reach());
     const auto late = border_.lateness();
-    if (!late) co_return co_await inner().remove(context, keys, options);
+    if (!late) {
+      auto removed = co_await inner().remove(context, keys, options);
+      if (removed) border_.on_remove();
+      co_return removed;
+    }
     border_.land(land_remove(Context(context.world()), border_.region, *late,
                              {keys.begin(), keys.end()}, options));
     co_return no_answer();

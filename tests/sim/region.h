@@ -20,6 +20,8 @@ struct Border {
   std::function<void()> on_call = [] {};
   /// Called when an object is written, or when a write is scheduled to take effect after a delay.
   std::function<void(const std::string& key, const Metadata& metadata)> on_put = [](auto&&...) {};
+  /// Called after keys have been deleted.
+  std::function<void()> on_remove = [] {};
   /// Draws the delay of a write whose response is lost. Returns nullopt for a normal write.
   std::function<std::optional<Duration>()> lateness;
   std::function<void(asio::awaitable<void> landing)> land;
