@@ -11,6 +11,8 @@ target_link_libraries(godwit_simulation PUBLIC
 target_include_directories(godwit_simulation PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 target_precompile_headers(godwit_simulation REUSE_FROM godwit_base)
 
+add_subdirectory(swarm)
+
 godwit_add_test(fencing_test SOURCES fencing_test.cc DEPS simulation)
 
 godwit_add_program(godwit_sim SOURCES main.cc DEPS simulation allocator)

@@ -309,6 +309,7 @@ Task<void> Cluster::change_targets(Node& node, const Names& stores) {
   const group::TargetRole role;
   for (const std::string& name : stores) {
     if (node.config.contains(name)) continue;
+    away_[name] = false;
     GODWIT_CO_CHECK(co_await node.group->add_target(context, {name, name, reach(name)}, role));
     node.config.insert(name);
   }

@@ -11,6 +11,7 @@ seconds (600) per mutant.
 The build uses a clone of the last commit, which is kept in build/mutants. CI does not run the
 mutants.
 """
+import itertools
 import os
 import subprocess
 import sys
@@ -246,6 +247,23 @@ MUTANTS = [
     ("gateway_if_match_not_atomic", "src/gateway/conditions.cc", "co_return Expected{current->version};",
      "if (BUG) co_return std::nullopt; co_return Expected{current->version};"),
 ]
+# The swarm simulation must find these mutants, with features that break no rule without a mutant.
+SWARM_FEATURES = "versions,locks,tags,conditions,lifecycle,access_keys,policies,multipart"
+HISTORY, LOCKS = "src/replica/history.cc", "src/replica/versioning.cc"
+SWARM_MUTANTS = [
+    ("legal_hold_ignored", LOCKS, "if (lock.legal_hold.value_or(false)) {", "if (!BUG && lock.legal_hold.value_or(false)) {"),
+    ("lock_change_forgets_hold", LOCKS, "request.legal_hold ? request.legal_hold", "BUG || request.legal_hold ? request.legal_hold"),
+    ("marker_delete_uncovers_nothing", HISTORY, "if (!current_ && previous) GODWIT", "if (!BUG && !current_ && previous) GODWIT"),
+    ("overwrite_keeps_no_version", HISTORY, "if (!current_) co_return next;", "if (BUG || !current_) co_return next;"),
+    ("lifecycle_ignores_filter", "src/objects/lifecycle.cc", "if (!rule.filter.matches(subject)) continue;",
+     "if (!BUG && !rule.filter.matches(subject)) continue;"),
+    ("lifecycle_expires_early", "src/objects/lifecycle.cc", "const Duration period = day * static_cast<std::int64_t>(days.value_or(0));",
+     "const Duration period = BUG ? day / 4 : day * static_cast<std::int64_t>(days.value_or(0));"),
+    ("changed_tags_unread", "src/objects/tags.cc", "if (!value) co_return read.object.info.metadata.tags;",
+     "if (BUG || !value) co_return read.object.info.metadata.tags;"),
+    ("settings_never_refreshed", "src/objects/record_folder.cc", "if (listed != values_) {", "if (!BUG && listed != values_) {"),
+]
+MUTANTS += SWARM_MUTANTS
 NAMES = list(dict.fromkeys(name for name, *_ in MUTANTS))
 SWITCH = """#pragma once
 #pragma clang diagnostic ignored "-Wmisleading-indentation"
@@ -286,7 +304,7 @@ def build():
         with open(os.path.join(CLONE, file), "w", encoding="utf-8") as out:
             out.write(text)
     run("cmake", "--preset", "release", "-DGODWIT_TESTS=ON", stdout=subprocess.DEVNULL)
-    run("ninja", "-C", "build/release", "godwit_sim", "catalog_trace", stdout=subprocess.DEVNULL)
+    run("ninja", "-C", "build/release", "godwit_sim", "godwit_swarm", "catalog_trace", stdout=subprocess.DEVNULL)
 
 
 def kind_of(scenario):
@@ -301,6 +319,18 @@ def kind_that_finds(name):
     return "failover" if file in OF_PRIMARY or file.startswith(("src/gateway/", "src/objects/")) else "primaries"
 
 
+def found_by_swarm(limit, options):
+    begun = time.monotonic()
+    for seed in itertools.count(1):
+        done = subprocess.run(["timeout", str(limit), "build/release/tests/sim/swarm/godwit_swarm", "--seed", str(seed),
+                               "--only", SWARM_FEATURES], **options)
+        if done.returncode != 0:
+            line = next((each for each in done.stdout.splitlines() if each.startswith("violation")), "the simulator crashed or hung")
+            return f"{time.monotonic() - begun:.0f} s, swarm seed {seed}, {line}"
+        if time.monotonic() - begun > limit:
+            return None
+
+
 def found(name, limit):
     """Runs a mutant for about `limit` seconds.
 
@@ -310,6 +340,8 @@ def found(name, limit):
     scenarios = sorted(each for each in os.listdir(CLONE + "/tests/sim/scenarios") if kind_of(each) == kind)
     begun, first, seeds = time.monotonic(), 1, 4 if kind == "failover" else 20
     options = {"cwd": CLONE, "env": {**os.environ, "MUTANT": str(NAMES.index(name))}, "capture_output": True, "text": True}
+    if any(name == each for each, *_ in SWARM_MUTANTS):
+        return found_by_swarm(limit, options)
     replay = ["tests/model/run.sh", "build/release/tests/model/catalog_trace", "200"]
     if kind == "primaries" and subprocess.run(replay, **options).returncode != 0:
         return f"{time.monotonic() - begun:.0f} s, histories of the model"

@@ -1,0 +1,21 @@
+# The reference model and the judge do not depend on the engine, so they cannot share a bug with it.
+add_library(godwit_s3_model STATIC judge.cc key_model.cc operation.cc settings_models.cc)
+target_link_libraries(godwit_s3_model PUBLIC godwit_base)
+target_include_directories(godwit_s3_model PUBLIC ${CMAKE_SOURCE_DIR}/tests)
+target_precompile_headers(godwit_s3_model REUSE_FROM godwit_base)
+
+godwit_add_test(s3_model_test SOURCES judge_test.cc DEPS s3_model)
+
+godwit_add_program(godwit_swarm
+  SOURCES client.cc main.cc member_change.cc nemesis.cc plan.cc run.cc story.cc workload.cc
+  DEPS s3_model simulation allocator)
+
+# An unoptimised run takes seconds, so `scripts/test swarm` runs the fixed seeds in the release build.
+# The address sanitizer runs a few of them, which also shows that the results hold in another build.
+if(GODWIT_SANITIZE MATCHES "address")
+  add_test(NAME simulation_swarm COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/campaign.py
+                                         --program $<TARGET_FILE:godwit_swarm> --seeds 1 6 --jobs 1)
+  set_tests_properties(simulation_swarm PROPERTIES COST 1000)
+else()
+  set_target_properties(godwit_swarm PROPERTIES EXCLUDE_FROM_ALL ON)
+endif()

@@ -1,0 +1,299 @@
+#include "sim/swarm/client.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "http/url.h"
+#include "repair/versions.h"
+
+namespace godwit::swarm {
+namespace {
+
+using test::S3Request;
+using test::S3Response;
+
+constexpr const char* kRetainUntil = "2100-01-01T00:00:00Z";
+
+std::string body_of(std::string content) {
+  if (content.ends_with(kInParts)) content.pop_back();
+  return content;
+}
+
+std::string etag_of(const std::string& content) {
+  if (content.ends_with(kInParts)) return test::multipart_etag({body_of(content)});
+  return test::single_part_etag(content);
+}
+
+/// Returns the text between the first `opening` and the next `closing`, or "".
+std::string between(std::string_view text, std::string_view opening, std::string_view closing) {
+  const std::size_t first = text.find(opening);
+  if (first == std::string_view::npos) return "";
+  text.remove_prefix(first + opening.size());
+  return std::string(text.substr(0, text.find(closing)));
+}
+
+S3Request encode_put(const Request& request, const std::string& path) {
+  S3Request put{"PUT", path, body_of(request.value)};
+  if (request.expected == "") put.headers.push_back({"if-none-match", "*"});
+  if (!request.expected.value_or("").empty())
+    put.headers.push_back({"if-match", etag_of(*request.expected)});
+  if (request.lock.is_held) put.headers.push_back({"x-amz-object-lock-legal-hold", "ON"});
+  if (request.lock.is_retained) {
+    put.headers.push_back({"x-amz-object-lock-mode", "COMPLIANCE"});
+    put.headers.push_back({"x-amz-object-lock-retain-until-date", kRetainUntil});
+  }
+  return put;
+}
+
+S3Request encode_object_request(const Request& request) {
+  const std::string path = fmt::format("/{}/{}", request.bucket, request.key);
+  const std::string version = fmt::format("{}?versionId={}", path, request.version);
+  switch (request.verb) {
+    case Verb::put: return encode_put(request, path);
+    case Verb::copy:
+      return {"PUT",
+              path,
+              "",
+              {{"x-amz-copy-source", version}, {"x-amz-tagging-directive", "REPLACE"}}};
+    case Verb::remove: return {"DELETE", path};
+    case Verb::remove_version: return {"DELETE", version};
+    case Verb::set_tags:
+      return {"PUT", version + "&tagging",
+              fmt::format(
+                  "<Tagging><TagSet><Tag><Key>tag</Key><Value>{}</Value></Tag></TagSet></Tagging>",
+                  request.value)};
+    case Verb::set_retention:
+      return {
+          "PUT", version + "&retention",
+          fmt::format(
+              "<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>{}</RetainUntilDate></Retention>",
+              kRetainUntil)};
+    case Verb::set_hold:
+      return {"PUT", version + "&legal-hold",
+              fmt::format("<LegalHold><Status>{}</Status></LegalHold>", request.value)};
+    case Verb::get_version: return {"GET", version};
+    case Verb::get_tags: return {"GET", version + "&tagging"};
+    case Verb::list_versions:
+      return {"GET", fmt::format("/{}?versions&prefix={}", request.bucket,
+                                 http::uri_encode(request.key, http::Slash::encode))};
+    default: return {"GET", path};
+  }
+}
+
+S3Request encode_bucket_request(const Request& request) {
+  constexpr const char* kPolicy =
+      R"({{"Statement": [{{"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", )"
+      R"("Resource": "arn:aws:s3:::{}/{}"}}]}})";
+  constexpr const char* kRule =
+      "<LifecycleConfiguration><Rule><Filter><Prefix>{}</Prefix></Filter><Status>Enabled</Status>"
+      "<Expiration><Days>1</Days></Expiration><NoncurrentVersionExpiration><NoncurrentDays>1"
+      "</NoncurrentDays></NoncurrentVersionExpiration></Rule></LifecycleConfiguration>";
+  const std::string path = "/" + request.bucket;
+  const std::string& value = request.value;
+  switch (request.verb) {
+    case Verb::create_bucket:
+      return {"PUT",
+              path,
+              "",
+              {{"x-amz-bucket-object-lock-enabled", value.empty() ? "false" : "true"}}};
+    case Verb::delete_bucket: return {"DELETE", path};
+    case Verb::set_versioning:
+      return {"PUT", path + "?versioning",
+              fmt::format("<VersioningConfiguration><Status>{}</Status></VersioningConfiguration>",
+                          value)};
+    case Verb::set_policy:
+      if (value.empty()) return {"DELETE", path + "?policy"};
+      return {"PUT", path + "?policy", fmt::format(kPolicy, request.bucket, value)};
+    case Verb::set_lifecycle:
+      if (value.empty()) return {"DELETE", path + "?lifecycle"};
+      return {"PUT", path + "?lifecycle", fmt::format(kRule, value)};
+    case Verb::get_versioning: return {"GET", path + "?versioning"};
+    case Verb::get_lock: return {"GET", path + "?object-lock"};
+    case Verb::get_policy: return {"GET", path + "?policy"};
+    case Verb::get_hidden: return {"GET", path + "/" + value};
+    default: return {"GET", path + "?location"};  // unlike HEAD, this request has error codes
+  }
+}
+
+S3Request encode(const Request& request) {
+  if (request.verb == Verb::use_key) {
+    // Authorization precedes the search for the bucket, so any bucket name will do.
+    return {.method = "GET",
+            .target = "/nowhere/nothing",
+            .credentials = {{request.key, request.value}}};
+  }
+  return request.key.empty() ? encode_bucket_request(request) : encode_object_request(request);
+}
+
+/// Returns the status and the error of a response.
+Response outcome_of(const S3Response& received) {
+  if (!received.is_complete) return {};
+  const std::string error = received.error_code();
+  if (error.empty() && received.status / 100 == 2) return {Status::ok};
+  if (error.empty()) return {Status::refused, received.summary()};
+  // A slow request reports its error in the body of a 200 response, so the status is no guide.
+  const bool is_fault =
+      error == "ServiceUnavailable" || error == "SlowDown" || error == "InternalError";
+  return {is_fault ? Status::failed : Status::refused, error};
+}
+
+Response outcome_of(const Error& error) {
+  return {Status::failed, std::string(to_string(error.code()))};
+}
+
+asio::awaitable<Response> change_access_key(objects::AccessKeys& keys, const Request& request) {
+  const objects::Grant reading{"*", {objects::Right::read}};
+  Result<objects::KeyInfo> changed;
+  if (request.verb == Verb::create_key) {
+    changed = co_await keys.create(request.key, request.value);
+  } else if (request.verb == Verb::set_right && request.value == kAllow) {
+    changed = co_await keys.allow(request.key, reading);
+  } else if (request.verb == Verb::set_right) {
+    changed = co_await keys.deny(request.key, reading);
+  } else if (auto revoked = co_await keys.revoke(request.key); !revoked) {
+    changed = fail(std::move(revoked).error());
+  }
+  if (changed) co_return Response{Status::ok};
+  const Code code = changed.error().code();
+  if (code == Code::not_found) co_return Response{Status::refused, "InvalidAccessKeyId"};
+  if (code == Code::precondition_failed) co_return Response{Status::refused, "KeyExists"};
+  co_return outcome_of(changed.error());
+}
+
+}  // namespace
+
+asio::awaitable<Response> Client::send(Node& node, Request request) {
+  co_await node.world->until_running();
+  if (!node.is_up) co_return Response();
+  Operation operation{.request = std::move(request), .start = now(), .is_final = is_final_};
+  const Request& sent = operation.request;
+  const auto primary = [&node] { return node.group ? ">" + node.group->primary() : ""; };
+  const std::string first_primary = primary();
+  ++node.calls;
+  if (sent.verb == Verb::restore) {
+    operation.response = co_await restore(node, sent);
+  } else if (sent.bucket.empty() && operation.is_write()) {
+    operation.response = co_await change_access_key(node.gateway->registry().keys(), sent);
+  } else {
+    operation.response = co_await send_to_gateway(node, operation);
+  }
+  operation.origin = node.name + first_primary + (primary() == first_primary ? "" : primary());
+  --node.calls;
+  if (!node.is_up) operation.response = {};
+  operation.end = now();
+  history_.push_back(operation);
+  if (story_.tells_everything())
+    story_.add(fmt::format("{:<8} {}", sent.bucket, operation.to_string()));
+  co_return std::move(operation.response);
+}
+
+asio::awaitable<Response> Client::send_to_gateway(Node& node, Operation& operation) {
+  const Request& request = operation.request;
+  S3Request encoded = encode(request);
+  if (request.verb == Verb::put) {
+    for (const std::string& content : {request.value, body_of(request.value)}) {
+      contents_[between(etag_of(content), "\"", "\"")] = content;
+    }
+  }
+  if (request.verb == Verb::put && request.value.ends_with(kInParts)) {
+    const Response prepared = outcome_of(co_await upload_part(node, encoded));
+    if (prepared.status == Status::refused) co_return prepared;
+    if (prepared.status != Status::ok) co_return Response{Status::declined, prepared.error};
+    operation.start = now();
+  }
+  const S3Response received = co_await node.s3->send(std::move(encoded));
+  co_return decode(request, received);
+}
+
+/// Uploads the body of `put` as the only part of an upload, since all parts but the last need
+/// 5 MiB. On success, replaces `put` with the request that completes the upload.
+asio::awaitable<S3Response> Client::upload_part(Node& node, S3Request& put) {
+  S3Request create{"POST", put.target + "?uploads"};
+  S3Request complete{"POST"};
+  for (const auto& header : put.headers) {
+    (header.first.starts_with("if-") ? complete : create).headers.push_back(header);
+  }
+  S3Response response = co_await node.s3->send(std::move(create));
+  if (response.status != 200) co_return response;
+  complete.target = put.target + "?uploadId=" + response.element("UploadId");
+  response = co_await node.s3->send({"PUT", complete.target + "&partNumber=1", put.body});
+  complete.body = test::completion_xml({response.header("ETag")});
+  put = std::move(complete);
+  co_return response;
+}
+
+asio::awaitable<Response> Client::restore(Node& node, const Request& request) {
+  const Context context = Context(*node.world)
+                              .with_timeout(cluster_.options().timeouts.call)
+                              .with_cancel(node.ended.token());
+  const RestoreOptions options{.key = request.bucket + "/" + request.key,
+                               .version = request.version};
+  const auto report = co_await repair::restore(context, node.replicas(), node.stores(), options);
+  if (!report || report->steps.empty()) co_return Response{Status::declined, "nothing to restore"};
+  const RestoreStep& step = report->steps.front();
+  if (step.error) co_return outcome_of(*step.error);
+  co_return Response{step.version->replaced ? Status::ok : Status::declined};
+}
+
+Response Client::decode(const Request& request, const S3Response& received) const {
+  Response response = outcome_of(received);
+  // The claim describes the last step, and a change of a bucket has several steps.
+  if (response.status == Status::failed && !request.key.empty() &&
+      received.body.contains("had no effect")) {
+    response.status = Status::declined;
+  }
+  if (response.status != Status::ok) return response;
+  const std::string header = received.header("x-amz-version-id");
+  ShownVersion version{header.empty() ? kNullId : header, request.value};
+  switch (request.verb) {
+    case Verb::put:
+    case Verb::copy:
+    case Verb::remove:
+      // A slow copy or completion sends its head before it knows the ID of the version.
+      if (!header.empty() || (request.verb == Verb::put && !request.value.ends_with(kInParts))) {
+        response.versions = {version};
+      }
+      break;
+    case Verb::get_version:
+      version.lock = {received.header("x-amz-object-lock-mode") == "COMPLIANCE",
+                      received.header("x-amz-object-lock-legal-hold") == "ON"};
+      [[fallthrough]];
+    case Verb::get:
+      version.content = content_of(between(received.header("ETag"), "\"", "\""));
+      if (body_of(version.content) != received.body)
+        version.content += " with the body " + received.body;
+      response.versions = {version};
+      break;
+    case Verb::list_versions: response.versions = decode_listing(request, received.body); break;
+    case Verb::get_tags: response.value = received.element("Value"); break;
+    case Verb::get_versioning: response.value = received.element("Status"); break;
+    case Verb::get_policy:
+      response.value = between(received.body, request.bucket + "/", "\"");
+      break;
+    default: break;
+  }
+  return response;
+}
+
+std::vector<ShownVersion> Client::decode_listing(const Request& request,
+                                                 const std::string& xml) const {
+  std::vector<ShownVersion> versions;
+  const std::string start = fmt::format("<Key>{}</Key>", request.key);
+  for (std::size_t at = xml.find(start); at != std::string::npos; at = xml.find(start, at + 1)) {
+    const std::string_view entry = std::string_view(xml).substr(at);
+    ShownVersion& version = versions.emplace_back(between(entry, "<VersionId>", "<"));
+    version.is_latest = between(entry, "<IsLatest>", "<") == "true";
+    if (std::string_view(xml).substr(0, at).ends_with("<Version>")) {
+      version.content = content_of(between(entry, "<ETag>\"", "\""));
+    }
+  }
+  return versions;
+}
+
+std::string Client::content_of(const std::string& etag) const {
+  const auto found = contents_.find(etag);
+  return found == contents_.end() ? "the unknown ETag " + etag : found->second;
+}
+
+}  // namespace godwit::swarm

@@ -1,0 +1,49 @@
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "sim/cluster.h"
+#include "sim/swarm/operation.h"
+#include "sim/swarm/story.h"
+
+namespace godwit::swarm {
+
+/// Sends requests to the nodes of a cluster, and records each request with its response.
+///
+/// Requests go through the node's real S3 gateway. Access keys and `godwit restore` have no S3
+/// request, so the client calls the functions behind those commands.
+class Client {
+ public:
+  /// All arguments must outlive this object.
+  Client(World& world, sim::Cluster& cluster, Story& story)
+      : world_(world), cluster_(cluster), story_(story) {}
+
+  /// Sends one request. A content that ends with `kInParts` is sent as a multipart upload. The
+  /// response is `silent`, and nothing is recorded, if the node is down.
+  [[nodiscard]] asio::awaitable<Response> send(sim::Cluster::Node& node, Request request);
+  /// Marks all later operations as final.
+  void begin_final_reads() { is_final_ = true; }
+  [[nodiscard]] const History& history() const { return history_; }
+
+ private:
+  using Node = sim::Cluster::Node;
+
+  [[nodiscard]] asio::awaitable<Response> send_to_gateway(Node& node, Operation& operation);
+  [[nodiscard]] asio::awaitable<test::S3Response> upload_part(Node& node, test::S3Request& put);
+  [[nodiscard]] asio::awaitable<Response> restore(Node& node, const Request& request);
+  [[nodiscard]] Response decode(const Request& request, const test::S3Response& received) const;
+  [[nodiscard]] std::vector<ShownVersion> decode_listing(const Request& request,
+                                                         const std::string& xml) const;
+  [[nodiscard]] std::string content_of(const std::string& etag) const;
+  [[nodiscard]] Duration now() const { return world_.mono_now().time_since_epoch(); }
+
+  World& world_;
+  sim::Cluster& cluster_;
+  Story& story_;
+  std::map<std::string, std::string> contents_;  ///< of all puts, by unquoted ETag
+  History history_;
+  bool is_final_ = false;
+};
+
+}  // namespace godwit::swarm

@@ -1,0 +1,238 @@
+#include "sim/swarm/judge.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "sim/swarm/search.h"
+
+namespace godwit::swarm {
+namespace {
+
+using Operations = std::vector<const Operation*>;
+
+/// Returns true if G2 orders a failed write before a later acknowledged write. G2 applies to each
+/// thing that is set separately: a key's versions, tags and locks, and each setting of a bucket.
+/// The deletion of a bucket sets all of them.
+bool changes_same_thing(const Request& failed, const Request& acknowledged) {
+  const auto thing = [](const Request& request) {
+    if (request.verb <= Verb::remove_version) return std::pair(Verb::put, request.key);
+    if (request.verb == Verb::delete_bucket) return std::pair(Verb::create_bucket, request.key);
+    if (request.bucket.empty()) return std::pair(Verb::create_key, request.key);
+    return std::pair(request.verb, request.version);
+  };
+  return acknowledged.verb == Verb::delete_bucket || thing(failed) == thing(acknowledged);
+}
+
+/// Orders each optional write that `is_ordered` before the later required writes of the same thing.
+void order_optional_writes(std::vector<Candidate>& candidates,
+                           bool (*is_ordered)(const Operation&)) {
+  for (Candidate& candidate : candidates) {
+    const Operation& write = *candidate.operation;
+    if (!candidate.is_optional || !is_ordered(write)) continue;
+    for (std::size_t i = 0; i < candidates.size(); ++i) {
+      const Operation& later = *candidates[i].operation;
+      if (!candidates[i].is_optional && later.is_write() && later.is_ok() &&
+          later.start > write.end && changes_same_thing(write.request, later.request)) {
+        candidate.precedes.push_back(i);
+      }
+    }
+  }
+}
+
+Operations without_declined(Operations operations) {
+  std::erase_if(operations,
+                [](const Operation* each) { return each->response.status == Status::declined; });
+  return operations;
+}
+
+/// Lists the operations up to the dead end, and marks the one that the model cannot explain.
+std::string evidence(Operations operations, const DeadEnd& end) {
+  std::ranges::stable_sort(operations, {}, &Operation::start);
+  std::string text;
+  for (const Operation* const operation : operations) {
+    const bool is_dead_end = operation == end.operation;
+    if (end.operation != nullptr && operation->start > end.operation->end) break;
+    if (operation->is_final && !is_dead_end) continue;
+    text += fmt::format("\n  {} {}", is_dead_end ? '!' : ' ', operation->to_string());
+  }
+  return end.state.empty() ? text : text + "\n    at '!', the model has " + end.state;
+}
+
+/// Returns true if `read` shows a version whose deletion by ID was acknowledged earlier.
+bool shows_deleted_version(const Operation& read, const Operations& operations) {
+  return std::ranges::any_of(operations, [&](const Operation* removal) {
+    const Request& request = removal->request;
+    return request.verb == Verb::remove_version && request.version != kNullId && removal->is_ok() &&
+           removal->end < read.start &&
+           std::ranges::count(read.response.versions, request.version, &ShownVersion::id) > 0;
+  });
+}
+
+/// Returns true if a search of `candidates` gets past the operation `dead_end`.
+template <class Model>
+bool gets_past(const Operation& dead_end, const Model& model,
+               const std::vector<Candidate>& candidates) {
+  const std::optional<DeadEnd> end = Search(model, candidates).run();
+  return !end || (end->operation != nullptr && end->operation->end > dead_end.end);
+}
+
+/// Returns a failed write that would explain the dead end if G2 did not hold, or null.
+template <class Model>
+const Operation* find_late_write(const Operation& dead_end, const Model& model,
+                                 std::vector<Candidate> candidates) {
+  for (Candidate& candidate : candidates) {
+    // A late creation or deletion of the bucket would explain almost any response.
+    const Verb verb = candidate.operation->request.verb;
+    if (candidate.precedes.empty() || verb == Verb::create_bucket || verb == Verb::delete_bucket)
+      continue;
+    std::vector<std::size_t> constraints = std::exchange(candidate.precedes, {});
+    if (gets_past(dead_end, model, candidates)) return candidate.operation;
+    candidate.precedes = std::move(constraints);
+  }
+  return nullptr;
+}
+
+class Judge {
+ public:
+  Judge(const History& history, const Expectations& expectations) : expectations_(expectations) {
+    for (const Operation& operation : history) {
+      const Request& request = operation.request;
+      if (!operation.is_decided() && !operation.is_write()) continue;
+
+      if (request.bucket.empty()) {
+        access_keys_[request.key].push_back(&operation);
+        continue;
+      }
+      if (!request.key.empty()) keys_[{request.bucket, request.key}].push_back(&operation);
+      if (request.key.empty() || BucketModel::observes_bucket(operation)) {
+        buckets_[request.bucket].push_back(&operation);
+      }
+    }
+  }
+
+  std::vector<Violation> run() {
+    for (const auto& [name, operations] : buckets_) {
+      check("bucket " + name, BucketModel(), operations);
+    }
+    for (const auto& [name, operations] : keys_) check_key(name.first, name.second, operations);
+    for (const auto& [id, operations] : access_keys_) {
+      check("access key " + id, AccessKeyModel(), operations);
+    }
+    return std::move(violations_);
+  }
+
+ private:
+  [[nodiscard]] std::vector<Candidate> candidates_of(const Operations& operations) const {
+    // Without a primary, a delete removes only the puts that its node has seen. Any write up to the
+    // last delete may therefore be the one that survives.
+    const bool has_primary = expectations_.promise != Promise::last_write_wins;
+    Duration last_delete = Duration::min();
+    for (const Operation* const operation : operations) {
+      const Request& request = operation->request;
+      if (!has_primary && request.verb == Verb::remove)
+        last_delete = std::max(last_delete, operation->end);
+    }
+    std::vector<Candidate> candidates;
+    for (const Operation* const operation : operations) {
+      Duration earliest = operation->start;
+      if (operation->is_cached_read() && !operation->is_final) {
+        earliest = std::min(earliest, expectations_.first_fault) - Expectations::kMaxCacheAge;
+      }
+      const bool may_lose =
+          operation->request.verb <= Verb::remove && operation->start <= last_delete;
+      candidates.push_back({operation, earliest, !operation->is_decided() || may_lose});
+    }
+    std::ranges::stable_sort(candidates, {}, &Candidate::earliest);
+    const auto has_failed = [](const Operation& write) {
+      return write.response.status == Status::failed;
+    };
+    const auto has_succeeded = [](const Operation& write) { return write.is_ok(); };
+    order_optional_writes(candidates, has_primary ? +has_failed : +has_succeeded);
+    return candidates;
+  }
+
+  [[nodiscard]] KeyModel model_of(const std::string& bucket, const std::string& key) {
+    KeyModel model{.may_be_versioned = false,
+                   .allows_hidden_writes = expectations_.promise != Promise::linearizable};
+    Duration versioned_since = Duration::max();
+    bool may_stop_versioning = false;
+    for (const Operation* const operation : buckets_[bucket]) {
+      const auto [verb, value] = std::tie(operation->request.verb, operation->request.value);
+      if (value == "Enabled" || value == kWithLock) {
+        model.may_be_versioned = true;
+        if (operation->is_ok()) versioned_since = std::min(versioned_since, operation->end);
+      }
+      may_stop_versioning |= value == "Suspended" || verb == Verb::delete_bucket;
+      if (verb == Verb::set_lifecycle && !value.empty() && key.starts_with(value)) {
+        model.expires_after = expectations_.lifecycle_day;
+      }
+    }
+    model.hindsight = KeyModel::Hindsight::of(keys_.at({bucket, key}));
+    const auto is_early = [&](const Operation* operation) {
+      return operation->start < versioned_since;
+    };
+    model.may_be_unversioned =
+        may_stop_versioning || std::ranges::any_of(keys_.at({bucket, key}), is_early);
+    return model;
+  }
+
+  void check_key(const std::string& bucket, const std::string& key, Operations operations) {
+    const KeyModel model = model_of(bucket, key);
+    std::ranges::copy_if(
+        buckets_[bucket], std::back_inserter(operations),
+        [](const Operation* each) { return each->request.verb == Verb::delete_bucket; });
+    std::erase_if(operations, [&](const Operation* operation) {
+      const bool has_effect =
+          operation->is_write() && operation->response.status != Status::refused;
+      return model.allows_hidden_writes && !has_effect && !operation->is_final;
+    });
+    check(fmt::format("key {}/{}", bucket, key), model, operations);
+  }
+
+  template <class Model>
+  void check(const std::string& subject, const Model& model, const Operations& operations) {
+    const std::vector<Candidate> candidates = candidates_of(without_declined(operations));
+    const std::optional<DeadEnd> end = Search(model, candidates).run();
+    if (!end) return;
+    std::string rule = end->reason;
+    if (end->operation == nullptr)
+      return violations_.push_back({rule, subject + evidence(operations, *end)});
+    rule = find_cause(*end->operation, model, operations).value_or(rule);
+    if (expectations_.promise == Promise::eventually_linearizable)
+      rule.insert(0, "after an async failover, ");
+    if (expectations_.promise == Promise::last_write_wins) rule.insert(0, "without a primary, ");
+    violations_.push_back({rule, subject + evidence(operations, *end)});
+  }
+
+  /// Returns a better name for a violation than the model's reason, if the history suggests one.
+  template <class Model>
+  [[nodiscard]] std::optional<std::string> find_cause(const Operation& dead_end, const Model& model,
+                                                      const Operations& operations) const {
+    if (shows_deleted_version(dead_end, operations))
+      return "a version returns after its deletion by ID";
+    if (gets_past(dead_end, model, candidates_of(operations)))
+      return "a write has an effect although its error denies any";
+    if (expectations_.promise == Promise::last_write_wins) return std::nullopt;
+    const Operation* const late =
+        find_late_write(dead_end, model, candidates_of(without_declined(operations)));
+    if (late == nullptr) return std::nullopt;
+    return fmt::format("a failed {} overtakes a later write", name_of(late->request.verb));
+  }
+
+  const Expectations& expectations_;
+  std::map<std::pair<std::string, std::string>, Operations> keys_;  ///< by bucket and key
+  std::map<std::string, Operations> buckets_;
+  std::map<std::string, Operations> access_keys_;
+  std::vector<Violation> violations_;
+};
+
+}  // namespace
+
+std::vector<Violation> judge(const History& history, const Expectations& expectations) {
+  return Judge(history, expectations).run();
+}
+
+}  // namespace godwit::swarm

@@ -1,0 +1,97 @@
+#include "sim/swarm/member_change.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "sim/swarm/dice.h"
+
+namespace godwit::swarm {
+
+using namespace std::chrono_literals;
+
+MemberChange::MemberChange(World& world, const Plan& plan, sim::Cluster& cluster, Story& story)
+    : world_(world),
+      plan_(plan),
+      cluster_(cluster),
+      story_(story),
+      wanted_(cluster.nodes().front().config) {
+  if (!plan.has(Ingredient::joining) && !plan.has(Ingredient::leaving)) return;
+  Dice dice{plan.seed, 0};
+  is_complete_ = false;
+  start_ = dice.between(Plan::kStart, (Plan::kStart + plan.end) / 2);
+  // The first store stays, because every config names that store as the first primary.
+  const std::string chosen = dice.chance(50) ? "b" : "c";
+  if (plan.has(Ingredient::leaving)) leaving_ = chosen;
+  wanted_.erase(leaving_);
+  if (plan.has(Ingredient::joining)) wanted_.insert(kJoiningStore);
+  for (const Node& node : cluster.nodes()) {
+    const Duration delay = dice.between(0s, 10s);
+    if (node.name != leaving_) reloads_[node.name] = start_ + (node.config.empty() ? 0s : delay);
+  }
+}
+
+std::vector<std::string> MemberChange::running_stores() const {
+  std::vector<std::string> stores;
+  for (Node& node : cluster_.nodes()) {
+    std::ranges::copy_if(node.config, std::back_inserter(stores), [&](const std::string& store) {
+      return &cluster_.node_of(store) == &node;
+    });
+  }
+  return stores;
+}
+
+asio::awaitable<void> MemberChange::advance() {
+  const Duration now = world_.mono_now().time_since_epoch();
+  if (is_complete_ || now < start_) co_return;
+  if (plan_.has_primary() && cluster_.primary() == leaving_) co_return co_await move_primary_away();
+  for (Node& node : cluster_.nodes()) {
+    const auto due = reloads_.find(node.name);
+    if (due != reloads_.end() && due->second <= now && !node.world->is_frozen())
+      co_await reload(node);
+  }
+  if (!reloads_.empty()) co_return;
+  if (!leaving_.empty() && plan_.has_node_per_store) {
+    Node& node = cluster_.node_of(leaving_);
+    if (!is_dropped_everywhere() || node.world->is_frozen()) co_return;
+    story_.add("the operator retires the node " + node.name);
+    if (node.is_up) co_await cluster_.stop(node);
+    node.config.clear();
+  }
+  world_.mark("the members have changed");
+  is_complete_ = true;
+}
+
+asio::awaitable<void> MemberChange::move_primary_away() {
+  Node& node = cluster_.node_of(leaving_);
+  if (!node.is_up || node.world->is_frozen()) co_return;
+  const Context context = Context(*node.world).with_timeout(3s);
+  const MoveOptions options{.patience = 1s};
+  if (co_await node.group->move_primary(context, options))
+    story_.add("the operator switches over from " + leaving_);
+}
+
+asio::awaitable<void> MemberChange::reload(Node& node) {
+  const bool is_new = node.config.empty();
+  const Result<void> reloaded = co_await cluster_.reconfigure(node, wanted_);
+  if (!reloaded) {
+    const std::string& error = reloaded.error().message();
+    if (std::exchange(last_error_, error) != error)
+      story_.add(fmt::format("the reload of {} fails: {}", node.name, error));
+    co_return;
+  }
+  reloads_.erase(node.name);
+  story_.add(fmt::format("the config of {} lists {}", node.name, fmt::join(wanted_, " ")));
+  if (is_new) co_await cluster_.start(node);
+}
+
+bool MemberChange::is_dropped_everywhere() const {
+  return std::ranges::all_of(cluster_.nodes(), [this](const Node& node) {
+    if (node.name == leaving_ || node.config.empty()) return true;
+    return node.is_up &&
+           std::ranges::count(node.links->peers(), leaving_, &replica::Peer::name) == 0;
+  });
+}
+
+}  // namespace godwit::swarm

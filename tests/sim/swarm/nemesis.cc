@@ -1,0 +1,195 @@
+#include "sim/swarm/nemesis.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace godwit::swarm {
+
+using namespace std::chrono_literals;
+
+Nemesis::Nemesis(World& world, const Plan& plan, sim::Cluster& cluster, Story& story)
+    : world_(world),
+      plan_(plan),
+      cluster_(cluster),
+      story_(story),
+      member_change_(world, plan, cluster, story) {
+  cluster.on_change([this](const std::string& store) {
+    if (store != watched_store_) return;
+    ++changes_;
+    changed_.notify_all();
+  });
+}
+
+asio::awaitable<void> Nemesis::run() {
+  co_await wait_until(Plan::kStart);
+  first_fault_ = member_change_.start();
+  if (plan_.has(Ingredient::lost_messages) || plan_.has(Ingredient::late_writes))
+    first_fault_ = now();
+  if (plan_.has(Ingredient::lost_messages)) cluster_.lose(0.02);
+  if (plan_.has(Ingredient::late_writes)) cluster_.options().late = 0.02;
+  std::uint64_t number = 0;
+  for (const Episode& episode : plan_.episodes) {
+    const Dice dice{plan_.seed, ++number};
+    if (plan_.has(episode.fault)) co_await play(episode, dice);
+  }
+  co_await wait_until(plan_.end);
+  cluster_.lose(0);
+  cluster_.options().late = 0;
+}
+
+asio::awaitable<bool> Nemesis::finish_member_change() {
+  const Duration limit = now() + 5min;
+  while (!member_change_.is_complete() && now() < limit) co_await wait_until(now() + 1s);
+  co_return member_change_.is_complete();
+}
+
+asio::awaitable<void> Nemesis::play(const Episode& episode, Dice dice) {
+  co_await wait_until(episode.start);
+  first_fault_ = std::min(first_fault_, now());
+  const bool hits_primary =
+      (dice.chance(80) || episode.fault == Ingredient::forced_failover) && plan_.has_primary();
+  const std::vector<std::string> members = member_change_.running_stores();
+  const std::string& any_store = dice.any_of(members);
+  const std::string victim = hits_primary ? cluster_.primary() : any_store;
+  const std::size_t changes = 1 + dice.below(12);
+  if (running_node_of(victim) == nullptr) co_return;
+  if (plan_.has(Ingredient::mid_request)) co_await until_changed(victim, changes);
+  story_.add(fmt::format("{} of {}", name_of(episode.fault), victim));
+  const Dice for_successor{dice.next()};
+  co_await inject(episode.fault, victim, dice);
+  if (hits_primary && plan_.has(Ingredient::repeated_failovers)) {
+    co_await replace_successor(victim, episode.end, for_successor);
+  }
+  co_await wait_until(episode.end);
+  co_await heal();
+}
+
+/// Returns at the instant of a store's nth change, before the node can replicate that change.
+asio::awaitable<void> Nemesis::until_changed(std::string store, std::size_t changes) {
+  watched_store_ = std::move(store);
+  changes_ = 0;
+  const Context context = Context(world_).with_timeout(1500ms);
+  const auto changed = co_await changed_.wait_until(context, [&] { return changes_ >= changes; });
+  if (changed) world_.mark("a fault interrupts a request");
+}
+
+asio::awaitable<void> Nemesis::inject(Ingredient fault, const std::string& store, Dice& dice) {
+  Node& node = cluster_.node_of(store);
+  std::vector<std::string> others = member_change_.running_stores();
+  std::erase(others, store);
+  const std::string other = dice.any_of(others);
+  switch (fault) {
+    case Ingredient::switchover: co_await move_primary(node, {.to = other, .patience = 2s}); break;
+    case Ingredient::stop: co_await cluster_.stop(node); break;
+    case Ingredient::kill: co_await cluster_.kill(node, Crash::process); break;
+    case Ingredient::power_loss: co_await cluster_.kill(node, Crash::power); break;
+    case Ingredient::blackout: co_await lose_power_everywhere(); break;
+    case Ingredient::freeze: cluster_.freeze(node, dice.between(1s, 10s)); break;
+    case Ingredient::cut_from_nodes: cluster_.network().cut(node.name, true); break;
+    case Ingredient::cut_from_etcd: node.reaches_etcd = false; break;
+    case Ingredient::cut_off:
+    case Ingredient::forced_failover:
+      cluster_.network().cut(node.name, true);
+      node.reaches_etcd = false;
+      break;
+    case Ingredient::etcd_away:
+      for (Node& each : cluster_.nodes()) each.reaches_etcd = false;
+      break;
+    case Ingredient::etcd_emptied: co_await cluster_.empty_etcd(); break;
+    case Ingredient::store_away: cluster_.set_away(store, true); break;
+    case Ingredient::store_stalls: cluster_.set_stalled(store, true); break;
+    case Ingredient::catalog_errors:
+      node.engine.faults().write_error = dice.chance(50) ? 0.2 : 1;
+      break;
+    case Ingredient::catalog_full: node.engine.faults().no_space = dice.chance(50) ? 0.2 : 1; break;
+    default: std::unreachable();
+  }
+  if (fault != Ingredient::forced_failover) co_return;
+  // The guarantees exempt a deposed primary that has not noticed the partition yet (decision 32).
+  co_await wait_until(now() + 2s);
+  if (Node* const survivor = running_node_of(other);
+      survivor != nullptr && cluster_.primary() == store) {
+    co_await move_primary(*survivor, {.kind = MoveKind::failover});
+  }
+}
+
+asio::awaitable<void> Nemesis::lose_power_everywhere() {
+  TaskGroup crashes(world_.executor());
+  for (Node& node : cluster_.nodes()) {
+    if (node.is_up) crashes.spawn(cluster_.kill(node, Crash::power));
+  }
+  co_await crashes.join();
+}
+
+/// Waits for a successor of `former`, and has the operator replace that successor as well.
+asio::awaitable<void> Nemesis::replace_successor(std::string former, Duration end, Dice dice) {
+  const Duration reign = dice.between(0s, 2s);
+  const bool crashes = dice.chance(70) && plan_.has_node_per_store;
+  // The operator loses no acknowledged write, because the third store has caught up.
+  std::string third;
+  const auto is_ready = [&] {
+    const Node* const node = running_node_of(cluster_.primary());
+    if (node == nullptr || cluster_.primary() == former) return false;
+    const GroupStatus status = node->group->status();
+    for (const TargetStatus& target : status.targets) {
+      if (target.name != former && target.caught_up && running_node_of(target.name) != nullptr)
+        third = target.name;
+    }
+    return !third.empty() && status.primary_health == Health::healthy;
+  };
+  while (now() < end && !is_ready()) co_await wait_until(now() + 200ms);
+  co_await wait_until(now() + reign);
+  Node* const successor = running_node_of(cluster_.primary());
+  if (now() >= end || successor == nullptr || third == cluster_.primary()) co_return;
+  if (running_node_of(third) == nullptr) co_return;
+  world_.mark("a successor is replaced before the former primary returns");
+  if (!crashes) co_return co_await move_primary(*successor, {.to = third, .patience = 2s});
+  story_.add("kill of the successor " + successor->name);
+  co_await cluster_.kill(*successor, Crash::process);
+  co_await move_primary(cluster_.node_of(third), {.kind = MoveKind::failover, .to = third});
+  story_.add("start of " + successor->name);
+  co_await cluster_.start(*successor);
+}
+
+asio::awaitable<void> Nemesis::move_primary(Node& node, MoveOptions options) {
+  co_await node.world->until_running();
+  const Context context = Context(*node.world).with_timeout(10s);
+  const auto moved = co_await node.group->move_primary(context, options);
+  story_.add(fmt::format("the operator moves the primary at {}: {}", node.name,
+                         moved ? "done" : moved.error().message()));
+}
+
+asio::awaitable<void> Nemesis::heal() {
+  story_.add(plan_.has_primary() ? "end of the fault; the primary is " + cluster_.primary()
+                                 : "end of the fault");
+  for (Node& node : cluster_.nodes()) {
+    node.engine.faults() = {};
+    node.reaches_etcd = true;
+    cluster_.network().cut(node.name, false);
+    for (const std::string& store : node.config) {
+      if (node.is_up && &cluster_.node_of(store) == &node) cluster_.set_away(store, false);
+      cluster_.set_stalled(store, false);
+    }
+  }
+  for (Node& node : cluster_.nodes()) {
+    if (!node.is_up && !node.config.empty()) co_await cluster_.start(node);
+  }
+}
+
+/// One task makes all changes of the cluster, so that a fault never meets a half-started node.
+asio::awaitable<void> Nemesis::wait_until(Duration time) {
+  while (now() < time) {
+    const Duration next = member_change_.is_complete() ? time : std::min(time, now() + 250ms);
+    (co_await world_.sleep_until(MonoTime(next), CancelToken())).value();
+    co_await member_change_.advance();
+  }
+}
+
+Nemesis::Node* Nemesis::running_node_of(const std::string& store) {
+  Node& node = cluster_.node_of(store);
+  return node.is_up ? &node : nullptr;
+}
+
+}  // namespace godwit::swarm

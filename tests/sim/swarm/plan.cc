@@ -1,0 +1,175 @@
+#include "sim/swarm/plan.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+
+#include "base/text.h"
+#include "sim/swarm/dice.h"
+
+namespace godwit::swarm {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// The groups in which an ingredient can be drawn, as a set of bits.
+enum Needs : std::uint8_t {
+  kAnyGroup = 0,
+  kPrimary = 1,
+  kNodes = 2,  ///< a node per store
+  kEtcd = kPrimary | kNodes,
+  kThreeStores = 4,
+  kChangingMembers = 8,  ///< the stores can change without a restart
+};
+
+struct IngredientRow {
+  std::string_view name;
+  std::size_t percent;  ///< of the seeds that draw the ingredient, if their group allows it
+  int needs = kAnyGroup;
+};
+
+/// Has a row for each `Ingredient`, in the same order.
+constexpr auto kIngredients = std::to_array<IngredientRow>({
+    {"versions", 55, kPrimary},
+    {"suspension", 25, kPrimary},
+    {"locks", 35, kPrimary},
+    {"tags", 25},
+    {"lifecycle", 20, kPrimary},
+    {"multipart", 30},
+    {"conditions", 30, kPrimary},
+    {"listings", 20, kPrimary},
+    {"buckets", 25, kPrimary},
+    {"policies", 25, kPrimary},
+    {"access_keys", 25, kPrimary},
+    {"restore", 20, kPrimary},
+    {"keep_versions", 15},
+    {"joining", 12, kChangingMembers},
+    {"leaving", 12, kChangingMembers | kThreeStores},
+    {"switchover", 20, kPrimary},
+    {"stop", 15},
+    {"kill", 30},
+    {"power_loss", 20},
+    {"blackout", 10, kNodes},
+    {"freeze", 20},
+    {"cut_off", 45, kNodes},
+    {"cut_from_nodes", 15, kEtcd},
+    {"cut_from_etcd", 8, kEtcd},
+    {"etcd_away", 8, kEtcd},
+    {"etcd_emptied", 5, kEtcd},
+    {"forced_failover", 15, kEtcd | kThreeStores},
+    {"store_away", 25},
+    {"store_stalls", 15},
+    {"catalog_errors", 12},
+    {"catalog_full", 12},
+    {"mid_request", 60},
+    {"repeated_failovers", 30, kPrimary | kThreeStores},
+    {"lost_messages", 12, kNodes},
+    {"late_writes", 12},
+    {"clock_skew", 25, kEtcd},
+    {"distance", 50},
+    {"short_timeouts", 30},
+});
+static_assert(kIngredients.size() == std::to_underlying(Ingredient::short_timeouts) + 1);
+
+bool is_episode(Ingredient ingredient) {
+  return ingredient >= Ingredient::switchover && ingredient <= Ingredient::catalog_full;
+}
+
+void draw_group(Dice& dice, Plan& plan) {
+  constexpr std::array kModes{Mode::async, Mode::semi_sync, Mode::semi_sync, Mode::sync};
+  if (dice.chance(12)) {
+    plan.topology = dice.chance(60) ? Topology::multi_primary : Topology::leaderless;
+  }
+  plan.mode = dice.any_of(kModes);
+  plan.stores = dice.chance(20) ? 2 : 3;
+  plan.has_node_per_store = dice.chance(75);
+}
+
+/// Gives each ingredient its own dice, so that a new ingredient leaves most plans as they are.
+bool is_drawn(const IngredientRow& row, std::uint64_t seed) {
+  for (const char letter : row.name) seed = Dice{seed, static_cast<std::uint64_t>(letter)}.next();
+  return Dice{seed}.chance(row.percent);
+}
+
+void draw_ingredients(Plan& plan) {
+  int offers = plan.stores == 3 ? kThreeStores : kAnyGroup;
+  if (plan.has_primary()) offers |= kPrimary | kChangingMembers;
+  if (plan.has_node_per_store) offers |= kNodes;
+  if (plan.has_node_per_store && plan.topology != Topology::leaderless) offers |= kChangingMembers;
+  for (std::size_t i = 0; i < kIngredients.size(); ++i) {
+    const IngredientRow& row = kIngredients[i];
+    if (is_drawn(row, plan.seed) && (row.needs & ~offers) == 0) {
+      plan.drawn.insert(static_cast<Ingredient>(i));
+    }
+  }
+  constexpr std::array kVersioned{Ingredient::versions, Ingredient::suspension, Ingredient::locks};
+  if (std::ranges::none_of(kVersioned,
+                           [&](Ingredient each) { return plan.drawn.contains(each); })) {
+    plan.drawn.erase(Ingredient::restore);
+  }
+  // Lifecycle rules follow the primary's clock, so the model could not tell when an object expires.
+  if (plan.drawn.contains(Ingredient::lifecycle)) plan.drawn.erase(Ingredient::clock_skew);
+}
+
+/// Schedules two to four faults, if any was drawn. Faults that were drawn but are not scheduled
+/// leave the plan.
+void draw_episodes(Dice& dice, Plan& plan) {
+  std::vector<Ingredient> faults;
+  std::ranges::copy_if(plan.drawn, std::back_inserter(faults), is_episode);
+  std::erase_if(plan.drawn, is_episode);
+  const Duration shortest = plan.drawn.contains(Ingredient::repeated_failovers) ? 12s : 1s;
+  plan.end = Plan::kStart;
+  for (std::size_t left = 2 + dice.below(3); left > 0; --left) {
+    const Duration start = plan.end + dice.between(2s, 5s);
+    plan.end = start + dice.between(shortest, shortest + 14s);
+    if (faults.empty()) continue;
+    plan.episodes.push_back({dice.any_of(faults), start, plan.end});
+    plan.drawn.insert(plan.episodes.back().fault);
+  }
+  plan.end += dice.between(0s, 4s);
+}
+
+}  // namespace
+
+std::string_view name_of(Ingredient ingredient) {
+  return kIngredients[std::to_underlying(ingredient)].name;
+}
+
+std::string to_text(const Ingredients& ingredients) {
+  std::string text;
+  for (const Ingredient each : ingredients)
+    text.append(text.empty() ? "" : ",").append(name_of(each));
+  return text;
+}
+
+std::optional<Ingredients> parse_ingredients(std::string_view text) {
+  Ingredients ingredients;
+  while (!text.empty()) {
+    const auto* const row =
+        std::ranges::find(kIngredients, take_until(text, ','), &IngredientRow::name);
+    if (row == kIngredients.end()) return std::nullopt;
+    ingredients.insert(static_cast<Ingredient>(row - kIngredients.begin()));
+  }
+  return ingredients;
+}
+
+Plan Plan::draw(std::uint64_t seed) {
+  Dice dice{seed};
+  Plan plan{.seed = seed};
+  draw_group(dice, plan);
+  draw_ingredients(plan);
+  draw_episodes(dice, plan);
+  plan.enabled = plan.drawn;
+  return plan;
+}
+
+std::string Plan::shape() const {
+  std::string kind(to_string(topology));
+  if (has_primary()) kind = to_string(mode);
+  if (topology == Topology::multi_primary) kind += fmt::format(" {}", to_string(mode));
+  return fmt::format("{}, {} {}", kind, stores,
+                     has_node_per_store ? "nodes" : "stores on one node");
+}
+
+}  // namespace godwit::swarm

@@ -1,0 +1,103 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/duration.h"
+#include "godwit/types.h"
+
+/// Swarm testing: each seed runs a random subset of the features under a random subset of the
+/// faults. See README.md. Source: Groce et al.: "Swarm Testing", ISSTA 2012.
+namespace godwit::swarm {
+
+/// A feature or a fault, which a run either has or lacks.
+enum class Ingredient : std::uint8_t {
+  // Features that clients and operators use.
+  versions,    ///< a versioned bucket, with reads and deletes by version ID
+  suspension,  ///< versioning is suspended and enabled
+  locks,       ///< a bucket with object lock, retentions and legal holds
+  tags,
+  lifecycle,  ///< a rule expires the keys below a prefix
+  multipart,
+  conditions,  ///< If-Match and If-None-Match
+  listings,    ///< versions are listed during the faults, and not only at the end
+  buckets,     ///< buckets are created and deleted
+  policies,
+  access_keys,
+  restore,  ///< an older version is written again, by CopyObject or `godwit restore`
+  keep_versions,
+  joining,
+  leaving,
+  // Faults that last for an episode.
+  switchover,
+  stop,
+  kill,
+  power_loss,
+  blackout,  ///< all nodes lose power together
+  freeze,
+  cut_off,  ///< a node reaches neither the other nodes nor etcd
+  cut_from_nodes,
+  cut_from_etcd,
+  etcd_away,
+  etcd_emptied,
+  forced_failover,  ///< the primary is cut off, and an operator replaces the primary
+  store_away,
+  store_stalls,
+  catalog_errors,  ///< commits of a node's catalogs fail with I/O errors
+  catalog_full,
+  // Conditions that last for the whole run.
+  mid_request,         ///< a fault begins just after the victim's store has changed
+  repeated_failovers,  ///< the successor is replaced too, before the former primary returns
+  lost_messages,
+  late_writes,
+  clock_skew,
+  distance,        ///< nodes are 100 ms apart
+  short_timeouts,  ///< see `Cluster::short_timeouts`
+};
+using Ingredients = std::set<Ingredient>;
+
+[[nodiscard]] std::string_view name_of(Ingredient ingredient);
+/// Returns the names, separated by commas.
+[[nodiscard]] std::string to_text(const Ingredients& ingredients);
+/// Parses the result of `to_text`. Returns nullopt if a name is unknown.
+[[nodiscard]] std::optional<Ingredients> parse_ingredients(std::string_view text);
+
+/// One fault. Times count from the start of the run.
+struct Episode {
+  Ingredient fault = Ingredient::kill;
+  Duration start{};
+  Duration end{};
+};
+
+/// Everything that determines a run.
+struct Plan {
+  /// The time at which the clients start. The group and its buckets are set up earlier.
+  static constexpr Duration kStart = std::chrono::seconds(10);
+
+  std::uint64_t seed = 0;
+  /// Changes latencies and other timing, but neither the requests nor the faults.
+  std::uint64_t timing = 0;
+  Topology topology = Topology::primary_replica;
+  Mode mode = Mode::semi_sync;
+  std::size_t stores = 3;
+  bool has_node_per_store = true;
+  Ingredients drawn;
+  /// A subset of `drawn`. The run skips the requests and faults of the other drawn ingredients.
+  Ingredients enabled;
+  std::vector<Episode> episodes;
+  Duration end{};  ///< when the clients stop
+
+  /// Returns the plan of a seed, with all drawn ingredients enabled.
+  [[nodiscard]] static Plan draw(std::uint64_t seed);
+
+  [[nodiscard]] bool has(Ingredient ingredient) const { return enabled.contains(ingredient); }
+  [[nodiscard]] bool has_primary() const { return topology == Topology::primary_replica; }
+  /// Describes the group, for example as "semi_sync, 3 nodes".
+  [[nodiscard]] std::string shape() const;
+};
+
+}  // namespace godwit::swarm

@@ -1,0 +1,201 @@
+#include "sim/swarm/run.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "replica/stamp.h"
+#include "sim/region.h"
+#include "sim/swarm/nemesis.h"
+#include "sim/swarm/workload.h"
+
+namespace godwit::swarm {
+namespace {
+
+using namespace std::chrono_literals;
+using sim::Cluster;
+
+/// The length of a day for lifecycle rules.
+constexpr Duration kShortDay = 4s;
+
+Cluster::Options options_of(const Plan& plan, Story& story) {
+  Cluster::Options options{
+      .topology = plan.topology, .nodes = plan.has_node_per_store, .mode = plan.mode};
+  options.stores.resize(plan.stores);
+  options.log = [&story](const std::string& node) -> LogSink& { return story.log_of(node); };
+  options.s3 = {.new_buckets_in = Cluster::kGroup,
+                .keys_in = Cluster::kGroup,
+                .cluster_secret = "the secret of the simulated cluster"};
+  if (!plan.has(Ingredient::short_timeouts)) options.timeouts = Cluster::default_timeouts();
+  if (plan.has(Ingredient::joining)) options.spares = {MemberChange::kJoiningStore};
+  if (plan.has(Ingredient::keep_versions)) options.keep_versions = 24h;
+  if (plan.has(Ingredient::distance)) options.round_trip = 100ms;
+  if (plan.has(Ingredient::clock_skew)) options.clock_skew = 20s;
+  if (plan.has(Ingredient::lifecycle))
+    options.environment = {{"GODWIT_TEST_LIFECYCLE_DAY", format_duration(kShortDay)}};
+  return options;
+}
+
+/// Returns the first problem in a node's status, or "" if all is well.
+std::string problem_in(const GroupStatus& status, const std::string& primary) {
+  if (status.topology == Topology::primary_replica) {
+    if (status.primary != primary) return "another primary";
+    if (status.primary_health != Health::healthy)
+      return "an unhealthy primary: " + status.primary_error;
+  }
+  for (const TargetStatus& target : status.targets) {
+    if (target.health != Health::healthy)
+      return fmt::format("an unhealthy target: {} {}", target.name, target.last_error);
+    if (!target.caught_up) {
+      return fmt::format(
+          "a target that lags: {} has {} tasks, {} dead letters and {} writes in doubt. {}",
+          target.name, target.tasks, target.dead_letters, target.in_doubt, target.last_error);
+    }
+  }
+  if (status.in_doubt > 0) return "writes in doubt";
+  if (status.background_failures.empty()) return "";
+  const BackgroundFailure& failure = status.background_failures.front();
+  return fmt::format("failing work: cannot {}: {}", failure.work, failure.error);
+}
+
+/// Returns true for the keys that every store must hold. Each store has its own marker, safety
+/// copies, conflict archive and staged parts.
+bool is_replicated(const std::string& key) {
+  return !key.starts_with(catalog::kInternalKeys) || key.starts_with(catalog::kSystemKeys) ||
+         key.starts_with(catalog::kVersionKeys);
+}
+
+class Run {
+ public:
+  Run(const Plan& plan, Detail detail) : plan_(plan), story_(world_, detail) {}
+
+  Report run() {
+    if (!world_.run(play())) violate("the run never ends");
+    Expectations expectations{.first_fault = nemesis_.first_fault(), .lifecycle_day = kShortDay};
+    if (plan_.mode == Mode::async && cluster_.has_failed_over())
+      expectations.promise = Promise::eventually_linearizable;
+    if (!plan_.has_primary()) expectations.promise = Promise::last_write_wins;
+    std::ranges::move(judge(client_.history(), expectations), std::back_inserter(violations_));
+    for (const Operation& operation : client_.history()) {
+      const std::string result = operation.is_ok() ? "ok" : operation.response.error;
+      world_.mark(fmt::format("{}: {}", name_of(operation.request.verb),
+                              operation.is_decided() ? result : "failed"));
+    }
+    return {std::move(violations_), story_.text(), world_.trace(), world_.marks()};
+  }
+
+ private:
+  void violate(std::string rule, std::string details = {}) {
+    violations_.push_back({std::move(rule), std::move(details)});
+  }
+  asio::awaitable<void> sleep(Duration duration) { (co_await context_.sleep(duration)).value(); }
+
+  asio::awaitable<void> play() {
+    co_await cluster_.open();
+    co_await until_all_is_well();
+    co_await workload_.set_up();
+    if (!std::ranges::all_of(client_.history(), &Operation::is_ok) ||
+        world_.mono_now() > MonoTime(Plan::kStart)) {
+      violate("a new group is not ready in time");
+    }
+    TaskGroup actors(world_.executor());
+    actors.spawn(workload_.run());
+    actors.spawn(nemesis_.run());
+    co_await actors.join();
+    if (!co_await nemesis_.finish_member_change())
+      violate("the change of the members never completes");
+    co_await check_final_state();
+    co_await cluster_.close();
+  }
+
+  asio::awaitable<void> check_final_state() {
+    if (!co_await until_all_is_well()) co_return;
+    co_await workload_.stop_expiry();
+    co_await sleep(Expectations::kMaxCacheAge);
+    if (!co_await until_all_is_well()) co_return;
+    story_.add("all is well");
+    if (std::string difference = co_await find_difference(); !difference.empty()) {
+      // A node learns of another node's writes only after a delay.
+      co_await sleep(2s);
+      difference = co_await find_difference();
+      if (!difference.empty()) violate("all is well, but the stores differ", difference);
+    }
+    client_.begin_final_reads();
+    co_await workload_.read_everything();
+    co_await workload_.write_everywhere();
+    const auto failed = std::ranges::find_if(client_.history(), [](const Operation& operation) {
+      return operation.is_final && !operation.is_decided();
+    });
+    if (failed != client_.history().end())
+      violate("all is well, but a request fails", failed->to_string());
+  }
+
+  /// Waits until no node's status has a problem. Returns false after five minutes.
+  asio::awaitable<bool> until_all_is_well() {
+    std::string problem;
+    std::string reporter;
+    for (int seconds = 0; seconds < 300; ++seconds) {
+      co_await sleep(1s);
+      problem.clear();
+      for (const Cluster::Node& node : cluster_.nodes()) {
+        if (!node.is_up || !problem.empty()) continue;
+        problem = problem_in(node.replicas().status(), cluster_.primary());
+        reporter = node.name;
+      }
+      if (problem.empty()) co_return true;
+    }
+    violate("status keeps reporting " + problem.substr(0, problem.find(':')),
+            fmt::format("node {} reports {}", reporter, problem));
+    co_return false;
+  }
+
+  /// Returns the MD5 of an object, and the label that holds its version ID and its original lock.
+  asio::awaitable<std::string> fingerprint(Store& store, const std::string& key) {
+    const std::string digest = co_await sim::digest_at(context_, store, key);
+    Result<ObjectInfo> info = co_await store.head(context_, key);
+    co_return info ? digest + " " + info->metadata.user[replica::kLabelMetadata] : digest;
+  }
+
+  /// Reads the stores directly, and describes a key on which they differ. Returns "" if none does.
+  asio::awaitable<std::string> find_difference() {
+    const Cluster::Names members = cluster_.nodes().front().config;
+    std::map<std::string, std::map<std::string, std::string>> digests;  // by key and store
+    for (const std::string& name : members) {
+      Store& store = cluster_.store(name);
+      const auto listing = store.list({.page_size = 1'000'000});
+      const std::vector<ListEntry> entries = (co_await listing->next(context_)).value();
+      for (const ListEntry& entry : entries) {
+        if (is_replicated(entry.key))
+          digests[entry.key][name] = co_await fingerprint(store, entry.key);
+      }
+    }
+    for (auto& [key, by_store] : digests) {
+      const std::string any = by_store.begin()->second;
+      if (std::ranges::all_of(members,
+                              [&](const std::string& name) { return by_store[name] == any; }))
+        continue;
+      std::string text = key;
+      for (const auto& [name, digest] : by_store)
+        text += fmt::format("; {} has {}", name, digest.empty() ? "nothing" : digest);
+      co_return text;
+    }
+    co_return "";
+  }
+
+  const Plan& plan_;
+  SimWorld world_{Dice{plan_.seed, plan_.timing, 0, 0}.next()};
+  const Context context_{world_};
+  Story story_;
+  Cluster cluster_{world_, options_of(plan_, story_)};
+  Client client_{world_, cluster_, story_};
+  Workload workload_{world_, plan_, cluster_, client_};
+  Nemesis nemesis_{world_, plan_, cluster_, story_};
+  std::vector<Violation> violations_;
+};
+
+}  // namespace
+
+Report run(const Plan& plan, Detail detail) { return Run(plan, detail).run(); }
+
+}  // namespace godwit::swarm

@@ -1,0 +1,30 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "sim/swarm/judge.h"
+#include "sim/swarm/plan.h"
+#include "sim/swarm/story.h"
+
+namespace godwit::swarm {
+
+struct Report {
+  std::vector<Violation> violations = {};
+  std::string story = {};   ///< see `Story::text`
+  std::uint64_t trace = 0;  ///< a hash of all events, which is equal for equal plans
+  /// How often each rare path was taken, and how often each kind of request succeeded.
+  std::map<std::string, std::uint64_t> coverage_marks = {};
+};
+
+/// Runs the clients and faults of a plan, ends the faults, and checks that:
+///
+/// 1. within five minutes, every node reports a healthy group whose targets have caught up;
+/// 2. that status is true: all stores hold the same objects, versions and system records;
+/// 3. every node serves reads and writes;
+/// 4. the reference model explains all responses, including those of the final reads (judge.h).
+[[nodiscard]] Report run(const Plan& plan, Detail detail);
+
+}  // namespace godwit::swarm
