@@ -33,15 +33,13 @@ jobs:
     runs-on: ${{ matrix.runner }}
     container:
       image: debian:12
-      options: --init
+      options: --init --privileged # scripts/release installs its files in namespaces.
     timeout-minutes: 180
     steps:
-      - run: apt-get update -qq && apt-get install -y -qq git ca-certificates dpkg-dev file
+      - run: apt-get update -qq && apt-get install -y -qq git ca-certificates
       - uses: actions/checkout@v4
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          micromamba-binary-path: /usr/local/bin/micromamba
-          init-shell: none
+      # A release uses no compiler cache, so that no earlier run can affect its files.
+      - uses: ./.github/actions/setup
       - run: scripts/test
       - run: scripts/release
       - run: mv build/release-files/{COMPONENTS,godwit-components-${{ matrix.arch }}.txt}

@@ -1,4 +1,4 @@
-"""Checks the image's settings, the compose file, the Helm chart and the release workflow.
+"""Checks the image's settings, the compose file, the Helm chart and the workflows.
 
 The real tools render the files, and support/containers.py runs the rendered commands. No test
 builds the image or uses a container engine.
@@ -292,5 +292,6 @@ def test_kubernetes_accepts_the_chart_and_an_upgrade_keeps_the_secrets(helm, kub
         kubernetes.request("/api/v1/namespaces/prod/pods?fieldValidation=Strict", pod)
 
 
-def test_the_release_workflow_passes_lint(tool):
-    run(tool("actionlint"), ROOT / ".github/workflows/release.yml")
+def test_the_workflows_pass_lint(tool):
+    # Without arguments, actionlint checks every workflow and the inputs of the local actions.
+    run(tool("actionlint"), cwd=ROOT)

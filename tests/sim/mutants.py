@@ -8,8 +8,8 @@ All mutants are compiled into one build, and an environment variable enables one
 catalog model's histories and the simulation then run until a check fails, for at most $LIMIT
 seconds (600) per mutant.
 
-The build uses a clone of the last commit, which is kept in build/mutants. CI does not run the
-mutants.
+The build uses a clone of the last commit, which is kept in build/mutants. The nightly workflow runs
+the mutants.
 """
 import itertools
 import os

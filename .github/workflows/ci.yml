@@ -1,0 +1,39 @@
+# Runs .ci/run for every push to a branch and for every pull request.
+name: ci
+
+on:
+  push:
+    branches: ["**"]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    container:
+      image: debian:12
+      # The tests create namespaces and mounts, and Chromium needs shared memory.
+      options: --init --privileged --shm-size 2g
+    timeout-minutes: 300 # A run with an empty compiler cache builds every preset.
+    steps:
+      - run: apt-get update -qq && apt-get install -y -qq git ca-certificates
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/setup
+        with:
+          cache: ci
+      - run: .ci/run
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: test-results
+          path: build/test-results
