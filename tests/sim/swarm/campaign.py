@@ -33,7 +33,8 @@ FIRST_SEEDS = range(1, 1001)
 CRASH, HANG = "the process crashes", "the process hangs"
 NEVER_EXPECTED = {CRASH, HANG, "the history is too complex to check"}
 TIMEOUT_SECONDS = 600
-TIMINGS_PER_STEP = 4  # Leaving out an ingredient shifts all latencies, which can hide a race.
+# Leaving out an ingredient shifts all latencies, which can hide a race, so try several timings.
+TIMINGS, TIMINGS_FOR_EXAMPLES = 16, 4
 MAX_SHRUNK_RULES = 5
 HEADER = """\
 # The fixed seeds that fail today, under the rule that they break. A fix deletes lines of this file.
@@ -102,11 +103,11 @@ class Simulator:
                     print(f"{len(results)} of {len(items)}", end="\r\033[K" if len(results) == len(items) else "\r", file=sys.stderr)
         return results
 
-    def shrink(self, run, rule):
+    def shrink(self, run, rule, timings=TIMINGS):
         """Leaves out each ingredient in turn, and returns the smallest run that still breaks `rule`."""
         for ingredient in reversed(run.ingredients if rule != HANG else ()):
             fewer = [each for each in run.ingredients if each != ingredient]
-            attempts = (self.run(run.seed, fewer, timing) for timing in range(TIMINGS_PER_STEP))
+            attempts = (self.run(run.seed, fewer, timing) for timing in range(timings))
             run = next((attempt for attempt in attempts if rule in attempt.rules), run)
         return run
 
@@ -151,7 +152,7 @@ def update_expected(simulator, runs):
     """Rewrites the file. Keeps the comments, and gives each rule a freshly shrunk example."""
     _, comments = read_expected()
     failures = {rule: failed for rule, failed in by_rule(runs).items() if rule not in NEVER_EXPECTED}
-    examples = simulator.map(lambda rule: simulator.shrink(failures[rule][0], rule), list(failures))
+    examples = simulator.map(lambda rule: simulator.shrink(failures[rule][0], rule, TIMINGS_FOR_EXAMPLES), list(failures))
     text = HEADER
     for (rule, failed), example in zip(failures.items(), examples):
         comment = re.sub(r"^# Example, .*\n", "", comments.get(rule, ""), flags=re.MULTILINE)
