@@ -8,6 +8,16 @@ set(GODWIT_LAYERS
   store_coding clock crdt catalog coordination transfer
   replica group primary repair peers objects gateway node library postgres patroni config daemon cli)
 
+# The tests that start no thread. `scripts/test races` builds the target threaded_tests, and runs
+# every test that lacks the label no_tsan (tests/README.md).
+set(GODWIT_SINGLE_THREADED_TESTS
+  base_test store_layers_test store_escaping_test clock_test crdt_test catalog_test
+  coordination_test group_test primary_test repair_test peers_test objects_test gateway_test
+  postgres_test config_test)
+if(GODWIT_TESTS)
+  add_custom_target(threaded_tests)
+endif()
+
 # godwit_add_library(NAME SOURCES file... DEPS layer... [LINK library...]
 #                    [TESTS file... [TEST_DEPS layer...]])
 # Defines the library godwit_NAME and, with TESTS, the unit test NAME_test.
@@ -57,7 +67,16 @@ endfunction()
 
 # godwit_add_test(NAME SOURCES file... [DEPS layer...] [LINK library...])
 # Defines a GoogleTest program that needs no server, and registers the program with CTest.
+# The thread sanitizer runs the program, unless NAME is in GODWIT_SINGLE_THREADED_TESTS or the
+# folder has the label no_tsan. In those cases, the program aborts if it starts a thread.
 function(godwit_add_test name)
   godwit_add_gtest(${name} ${ARGN})
   add_test(NAME ${name} COMMAND ${name})
+  get_directory_property(labels LABELS)
+  if(name IN_LIST GODWIT_SINGLE_THREADED_TESTS OR "no_tsan" IN_LIST labels)
+    set_tests_properties(${name} PROPERTIES LABELS no_tsan)
+    target_link_libraries(${name} PRIVATE godwit_no_threads)
+  else()
+    add_dependencies(threaded_tests ${name})
+  endif()
 endfunction()

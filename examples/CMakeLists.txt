@@ -1,4 +1,5 @@
 # Example programs. Each uses only the public headers in include/godwit, and also runs as a test.
+set_directory_properties(PROPERTIES LABELS no_tsan)  # library_test covers the same threads.
 foreach(example first_store quick_start failover lost_region conflicts older_versions callbacks backups)
   add_executable(example_${example} ${example}.cc)
   target_link_libraries(example_${example} PRIVATE godwit::godwit)

@@ -1,3 +1,4 @@
+set_directory_properties(PROPERTIES LABELS no_tsan)  # The fuzz targets have one thread.
 add_custom_target(fuzz_targets)
 if(NOT GODWIT_FUZZ)
   add_library(godwit_run_corpus STATIC run_corpus.cc)

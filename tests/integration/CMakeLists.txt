@@ -16,6 +16,7 @@ godwit_add_test(directories_test SOURCES directories_test.cc disks_test.cc
 
 godwit_add_program(rocksdb_kill SOURCES rocksdb_kill.cc DEPS store_rocksdb)
 add_test(NAME rocksdb_kill COMMAND rocksdb_kill)
+add_dependencies(threaded_tests conformance_test rocksdb_kill)
 
 # These programs need servers. test_servers.py starts the servers and runs the programs.
 godwit_add_gtest(coordinators_test SOURCES coordinators_test.cc DEPS coordination)

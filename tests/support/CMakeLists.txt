@@ -8,6 +8,9 @@ target_link_libraries(relay PRIVATE godwit_relay)
 # Depends on `base` only for the precompiled header, which all tests share.
 godwit_add_test(relay_test SOURCES relay_test.cc DEPS base LINK godwit_relay)
 
+# Aborts a single-threaded test that starts a thread. A linker could omit a static library.
+add_library(godwit_no_threads OBJECT no_threads.cc)
+
 # The S3 client without sockets, shared by the gateway's unit tests and the simulator.
 add_library(godwit_gateway_client STATIC gateway_client.cc)
 target_include_directories(godwit_gateway_client PUBLIC ${CMAKE_SOURCE_DIR}/tests)
