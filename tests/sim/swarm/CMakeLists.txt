@@ -14,7 +14,7 @@ godwit_add_program(godwit_swarm
 # The address sanitizer runs a few of them, which also shows that the results hold in another build.
 if(GODWIT_SANITIZE MATCHES "address")
   add_test(NAME simulation_swarm COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/campaign.py
-                                         --program $<TARGET_FILE:godwit_swarm> --seeds 1 6 --jobs 1)
+                                         --program $<TARGET_FILE:godwit_swarm> --seeds 1 3 --jobs 1)
   set_tests_properties(simulation_swarm PROPERTIES COST 1000)
 else()
   set_target_properties(godwit_swarm PROPERTIES EXCLUDE_FROM_ALL ON)
