@@ -8,7 +8,7 @@ import pytest
 
 from support import postgres
 from support.ceph import Ceph
-from support.daemon import Cli, Daemon, has_sanitizer_report
+from support.daemon import Cli, Daemon, sanitizer_report_in
 from support.databases import postgres_url, redis_url
 from support.etcd import Etcd, EtcdUnavailable
 from support.ports import release_ports
@@ -79,7 +79,8 @@ def pytest_runtest_makereport(item):
         item.stash[FAILED] = True
         for daemon in item.stash.get(DAEMONS, []):
             for name, log in daemon.logs().items():
-                report.sections.append((name, log[-MAX_LOG_CHARACTERS:]))
+                excerpt = sanitizer_report_in(log)[:MAX_LOG_CHARACTERS] or log[-MAX_LOG_CHARACTERS:]
+                report.sections.append((name, excerpt))
 
 
 @pytest.fixture(autouse=True)
@@ -141,7 +142,7 @@ def make_daemon(build, tmp_path, request):
         each.kill()
     for each in daemons:
         for name, log in each.logs().items():
-            if has_sanitizer_report(log):
+            if sanitizer_report_in(log):
                 request.node.stash[FAILED] = True
                 pytest.fail(f"sanitizer report in {name}", pytrace=False)
 

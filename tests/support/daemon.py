@@ -38,6 +38,7 @@ SLOW_PRIMARY_TOLERANCE = 'failover_check_timeout = "10s"\n'
 NO_SPURIOUS_FAILOVER = "enable_failover = false\n" + SLOW_PRIMARY_TOLERANCE
 
 _SANITIZER_REPORT = re.compile(r"(ERROR|WARNING|SUMMARY): \w+Sanitizer|:\d+:\d+: runtime error: ")
+_TEMPLATE_FRAME = re.compile(r"^ +#\d+ .*/include/(boost|c\+\+)/.*\n", re.MULTILINE)
 
 
 def is_started(status, body):
@@ -48,8 +49,13 @@ def is_started(status, body):
     return bool(states) and states <= {"no_primary", "no_quorum"}
 
 
-def has_sanitizer_report(text):
-    return _SANITIZER_REPORT.search(text) is not None
+def sanitizer_report_in(text):
+    """Returns the first sanitizer report and all later text, without the frames of templates.
+
+    Returns an empty string if `text` has no report.
+    """
+    start = _SANITIZER_REPORT.search(text)
+    return _TEMPLATE_FRAME.sub("", text[start.start():]) if start else ""
 
 
 def write_private(path, text):
@@ -114,7 +120,7 @@ class Cli:
                               check=False, **{**defaults, **options})
         codes = expect if isinstance(expect, tuple) else (expect,)
         summary = f"godwit {arguments} exited with {done.returncode}\n{done.stdout}\n{done.stderr}"
-        if has_sanitizer_report(str(done.stderr)):
+        if sanitizer_report_in(str(done.stderr)):
             raise RuntimeError(summary)  # Not an AssertionError, which eventually() would retry.
         assert expect is None or done.returncode in codes, summary
         return done
