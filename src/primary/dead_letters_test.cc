@@ -1,4 +1,5 @@
 // Tests switchovers and failovers to a store that rejects an object.
+#include "group/follower.h"
 #include "store/file/file_store.h"
 #include "support/primary_fixture.h"
 
@@ -40,6 +41,17 @@ TEST_F(RejectingTarget, a_plan_counts_the_object_that_the_new_primary_lacks) {
 TEST_F(RejectingTarget, a_switchover_fails_instead_of_losing_the_object) {
   EXPECT_FALSE(move({.kind = MoveKind::switchover, .to = "nyc3"}));
   EXPECT_EQ(get("logs//today"), "1");
+}
+
+TEST_F(RejectingTarget, a_dead_letter_is_forgotten_with_its_queue_while_a_retry_is_pending) {
+  ReplicaSet& replicas = stores().replicas();
+  Member& target = *replicas.find("nyc3").value();
+  Follower& follower = replicas.follower(target, *replicas.find("sgp1").value()->replica);
+  ASSERT_THAT(target.dead_letters, ElementsAre("logs//today"));
+  // A delete from the feed does the same, but its retry takes no simulated time.
+  const_cast<ReplicationQueue&>(follower.queue()).retry("logs//today");
+  follower.set_retired(true);
+  EXPECT_THAT(target.dead_letters, IsEmpty());
 }
 
 }  // namespace
