@@ -174,6 +174,53 @@ TEST_F(CommittedReads, sync_waits_for_a_former_primary_only_after_it_has_rejoine
   EXPECT_FALSE(put("k", "4"));
 }
 
+/// Only sgp1 and nyc3 take part. After a failover, nyc3 alone holds the acknowledged write "2".
+class TwoSyncStores : public CommittedReads {
+ protected:
+  void SetUp() override {
+    mode_ = Mode::sync;
+    options_.failover.cooldown = 1s;
+    settling_ = 10s;
+    open();
+    set_paused("fra1", true);
+    ASSERT_TRUE(put("bad", "1"));
+    only_fails("sgp1");
+    wait(5s);
+    ASSERT_EQ(group_->primary(), "nyc3");
+    ASSERT_TRUE(put("bad", "2"));
+  }
+  void expect_no_failover() {
+    wait(20s);
+    EXPECT_EQ(get("bad"), "unavailable");
+    ASSERT_TRUE(group_->status().failover_hold);
+    EXPECT_THAT(group_->status().failover_hold->why, HasSubstr("sgp1 has not caught up"));
+  }
+};
+
+TEST_F(TwoSyncStores, a_former_primary_that_returns_too_late_is_not_promoted) {
+  only_fails("nyc3");
+  expect_no_failover();
+  EXPECT_TRUE(move({.kind = MoveKind::failover})) << "an operator may accept the loss";
+}
+
+TEST_F(TwoSyncStores, a_former_primary_is_required_before_it_can_be_promoted) {
+  reject_copies({"sgp1"});
+  wait(15s);
+  ASSERT_TRUE(put("k", "1"));
+  EXPECT_EQ(held("sgp1", "k"), "1");
+  outages_["nyc3"] = Outage::refuses;
+  expect_no_failover();
+}
+
+TEST_F(TwoSyncStores, a_former_primary_that_has_caught_up_is_promoted) {
+  only_fails("");
+  wait(15s);
+  only_fails("nyc3");
+  wait(20s);
+  EXPECT_EQ(group_->primary(), "sgp1");
+  EXPECT_EQ(get("bad"), "2");
+}
+
 TEST_F(CommittedReads, a_returning_primary_does_not_replace_a_version_that_was_read) {
   open_in(Mode::semi_sync);
   const Version other = put("other", "1").value().version;

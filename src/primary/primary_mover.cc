@@ -211,6 +211,9 @@ std::string PrimaryMover::objection_to(const replica::Peer& target, const MoveOp
   if (!node.can_use_coordinator) return "cannot use etcd";
   if (node.is_stopping) return "is stopping";
   if (!options.automatic) return "";
+  // A former primary cannot know how many writes its successor has acknowledged without it.
+  if (role_.state().fenced.contains(target.name()))
+    return "has not caught up since it was replaced";
   const bool is_complete = target.self().id != 0 && !group::sync_progress_of(replicas_, target);
   if (!is_complete) return "is still syncing";
   const auto is_out_of_space = [](const group::Follower* follower) {

@@ -4,6 +4,8 @@
 #include <tuple>
 #include <utility>
 
+#include "group/commit_tracker.h"
+
 namespace godwit::primary {
 namespace {
 
@@ -186,8 +188,10 @@ Task<catalog::VersionVector> Takeover::versions_of(const Context& context, const
 asio::awaitable<void> Takeover::run(Context context) {
   while (context.check()) {
     for (std::size_t i = 0; i < sources().size(); ++i) {
-      std::ignore = co_await advance(context, sources_[i]);  // the next round retries
+      // After an error, the next round retries.
+      std::ignore = co_await advance(context, sources_[i]);
       advanced_.notify_all();
+      std::ignore = co_await rejoin(context, sources_[i]);
     }
     const bool is_busy =
         std::ranges::any_of(sources(), [this](const Source& source) { return is_queried(source); });
@@ -195,7 +199,7 @@ asio::awaitable<void> Takeover::run(Context context) {
   }
 }
 
-/// Once the primary has all of the source's changes, marks the source caught up and unfenced.
+/// Once the primary has all of the source's changes, marks the source caught up.
 Task<void> Takeover::advance(const Context& context, Source& source) {
   const std::uint32_t epoch = role_.epoch();
   replica::Peer& peer = *source.peer;
@@ -216,17 +220,41 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
   }
   GODWIT_CO_TRY(const Member* const primary, replicas_.find(role_.primary()));
   if (!replicas_.follower(*primary, peer).has_all_up_to(source.end)) co_return Result<void>();
-  const PrimaryRole::Edit rejoin = [&](GroupState& state) -> Result<void> {
-    if (state.epoch == epoch) state.fenced.erase(peer.name());
-    return {};
-  };
-  if (role_.state().fenced.contains(peer.name())) {
-    // `sync` writes wait for a store that has rejoined, and its catalog can outlive the store.
-    if (!co_await is_working(limited, peer)) co_return Result<void>();
-    GODWIT_CO_CHECK(co_await role_.change(limited, rejoin));
-  }
+  // `sync` writes will wait for a former primary, and its catalog can outlive the store.
+  const bool is_fenced = role_.state().fenced.contains(peer.name());
+  if (is_fenced && !co_await is_working(limited, peer)) co_return Result<void>();
   if (epoch == role_.epoch()) source.is_caught_up = true;
   co_return Result<void>();
+}
+
+/// Takes back a former primary whose changes the primary has. New commits require the store first.
+/// The group state records the store as rejoined only when it has also copied the earlier commits,
+/// because an automatic failover may promote the store from then on.
+Task<void> Takeover::rejoin(const Context& context, Source& source) {
+  const std::uint32_t epoch = role_.epoch();
+  const std::string& name = source.peer->name();
+  const Member* const primary = lease_.locate_primary().local;
+  const bool is_returning = source.is_caught_up && role_.state().fenced.contains(name);
+  if (epoch_ != epoch || primary == nullptr || !is_returning) co_return Result<void>();
+  // Every change of the group state fences the store again, and so restarts these steps.
+  if (replicas_.is_fenced(name)) {
+    replicas_.unfence(name);
+    source.required_since.reset();
+  }
+  const Context limited = context.with_timeout(kSourceTimeout);
+  if (!source.required_since) {
+    GODWIT_CO_TRY(const auto feed,
+                  co_await primary->replica->read_feed(limited, catalog::kEndOfFeed, 1));
+    source.required_since = feed.end;
+  }
+  if (group::applied_position(replicas_, *primary, *source.peer) < *source.required_since) {
+    co_return Result<void>();
+  }
+  const PrimaryRole::Edit record = [&](GroupState& state) -> Result<void> {
+    if (state.epoch == epoch && !replicas_.is_fenced(name)) state.fenced.erase(name);
+    return {};
+  };
+  co_return co_await role_.change(limited, record);
 }
 
 /// Returns true if the store `peer` passed its last health check, and also responds now.

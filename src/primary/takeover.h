@@ -62,6 +62,8 @@ class Takeover {
     catalog::ReplicaId feed = 0;     ///< the store's replica ID when `end` was read; 0: unknown
     catalog::FeedPosition end = 0;
     bool is_caught_up = false;
+    /// For a former primary: the end of the primary's feed when commits began to require the store.
+    std::optional<catalog::FeedPosition> required_since = {};
   };
   [[nodiscard]] std::deque<Source>& sources();
   [[nodiscard]] Task<void> reconcile_if_renewed(const Context& context, const Member& primary,
@@ -74,6 +76,7 @@ class Takeover {
                                                               const Source& source,
                                                               const std::string& key) const;
   [[nodiscard]] Task<void> advance(const Context& context, Source& source);
+  [[nodiscard]] Task<void> rejoin(const Context& context, Source& source);
   [[nodiscard]] asio::awaitable<bool> is_working(const Context& context, const replica::Peer& peer);
 
   World& world_;
