@@ -68,8 +68,6 @@ class ReplicaSet {
   [[nodiscard]] const replica::Roles& roles() const { return roles_; }
   /// Sets the former primaries that have not rejoined. `sync` writes do not wait for these stores.
   void set_fenced(std::set<std::string> stores) { fenced_ = std::move(stores); }
-  /// Makes `sync` writes wait for a former primary again, until the next `set_fenced`.
-  void unfence(const std::string& store) { fenced_.erase(store); }
   [[nodiscard]] bool is_fenced(const std::string& store) const { return fenced_.contains(store); }
   /// Records that no node has served as the primary before, according to the shared coordinator.
   void set_new_group() { is_new_group_ = true; }

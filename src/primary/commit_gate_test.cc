@@ -208,13 +208,26 @@ TEST_F(TwoSyncStores, a_former_primary_is_required_before_it_can_be_promoted) {
   wait(15s);
   ASSERT_TRUE(put("k", "1"));
   EXPECT_EQ(held("sgp1", "k"), "1");
+  ASSERT_FALSE(put("bad", "3")) << "moves the key behind the writes that sgp1 missed";
+  wait(15s);
   outages_["nyc3"] = Outage::refuses;
   expect_no_failover();
 }
 
-TEST_F(TwoSyncStores, a_former_primary_that_has_caught_up_is_promoted) {
+TEST_F(TwoSyncStores, a_former_primary_rejoins_after_it_was_removed_and_added) {
+  ASSERT_TRUE(run(group_->remove_target("sgp1")));
+  ASSERT_TRUE(run(group_->close()));
   only_fails("");
+  names_ = {"nyc3", "fra1"};
+  open();
+  ASSERT_TRUE(run(group_->add_target(context_, store_of("sgp1"), {})));
   wait(15s);
+  EXPECT_TRUE(status("sgp1").caught_up);
+}
+
+TEST_F(TwoSyncStores, a_former_primary_that_is_reported_as_caught_up_is_promoted) {
+  only_fails("");
+  for (int step = 0; step < 1500 && !status("sgp1").caught_up; ++step) wait(10ms);
   only_fails("nyc3");
   wait(20s);
   EXPECT_EQ(group_->primary(), "sgp1");

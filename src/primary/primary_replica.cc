@@ -140,7 +140,9 @@ GroupStatus PrimaryReplica::status() const {
     if (target == status.targets.end()) continue;
     const bool primary_lacks_writes = local != nullptr && !peer->self().is_paused &&
                                       !group_->replicas().follower(*local, *peer).has_all();
-    target->caught_up = target->caught_up && are_contents_known && !primary_lacks_writes;
+    const bool has_rejoined = !role_.state().fenced.contains(peer->name());
+    target->caught_up =
+        target->caught_up && are_contents_known && !primary_lacks_writes && has_rejoined;
   }
   return status;
 }

@@ -4,8 +4,6 @@
 #include <tuple>
 #include <utility>
 
-#include "group/commit_tracker.h"
-
 namespace godwit::primary {
 namespace {
 
@@ -21,15 +19,17 @@ std::deque<Takeover::Source>& Takeover::sources() {
   if (std::exchange(epoch_, role_.epoch()) == role_.epoch()) return sources_;
   fetched_policies_.clear();
   const bool is_primary_remote = lease_.locate_primary().remote != nullptr;
-  for (replica::Peer* const peer : replicas_.peers()) {
-    if (std::ranges::count(sources_, peer, &Source::peer) > 0) continue;
-    sources_.push_back({.peer = peer, .member = replicas_.find(peer->name()).value_or(nullptr)});
-  }
+  for (replica::Peer* const peer : replicas_.peers()) add_source(peer);
   for (Source& source : sources_) {
     const bool is_caught_up = is_primary_remote || source.peer->name() == role_.primary();
     source = {.peer = source.peer, .member = source.member, .is_caught_up = is_caught_up};
   }
   return sources_;
+}
+
+void Takeover::add_source(replica::Peer* peer) {
+  if (std::ranges::count(sources_, peer, &Source::peer) > 0) return;
+  sources_.push_back({.peer = peer, .member = replicas_.find(peer->name()).value_or(nullptr)});
 }
 
 bool Takeover::is_removed(const Source& source) const {
@@ -187,6 +187,11 @@ Task<catalog::VersionVector> Takeover::versions_of(const Context& context, const
 
 asio::awaitable<void> Takeover::run(Context context) {
   while (context.check()) {
+    // A former primary that was removed may have been added again, and must rejoin too.
+    for (replica::Peer* const peer : replicas_.peers()) {
+      const bool is_fenced = role_.state().fenced.contains(peer->name());
+      if (is_fenced && lease_.locate_primary().local != nullptr) add_source(peer);
+    }
     for (std::size_t i = 0; i < sources().size(); ++i) {
       // After an error, the next round retries.
       std::ignore = co_await advance(context, sources_[i]);
@@ -238,22 +243,21 @@ Task<void> Takeover::rejoin(const Context& context, Source& source) {
   if (epoch_ != epoch || primary == nullptr || !is_returning) co_return Result<void>();
   // Every change of the group state fences the store again, and so restarts these steps.
   if (replicas_.is_fenced(name)) {
-    replicas_.unfence(name);
-    source.required_since.reset();
+    std::set<std::string> omitted = role_.state().fenced;
+    std::erase_if(omitted,
+                  [&](const auto& store) { return store == name || !replicas_.is_fenced(store); });
+    replicas_.set_fenced(std::move(omitted));
+    // A feed position would not do, because an overwrite moves its key to the end of the feed.
+    const catalog::ReplicaState& own = primary->replica->self();
+    source.missed = own.clock;
+    if (own.counter > 0) source.missed.raise({.replica = own.id, .counter = own.counter});
   }
-  const Context limited = context.with_timeout(kSourceTimeout);
-  if (!source.required_since) {
-    GODWIT_CO_TRY(const auto feed,
-                  co_await primary->replica->read_feed(limited, catalog::kEndOfFeed, 1));
-    source.required_since = feed.end;
-  }
-  if (group::applied_position(replicas_, *primary, *source.peer) < *source.required_since) {
-    co_return Result<void>();
-  }
+  if (!source.peer->self().clock.covers(source.missed)) co_return Result<void>();
   const PrimaryRole::Edit record = [&](GroupState& state) -> Result<void> {
     if (state.epoch == epoch && !replicas_.is_fenced(name)) state.fenced.erase(name);
     return {};
   };
+  const Context limited = context.with_timeout(kSourceTimeout);
   co_return co_await role_.change(limited, record);
 }
 

@@ -62,10 +62,11 @@ class Takeover {
     catalog::ReplicaId feed = 0;     ///< the store's replica ID when `end` was read; 0: unknown
     catalog::FeedPosition end = 0;
     bool is_caught_up = false;
-    /// For a former primary: the end of the primary's feed when commits began to require the store.
-    std::optional<catalog::FeedPosition> required_since = {};
+    /// For a former primary: the writes that had begun when commits began to require the store.
+    catalog::VersionVector missed = {};
   };
   [[nodiscard]] std::deque<Source>& sources();
+  void add_source(replica::Peer* peer);
   [[nodiscard]] Task<void> reconcile_if_renewed(const Context& context, const Member& primary,
                                                 const Source& source, const std::string& key) const;
   [[nodiscard]] bool is_removed(const Source& source) const;

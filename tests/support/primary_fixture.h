@@ -132,7 +132,7 @@ class PrimaryReplicaTest : public testing::Test {
   }
   Result<std::unique_ptr<Group>> open_stores(const std::string& data_dir) {
     std::vector<ReplicaStore> stores;
-    for (const std::string& name : kStores) stores.push_back(store_of(name));
+    for (const std::string& name : names_) stores.push_back(store_of(name));
     GroupOptions all{.group = "g",
                      .data_dir = data_dir,
                      .topology = Topology::primary_replica,
@@ -265,6 +265,7 @@ class PrimaryReplicaTest : public testing::Test {
   Context context_{world_};
   kv::SimEngine engine_{[this] { return world_.random(); }};
   StoreRegistry registry_;
+  std::vector<std::string> names_ = kStores;  ///< the stores of the next open
   std::map<std::string, Outage> outages_;
   PrimaryReplicaOptions options_;
   std::map<std::string, TargetRole> roles_;
