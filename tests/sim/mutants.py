@@ -15,6 +15,7 @@ import itertools
 import os
 import subprocess
 import sys
+import textwrap
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -358,6 +359,9 @@ def found(name, limit):
 
 
 def main():
+    if sys.argv[1:] in (["-h"], ["--help"]):
+        print(__doc__, textwrap.fill("Mutants: " + ", ".join(NAMES), 100), sep="\n")
+        return
     if sys.argv[1:] == ["--check"]:
         mutate(ROOT)
         print(f"all {len(NAMES)} mutants fit")

@@ -8,6 +8,8 @@ examples:
   scripts/swarm --shrink 17          find the features and faults that seed 17 needs to fail
   scripts/swarm --update             rewrite expected_failures.txt
 
+To replay one seed, run build/release/tests/sim/swarm/godwit_swarm --seed N.
+
 A fixed seed must break exactly the rules under which expected_failures.txt lists it. Any other seed
 may break the rules that the file names, but no further rule.
 
@@ -41,6 +43,7 @@ HEADER = """\
 # Any change of godwit's timing moves some seeds: run `scripts/swarm --update`, and review the diff.
 # A new rule, or many more seeds under one rule, means a new defect.
 # The fixed seeds are 1 to 1000, and any other seed that is listed here.
+# To replay an example, pass its options to build/release/tests/sim/swarm/godwit_swarm.
 """
 
 
@@ -143,6 +146,9 @@ def by_rule(runs):
 
 def print_shrunk(simulator, failures):
     """Shrinks and prints a run for each pair of a rule and a run."""
+    for rule, run in failures:
+        print(f"shrinking the {len(run.ingredients)} ingredients of seed {run.seed}, "
+              f"which can take minutes: {rule}", flush=True)
     for (rule, _), run in zip(failures, simulator.map(lambda pair: simulator.shrink(pair[1], pair[0]), failures)):
         print(f"\n== {rule}\ngroup: {run.group}\nneeds: {', '.join(run.ingredients) or 'nothing'}{run.evidence(rule)}"
               f"replay: {shlex.join([simulator.program, *run.arguments])}")
@@ -173,7 +179,7 @@ def check(simulator, runs):
         new += [(rule, run) for run in unexpected[:1]]
     for rule, seeds in expected.items():
         if passing := sorted(run.seed for run in runs if run.seed in seeds & exact and rule not in run.rules):
-            print(f"listed, but no longer failing: {rule}", *passing)
+            print(f"listed, but no longer failing: {rule}:", *passing)
             wrong.update(passing)
     print_shrunk(simulator, sorted(new, key=lambda pair: pair[0] in expected)[:MAX_SHRUNK_RULES])
     if wrong & exact:
@@ -194,7 +200,7 @@ def check_simulator(simulator, runs):
 
 def parse_arguments():
     summary, _, examples = __doc__.partition("\n\n")
-    parser = argparse.ArgumentParser("scripts/swarm", description=summary, epilog=examples,
+    parser = argparse.ArgumentParser("scripts/swarm", description=summary, epilog=examples, allow_abbrev=False,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     action = parser.add_mutually_exclusive_group()
     action.add_argument("--seeds", nargs=2, type=int, metavar=("FIRST", "LAST"), help="run these seeds")

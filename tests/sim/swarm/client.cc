@@ -88,7 +88,11 @@ S3Request encode_bucket_request(const Request& request) {
   constexpr const char* kRule =
       "<LifecycleConfiguration><Rule><Filter><Prefix>{}</Prefix></Filter><Status>Enabled</Status>"
       "<Expiration><Days>1</Days></Expiration><NoncurrentVersionExpiration><NoncurrentDays>1"
-      "</NoncurrentDays></NoncurrentVersionExpiration></Rule></LifecycleConfiguration>";
+      "</NoncurrentDays></NoncurrentVersionExpiration></Rule>"
+      // No object is this large, so the second rule visits every key, and must expire none.
+      "<Rule><Filter><ObjectSizeGreaterThan>1000000000</ObjectSizeGreaterThan></Filter>"
+      "<Status>Enabled</Status><Expiration><Days>1</Days></Expiration></Rule>"
+      "</LifecycleConfiguration>";
   const std::string path = "/" + request.bucket;
   const std::string& value = request.value;
   switch (request.verb) {

@@ -1,7 +1,7 @@
 // Runs one plan of the swarm simulation. campaign.py runs many, and shrinks those that fail.
 #include <fmt/format.h>
 
-#include <optional>
+#include <algorithm>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -11,6 +11,7 @@
 
 namespace {
 
+using godwit::Result;
 using godwit::swarm::Detail;
 using godwit::swarm::Plan;
 using godwit::swarm::Report;
@@ -19,28 +20,31 @@ constexpr const char* kUsage =
     "usage: godwit_swarm --seed N [--timing N] [--only NAMES] [--without NAMES] [--verbose]\n"
     "Runs the plan of one seed, and prints each violation with its evidence.\n"
     "  --timing   varies the latencies, but neither the requests nor the faults\n"
-    "  --only     leaves out all other features and faults; NAMES are separated by commas\n"
-    "  --without  leaves out these features and faults\n"
+    "  --only     keeps only these of the seed's features and faults, and adds none\n"
+    "  --without  leaves out these features and faults; NAMES are separated by commas\n"
     "  --verbose  also prints every response and the logs of the nodes\n"
     "Exits with 0 if all checks pass, 1 after a violation, and 2 for a usage error.\n";
 
-std::optional<Plan> parse_arguments(std::span<const std::string_view> words) {
-  if (words.size() < 2 || words.size() % 2 != 0 || words[0] != "--seed") return std::nullopt;
+Result<Plan> parse_arguments(std::span<const std::string_view> words) {
+  const auto reject = [](std::string message) {
+    return godwit::fail(godwit::Code::invalid_argument, std::move(message));
+  };
+  if (words.empty() || words[0] != "--seed") return reject("the first option must be --seed");
   Plan plan;
   for (; !words.empty(); words = words.subspan(2)) {
     const std::string_view option = words[0];
-    const auto number = godwit::parse_integer<std::uint64_t>(words[1]);
-    const auto ingredients = godwit::swarm::parse_ingredients(words[1]);
-    if (option == "--seed" && number) {
-      plan = Plan::draw(*number);
-    } else if (option == "--timing" && number) {
-      plan.timing = *number;
-    } else if (option == "--only" && ingredients) {
-      std::erase_if(plan.enabled, [&](auto each) { return !ingredients->contains(each); });
-    } else if (option == "--without" && ingredients) {
-      std::erase_if(plan.enabled, [&](auto each) { return ingredients->contains(each); });
+    if (words.size() == 1) return reject(fmt::format("{} needs a value", option));
+    if (option == "--seed" || option == "--timing") {
+      const auto number = godwit::parse_integer<std::uint64_t>(words[1]);
+      if (!number) return reject(fmt::format("{} needs a number, not '{}'", option, words[1]));
+      if (option == "--seed") plan = Plan::draw(*number);
+      if (option == "--timing") plan.timing = *number;
+    } else if (option == "--only" || option == "--without") {
+      GODWIT_TRY(const auto named, godwit::swarm::parse_ingredients(words[1]));
+      const bool drops_named = option == "--without";
+      std::erase_if(plan.enabled, [&](auto each) { return named.contains(each) == drops_named; });
     } else {
-      return std::nullopt;
+      return reject(fmt::format("unknown option '{}'", option));
     }
   }
   return plan;
@@ -51,9 +55,13 @@ std::optional<Plan> parse_arguments(std::span<const std::string_view> words) {
 int main(int argc, char** argv) {
   std::vector<std::string_view> words(argv + 1, argv + argc);
   const Detail detail = std::erase(words, "--verbose") > 0 ? Detail::everything : Detail::faults;
-  const std::optional<Plan> plan = parse_arguments(words);
+  if (std::ranges::count(words, "--help") > 0) {
+    fmt::print("{}", kUsage);
+    return 0;
+  }
+  const Result<Plan> plan = parse_arguments(words);
   if (!plan) {
-    fmt::print(stderr, "{}", kUsage);
+    fmt::print(stderr, "godwit_swarm: {}; see --help\n", plan.error().message());
     return 2;
   }
   fmt::print("group: {}\ningredients: {}\n", plan->shape(), to_text(plan->enabled));

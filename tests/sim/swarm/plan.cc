@@ -143,12 +143,16 @@ std::string to_text(const Ingredients& ingredients) {
   return text;
 }
 
-std::optional<Ingredients> parse_ingredients(std::string_view text) {
+Result<Ingredients> parse_ingredients(std::string_view text) {
   Ingredients ingredients;
   while (!text.empty()) {
-    const auto* const row =
-        std::ranges::find(kIngredients, take_until(text, ','), &IngredientRow::name);
-    if (row == kIngredients.end()) return std::nullopt;
+    const std::string_view name = take_until(text, ',');
+    const auto* const row = std::ranges::find(kIngredients, name, &IngredientRow::name);
+    if (row == kIngredients.end()) {
+      std::string message = fmt::format("unknown ingredient '{}'; choose from:", name);
+      for (const IngredientRow& each : kIngredients) message.append(" ").append(each.name);
+      return fail(Code::invalid_argument, std::move(message));
+    }
     ingredients.insert(static_cast<Ingredient>(row - kIngredients.begin()));
   }
   return ingredients;

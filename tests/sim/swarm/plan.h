@@ -1,13 +1,13 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/duration.h"
+#include "base/result.h"
 #include "godwit/types.h"
 
 /// Swarm testing: each seed runs a random subset of the features under a random subset of the
@@ -63,8 +63,8 @@ using Ingredients = std::set<Ingredient>;
 [[nodiscard]] std::string_view name_of(Ingredient ingredient);
 /// Returns the names, separated by commas.
 [[nodiscard]] std::string to_text(const Ingredients& ingredients);
-/// Parses the result of `to_text`. Returns nullopt if a name is unknown.
-[[nodiscard]] std::optional<Ingredients> parse_ingredients(std::string_view text);
+/// Parses the result of `to_text`. Errors: invalid_argument, with the valid names.
+[[nodiscard]] Result<Ingredients> parse_ingredients(std::string_view text);
 
 /// One fault. Times count from the start of the run.
 struct Episode {
