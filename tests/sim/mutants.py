@@ -339,7 +339,8 @@ def found(name, limit):
     """
     kind = kind_that_finds(name)
     scenarios = sorted(each for each in os.listdir(CLONE + "/tests/sim/scenarios") if kind_of(each) == kind)
-    begun, first, seeds = time.monotonic(), 1, 4 if kind == "failover" else 20
+    # Most mutants fail in the first seeds of some scenario, so reach every scenario early.
+    begun, first, seeds = time.monotonic(), 1, 1 if kind == "failover" else 4
     options = {"cwd": CLONE, "env": {**os.environ, "MUTANT": str(NAMES.index(name))}, "capture_output": True, "text": True}
     if any(name == each for each, *_ in SWARM_MUTANTS):
         return found_by_swarm(limit, options)
