@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include <functional>
 #include <ranges>
 #include <utility>
 
@@ -7,6 +8,8 @@
 #include "daemon/api.h"
 #include "daemon/service.h"
 #include "daemon/shapes.h"
+#include "gateway/download.h"
+#include "gateway/payload.h"
 #include "node/objects.h"
 #include "objects/acl.h"
 #include "objects/registry.h"
@@ -16,13 +19,6 @@
 namespace godwit::daemon {
 namespace {
 
-/// Request bodies up to this size are buffered. Larger bodies are streamed.
-constexpr Bytes kMaxBufferedBody = 4 * kMiB;
-/// Total memory for fully buffered request bodies.
-constexpr Bytes kBufferedBodyBudget = 64 * kMiB;
-/// Memory charged per streamed upload, which buffers at least one part.
-constexpr Bytes kMemoryPerUpload = 8 * kMiB;
-constexpr Bytes kUploadBudget = 512 * kMiB;
 constexpr std::uint64_t kMaxListed = 1000;
 constexpr std::string_view kMetaPrefix = "x-godwit-meta-";
 
@@ -165,6 +161,28 @@ struct WriteAddress {
   std::string bucket;  ///< empty if no bucket can contain the key
 };
 
+/// A body that belongs to another event loop. Buffering the first bytes on that loop saves a small
+/// body the thread switches.
+class CrossLoopBody final : public Body {
+ public:
+  /// Fills the buffer with the next bytes. The argument outlives the task.
+  using ReadRest = std::function<Task<std::size_t>(const MutableByteSpan&)>;
+
+  /// `read_rest` is null if `buffered` is the whole body.
+  CrossLoopBody(std::string buffered, ReadRest read_rest)
+      : buffered_(std::move(buffered)), read_rest_(std::move(read_rest)) {}
+
+  Task<std::size_t> read(MutableByteSpan into) override {
+    GODWIT_CO_TRY(const std::size_t count, co_await buffered_.read(into));
+    if (count > 0 || !read_rest_) co_return count;
+    co_return co_await read_rest_(into);
+  }
+
+ private:
+  MemoryBody buffered_;
+  ReadRest read_rest_;
+};
+
 /// An object opened for a GET.
 struct FoundObject {
   node::OpenObject object;  ///< has no stream if `first_chunk` holds all bytes to send
@@ -192,10 +210,11 @@ Task<FoundObject> find_object(node::Session& session, const Call& call, const Re
   const Bytes size = object.head.info.size;
   const ByteRange range =
       requested ? requested->within(size).value_or(ByteRange()) : ByteRange{0, size};
-  std::string chunk(std::min<Bytes>(range.size, node::kChunkSize), '\0');
+  // The extra byte makes the read reach the end of the body, where the store verifies the object.
+  std::string chunk(std::min<Bytes>(range.size + 1, node::kChunkSize), '\0');
   const MutableByteSpan buffer = std::as_writable_bytes(std::span(chunk));
   GODWIT_CO_TRY(const std::size_t count, co_await node::read_chunk(session, object, buffer));
-  if (range.size == chunk.size()) object.stream = {};
+  if (count < chunk.size()) object.stream = {};
   chunk.resize(count);
   co_return FoundObject{std::move(object), range, std::move(chunk)};
 }
@@ -227,19 +246,13 @@ http::ServerResponse object_response(const Call& call, const Head& head,
   return response;
 }
 
-/// Streams a body that is larger than its first buffer. Aborts the response if the body ends early.
-Task<void> stream_object(node::Host& host, http::Exchange& exchange, http::ServerResponse response,
-                         FoundObject& found) {
-  GODWIT_CO_CHECK(co_await exchange.begin(std::move(response), {found.range.size}));
-  std::string& chunk = found.first_chunk;
-  GODWIT_CO_CHECK(co_await exchange.send(as_bytes(chunk)));
-  chunk.resize(node::kChunkSize);
-  const MutableByteSpan buffer = std::as_writable_bytes(std::span(chunk));
-  for (std::size_t count = buffer.size(); count == buffer.size();) {
-    GODWIT_CO_TRY(count, co_await host.call(node::read_chunk, found.object, buffer));
-    GODWIT_CO_CHECK(co_await exchange.send(buffer.first(count)));
-  }
-  co_return co_await exchange.end();
+/// Sends the response that a `gateway::Download` has returned, unless the download has done so.
+Task<Reply> finish_download(Call& call, objects::S3Result<http::ServerResponse> result) {
+  GODWIT_CO_TRY(http::ServerResponse response, objects::to_result(std::move(result)));
+  Reply reply{.status = response.status, .sent = true};
+  if (call.exchange.has_responded()) co_return reply;
+  GODWIT_CO_CHECK(co_await call.exchange.respond(std::move(response)));
+  co_return reply;
 }
 
 Task<Reply> get_object(Call& call) {
@@ -264,26 +277,25 @@ Task<Reply> get_object(Call& call) {
   if (requested && found.range.size == 0) co_return range_not_satisfiable(call, head.info.size);
   http::ServerResponse response =
       object_response(call, head, requested ? std::optional(found.range) : std::nullopt);
-  Reply reply{.status = response.status, .sent = true};
+  CrossLoopBody::ReadRest read_rest;
   if (found.object.stream) {
-    GODWIT_CO_CHECK(
-        co_await stream_object(*group->host, call.exchange, std::move(response), found));
-    co_return reply;
+    read_rest = [&](const MutableByteSpan& into) {
+      return group->host->call(node::read_chunk, found.object, into);
+    };
   }
-  response.body = std::move(found.first_chunk);
-  GODWIT_CO_CHECK(co_await call.exchange.respond(std::move(response)));
-  co_return reply;
+  CrossLoopBody body(std::move(found.first_chunk), std::move(read_rest));
+  gateway::Download download{call.service.admission(), {call.caller, call.exchange}};
+  auto sent = co_await download.send_body(std::move(response), body, found.range.size);
+  co_return co_await finish_download(call, std::move(sent));
 }
 
 Task<Reply> head_object_route(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(const ReadOptions options, read_options(call));
   GODWIT_CO_TRY(const Head head, co_await group->host->call(find_head, call.path["key"], options));
-  http::ServerResponse response = object_response(call, head, std::nullopt);
-  Reply reply{.status = response.status, .sent = true};
-  GODWIT_CO_CHECK(co_await call.exchange.begin(std::move(response), {head.info.size}));
-  GODWIT_CO_CHECK(co_await call.exchange.end());
-  co_return reply;
+  const gateway::Download download{call.service.admission(), {call.caller, call.exchange}};
+  auto sent = co_await download.send_head(object_response(call, head, {}), head.info.size);
+  co_return co_await finish_download(call, std::move(sent));
 }
 
 /// Builds the response to a write. If the write was applied but too few stores acknowledged it, the
@@ -300,91 +312,48 @@ Reply write_reply(const Call& call, const Result<Receipt>& written, const Receip
   return reply;
 }
 
-/// A request body with a size limit.
-class RequestBody final : public Body {
- public:
-  RequestBody(http::Exchange& exchange, Bytes limit) : exchange_(exchange), limit_(limit) {}
-
-  Task<std::size_t> read(MutableByteSpan into) override {
-    GODWIT_CO_TRY(const std::size_t count, co_await exchange_.read(into));
-    read_ += count;
-    if (read_ > limit_) co_return too_large(limit_);
-    co_return count;
-  }
-  [[nodiscard]] static std::unexpected<Error> too_large(Bytes limit) {
-    return fail(Code::limit_exceeded, "the body is larger than " + format_bytes(limit));
-  }
-
- private:
-  http::Exchange& exchange_;
-  Bytes limit_;
-  Bytes read_ = 0;
-};
-
-/// Lets the group's thread read a request body, starting with the bytes that are already buffered.
-class CrossLoopBody final : public Body {
- public:
-  /// `rest` is the unread part of the body or null, and may be used only on the event loop `home`.
-  CrossLoopBody(World& home, std::string buffered, Body* rest)
-      : home_(home), buffered_(std::move(buffered)), rest_(rest) {}
-
-  Task<std::size_t> read(MutableByteSpan into) override {
-    GODWIT_CO_TRY(const std::size_t count, co_await buffered_.read(into));
-    if (count > 0 || rest_ == nullptr) co_return count;
-    co_return co_await node::run_on(home_, read_full(*rest_, into));
-  }
-
- private:
-  World& home_;
-  MemoryBody buffered_;
-  Body* rest_;
-};
-
-/// Writes a body that is completely in memory.
-Task<Receipt> put_buffered(node::Session& session, const WriteAddress& address,
-                           const transfer::Incoming& incoming, const WriteOptions& options) {
-  const Context context = session.context(options.timeout, options.request_id);
+/// Runs on the group's thread. Cancellation interrupts a read that waits for the client.
+Task<Receipt> put_at(node::Session& session, const WriteAddress& address,
+                     const transfer::Incoming& body, const WriteOptions& options) {
+  const Context context = body.interrupt
+                              ? session.streaming_context(options.timeout, options.request_id)
+                              : session.context(options.timeout, options.request_id);
   GODWIT_CO_TRY(const objects::Object object, co_await address.resolve(session, options));
-  co_return objects::to_result(co_await object.put(context, incoming, options));
-}
-
-/// Writes a body that is still arriving. Cancellation interrupts a read that waits for the client.
-Task<Receipt> put_streamed(node::Session& session, const WriteAddress& address,
-                           const transfer::Incoming& incoming, const WriteOptions& options) {
-  const Context context = session.streaming_context(options.timeout, options.request_id);
-  GODWIT_CO_TRY(const objects::Object object, co_await address.resolve(session, options));
-  const CancelRegistration on_cancel = context.cancel().on_cancel(incoming.interrupt);
-  co_return objects::to_result(co_await object.put(context, incoming, options));
+  CancelRegistration on_cancel;
+  if (body.interrupt) on_cancel = context.cancel().on_cancel(body.interrupt);
+  co_return objects::to_result(co_await object.put(context, body, options));
 }
 
 /// Writes the request's body to the group. Buffers a small body, and streams a large one.
-Task<Receipt> put_body(Call& call, node::Host& host, Body& body, const WriteOptions& options) {
+Task<Receipt> put_payload(Call& call, node::Host& host, gateway::Payload& payload,
+                          WriteOptions options) {
+  GODWIT_CO_CHECK(objects::to_result(payload.check_max_size()));
   const WriteAddress address(call);
-  std::optional<Bytes> size = call.exchange.body_size();
-  const Bytes max_buffered = size.value_or(kMaxBufferedBody);
-  std::string buffered;
-  if (max_buffered <= kMaxBufferedBody) {
-    GODWIT_CO_TRY(buffered, co_await read_up_to(body, {}, max_buffered + 1));
+  transfer::Incoming incoming{
+      .body = &payload, .size = call.exchange.body_size(), .s3_etag = !address.bucket.empty()};
+  auto admitted = co_await call.service.admission().for_put({call.caller, call.exchange}, incoming);
+  GODWIT_CO_TRY(const auto share, objects::to_result(std::move(admitted)));
+  transfer::PrefetchedBody start;
+  if (incoming.size.value_or(0) < transfer::kMaxBufferedBody) {
+    GODWIT_CO_TRY(start, co_await transfer::prefetch_body(incoming));
   }
-  const bool is_whole = max_buffered <= kMaxBufferedBody && buffered.size() <= max_buffered;
-  if (is_whole) size = buffered.size();
+  CrossLoopBody::ReadRest read_rest;
   World& home = call.service.world();
-  CrossLoopBody streamed(home, std::move(buffered), is_whole ? nullptr : &body);
-  transfer::Incoming incoming{.body = &streamed, .size = size, .s3_etag = !address.bucket.empty()};
-  if (is_whole) co_return co_await host.call(put_buffered, address, incoming, options);
-  // The abort runs on the HTTP thread (`home`) before the result of the write arrives there, so
-  // `call` is still alive then.
-  incoming.interrupt = [&home, &call] {
-    asio::post(home.executor(), [&call] { call.exchange.abort_body(); });
-  };
-  co_return co_await host.call(put_streamed, address, incoming, options);
-}
-
-Task<std::unique_ptr<Budget::Share>> take_memory(Call& call, std::optional<Bytes> size) {
-  Service& service = call.service;
-  if (size && *size <= kMaxBufferedBody)
-    co_return co_await service.bodies().take(service.world(), *size, kBufferedBodyBudget);
-  co_return co_await service.uploads().take(service.world(), kMemoryPerUpload, kUploadBudget);
+  if (start.is_whole) {
+    incoming.size = start.begun.size();
+  } else {
+    read_rest = [&](MutableByteSpan into) { return node::run_on(home, read_full(payload, into)); };
+    // The abort runs on the HTTP thread (`home`) before the result of the write arrives there, so
+    // `call` is still alive then.
+    incoming.interrupt = [&] {
+      asio::post(home.executor(), [&call] { call.exchange.abort_body(); });
+    };
+    // A streamed upload has no deadline unless the client sets one.
+    if (call.argument("timeout").empty()) options.timeout = {};
+  }
+  CrossLoopBody body(std::move(start.begun), std::move(read_rest));
+  incoming.body = &body;
+  co_return co_await host.call(put_at, address, incoming, options);
 }
 
 Task<Reply> put_object(Call& call) {
@@ -394,17 +363,12 @@ Task<Reply> put_object(Call& call) {
   if (std::ranges::any_of(std::views::keys(options.metadata.user), is_reserved_metadata)) {
     co_return fail(Code::invalid_argument, "metadata names that begin with 'godwit-' are reserved");
   }
-  const Bytes limit = call.service.config().api.max_body;
-  const std::optional<Bytes> size = call.exchange.body_size();
-  if (size.value_or(0) > limit) co_return RequestBody::too_large(limit);
-  const bool is_large = size.value_or(kMemoryPerUpload) > kMaxBufferedBody;
-  // A large upload has no deadline unless the client sets one.
-  if (is_large && call.argument("timeout").empty()) options.timeout = {};
-  GODWIT_CO_TRY(const auto share, co_await take_memory(call, size));
   Receipt receipt;
   options.receipt = &receipt;
-  RequestBody body(call.exchange, limit);
-  const auto written = co_await put_body(call, *group->host, body, options);
+  gateway::Payload payload(call.service.world(), call.exchange, call.service.config().api.max_body);
+  const auto written = co_await put_payload(call, *group->host, payload, std::move(options));
+  // If the request body was rejected, report why: the store's error only says that a read failed.
+  if (const auto& refusal = payload.refusal()) co_return fail(refusal->to_error());
   if (!written && written.error().code() == Code::limit_exceeded) {
     co_return std::unexpected(written.error());
   }

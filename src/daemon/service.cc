@@ -252,10 +252,11 @@ asio::awaitable<void> Service::close() {
   stopping.spawn(stop_server(server_.get(), config_.node.drain + 2 * kGrace, server_stopped));
   const MonoTime begun = world_.mono_now();
   const Duration drain = config_.node.drain;
-  if (s3_) co_await s3_->close(std::max(drain, kGrace));
-  // The targets get the time that S3 transfers have left over, and enough for the last upload.
+  const Duration grace = std::max(drain, kGrace);
+  if (s3_) co_await s3_->close(grace);
+  (void)co_await world_.sleep_until(begun + grace, server_stopped.token());
+  // The targets get the time that the requests have left over, and enough for the last upload.
   const Duration left = std::max(drain - (world_.mono_now() - begun), std::min(drain, kGrace));
-  (void)co_await world_.sleep_until(begun + kGrace, server_stopped.token());
   jobs_.cancel_all();
   // Closing the groups also ends the HTTP requests that are still waiting for a store.
   const std::vector<GroupClosing> closings = co_await groups_.close(left);

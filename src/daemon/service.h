@@ -16,6 +16,7 @@
 #include "daemon/postgres_clusters.h"
 #include "daemon/reload.h"
 #include "daemon/s3_endpoint.h"
+#include "gateway/admission_control.h"
 #include "http/client.h"
 #include "world/rate_limit.h"
 #include "world/signal.h"
@@ -38,7 +39,7 @@ class Service {
   /// even after a failure. Errors: port in use, a public address without a token, and the errors of
   /// `ReplicatedStore::open`.
   [[nodiscard]] Task<void> open();
-  /// Stops accepting requests and waits up to `node.drain` for S3 transfers to end and for all
+  /// Stops accepting requests and waits up to `node.drain` for requests to end and for all
   /// targets to catch up. Logs any remaining backlog.
   [[nodiscard]] asio::awaitable<void> close();
   /// Rereads the config and applies the changes (see `Reload`). If reading fails, nothing changes.
@@ -54,10 +55,8 @@ class Service {
   [[nodiscard]] Groups& groups() { return groups_; }
   [[nodiscard]] PostgresClusters& postgres() { return postgres_; }
   [[nodiscard]] Jobs& jobs() { return jobs_; }
-  /// Memory budget for fully buffered request bodies.
-  [[nodiscard]] Budget& bodies() { return bodies_; }
-  /// Memory budget for streamed uploads.
-  [[nodiscard]] Budget& uploads() { return uploads_; }
+  /// Limits the object bodies of the HTTP API. The S3 endpoint's thread has its own instance.
+  [[nodiscard]] gateway::AdmissionControl& admission() { return admission_; }
   [[nodiscard]] bool is_ready() const { return ready_; }
   [[nodiscard]] RateLimit& rate_limit() { return rate_limit_; }
   [[nodiscard]] AccessLog& access_log() { return access_log_; }
@@ -92,8 +91,7 @@ class Service {
   Groups groups_;
   PostgresClusters postgres_;
   Jobs jobs_;
-  Budget bodies_;
-  Budget uploads_;
+  gateway::AdmissionControl admission_{world_};
   RateLimit rate_limit_;
   AccessLog access_log_;
   std::optional<MonoTime> flushing_since_;  ///< start of the access log's write in flight

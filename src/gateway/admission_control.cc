@@ -1,5 +1,7 @@
 #include "gateway/admission_control.h"
 
+#include <algorithm>
+
 namespace godwit::gateway {
 
 S3Result<void> AdmissionControl::for_request(const AccessKey& key) {
@@ -14,6 +16,10 @@ S3Result<void> AdmissionControl::for_request(const AccessKey& key) {
 S3Task<AdmissionControl::Share> AdmissionControl::for_put(Holder holder, transfer::Incoming& body) {
   const Bytes size = body.size.value_or(transfer::kMaxBufferedBody);
   if (size <= kMaxExemptSize) co_return Share();
+  // `transfer::put_body` streams without a buffer only if the size is known and the ETag is an MD5.
+  if (!body.size || !body.s3_etag) {
+    co_return co_await for_document(holder, std::min(size, transfer::kMaxBufferedBody));
+  }
   Share memory = size < transfer::kMaxBufferedBody ? buffered_.take_now(holder, size) : nullptr;
   if (memory) co_return memory;
   body.may_buffer = false;

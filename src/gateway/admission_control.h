@@ -33,7 +33,8 @@ class AdmissionControl {
   /// Counts a request against the key's `rate_limit`.
   [[nodiscard]] S3Result<void> for_request(const AccessKey& key);
   /// Reserves memory to buffer a small PUT body, so that the write can be retried on another store.
-  /// For other bodies, reserves one of the limited upload streams.
+  /// Also reserves memory for a body that is sent in parts. For other bodies, reserves one of the
+  /// limited upload streams.
   [[nodiscard]] S3Task<Share> for_put(Holder holder, transfer::Incoming& body);
   /// Reserves memory for an XML body of `size` bytes, waiting up to 10 s.
   [[nodiscard]] S3Task<Share> for_document(Holder holder, Bytes size);

@@ -1,13 +1,12 @@
 #include <fmt/format.h>
 
-#include <algorithm>
-#include <memory>
 #include <utility>
 
 #include "base/timestamp.h"
 #include "gateway/attribute_calls.h"
 #include "gateway/call.h"
 #include "gateway/conditions.h"
+#include "gateway/download.h"
 #include "gateway/object_headers.h"
 #include "gateway/tag_calls.h"
 #include "gateway/version_calls.h"
@@ -17,50 +16,7 @@
 namespace godwit::gateway {
 namespace {
 
-/// Buffer size for response bodies. A smaller body is buffered whole instead of streamed.
-constexpr std::size_t kBufferSize = 256 * kKiB;
 constexpr Bytes kMaxCopySize = 5 * kGiB;
-
-/// Maps a send failure to a client error, since a disconnect is not a server fault.
-S3Result<void> map_send_error(const Result<void>& result) {
-  if (result) return {};
-  return refuse(kRequestTimeout, result.error().message());
-}
-
-/// Sends the body, holding back the last bytes until the store has verified the whole object. A
-/// client that receives Content-Length bytes assumes that they are correct.
-Reply send_body(const Call& call, http::ServerResponse response, Body& body, Bytes size) {
-  if (size < kBufferSize) {
-    response.body.resize(size + 1);
-    GODWIT_CO_TRY(const std::size_t count,
-                  co_await read_full(body, std::as_writable_bytes(std::span(response.body))));
-    if (count != size) co_return refuse(kInternalError, "the store returned an unexpected length");
-    response.body.resize(size);
-    co_return response;
-  }
-  GODWIT_CO_TRY(const AdmissionControl::Share stream, call.admission.for_download(call.holder()));
-  const http::ResponseLength announced{size};
-  GODWIT_CO_CHECK(map_send_error(co_await call.exchange.begin(response, announced)));
-  const auto buffer = std::make_unique_for_overwrite<std::byte[]>(kBufferSize);
-  for (Bytes left = size; left > 0;) {
-    const MutableByteSpan window(buffer.get(), std::min<Bytes>(kBufferSize, left));
-    GODWIT_CO_TRY(const std::size_t count, co_await body.read(window));
-    left -= count;
-    if (left == 0) GODWIT_CO_CHECK(co_await read_all(body, 0));
-    if (count == 0) co_return refuse(kInternalError, "the store returned an unexpected length");
-    GODWIT_CO_CHECK(map_send_error(co_await call.exchange.send(window.first(count))));
-    call.record.bytes_sent += count;
-  }
-  GODWIT_CO_CHECK(map_send_error(co_await call.exchange.end()));
-  co_return response;
-}
-
-Reply send_head(const Call& call, http::ServerResponse response, Bytes size) {
-  const http::ResponseLength announced{size};
-  GODWIT_CO_CHECK(map_send_error(co_await call.exchange.begin(response, announced)));
-  GODWIT_CO_CHECK(map_send_error(co_await call.exchange.end()));
-  co_return response;
-}
 
 /// Returns true if `If-Range` does not match, so the whole object must be sent (RFC 9110 §13.1.5).
 bool is_if_range_stale(const Request& request, const ObjectInfo& object) {
@@ -243,9 +199,12 @@ Reply get_object(const Call& call) {
                                                       range->offset + range->size - 1, size));
     size = range->size;
   }
-  if (is_head) co_return co_await send_head(call, std::move(response), size);
+  Download download{call.admission, call.holder()};
+  if (is_head) co_return co_await download.send_head(std::move(response), size);
   if (!got.body) co_return response;
-  co_return co_await send_body(call, std::move(response), *got.body, size);
+  auto sent = co_await download.send_body(std::move(response), *got.body, size);
+  call.record.bytes_sent = download.bytes_streamed;
+  co_return sent;
 }
 
 S3Task<WriteOptions> new_object_options(const Call& call, const Object& object) {

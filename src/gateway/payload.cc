@@ -27,9 +27,10 @@ struct Payload::Hashes {
   std::optional<transfer::Checksummer> checksum;
 };
 
-Payload::Payload(World& world, http::Exchange& exchange)
+Payload::Payload(World& world, http::Exchange& exchange, Bytes max_size)
     : world_(world),
       exchange_(exchange),
+      max_size_(max_size),
       size_(exchange.body_size()),
       hashes_(std::make_shared<Hashes>()) {}
 Payload::~Payload() = default;
@@ -37,7 +38,7 @@ Payload::~Payload() = default;
 S3Result<std::unique_ptr<Payload>> Payload::open(World& world, http::Exchange& exchange,
                                                  const Request& request,
                                                  const Authenticated& authenticated) {
-  std::unique_ptr<Payload> payload(new Payload(world, exchange));
+  auto payload = std::make_unique<Payload>(world, exchange);
   GODWIT_CHECK(payload->parse_framing_headers(request, authenticated));
   GODWIT_CHECK(payload->parse_checksum_headers(request));
   const std::shared_ptr<Hashes>& hashes = payload->hashes_;
@@ -91,6 +92,11 @@ S3Result<void> Payload::parse_checksum_headers(const Request& request) {
   }
   hashes_->checksum.emplace(checksum_.kind);
   return {};
+}
+
+S3Result<void> Payload::check_max_size() const {
+  if (size_.value_or(bytes_read_) <= max_size_) return {};
+  return fail(Code::limit_exceeded, "the body is larger than " + format_bytes(max_size_));
 }
 
 S3Result<Bytes> Payload::size() const {
@@ -149,6 +155,7 @@ S3Task<std::size_t> Payload::decode_and_hash(MutableByteSpan bytes) {
   if (size_ && bytes_read_ > *size_) {
     co_return refuse(kIncompleteBody, "the body is longer than declared");
   }
+  GODWIT_CO_CHECK(check_max_size());
   if (hashing_) co_await hashing_->push(bytes);
   co_return bytes.size();
 }

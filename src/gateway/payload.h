@@ -1,5 +1,6 @@
 #pragma once
 
+#include <limits>
 #include <memory>
 #include <optional>
 #include <string>
@@ -25,6 +26,9 @@ class Payload final : public Body {
                                                                http::Exchange& exchange,
                                                                const Request& request,
                                                                const Authenticated& authenticated);
+  /// Reads a body without S3's framing and checksums. `read` rejects more than `max_size` bytes.
+  Payload(World& world, http::Exchange& exchange,
+          Bytes max_size = std::numeric_limits<Bytes>::max());
   ~Payload() override;
 
   [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
@@ -36,6 +40,8 @@ class Payload final : public Body {
   /// Returns the number of decoded bytes that have been read.
   [[nodiscard]] Bytes bytes_read() const { return bytes_read_; }
 
+  /// Fails with EntityTooLarge if the declared size or the bytes read exceed `max_size`.
+  [[nodiscard]] S3Result<void> check_max_size() const;
   /// Returns the declared size of an object or part. Fails if it is missing or over 5 GiB.
   [[nodiscard]] S3Result<Bytes> size() const;
   /// Returns the Content-MD5 in hexadecimal, or "" if the client sent none.
@@ -50,7 +56,6 @@ class Payload final : public Body {
  private:
   struct Hashes;
 
-  Payload(World& world, http::Exchange& exchange);
   [[nodiscard]] S3Result<void> parse_framing_headers(const Request& request,
                                                      const Authenticated& authenticated);
   [[nodiscard]] S3Result<void> parse_checksum_headers(const Request& request);
@@ -61,6 +66,7 @@ class Payload final : public Body {
 
   World& world_;
   http::Exchange& exchange_;
+  Bytes max_size_;
   Body* file_ = nullptr;
   std::optional<ChunkDecoder> chunk_decoder_;
   std::optional<Bytes> size_;

@@ -109,7 +109,7 @@ def test_an_upload_in_progress_gets_the_whole_drain_time(gateway):
         yield bytes(size - MIB)  # More than the socket buffers hold, so the daemon has begun.
         gateway.daemon.send_signal(signal.SIGTERM)
         eventually(lambda: "stopping" in gateway.daemon.log())
-        time.sleep(5)  # Outlast the 3 seconds that other requests get.
+        time.sleep(5)  # Outlast the minimum grace period of 3 seconds.
         yield bytes(MIB)
 
     with contextlib.closing(gateway.connect()) as connection:
@@ -117,3 +117,18 @@ def test_an_upload_in_progress_gets_the_whole_drain_time(gateway):
         assert connection.getresponse().status == 200
     assert gateway.daemon.wait_exit() == 0
     assert (gateway.home / "dir2/dump").stat().st_size == size, "the target has caught up too"
+
+
+def test_a_download_from_the_api_gets_the_whole_drain_time(daemon):
+    daemon.configure(node='drain = "60s"\n').start()
+    size = 24 * MIB  # More than the socket buffers hold.
+    assert daemon.request("PUT", f"{GROUP}/objects/dump", bytes(size))[0] == 200
+    daemon.wait_settled()
+    with contextlib.closing(daemon.connect()) as connection:
+        connection.request("GET", f"{GROUP}/objects/dump")
+        response = connection.getresponse()
+        daemon.send_signal(signal.SIGTERM)
+        eventually(lambda: "stopping" in daemon.log())
+        time.sleep(4)  # Outlast the minimum grace period of 3 seconds.
+        assert len(response.read()) == size
+    assert daemon.wait_exit() == 0
