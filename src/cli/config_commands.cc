@@ -35,9 +35,6 @@ Result<void> check_keys(World& world, const std::string& name, StoreSpec spec) {
 
 Result<void> check_and_describe(Session& session, config::Config config) {
   GODWIT_CHECK(config::add_group_of_environment(session.world(), config));
-  for (const std::string& warning : config.warnings) {
-    session.streams().err << "godwit: warning: " << warning << "\n";
-  }
   GODWIT_CHECK(config::check_listen_security(config.api));
   for (const auto& [name, spec] : config.stores) {
     GODWIT_CHECK(check_keys(session.world(), name, spec));

@@ -265,7 +265,6 @@ constexpr const char* kSecretsSection = R"(
 
 A relative path is resolved in systemd's `$CREDENTIALS_DIRECTORY`. Any other file with a secret,
 including a godwit.toml with an inline secret, may allow no more than mode 0640.
-The older keys `KEY_env = "NAME"` and `KEY_file = "PATH"` still work, with a deprecation warning.
 )";
 
 std::string config_page() {

@@ -42,9 +42,6 @@ std::string reload_view(const ServiceJson& report) {
         text_of(refusal, "key") + (why == "requires a restart" ? "" : ": " + why));
   }
   if (text.empty()) text = "The config is unchanged.\n";
-  for (const ServiceJson& warning : list_of(report, "warnings")) {
-    add("warning", warning.get<std::string>());
-  }
   return text;
 }
 

@@ -270,23 +270,13 @@ void add_status(CLI::App& app, ChosenCommand& chosen) {
   queue->excludes(lag)->excludes(max_lag);
   status.footer(R"(
 Exit codes: 0 all is well, 1 something needs attention, 4 the status is unavailable.
---lag and --queue exit with 0 even if something needs attention. Their aliases are `godwit lag` and
-`godwit queue`.
+--lag and --queue exit with 0 even if something needs attention.
 
 Examples:
   godwit status
   godwit status --watch backups
   godwit status --max-lag 5m backups || page-somebody
   GODWIT_TOKEN=... godwit status --api https://node:7070 --json)");
-
-  // The empty group hides the aliases from the help and the reference.
-  CLI::App& lag_alias =
-      add_service_command(app, chosen, a, "lag", "alias of status --lag", &run_lag);
-  lag_alias.group("")->add_option("GROUP", a->service.group, "group name");
-  lag_alias.add_option("--max", a->max_lag, "the same as status --max-lag");
-  CLI::App& queue_alias =
-      add_service_command(app, chosen, a, "queue", "alias of status --queue", &run_queue);
-  queue_alias.group("")->add_option("GROUP", a->service.group, "group name");
 }
 
 void add_events(CLI::App& app, ChosenCommand& chosen) {

@@ -58,29 +58,10 @@ std::string text_of(const Value& value) {
   return std::visit(format, value.any);
 }
 
-/// Returns the names under which `key` can be set: the deprecated names, then the current name.
+/// Applies a value, and records the value in `config.settings`.
 template <class T>
-std::vector<std::string> spellings_of(const Key<T>& key) {
-  const std::string& name = key.info.name;
-  if (!key.secret) return {name};
-  return {name + "_env", name + "_file", name};
-}
-
-template <class T>
-bool is_spelling_of(const std::string& name, const Key<T>& key) {
-  return std::ranges::count(spellings_of(key), name) > 0;
-}
-
-/// Applies a value that was given as `spelling`, and records the value in `config.settings`.
-template <class T>
-Result<void> apply_value(const Key<T>& key, const std::string& spelling, const std::string& table,
-                         Value given, T& into, Config& config) {
-  auto* text = std::get_if<std::string>(&given.any);
-  if (spelling != key.info.name && text != nullptr) {
-    text->insert(0, spelling.ends_with("_env") ? kFromVariable : kFromFile);
-    config.warnings.push_back(fmt::format(R"({}.{} is deprecated; replace it with {} = "{}")",
-                                          table, spelling, key.info.name, *text));
-  }
+Result<void> apply_value(const Key<T>& key, const std::string& table, const Value& given, T& into,
+                         Config& config) {
   GODWIT_CHECK(key.parse(into, given));
   config.settings[fmt::format("{}.{}", table, key.info.name)] =
       key.secret ? key.secret(into) : text_of(given);
@@ -169,26 +150,17 @@ Result<void> Reader::read_table(const toml::node& node, const Keys<T>& keys,
     const std::string name(toml_key.str());
     const std::string quoted = fmt::format("'{}'", name);
     const auto key =
-        std::ranges::find_if(keys, [&](const Key<T>& k) { return is_spelling_of(name, k); });
+        std::ranges::find_if(keys, [&](const Key<T>& k) { return k.info.name == name; });
     if (key == keys.end()) {
-      if (const auto hint = removed_key_hint(name)) {
-        return error_at(value, fmt::format("{} is no longer a key of {}", quoted, path), *hint);
-      }
       return error_at(value, fmt::format("{} is not a key of {}", quoted, path),
                       suggest(name, names_of(keys)));
     }
     if (!key->parse) continue;
     const auto given = value_of(world_, value);
     if (!given) return error_at(value, quoted + " cannot be a table, a list or a date", "");
-    auto applied = apply_value(*key, name, path, *given, into, config_);
+    auto applied = apply_value(*key, path, *given, into, config_);
     if (!applied) return error_at(value, std::move(applied).error().with_context(quoted));
-    const bool is_deprecated = name != key->info.name;
-    if (is_deprecated && table->contains(key->info.name)) {
-      config_.warnings.push_back(
-          fmt::format("{}.{} is ignored, because {} is also set", path, key->info.name, name));
-    }
-    const bool is_inline =
-        !is_deprecated && !after_prefix(*given, kFromVariable) && !after_prefix(*given, kFromFile);
+    const bool is_inline = !after_prefix(*given, kFromVariable) && !after_prefix(*given, kFromFile);
     if (key->is_confidential && is_inline) config_.inline_secret = fmt::format("{}.{}", path, name);
   }
   return {};
@@ -590,14 +562,12 @@ Result<void> apply_environment(World& world, Config& config) {
   const auto apply_section = [&](const std::string& section, const auto& keys,
                                  auto& into) -> Result<void> {
     for (const auto& key : keys) {
-      for (const std::string& name : spellings_of(key)) {
-        const std::string variable = variable_of(section, name);
-        auto found = world.environment(variable);
-        if (!found) continue;
-        auto applied =
-            apply_value(key, name, section, Value::untyped(world, *std::move(found)), into, config);
-        if (!applied) return fail(std::move(applied).error().with_context("$" + variable));
-      }
+      const std::string variable = variable_of(section, key.info.name);
+      auto found = world.environment(variable);
+      if (!found) continue;
+      auto applied =
+          apply_value(key, section, Value::untyped(world, *std::move(found)), into, config);
+      if (!applied) return fail(std::move(applied).error().with_context("$" + variable));
     }
     return {};
   };
@@ -607,16 +577,14 @@ Result<void> apply_environment(World& world, Config& config) {
 Result<void> apply_override(World& world, const Overrides::value_type& given, Config& config) {
   std::vector<std::string> names;
   const std::string quoted = fmt::format("'{}'", given.first);
-  const std::string name = given.first.substr(given.first.find('.') + 1);
   bool is_known = false;
   const auto apply_if_named = [&](const std::string& section, const auto& keys,
                                   auto& into) -> Result<void> {
     for (const auto& key : keys) {
       names.push_back(fmt::format("{}.{}", section, key.info.name));
-      if (!given.first.starts_with(section + ".") || !is_spelling_of(name, key)) continue;
+      if (given.first != names.back()) continue;
       is_known = true;
-      auto applied =
-          apply_value(key, name, section, Value::untyped(world, given.second), into, config);
+      auto applied = apply_value(key, section, Value::untyped(world, given.second), into, config);
       if (!applied) return fail(std::move(applied).error().with_context(quoted));
     }
     return {};

@@ -104,8 +104,7 @@ struct Config {
   /// Every explicit setting from the file, environment and flags, keyed by "SECTION.KEY". Reloads
   /// compare these maps. Secrets are stored resolved, so that rotation is detected. Never printed.
   std::map<std::string, std::string> settings;
-  std::string inline_secret;          ///< the key of a secret that the file itself contains, if any
-  std::vector<std::string> warnings;  ///< deprecated settings, each with its replacement
+  std::string inline_secret;  ///< the key of a secret that the file itself contains, if any
 };
 
 /// Pairs of "SECTION.KEY" and value, for keys in [node], [api] or [log].

@@ -127,8 +127,6 @@ TEST(ServiceConfig, secrets_come_from_variables_from_files_and_from_the_text_its
                                            "secret_key = \"\"",
                                            "secret_key = \"env:\"",
                                            "secret_key = \"file:\"",
-                                           "secret_key_env = 5",
-                                           "url_env = \"ID\"",
                                            "secret_key = 5"};
   for (const std::string& key : broken) {
     const auto refused = parse_config(world, store + key, "f");
@@ -136,31 +134,6 @@ TEST(ServiceConfig, secrets_come_from_variables_from_files_and_from_the_text_its
     EXPECT_EQ(refused.error().code(), Code::invalid_argument) << key;
     EXPECT_TRUE(refused.error().message().starts_with("f:3: ")) << refused.error().message();
   }
-}
-
-TEST(ServiceConfig, deprecated_secret_keys_have_the_same_effect_and_cause_warnings) {
-  FakeWorld world;
-  world.variables["ID"] = "file:not-resolved-twice";
-  world.variables["CREDENTIALS_DIRECTORY"] = world.path("");
-  world.write("secret", "from-file");
-  const std::string store = "[stores.a]\nurl = 's3://bucket'\n";
-  const auto current =
-      parse_config(world, store + "access_key = 'env:ID'\nsecret_key = 'file:secret'", "f");
-  const auto old =
-      parse_config(world, store + "access_key_env = 'ID'\nsecret_key_file = 'secret'", "f");
-  ASSERT_TRUE(current && old);
-  EXPECT_EQ(old->stores.at("a").secrets, current->stores.at("a").secrets);
-  EXPECT_EQ(old->settings, current->settings) << "converting a config needs no restart";
-  EXPECT_EQ(old->inline_secret + current->inline_secret, "");
-  EXPECT_TRUE(current->warnings.empty());
-  ASSERT_EQ(old->warnings.size(), 2U);
-  EXPECT_EQ(old->warnings[0],
-            R"(stores.a.access_key_env is deprecated; replace it with access_key = "env:ID")");
-  const auto both =
-      parse_config(world, store + "secret_key_file = 'secret'\nsecret_key = 'x'", "f");
-  ASSERT_TRUE(both);
-  EXPECT_EQ(both->stores.at("a").secrets.at("secret_key"), "from-file");
-  EXPECT_TRUE(says(both->warnings.back(), "stores.a.secret_key is ignored"));
 }
 
 TEST(ServiceConfig, a_secret_file_readable_by_others_is_refused_except_systemd_credentials) {
@@ -328,28 +301,6 @@ TEST(ServiceConfig, group_errors_are_reported_with_their_line) {
   EXPECT_TRUE(says(message("primary = \"sgp1\"\nmax_clock_drift = \"-1s\"\n"), "f.toml:12: "));
 }
 
-TEST(ServiceConfig, removed_keys_are_refused_with_a_migration_hint) {
-  FakeWorld world;
-  const auto message = [&world](const std::string& key) {
-    return message_of(world, std::string(kTwoStores) + "[groups.g]\nprimary = \"sgp1\"\n" + key);
-  };
-  EXPECT_TRUE(says(message("rescue_retention = \"1d\""),
-                   "f.toml:12: 'rescue_retention' is no longer a key of groups.g (rename the "
-                   "key to conflict_retention)"));
-  for (const char* rest : {"", "_max_body", "_limit"}) {
-    EXPECT_TRUE(says(message(std::string("journal_payload") + rest + " = 1"), "semi_sync"));
-  }
-  for (const std::string key : {"on_catalog", "max_backlog"}) {
-    EXPECT_TRUE(says(message(key + " = 1"), "(remove the key: "));
-  }
-  const auto of_target = [&](const std::string& key) {
-    return message("targets = [{ store = \"nyc3\", " + key + " = 1 }]");
-  };
-  EXPECT_TRUE(says(of_target("read_weight"), "(remove the key: "));
-  EXPECT_TRUE(says(of_target("is_exclusive"), "(remove the key: "));
-  EXPECT_TRUE(says(of_target("most_workers"), "(use `workers` to"));
-}
-
 TEST(ServiceConfig, a_group_sets_the_retention_of_versions_and_conflicts) {
   FakeWorld world;
   const auto config = parse_config(
@@ -458,8 +409,9 @@ TEST(ServiceConfig, flags_override_the_file_which_overrides_the_environment) {
 TEST(ServiceConfig, settings_from_flags_and_the_environment_are_compared_too) {
   FakeWorld world;
   world.write("token", "the-old-token-of-the-api");
-  world.variables["GODWIT_API_READ_TOKEN_FILE"] = world.path("token");
-  const Overrides flags = {{"api.operate_token_file", world.path("token")}, {"log.slow", "1s"}};
+  world.variables["GODWIT_API_READ_TOKEN"] = "file:" + world.path("token");
+  const Overrides flags = {{"api.operate_token", "file:" + world.path("token")},
+                           {"log.slow", "1s"}};
   const auto before = parse_config(world, "[log]\nslow = \"2s\"\n", "f", flags);
   ASSERT_TRUE(before) << before.error().to_string();
   EXPECT_EQ(before->settings.at("log.slow"), "1s");

@@ -442,24 +442,6 @@ Keys<patroni::ClusterConfig> make_connection_keys() {
 
 }  // namespace
 
-std::optional<std::string> removed_key_hint(const std::string& name) {
-  const char* const use_semi_sync =
-      "remove the key; with mode = \"semi_sync\" an acknowledged write survives loss of the "
-      "primary";
-  static const std::map<std::string, std::string> hints = {
-      {"on_catalog", "remove the key: every group now uses the catalog"},
-      {"max_backlog", "remove the key: a backlog holds at most one entry per object"},
-      {"journal_payload", use_semi_sync},
-      {"journal_payload_max_body", use_semi_sync},
-      {"journal_payload_limit", use_semi_sync},
-      {"rescue_retention", "rename the key to conflict_retention"},
-      {"read_weight", "remove the key: reads use targets in round-robin order"},
-      {"is_exclusive", "remove the key: there is no replacement"},
-      {"most_workers", "use `workers` to set the number of concurrent copies (default: 64)"}};
-  const auto found = hints.find(name);
-  return found == hints.end() ? std::nullopt : std::optional(found->second);
-}
-
 Keys<NodeConfig> node_keys() {
   using T = NodeConfig;
   const auto data_dir =

@@ -85,9 +85,6 @@ struct AccessKeyDraft : objects::AccessKey {
 [[nodiscard]] Keys<ReplicaDraft> replica_keys();
 [[nodiscard]] Keys<patroni::ClusterConfig> cluster_keys();
 
-/// Returns migration advice if `name` is a key that has been removed.
-[[nodiscard]] std::optional<std::string> removed_key_hint(const std::string& name);
-
 // Keys of a group that list its stores.
 inline constexpr const char* kTargets = "targets";
 inline constexpr const char* kReplicas = "replicas";

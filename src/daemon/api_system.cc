@@ -120,10 +120,8 @@ Task<Reply> reload(Call& call) {
   const bool is_dry_run = call.argument("dry_run") == "true";
   const ReloadMode mode = is_dry_run ? ReloadMode::dry_run : ReloadMode::apply;
   GODWIT_CO_TRY(const ReloadReport report, co_await call.service.reload(mode));
-  Reply reply{.body = {{"applied", report.applied},
-                       {"refused", Json::array()},
-                       {"warnings", report.warnings},
-                       {"dry_run", is_dry_run}}};
+  Reply reply{
+      .body = {{"applied", report.applied}, {"refused", Json::array()}, {"dry_run", is_dry_run}}};
   for (const ReloadReport::Refused& refused : report.refused) {
     reply.body["refused"].push_back(
         {{"key", refused.key}, {"why", refused.why}, {"needs_restart", refused.needs_restart}});

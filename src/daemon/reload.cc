@@ -92,7 +92,6 @@ asio::awaitable<ReloadReport> Reload::run() {
   mark_for_restart("");
   std::ranges::sort(report_.applied);
   std::ranges::sort(report_.refused, {}, &ReloadReport::Refused::key);
-  report_.warnings = new_config_.warnings;
   co_return std::move(report_);
 }
 

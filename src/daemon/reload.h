@@ -22,7 +22,6 @@ struct ReloadReport {
   };
   std::vector<std::string> applied;
   std::vector<Refused> refused;
-  std::vector<std::string> warnings;  ///< see `config::Config::warnings`
 };
 
 enum class ReloadMode : std::uint8_t { apply, dry_run };

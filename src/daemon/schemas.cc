@@ -49,7 +49,6 @@ std::vector<Schema> system_schemas() {
       {"Reloaded",
        {{"applied", "[string]", "config keys whose new values are in effect"},
         {"refused", "[NotReloaded]"},
-        {"warnings", "[string]", "deprecated settings"},
         {"dry_run", "boolean"}}},
       {"NotReloaded",
        {{"key", "string"},

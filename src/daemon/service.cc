@@ -127,7 +127,6 @@ Task<void> Service::listen_with_generated_token() {
 }
 
 Task<void> Service::open() {
-  for (const std::string& warning : config_.warnings) log_.write(LogLevel::warning, warning, {});
   access_log_.set_path(config_.log.access_file);
   GODWIT_CO_CHECK(co_await flush(access_log_));
   if (config_.s3) {
@@ -290,7 +289,6 @@ Task<ReloadReport> Service::reload(ReloadMode mode) {
                 fresh, mode);
   ReloadReport report = co_await reload.run();
   if (mode == ReloadMode::dry_run) co_return report;
-  for (const std::string& warning : report.warnings) log_.write(LogLevel::warning, warning, {});
   access_log_.set_path(config_.log.access_file);
   for (const std::string& key : report.applied) {
     log_.write(LogLevel::info, "reloaded", {{"key", key}});

@@ -41,11 +41,9 @@ def test_status_reports_problems_in_its_output_and_exit_code(daemon):
     status = cli("status", "g", expect=1).stdout
     assert "ATTENTION  g: b paused by an operator; 1 write pending" in status
     assert json.loads(cli("status", "--json", expect=1).stdout)["name"] == "g"
-    for max_lag in ("status", "--max-lag"), ("lag", "--max"):
-        cli(*max_lag, "1ms", expect=1)
-        cli(*max_lag, "1h")
-    for queue in ("status", "--queue"), ("queue",):
-        assert "  g      b       1 " in cli(*queue).stdout
+    cli("status", "--max-lag", "1ms", expect=1)
+    cli("status", "--max-lag", "1h")
+    assert "  g      b       1 " in cli("status", "--queue").stdout
     assert cli("status", "--ready").stdout == "ready\n"
     cli("targets", "resume", "b")
     daemon.wait_settled()

@@ -72,8 +72,7 @@ def test_a_renewed_certificate_is_served_without_a_restart(daemon, tmp_path):
         assert daemon.request("GET", "/healthz")[0] == 200, "the old certificate is still served"
 
         install(new, new_key)
-        assert reload() == {"applied": ["api.certificate_file"], "refused": [], "warnings": [],
-                            "dry_run": False}
+        assert reload() == {"applied": ["api.certificate_file"], "refused": [], "dry_run": False}
         with pytest.raises(ssl.SSLCertVerificationError):
             daemon.request("GET", "/healthz")
         daemon.trust(new)

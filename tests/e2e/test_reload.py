@@ -1,7 +1,6 @@
 """`godwit reload`, and the spellings of secrets, with a running daemon."""
 import json
 
-from support.daemon import write_private
 
 
 def targets_of(daemon):
@@ -44,17 +43,6 @@ def test_each_kind_of_error_has_its_exit_code(daemon):
     daemon.kill()
     daemon.cli("reload", expect=4)
     assert daemon.cli("status", "--ready", expect=1).stdout.startswith("not ready: ")
-
-
-def test_a_deprecated_secret_key_warns_and_is_converted_without_a_restart(daemon, tmp_path):
-    secret = write_private(tmp_path / "secret", "the-secret-of-the-cluster\n")
-    daemon.configure(node=f'cluster_secret_file = "{secret}"\n').start()
-    replacement = f'cluster_secret = "file:{secret}"'
-    assert "node.cluster_secret_file is deprecated" in daemon.log()
-    assert replacement in daemon.godwit("config", "check").stderr
-    assert replacement in daemon.cli("reload").stdout
-    daemon.configure(node=replacement + "\n").config_path.chmod(0o644)
-    assert daemon.cli("reload").stdout == "The config is unchanged.\n"
 
 
 def test_a_new_primary_setting_needs_a_restart_and_removes_no_target(daemon):

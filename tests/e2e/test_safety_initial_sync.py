@@ -31,7 +31,7 @@ def test_a_primary_that_vanishes_during_the_first_copy_is_not_replaced_or_forgot
 
     eventually(lambda: "new is still syncing" in daemon.status().get("failover_hold", {}).get("why", ""))
     assert "syncing" in [problem["kind"] for problem in daemon.status()["attention"]]
-    assert "syncing: " in daemon.cli("lag", "--max", "1h", expect=1).stdout
+    assert "syncing: " in daemon.cli("status", "--max-lag", "1h", expect=1).stdout
     assert b'godwit_syncing{group="g",target="new",region="new"} 1' in daemon.request("GET", "/metrics")[1]
     plan = json.loads(daemon.cli("failover", "--json", expect=None).stdout)
     assert "sync" in plan and not plan["exact"]
