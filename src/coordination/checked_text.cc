@@ -32,16 +32,14 @@ Result<std::string_view> check_text(const TextKind& kind, std::string_view text)
   if (!format || space == std::string_view::npos) {
     return fail(Code::corrupted, "the first line has no format number");
   }
-  // Check the format first, because a newer format may define the rest of the line differently.
-  if (*format > kind.format) {
-    return fail(
-        Error(Code::unsupported,
-              fmt::format(
-                  "written by a newer release, in format {}; this release reads up to format {}",
-                  *format, kind.format))
-            .with_hint("upgrade godwit to the release that wrote the data, or a newer release"));
+  // Check the format first, because another format may define the rest of the line differently.
+  if (*format != kind.format) {
+    return fail(Error(Code::unsupported,
+                      fmt::format("the file has format {}, but this release reads format {}",
+                                  *format, kind.format))
+                    .with_hint("run the release of godwit that wrote the file"));
   }
-  if (*format > 0 && head.substr(space + 1) == checksum_of(body)) return body;
+  if (head.substr(space + 1) == checksum_of(body)) return body;
   return fail(Code::corrupted, "checksum mismatch");
 }
 

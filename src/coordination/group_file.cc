@@ -9,7 +9,6 @@ namespace {
 
 using Json = nlohmann::json;
 
-// Format 3 drops fields that older releases require. Formats 1 and 2 can still be read.
 constexpr TextKind kKind{.name = "godwit-group", .format = 3};
 
 Json to_json(WallTime time) { return time.time_since_epoch().count(); }
@@ -39,12 +38,11 @@ GroupState to_state(const Json& json) {
   state.failovers = {.last = to_time(failovers.at("last_ns")),
                      .day = to_time(failovers.at("day_ns")),
                      .that_day = failovers.at("that_day").get<std::uint32_t>()};
-  // Older releases did not write these fields.
-  state.failover_is_paused = json.value("failover_is_paused", false);
-  state.lease = json.value("lease", LeaseId{0});
-  state.changes = json.value("changes", std::uint64_t{0});
-  state.paused = json.value("paused", std::set<std::string>());
-  state.successor = json.value("successor", std::string());
+  json.at("failover_is_paused").get_to(state.failover_is_paused);
+  json.at("lease").get_to(state.lease);
+  json.at("changes").get_to(state.changes);
+  json.at("paused").get_to(state.paused);
+  json.at("successor").get_to(state.successor);
   return state;
 }
 

@@ -22,7 +22,7 @@ inline constexpr Bytes kMaxGroupFileSize = kMiB;
 [[nodiscard]] std::string encode_group(const GroupRecord& record);
 /// Returns a `corrupted` error for a damaged group file, with recovery instructions.
 [[nodiscard]] std::unexpected<Error> damaged_group(std::string_view reason);
-/// Decodes the output of `encode_group`. Errors: unsupported if a newer release wrote the text;
+/// Decodes the output of `encode_group`. Errors: unsupported if the text has another format;
 /// corrupted if the text is truncated, modified or of another kind.
 [[nodiscard]] Result<GroupRecord> decode_group(std::string_view text);
 

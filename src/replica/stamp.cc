@@ -74,7 +74,6 @@ Metadata without_stamp(Metadata metadata) {
   metadata.user.erase(kPartListMetadata);
   metadata.user.erase(kVersionMetadata);
   metadata.user.erase(kLabelMetadata);
-  metadata.user.erase("godwit-source");  // written by earlier releases
   return metadata;
 }
 

@@ -64,20 +64,17 @@ std::string encode_part_list(const transfer::Uploaded& upload) { return pack(upl
 Result<UploadRecord> decode_upload(std::string_view text) {
   Unpacker packed(text);
   UploadRecord record{.key = {}, .metadata = unpack_metadata(packed)};
-  if (!unpack_from(packed, record.key, record.changed, record.etag, record.parts_etag)) {
+  if (!unpack_from(packed, record.key, record.changed, record.etag, record.parts_etag,
+                   record.history, record.label, record.attributes)) {
     return damaged_upload();
   }
-  const bool has_versions = !packed.is_complete();  // false in records of earlier releases
-  if (has_versions && !unpack_from(packed, record.history, record.label, record.attributes))
-    return damaged_upload();
   return record;
 }
 
 Result<transfer::UploadedPart> decode_part(std::string_view text) {
   Unpacker packed(text);
   transfer::UploadedPart part;
-  if (!unpack_from(packed, part)) return damaged_upload();
-  part.attributes = packed.text();  // absent in records of earlier releases
+  if (!unpack_from(packed, part, part.attributes)) return damaged_upload();
   return part;
 }
 
