@@ -83,9 +83,8 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
   }
   const bool is_first_open = saved.revision == 0;
   const peers::Transports transports{.nodes = *node_client_, .forwarded = *client_};
-  peers::NodeInfo own = node_info_of(config, plan);
-  GODWIT_CO_TRY(own.protocols, peers::own_protocols(world()));
-  links_ = std::make_unique<peers::Links>(world(), transports, std::move(own), std::move(remote));
+  links_ = std::make_unique<peers::Links>(world(), transports, node_info_of(config, plan),
+                                          std::move(remote));
   std::vector<group::ReplicaStore> stores;
   for (const Member& member : plan.members) {
     GODWIT_CO_TRY(auto store, opener_->open(member));

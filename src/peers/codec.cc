@@ -5,37 +5,9 @@
 #include <array>
 
 #include "peers/codec_mapping.h"
-#include "replica/versioning.h"
 
 namespace godwit::peers {
 namespace codec {
-
-// The fields that a receiver must not ignore, marked "requires" in wire.proto.
-
-template <>
-std::uint32_t required_protocol(const catalog::Content& value) {
-  return value.label.empty() ? kOldestProtocol : kVersioningProtocol;
-}
-template <>
-std::uint32_t required_protocol(const WriteOptions& value) {
-  return value.history.empty() ? kOldestProtocol : kVersioningProtocol;
-}
-
-/// An older node would store a bucket's versioning policy, but as the primary would not apply it.
-std::uint32_t protocol_to_store(std::string_view key) {
-  static const std::string policies =
-      fmt::format("{}{}/", catalog::kSystemKeys, replica::kPolicyFolder);
-  return key.starts_with(policies) ? kVersioningProtocol : kOldestProtocol;
-}
-template <>
-std::uint32_t required_protocol(const catalog::FeedEntry& value) {
-  return value.record.versions.empty() ? kOldestProtocol : protocol_to_store(value.key);
-}
-template <>
-std::uint32_t required_protocol(const Forwarded& value) {
-  const bool is_write = value.deadline.process != 0;
-  return is_write ? protocol_to_store(value.key) : kOldestProtocol;
-}
 
 // If the compiler reports that a type "decomposes into N elements", its struct has a new member.
 // Add the member here and to wire.proto, or list the member as not sent.
@@ -142,16 +114,15 @@ class Scratch {  // NOLINT(cppcoreguidelines-pro-type-member-init): the arena in
 };
 
 /// Checks the version that precedes the message in `text`, and parses the message.
-Result<void> parse(std::string_view text, http::ProtocolRange own,
-                   google::protobuf::MessageLite& message) {
+Result<void> parse(std::string_view text, google::protobuf::MessageLite& message) {
   google::protobuf::io::CodedInputStream input(reinterpret_cast<const std::uint8_t*>(text.data()),
                                                static_cast<int>(text.size()));
   std::uint32_t required = 0;
   const bool has_version = input.ReadVarint32(&required);
-  if (has_version && required > own.newest) {
+  if (has_version && required > kProtocols.newest) {
     return needs_upgrade(
         fmt::format("a message requires protocol version {}, but its receiver supports {} to {}",
-                    required, own.oldest, own.newest));
+                    required, kProtocols.oldest, kProtocols.newest));
   }
   text.remove_prefix(static_cast<std::size_t>(input.CurrentPosition()));
   if (has_version && message.ParseFromArray(text.data(), static_cast<int>(text.size()))) return {};
@@ -172,9 +143,9 @@ std::string encode(const T& value) {
 }
 
 template <class T>
-Result<T> decode(std::string_view text, http::ProtocolRange own) {
+Result<T> decode(std::string_view text) {
   codec::Scratch<T> scratch;
-  GODWIT_CHECK(codec::parse(text, own, scratch.message()));
+  GODWIT_CHECK(codec::parse(text, scratch.message()));
   codec::Reader reader;
   T value{};
   codec::Mapping<T>::read(reader, scratch.message(), value);
@@ -185,7 +156,7 @@ Result<T> decode(std::string_view text, http::ProtocolRange own) {
 // The requests and responses.
 #define GODWIT_INSTANTIATE(T)            \
   template std::string encode(const T&); \
-  template Result<T> decode(std::string_view, http::ProtocolRange)
+  template Result<T> decode(std::string_view)
 GODWIT_INSTANTIATE(Counter);
 GODWIT_INSTANTIATE(FeedAck);
 GODWIT_INSTANTIATE(FeedRequest);

@@ -19,9 +19,10 @@ template <class T>
 struct Mapping;
 
 /// Returns the lowest protocol version whose nodes handle the direct members of `value` correctly.
+/// codec.cc specializes this function for each type with a field that is marked "requires".
 template <class T>
 std::uint32_t required_protocol(const T& /*value*/) {
-  return kOldestProtocol;
+  return kProtocols.oldest;
 }
 
 template <class T>
@@ -57,7 +58,7 @@ Field to_scalar(const T& value) {
 
 /// Fills the fields of one message.
 struct Writer {
-  std::uint32_t required = kOldestProtocol;  ///< by everything that has been written
+  std::uint32_t required = kProtocols.oldest;  ///< by everything that has been written
 
   template <class T, class Field>
   void write(const T& value, Field& field) {

@@ -23,8 +23,8 @@ constexpr Duration kPollPaceWithPushes = std::chrono::milliseconds(100);
 constexpr std::size_t kMaxConnections = 4096;
 
 Task<void> serve_get(const Context& context, http::Exchange& exchange, Store& store,
-                     const std::string& arguments, http::ProtocolRange own) {
-  GODWIT_CO_TRY(const auto request, decode<GetRequest>(arguments, own));
+                     const std::string& arguments) {
+  GODWIT_CO_TRY(const auto request, decode<GetRequest>(arguments));
   const auto& [key, options] = request;
   GODWIT_CO_TRY(GetResult object, co_await store.get(context, key, options));
   const std::string head = encode(RemoteObjectInfo{object.info, store.capabilities().etag_is_md5});
@@ -33,8 +33,8 @@ Task<void> serve_get(const Context& context, http::Exchange& exchange, Store& st
 
 /// Returns one page of the store's own listing, without consulting the catalog.
 Task<std::vector<ListEntry>> list_page(const Context& context, replica::Replica& replica,
-                                       const std::string& arguments, http::ProtocolRange own) {
-  GODWIT_CO_TRY(const ListOptions range, decode<ListOptions>(arguments, own));
+                                       const std::string& arguments) {
+  GODWIT_CO_TRY(const ListOptions range, decode<ListOptions>(arguments));
   if (replica.trust().lacks_objects()) {
     co_return fail(Code::unavailable, replica.name() + " is still in initial sync");
   }
@@ -101,9 +101,8 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
   const std::string store = is_call ? head.target.substr(own.size(), end - own.size()) : "";
   const auto member = served_.stores.replicas().find(store);
   if (!member) co_return co_await http::refuse_call(exchange, 404);
-  const http::ProtocolRange protocols = options_.known.own.protocols;
   const auto supported =
-      check_protocols(head.headers.find(http::kProtocolHeader).value_or(""), protocols);
+      check_protocols(head.headers.find(http::kProtocolHeader).value_or(""), kProtocols);
   if (!supported) co_return co_await http::refuse_call(exchange, supported.error());
   const Context context = Context(world_).with_cancel(exchange.stopping());
   const std::string call = head.target.substr(end + 1);
@@ -113,7 +112,7 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
   if (call.starts_with(kPrimaryPrefix) && served_.with_primary != nullptr) {
     const std::string name = call.substr(kPrimaryPrefix.size());
     ++forwarded_;
-    co_await serve_primary_call(context, exchange, *served_.with_primary, name, protocols);
+    co_await serve_primary_call(context, exchange, *served_.with_primary, name);
     --forwarded_;
     forwarded_call_ended_.notify_all();
     co_return;
@@ -126,7 +125,7 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
     auto response = execute(context, replica, call, *arguments);
     co_return co_await http::serve_call(world_, exchange, std::move(response));
   }
-  const auto sent = co_await serve_get(context, exchange, replica.store(), *arguments, protocols);
+  const auto sent = co_await serve_get(context, exchange, replica.store(), *arguments);
   if (!sent && !exchange.has_responded()) co_await http::refuse_call(exchange, sent.error());
 }
 
@@ -183,31 +182,30 @@ ReplicaReport PeerServer::current_report(const replica::Replica& replica) const 
 
 Task<std::string> PeerServer::execute(const Context& context, replica::Replica& replica,
                                       const std::string& call, const std::string& arguments) const {
-  const http::ProtocolRange own = options_.known.own.protocols;
-  if (call == "admin" && own.newest >= kVersioningProtocol) {
+  if (call == "admin") {
     if (!admin_) co_return fail(Code::unavailable, "the node is starting, or is not a daemon");
     co_return co_await admin_(arguments);
   }
   if (call == "who") co_return encode(options_.known.own);
   if (call == "self") co_return encoded(co_await wait_for_change(context, replica, arguments));
-  if (call == "list") co_return encoded(co_await list_page(context, replica, arguments, own));
+  if (call == "list") co_return encoded(co_await list_page(context, replica, arguments));
   if (call == "feed") {
-    GODWIT_CO_TRY(const auto request, decode<FeedRequest>(arguments, own));
+    GODWIT_CO_TRY(const auto request, decode<FeedRequest>(arguments));
     const std::size_t max_rows = std::clamp<std::uint64_t>(request.max_rows, 1, kMaxRows);
     co_return encoded(co_await replica.read_feed(context, request.after, max_rows));
   }
   if (call == "read") {
-    GODWIT_CO_TRY(const auto ack, decode<FeedAck>(arguments, own));
+    GODWIT_CO_TRY(const auto ack, decode<FeedAck>(arguments));
     co_return encoded(co_await replica.acknowledge_feed(context, ack.reader, ack.position));
   }
   if (call == "take") co_return encoded(co_await apply_pushes(context, replica.name(), arguments));
   if (call == "copied") co_return encode(Counter{replica.applier().copied_bytes()});
   if (call == "last") {
-    GODWIT_CO_TRY(const auto writer, decode<WriterRequest>(arguments, own));
+    GODWIT_CO_TRY(const auto writer, decode<WriterRequest>(arguments));
     co_return encode(Counter{replica.self().seen_in_records.of(writer.replica)});
   }
   if (call == "key" || call == "state" || call == "head" || call == "recheck") {
-    GODWIT_CO_TRY(const auto request, decode<KeyRequest>(arguments, own));
+    GODWIT_CO_TRY(const auto request, decode<KeyRequest>(arguments));
     co_return co_await serve_key_call(context, replica, call, request.key);
   }
   co_return needs_upgrade(fmt::format("the node does not know the call '{}'", call));
@@ -217,8 +215,7 @@ Task<std::string> PeerServer::execute(const Context& context, replica::Replica& 
 Task<std::vector<PushResult>> PeerServer::apply_pushes(const Context& context,
                                                        const std::string& store,
                                                        const std::string& arguments) const {
-  GODWIT_CO_TRY(const auto pushes,
-                decode<std::vector<replica::Push>>(arguments, options_.known.own.protocols));
+  GODWIT_CO_TRY(const auto pushes, decode<std::vector<replica::Push>>(arguments));
   std::vector<Result<replica::Holding>> applied(pushes.size());
   TaskGroup tasks(world_.executor());
   for (std::size_t i = 0; i < pushes.size(); ++i) {
@@ -246,7 +243,7 @@ Task<replica::Holding> PeerServer::apply_push(const Context& context, const std:
 /// Long poll: waits until the replica's report differs from the caller's, or the poll times out.
 Task<ReplicaReport> PeerServer::wait_for_change(const Context& context, replica::Replica& replica,
                                                 const std::string& arguments) const {
-  GODWIT_CO_TRY(const auto request, decode<ReportRequest>(arguments, options_.known.own.protocols));
+  GODWIT_CO_TRY(const auto request, decode<ReportRequest>(arguments));
   const MonoTime until = world_.mono_now() + kLongPollTimeout;
   if (replica.applier().pushes().has_traffic(world_.mono_now())) {
     GODWIT_CO_CHECK(co_await context.sleep(kPollPaceWithPushes));

@@ -44,21 +44,20 @@ transfer::ChecksumKind awaited_checksum(const WriteOptions& options) {
 Task<transfer::PrefetchedBody> receive_body(const std::string& name, const Forwarded& call,
                                             http::Exchange& exchange,
                                             transfer::ChecksummedBody& bytes,
-                                            transfer::Uploaded& uploaded, http::ProtocolRange own) {
+                                            transfer::Uploaded& uploaded) {
   transfer::Incoming incoming{&bytes, exchange.body_size(), call.s3_etag, call.etag};
   incoming.interrupt = [&exchange] { exchange.abort_body(); };
   incoming.digest = [&bytes] { return bytes.digest(); };
   if (name == "complete") {
     GODWIT_CO_TRY(const std::string text, co_await read_all(bytes, replica::kMaxUploadStateSize));
-    GODWIT_CO_TRY(uploaded, decode<transfer::Uploaded>(text, own));
+    GODWIT_CO_TRY(uploaded, decode<transfer::Uploaded>(text));
     incoming = {.size = uploaded.size(), .etag = uploaded.etag, .uploaded = &uploaded};
   }
   co_return co_await transfer::prefetch_body(incoming);
 }
 
 Task<std::string> serve_write(const Context& context, PrimaryReplica& group,
-                              const std::string& name, Forwarded& call, ForwardedBody& bytes,
-                              http::ProtocolRange own) {
+                              const std::string& name, Forwarded& call, ForwardedBody& bytes) {
   WriteResult result;
   call.write.receipt = &result.receipt;
   group::ClientWrite write{.key = call.key,
@@ -69,7 +68,7 @@ Task<std::string> serve_write(const Context& context, PrimaryReplica& group,
   transfer::ChecksummedBody hashed(context.world(), bytes, awaited_checksum(call.write));
   Result<transfer::PrefetchedBody> body;
   if (name != "remove") {
-    body = co_await receive_body(name, call, bytes.exchange, hashed, uploaded, own);
+    body = co_await receive_body(name, call, bytes.exchange, hashed, uploaded);
     if (!body) {
       result.error = body.error();
       co_return encode(result);
@@ -102,16 +101,16 @@ Task<std::string> serve_query(const Context& context, PrimaryReplica& group,
 }
 
 Task<std::string> serve_heartbeat(const Context& context, http::Exchange& exchange,
-                                  PrimaryReplica& group, http::ProtocolRange own) {
+                                  PrimaryReplica& group) {
   GODWIT_CO_TRY(const std::string arguments, co_await exchange.read_body(kMaxArgumentsSize));
-  GODWIT_CO_TRY(const auto heartbeat, decode<primary::Heartbeat>(arguments, own));
+  GODWIT_CO_TRY(const auto heartbeat, decode<primary::Heartbeat>(arguments));
   const primary::Heartbeat response = group.receive(heartbeat);
   GODWIT_CO_CHECK(co_await group.save_epoch(context));
   co_return encode(response);
 }
 
 Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, PrimaryReplica& group,
-                           const std::string& name, http::ProtocolRange own) {
+                           const std::string& name) {
   const bool is_write = name == "put" || name == "complete" || name == "remove";
   const bool is_query = name == "head" || name == "newest" || name == "move" || name == "list";
   if (!is_write && !is_query && name != "get") {
@@ -122,7 +121,7 @@ Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, Pri
   if (!is_write) {
     GODWIT_CO_TRY(arguments, co_await exchange.read_body(kMaxArgumentsSize));
   }
-  Result<Forwarded> decoded = decode<Forwarded>(arguments, own);
+  Result<Forwarded> decoded = decode<Forwarded>(arguments);
   if (!decoded && is_write) {
     co_await http::serve_call(context.world(), exchange, reject_write(decoded.error()));
     co_return Result<void>();
@@ -139,7 +138,7 @@ Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, Pri
   }
   if (is_write) {
     ForwardedBody bytes(exchange);
-    auto response = serve_write(limited, group, name, call, bytes, own);
+    auto response = serve_write(limited, group, name, call, bytes);
     co_await http::serve_call(context.world(), exchange, std::move(response), &bytes.is_reading);
   } else {
     auto response = serve_query(limited, group, name, call);
@@ -151,15 +150,14 @@ Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, Pri
 }  // namespace
 
 asio::awaitable<void> serve_primary_call(const Context& context, http::Exchange& exchange,
-                                         PrimaryReplica& group, const std::string& call,
-                                         http::ProtocolRange own) {
+                                         PrimaryReplica& group, const std::string& call) {
   if (call == "heartbeat") {
     constexpr bool kIsReading = true;  // the caller's timeout is too short for keep-alive bytes
-    auto response = serve_heartbeat(context, exchange, group, own);
+    auto response = serve_heartbeat(context, exchange, group);
     co_return co_await http::serve_call(context.world(), exchange, std::move(response),
                                         &kIsReading);
   }
-  const auto served = co_await serve_forwarded(context, exchange, group, call, own);
+  const auto served = co_await serve_forwarded(context, exchange, group, call);
   if (!served && !exchange.has_responded()) co_await http::refuse_call(exchange, served.error());
 }
 

@@ -11,7 +11,6 @@ namespace godwit::peers {
 [[nodiscard]] asio::awaitable<void> serve_primary_call(const Context& context,
                                                        http::Exchange& exchange,
                                                        primary::PrimaryReplica& group,
-                                                       const std::string& call,
-                                                       http::ProtocolRange own);
+                                                       const std::string& call);
 
 }  // namespace godwit::peers

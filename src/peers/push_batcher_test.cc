@@ -18,7 +18,7 @@ class PushBatcherTest : public testing::Test {
   using Requests = std::vector<std::string>;
 
   Task<std::vector<PushResult>> serve(const Context& context, std::string arguments) {
-    GODWIT_CO_TRY(const auto pushes, decode<std::vector<replica::Push>>(arguments, kProtocols));
+    GODWIT_CO_TRY(const auto pushes, decode<std::vector<replica::Push>>(arguments));
     std::string keys;
     std::vector<PushResult> results(pushes.size());
     for (std::size_t i = 0; i < pushes.size(); ++i) {
@@ -29,7 +29,7 @@ class PushBatcherTest : public testing::Test {
     const MonoTime end = keys.contains('s') ? context.deadline() : world_.mono_now() + 230ms;
     GODWIT_CO_CHECK(co_await world_.sleep_until(end, context.cancel()));
     GODWIT_CO_CHECK(context.check());
-    co_return decode<std::vector<PushResult>>(encode(results), kProtocols);
+    co_return decode<std::vector<PushResult>>(encode(results));
   }
   /// Starts a push for each letter of `keys` in one turn. Upper case means a large object.
   asio::awaitable<void> start(std::string keys) {

@@ -75,7 +75,7 @@ Task<primary::WriteAttempt> RemoteNode::write(const Context& context, const Grou
                        .deadline = deadline,
                        .keeps_replaced = keeps_replaced};
   GODWIT_CO_TRY(const std::string response, co_await send_write(context, calls_, call, body));
-  Result<WriteResult> result = decode<WriteResult>(response, calls_.protocols());
+  Result<WriteResult> result = decode<WriteResult>(response);
   if (!result) co_return fail(std::move(result).error().with(Outcome::unknown));
   const bool is_applied = !result->error || result->error->outcome() == Outcome::applied;
   if (is_applied && write.options.receipt != nullptr) *write.options.receipt = result->receipt;
@@ -90,7 +90,7 @@ Task<group::ReadResult> RemoteNode::get(const Context& context, const GroupState
                                         const std::string& key, const ReadOptions& options) {
   const std::string arguments = encode_call(context, {.state = state, .key = key, .read = options});
   GODWIT_CO_TRY(http::Response response, co_await calls_.begin(context, "get", arguments));
-  GODWIT_CO_TRY(Head head, decode<Head>(object_head(response), calls_.protocols()));
+  GODWIT_CO_TRY(Head head, decode<Head>(object_head(response)));
   GetResult object{.info = std::move(head.info), .body = std::move(response.body)};
   co_return group::ReadResult{std::move(object), std::move(head.version), std::move(head.from)};
 }

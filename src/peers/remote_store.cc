@@ -69,8 +69,7 @@ class RemoteStore final : public Store {
     const std::string arguments = encode(GetRequest{key, options});
     auto response = co_await client_.begin(context, "get", arguments);
     if (!response) co_return read_error(std::move(response).error(), "get", key);
-    GODWIT_CO_TRY(RemoteObjectInfo remote,
-                  decode<RemoteObjectInfo>(object_head(*response), client_.protocols()));
+    GODWIT_CO_TRY(RemoteObjectInfo remote, decode<RemoteObjectInfo>(object_head(*response)));
     co_return GetResult{.info = learn(std::move(remote)),
                         .body = std::make_unique<RemoteBody>(std::move(response->body))};
   }

@@ -15,15 +15,10 @@
 /// The node-to-node protocol in C++ types. wire.proto lists the calls and defines their encoding.
 namespace godwit::peers {
 
-// The protocol versions; see docs/internals/protocol.md.
-inline constexpr std::uint32_t kOldestProtocol = 11;      ///< the first with Protocol Buffers
-inline constexpr std::uint32_t kVersioningProtocol = 12;  ///< adds S3 versions and the call `admin`
-/// The versions that this release supports. Two nodes cooperate if their ranges overlap.
-inline constexpr http::ProtocolRange kProtocols{kOldestProtocol, kVersioningProtocol};
+/// The protocol versions that this release supports. Two nodes cooperate if their ranges overlap.
+/// See docs/internals/protocol.md.
+inline constexpr http::ProtocolRange kProtocols{.oldest = 12, .newest = 12};
 
-/// Returns kProtocols, or a shorter range if GODWIT_MAX_PROTOCOL is set. The node then rejects
-/// newer messages and calls as an older release does. Errors: invalid_argument.
-[[nodiscard]] Result<http::ProtocolRange> own_protocols(World& world);
 /// Checks a caller's http::kProtocolHeader. Errors: unsupported unless the range overlaps `own`.
 [[nodiscard]] Result<void> check_protocols(std::string_view header, http::ProtocolRange own);
 /// Returns the error for a message or a call that only a newer release understands.
@@ -147,9 +142,9 @@ struct Newest {
 template <class T>
 [[nodiscard]] std::string encode(const T& value);
 /// Deserializes a request or a response, and ignores unknown fields. Thread-safe.
-/// Errors: corrupted; unsupported if a node with the versions `own` would misread the message.
+/// Errors: corrupted; unsupported if this release would misread the message.
 template <class T>
-[[nodiscard]] Result<T> decode(std::string_view text, http::ProtocolRange own);
+[[nodiscard]] Result<T> decode(std::string_view text);
 
 /// Serializes the value of `result` as a response, or passes on its error.
 template <class T>
@@ -167,7 +162,7 @@ template <class T>
   if constexpr (std::is_void_v<T>) {
     co_return Result<void>();
   } else {
-    co_return decode<T>(response, node.protocols());
+    co_return decode<T>(response);
   }
 }
 

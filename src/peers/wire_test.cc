@@ -8,11 +8,9 @@ namespace {
 
 using testing::HasSubstr;
 
-constexpr http::ProtocolRange kOldNode{kOldestProtocol, kOldestProtocol};
-
 template <class T>
 T transmitted(const T& value) {
-  return decode<T>(encode(value), kProtocols).value();
+  return decode<T>(encode(value)).value();
 }
 
 /// Encodes a numeric field by hand. REQUIRES: `number` < 16, `value` < 128.
@@ -20,7 +18,7 @@ std::string field(int number, char value) { return {static_cast<char>(number * 8
 std::string field(int number, const std::string& bytes) {
   return std::string{static_cast<char>(number * 8 + 2), static_cast<char>(bytes.size())} + bytes;
 }
-std::string message(const std::string& fields) { return char{kOldestProtocol} + fields; }
+std::string message(const std::string& fields) { return char{kProtocols.oldest} + fields; }
 
 catalog::FeedPage page_with(const catalog::Content& content) {
   catalog::FeedPage page{.end = 9, .is_last = true};
@@ -72,34 +70,31 @@ TEST(Wire, rejects_malformed_messages) {
   const std::string text = encode(KeyRequest{"key"});
   EXPECT_EQ(text, message(field(1, "key")));
   for (const std::string& bad : {std::string(), text.substr(0, text.size() - 1), text + "x"}) {
-    EXPECT_EQ(decode<KeyRequest>(bad, kProtocols).error().code(), Code::corrupted);
+    EXPECT_EQ(decode<KeyRequest>(bad).error().code(), Code::corrupted);
   }
 }
 
 TEST(Wire, ignores_unknown_fields_at_any_depth) {
   const std::string options = field(15, 1) + field(2, "etag");
   const std::string text = message(field(14, "new") + field(1, "k") + field(2, options));
-  const GetRequest request = decode<GetRequest>(text, kOldNode).value();
+  const GetRequest request = decode<GetRequest>(text).value();
   EXPECT_EQ(request.key, "k");
   EXPECT_EQ(request.options.if_match, "etag");
 }
 
-TEST(Wire, old_node_rejects_only_the_messages_that_use_a_required_field) {
-  EXPECT_TRUE(decode<catalog::FeedPage>(encode(page_with({.etag = "e"})), kOldNode));
-  EXPECT_FALSE(decode<catalog::FeedPage>(encode(page_with({.label = "l"})), kOldNode));
-  EXPECT_TRUE(decode<Forwarded>(encode(Forwarded()), kOldNode));
-  const auto refused = decode<Forwarded>(encode(Forwarded{.write = {.history = "h"}}), kOldNode);
+TEST(Wire, rejects_a_message_that_requires_a_newer_version) {
+  const auto refused = decode<KeyRequest>(char{kProtocols.newest + 1} + field(1, "key"));
   EXPECT_EQ(refused.error().code(), Code::unsupported);
-  EXPECT_THAT(refused.error().message(), HasSubstr("requires protocol version 12"));
+  EXPECT_THAT(refused.error().message(), HasSubstr("requires protocol version"));
 }
 
 TEST(Wire, unknown_enum_value_is_substituted_or_rejected) {
   const std::string failed = message(field(1, field(1, 99) + field(5, 99)));
-  const Error error = decode<WriteResult>(failed, kProtocols).value().error.value();
+  const Error error = decode<WriteResult>(failed).value().error.value();
   EXPECT_EQ(error.code(), Code::internal);
   EXPECT_EQ(error.outcome(), Outcome::unknown);
   const std::string holding = message(field(1, field(2, 99)));
-  EXPECT_EQ(decode<std::vector<PushResult>>(holding, kProtocols).error().code(), Code::unsupported);
+  EXPECT_EQ(decode<std::vector<PushResult>>(holding).error().code(), Code::unsupported);
 }
 
 TEST(Wire, accepts_callers_whose_versions_overlap) {
@@ -116,7 +111,7 @@ TEST(Wire, node_settings_are_transmitted_and_compared) {
       .id = 7, .last = 9, .is_complete = true, .may_vote = true, .uncommitted_writes = 2};
   report.node = {.store = "sgp1", .process = "42", .settings = {{"topology", "leaderless"}}};
   report.duplicates = {"nyc3"};
-  const auto decoded = decode<ReplicaReport>(encode(report), kProtocols);
+  const auto decoded = decode<ReplicaReport>(encode(report));
   ASSERT_TRUE(decoded) << decoded.error().to_string();
   EXPECT_EQ(*decoded, report);
   const Settings here = {{"topology", "leaderless"}, {"read_quorum", "2"}};

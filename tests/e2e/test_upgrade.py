@@ -1,7 +1,6 @@
-"""Upgrades: nodes with different protocol versions, and the catalogs of earlier releases.
+"""Upgrades: a rolling restart, and calls from nodes with other protocol versions.
 
-An old node is this build limited to its oldest protocol version. To roll from a real earlier
-release instead, set GODWIT_PREVIOUS to the path of its binary.
+To roll from an earlier release instead of this build, set GODWIT_PREVIOUS to the path of its binary.
 """
 import collections
 import contextlib
@@ -20,8 +19,7 @@ from support.ports import reserve_port
 from support.regions import REGIONS, Regions
 from support.wait import eventually
 
-OLD, NEW = 11, 12
-OLD_NODE = {"GODWIT_MAX_PROTOCOL": OLD}
+PROTOCOL = 12
 # Keeps a CPU-starved daemon from being replaced.
 NO_FAILOVER_BY_LOAD = 'failover_detection_window = "20s"\nfailover_check_timeout = "5s"\n'
 CATALOGS = sorted(pathlib.Path(__file__).with_name("upgrade").glob("catalog-*.tar.xz"))
@@ -40,13 +38,6 @@ def clients(regions):
         regions.extra[region] = (f'[s3]\nlisten = "127.0.0.1:{port}"\n'
                                  f'[s3.buckets.bucket]\ngroup = "documents"\n{KEY_SECTION}')
     return {region: client_of(f"http://127.0.0.1:{port}") for region, port in ports.items()}
-
-
-def wait_for_protocols(regions, expected):
-    def seen_by(region):
-        return {node["store"]: node["newest_protocol"] for node in regions.status(region)["nodes"]}
-
-    eventually(lambda: all(seen_by(region) == expected for region in REGIONS))
 
 
 def small_object(s3, key):
@@ -132,20 +123,17 @@ def has_rejoined(regions, region):
 def test_a_rolling_upgrade_under_load_fails_no_request(regions, clients, etcd):
     new_binary = regions["sgp1"].godwit.binary
     for region in REGIONS:
-        regions.env[region] = OLD_NODE
         regions[region].godwit.binary = os.environ.get("GODWIT_PREVIOUS", new_binary)
     regions.start(etcd, group=NO_FAILOVER_BY_LOAD, edit=lambda _: with_long_drain)
-    protocols, load = dict.fromkeys(REGIONS, OLD), Load(clients)
+    load = Load(clients)
     # A target goes first, and the primary second, so that the role moves between mixed versions.
     for region in ("nyc3", "sgp1", "fra1"):
         with load.at(set(REGIONS) - {region}):
             assert regions[region].stop() == 0
-            regions.env[region], regions[region].godwit.binary = {}, new_binary
+            regions[region].godwit.binary = new_binary
             regions.launch(region, with_long_drain)
             eventually(lambda: has_rejoined(regions, region))
         assert not load.failures, "\n".join(load.failures)
-        protocols[region] = NEW
-        wait_for_protocols(regions, protocols)
 
     regions.wait_healthy()
     assert regions.status("sgp1")["epoch"] > 1
@@ -155,25 +143,10 @@ def test_a_rolling_upgrade_under_load_fails_no_request(regions, clients, etcd):
         assert {key: etag_of((store / key).read_bytes()) for key in load.etags} == load.etags
 
 
-def test_an_old_primary_rejects_only_what_it_would_misread(regions, clients):
-    regions.env["sgp1"] = OLD_NODE
-    regions.start(group=NO_FAILOVER_BY_LOAD)
-    wait_for_protocols(regions, {"sgp1": OLD, "nyc3": NEW, "fra1": NEW})
-    assert f"(protocol {OLD})" in regions.cli("nyc3", "status")
-    s3 = clients["nyc3"]
-    body = small_object(s3, "key")
-    # The old primary would accept this setting, and then keep no versions.
-    with raises_s3_error(501, "NotImplemented", f"requires protocol version {NEW}"):
-        s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
-    assert "Status" not in s3.get_bucket_versioning(Bucket="bucket")
-    # The old primary would ignore the version ID, and delete whichever version is current.
-    with raises_s3_error(501, "NotImplemented", f"requires protocol version {NEW}"):
-        s3.delete_object(Bucket="bucket", Key="key", VersionId="null")
-    assert regions.get("sgp1", "key") == body
-
-
 def test_unknown_calls_and_unsupported_versions_get_clear_errors(regions, make_daemon):
     regions.start(group=NO_FAILOVER_BY_LOAD)
+    eventually(lambda: [node["newest_protocol"] for node in regions.status("nyc3")["nodes"]]
+               == [PROTOCOL] * len(REGIONS))
     node = make_daemon("caller", port=regions.node_port("sgp1"))
     node.token = "the-token-of-the-nodes"
 
@@ -181,11 +154,11 @@ def test_unknown_calls_and_unsupported_versions_get_clear_errors(regions, make_d
         headers = {"X-Godwit-Protocol": versions} if versions else {}
         return node.request("POST", f"/documents/sgp1/{name}", headers=headers)[1].decode("latin-1")
 
-    assert call("who", f"{NEW}-{NEW + 1}").lstrip().startswith("+")
-    assert f"versions {OLD} to {NEW}, but its caller 98 to 99" in call("who", "98-99")
-    assert "its caller 10 or older" in call("who", None)
+    assert call("who", f"{PROTOCOL}-{PROTOCOL + 1}").lstrip().startswith("+")
+    assert f"to {PROTOCOL}, but its caller 98 to 99" in call("who", "98-99")
+    assert "its caller names no version" in call("who", None)
     for name in ("future", "primary/future"):
-        assert f"does not know the call '{name}'" in call(name, f"{NEW}-{NEW + 1}")
+        assert f"does not know the call '{name}'" in call(name, f"{PROTOCOL}-{PROTOCOL + 1}")
 
 
 @pytest.mark.parametrize("archive", CATALOGS, ids=lambda path: path.name)

@@ -8,10 +8,10 @@ namespace {
 
 template <class T>
 void check_round_trip(std::string_view text) {
-  const Result<T> value = decode<T>(text, kProtocols);
+  const Result<T> value = decode<T>(text);
   if (!value) return;
   const std::string encoded = encode(*value);
-  const Result<T> again = decode<T>(encoded, kProtocols);
+  const Result<T> again = decode<T>(encoded);
   must(again && encode(*again) == encoded);
 }
 
