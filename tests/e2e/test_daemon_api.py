@@ -69,3 +69,12 @@ def test_the_daemon_survives_input_that_is_not_http(daemon):
             connection.shutdown(socket.SHUT_WR)
             connection.recv(65536)
     assert daemon.request("GET", "/healthz")[0] == 200
+
+
+def test_a_body_of_unknown_size_is_limited_while_it_arrives(daemon):
+    daemon.configure(api='max_body = "10MiB"\n').start()
+    path, limit = f"{GROUP}/objects/k", 10 * 2**20
+    for size in (1, limit):
+        assert daemon.request("PUT", path, iter([bytes(size)]))[0] == 200
+    assert daemon.request("PUT", path, iter([bytes(limit + 1)]))[0] == 413
+    assert daemon.request("GET", path) == (200, bytes(limit))
