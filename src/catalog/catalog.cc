@@ -189,10 +189,10 @@ Task<std::vector<CatalogRow>> Catalog::rows(const std::string& prefix,
   co_return co_await threads_->run_to_end(Traffic::reads, std::move(work));
 }
 
-Task<std::vector<CatalogRow>> Catalog::gaps(Gap gap, const std::string& after,
-                                            std::size_t limit) const {
+Task<std::vector<CatalogRow>> Catalog::held_deletes(const std::string& after,
+                                                    std::size_t limit) const {
   auto work = [&]() -> Result<std::vector<CatalogRow>> {
-    kv::Range range = rows_below(gap_key(gap, ""), gap_key(gap, after));
+    kv::Range range = rows_below(held_key(""), held_key(after));
     range.max_rows = limit;
     GODWIT_TRY(const auto found, database_->scan(range));
     std::vector<CatalogRow> rows;
@@ -229,7 +229,7 @@ Task<void> Catalog::walk_table(char table, const std::string& prefix, const std:
 }
 
 Task<Usage> Catalog::usage(const Context& context, const std::string& prefix) const {
-  if (prefix.empty()) co_return *self_.usage;
+  if (prefix.empty()) co_return self_.usage;
   if (prefix == first_segment(prefix)) {
     if (const auto cached = database_->get_cached(usage_key(prefix)))
       co_return decode_usage(cached);

@@ -121,9 +121,9 @@ class Catalog {
   [[nodiscard]] std::uint64_t generation(std::string_view folder) const;
   /// Waits until all queued writes are committed. Stops waiting for a hung disk as `write` does.
   [[nodiscard]] Task<void> drain(const Context& context);
-  /// Returns up to `limit` keys after `after` whose object is missing for the reason `gap`.
-  [[nodiscard]] Task<std::vector<CatalogRow>> gaps(Gap gap, const std::string& after,
-                                                   std::size_t limit) const;
+  /// Returns up to `limit` keys after `after` whose external delete awaits review.
+  [[nodiscard]] Task<std::vector<CatalogRow>> held_deletes(const std::string& after,
+                                                           std::size_t limit) const;
   [[nodiscard]] Task<std::optional<LastComparison>> last_comparison() const;
   /// Returns the next batch of exposed keys after `after`, each with the value that was put at its
   /// `exposure_key`. An empty result marks the end.

@@ -118,7 +118,7 @@ std::string encode(const Entry& entry) {
   const bool is_plain = entry.stored.gap == Gap::none && !has_tail;
   const bool is_new = entry.exists_since == entry.position;
   if (is_plain && !has_epochs(record.versions) && is_new) return packer.take();
-  pack_into(packer, std::string(), entry.stored.gap);
+  pack_into(packer, entry.stored.gap);
   add_epochs(packer, record.versions);
   pack_into(packer, entry.exists_since);
   if (has_tail) pack_into(packer, entry.stored.part_sizes);
@@ -145,21 +145,18 @@ std::string encode(const Usage& usage) { return pack(usage); }
 
 Result<ReplicaState> decode_self(std::string_view row) {
   std::uint32_t format = 0;
-  ReplicaState self{.usage = std::nullopt};
+  ReplicaState self;
   std::uint64_t flags = 0;
   Unpacker fields(row);
   const bool is_read =
       unpack_from(fields, format, self.id, self.counter, self.clock, self.seen_in_records,
-                  self.last, self.read_from, self.read_by, self.is_paused, flags);
-  const bool is_old_row = !has_more(fields);  // written before initial sync was recorded
-  const bool has_rest = (is_old_row || unpack_from(fields, self.objects, self.bytes)) &&
-                        (!has_more(fields) || unpack_from(fields, self.scanned_epoch)) &&
-                        (!has_more(fields) || unpack_from(fields, self.usage));
+                  self.last, self.read_from, self.read_by, self.is_paused, flags, self.objects,
+                  self.bytes, self.scanned_epoch, self.usage);
   self.is_complete = (flags & kComplete) != 0;
   self.may_vote = (flags & kNewcomer) == 0;
-  self.has_synced = is_old_row ? self.may_vote : (flags & kSynced) != 0;
+  self.has_synced = (flags & kSynced) != 0;
   self.is_seed = (flags & kSeed) != 0;
-  return if_valid(is_read && has_rest && fields.is_complete(), std::move(self));
+  return if_valid(is_read && fields.is_complete(), std::move(self));
 }
 
 Result<Entry> decode_entry(std::string_view text) {
@@ -170,10 +167,7 @@ Result<Entry> decode_entry(std::string_view text) {
       read_versions(row, record.versions) &&
       unpack_from(row, record.context, entry.position, entry.stored.size, entry.stored.etag);
   for (const Version& version : record.versions) record.context.raise(version.dot);
-  if (has_more(row)) {
-    std::ignore = row.text();  // earlier releases stored the reason for Gap::skipped
-    entry.stored.gap = has_more(row) ? static_cast<Gap>(row.number()) : Gap::skipped;
-  }
+  if (has_more(row)) entry.stored.gap = static_cast<Gap>(row.number());
   read_epochs(row, record.versions);
   entry.exists_since = has_more(row) ? row.number() : entry.position;
   bool has_rest = !has_more(row) || unpack_from(row, entry.stored.part_sizes);
@@ -182,7 +176,6 @@ Result<Entry> decode_entry(std::string_view text) {
     record.versions.front().content = std::make_shared<const Content>(Content{entry.stored.etag});
   }
   has_rest = has_rest && read_contents(row, record);
-  hide_earlier_epochs(record);  // earlier releases kept the versions of all epochs in one list
   return if_valid(is_read && has_rest && row.is_complete(), std::move(entry));
 }
 
@@ -227,6 +220,7 @@ Usage usage_of(std::string_view key, const Entry& entry) {
 std::string usage_key(std::string_view segment) { return std::string("u").append(segment); }
 std::string record_key(std::string_view key) { return std::string("r").append(key); }
 std::string exposure_key(std::string_view key) { return std::string("e").append(key); }
+std::string held_key(std::string_view key) { return std::string("h").append(key); }
 std::string intent_key(std::uint64_t number) { return numbered('i', number); }
 std::string feed_key(FeedPosition position) { return numbered('f', position); }
 std::string removed_key(FeedPosition position) { return numbered('t', position); }
@@ -246,10 +240,6 @@ std::string history_key(std::string_view version_key) {
   const std::string_view key = version_key.substr(0, version_key.rfind(kBeforeVersionId));
   version_key.remove_prefix(std::min(key.size() + kBeforeVersionId.size(), version_key.size()));
   return std::string("v").append(history_name(key, version_key));
-}
-
-std::string gap_key(Gap gap, std::string_view key) {
-  return std::string(gap == Gap::held ? "h" : "x").append(key);
 }
 
 kv::Range rows_below(const std::string& prefix, const std::string& after) {

@@ -18,7 +18,6 @@
 ///   f POSITION     the change feed: the key that changed at this position
 ///   t POSITION     a tombstone, collected once all peers have read past this position
 ///   i NUMBER       an unfinished write to the store: Intent
-///   x KEY          a key that an earlier release did not copy: Gap::skipped
 ///   h KEY          since when an external delete has awaited review: Gap::held
 ///   u SEGMENT/     the user objects whose keys have this first segment: Usage
 ///   c              the result of the store's last comparison: LastComparison
@@ -28,7 +27,7 @@ namespace godwit::catalog {
 
 /// The schema version. If this release and the previous one would misread each other's rows,
 /// increment the version and add a step to migrations.cc.
-inline constexpr std::uint32_t kFormat = 4;
+inline constexpr std::uint32_t kFormat = 5;
 
 /// The prefix of the keys that are not user objects, and the prefix of the system records among
 /// them.
@@ -85,21 +84,18 @@ struct ReplicaState {
   std::uint64_t objects = 0;  ///< keys that have a version, except system records
   Bytes bytes = 0;            ///< total size of the objects, as far as their sizes are recorded
   std::uint32_t scanned_epoch = 0;  ///< the last epoch in which the store was scanned as primary
-  /// All user objects. Absent only in a row of format 2; see migrations.cc.
-  std::optional<Usage> usage = Usage();
+  Usage usage = {};                 ///< all user objects
   /// For each lagging peer in `read_by`, the position of its oldest unread change. Not persisted.
   std::map<ReplicaId, FeedPosition> missing = {};
-  std::uint64_t skipped = 0;  ///< keys with Gap::skipped; not persisted
-  std::uint64_t held = 0;     ///< keys whose external delete awaits review; not persisted
+  std::uint64_t held = 0;  ///< keys whose external delete awaits review; not persisted
   bool operator==(const ReplicaState&) const = default;
 };
 
 /// Why a store has no object for a key although the catalog lists a version of the key.
 enum class Gap : std::uint8_t {
-  none,     ///< no gap: the store holds the object
-  skipped,  ///< only in rows of earlier releases, which skipped the keys that a store rejected
-  kept,     ///< deleted externally from this store, and kept in the other stores
-  held      ///< like `kept`, until an operator decides whether to propagate the delete
+  none,  ///< no gap: the store holds the object
+  kept,  ///< deleted externally from this store, and kept in the other stores
+  held   ///< like `kept`, until an operator decides whether to propagate the delete
 };
 
 /// The attributes of a key's object, as last reported by the store.
@@ -170,8 +166,7 @@ inline const std::string kComparisonKey = "c";
 [[nodiscard]] std::string intent_key(std::uint64_t number);
 [[nodiscard]] std::string feed_key(FeedPosition position);
 [[nodiscard]] std::string removed_key(FeedPosition position);
-/// REQUIRES: `gap` is Gap::skipped or Gap::held.
-[[nodiscard]] std::string gap_key(Gap gap, std::string_view key);
+[[nodiscard]] std::string held_key(std::string_view key);
 /// Returns the range of rows whose keys start with `prefix` and sort after `after`.
 [[nodiscard]] kv::Range rows_below(const std::string& prefix, const std::string& after);
 /// Returns the number in the key of an intent, change feed or tombstone row.

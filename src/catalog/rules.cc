@@ -26,6 +26,15 @@ bool lists(const Record& record, const Dot& dot) {
   return holds(record.versions, dot) || holds(record.hidden, dot);
 }
 
+/// Moves the versions whose epoch is lower than `epoch_of(record)` to `record.hidden`.
+void hide_earlier_epochs(Record& record) {
+  const std::uint32_t latest = epoch_of(record);
+  const auto is_earlier = [latest](const Version& version) { return version.epoch < latest; };
+  std::ranges::copy_if(record.versions, std::back_inserter(record.hidden), is_earlier);
+  std::erase_if(record.versions, is_earlier);
+  std::ranges::sort(record.hidden);
+}
+
 }  // namespace
 
 std::uint64_t VersionVector::of(ReplicaId replica) const {
@@ -82,14 +91,6 @@ std::uint32_t epoch_of(const Record& record) {
 
 bool predates(const Record& record, std::uint32_t epoch) {
   return std::max(epoch_of(record), kFirstEpoch) < epoch;
-}
-
-void hide_earlier_epochs(Record& record) {
-  const std::uint32_t latest = epoch_of(record);
-  const auto is_earlier = [latest](const Version& version) { return version.epoch < latest; };
-  std::ranges::copy_if(record.versions, std::back_inserter(record.hidden), is_earlier);
-  std::erase_if(record.versions, is_earlier);
-  std::ranges::sort(record.hidden);
 }
 
 Record after_write(const Record& old, const Dot& dot, std::optional<HybridTime> time,

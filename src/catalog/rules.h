@@ -115,8 +115,6 @@ struct Record {
 [[nodiscard]] std::uint32_t epoch_of(const Record& record);
 /// Returns true if `epoch` follows a change of primary, and `record` has only earlier writes.
 [[nodiscard]] bool predates(const Record& record, std::uint32_t epoch);
-/// Moves the versions whose epoch is lower than `epoch_of(record)` to `record.hidden`.
-void hide_earlier_epochs(Record& record);
 
 /// Returns the write IDs that a replica has seen for a key: `record.context` joined with `clock`.
 [[nodiscard]] VersionVector seen(const Record& record, const VersionVector& clock);

@@ -17,13 +17,6 @@ constexpr Bytes kMaxPageValues = kMiB;
 /// Returns the first key after all keys that start with `kind`.
 std::string end_of(char kind) { return {static_cast<char>(kind + 1)}; }
 
-Result<void> count_gaps(kv::Database& database, Gap gap, std::uint64_t& count) {
-  return for_each_row(database, rows_below(gap_key(gap, ""), ""), [&count](const kv::Row& /*row*/) {
-    ++count;
-    return Result<void>();
-  });
-}
-
 /// Adds the object of `entry`, if any, to the totals in `self`.
 void add_to_totals(ReplicaState& self, const Entry& entry) {
   if (entry.record.versions.empty()) return;
@@ -73,8 +66,11 @@ Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fres
     return {};
   };
   GODWIT_CHECK(for_each_row(database, {.first = intent_key(0), .end = end_of('i')}, load_intent));
-  GODWIT_CHECK(count_gaps(database, Gap::skipped, tables.self_.skipped));
-  GODWIT_CHECK(count_gaps(database, Gap::held, tables.self_.held));
+  const auto count_held = [&tables](const kv::Row& /*row*/) {
+    ++tables.self_.held;
+    return Result<void>();
+  };
+  GODWIT_CHECK(for_each_row(database, rows_below(held_key(""), ""), count_held));
   const std::map<ReplicaId, FeedPosition> read_by = tables.self_.read_by;
   for (const auto& [peer, position] : read_by) GODWIT_CHECK(tables.find_first_unread(peer));
   return tables;
@@ -301,21 +297,16 @@ Result<void> CatalogTables::keep(RowBatch& changes, const std::string& key, Reco
   return replace(changes, key, old, std::move(record), old.stored);
 }
 
-/// Updates the rows and counts of the missing objects (Gap::skipped, Gap::held).
+/// Updates the rows and the count of the external deletes that await review.
 void CatalogTables::update_gap(RowBatch& changes, const std::string& key,
                                const StoredObject& before, const StoredObject& now) {
   if (before.gap == now.gap) return;
-  for (const Gap gap : {Gap::skipped, Gap::held}) {
-    std::uint64_t& count = gap == Gap::skipped ? self_.skipped : self_.held;
-    if (before.gap == gap) {
-      --count;
-      changes.erase(gap_key(gap, key));
-    } else if (now.gap == gap) {
-      ++count;
-      Packer since;
-      since.add(now_.value);
-      changes.put(gap_key(gap, key), since.take());
-    }
+  if (before.gap == Gap::held) {
+    --self_.held;
+    changes.erase(held_key(key));
+  } else if (now.gap == Gap::held) {
+    ++self_.held;
+    changes.put(held_key(key), pack(now_.value));
   }
 }
 
@@ -362,8 +353,8 @@ Result<void> CatalogTables::put_entry(RowBatch& changes, const std::string& key,
   add_to_totals(self_, entry);
   const Usage before = usage_of(key, old);
   const Usage after = usage_of(key, entry);
-  self_.usage->subtract(before);
-  self_.usage->add(after);
+  self_.usage.subtract(before);
+  self_.usage.add(after);
   const std::string_view segment = first_segment(client_key_of(key));
   if (before == after || segment.empty()) return {};
   const std::string row_key = usage_key(segment);

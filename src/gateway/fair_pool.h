@@ -6,7 +6,8 @@
 #include <string>
 
 #include "http/server.h"
-#include "world/budget.h"
+#include "world/condition.h"
+#include "world/overload.h"
 
 namespace godwit::gateway {
 

@@ -31,26 +31,6 @@ constexpr Duration kConflictExpiryInterval = std::chrono::days(1);
 constexpr Duration kMinVersionExpiryInterval = std::chrono::seconds(1);
 constexpr Duration kMaxVersionExpiryInterval = std::chrono::hours(1);
 
-/// Copies the objects that an earlier release has skipped. A key that fails blocks no other key.
-Task<void> copy_skipped_keys(const Context& context, Member& member) {
-  constexpr std::size_t kPageSize = 1000;
-  replica::Replica& replica = *member.replica;
-  Result<void> last_failure;
-  for (std::string after; replica.self().skipped > 0;) {
-    GODWIT_CO_TRY(const auto rows,
-                  co_await replica.catalog().gaps(catalog::Gap::skipped, after, kPageSize));
-    if (rows.empty()) break;
-    after = rows.back().key;
-    for (const catalog::CatalogRow& row : rows) {
-      Result<void> copied = co_await replica.reconciler().reconcile(context, row.key);
-      if (!copied && !replica::affects_only_one_key(copied.error().code())) co_return copied;
-      if (!copied) last_failure = std::move(copied);
-    }
-    member.conflicts_as_of.reset();
-  }
-  co_return last_failure;
-}
-
 }  // namespace
 
 void Maintenance::start(StartupCheck& startup) {
@@ -76,7 +56,6 @@ asio::awaitable<void> Maintenance::verify_then_maintain(StartupCheck& startup) {
 asio::awaitable<void> Maintenance::maintain(Member& member) {
   MonoTime next_check = world_.mono_now();
   MonoTime next_scan = next_check + kScanInterval;
-  MonoTime next_copy = next_check;
   replica::Replica& replica = *member.replica;
   const replica::StoreTrust& trust = replica.trust();
   while (context_.check() && !member.is_removed) {
@@ -93,11 +72,6 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
       const Result<ScanReport> scanned = co_await replica.scanner().scan(context_);
       failures_.record({"scan the store", member.name()}, scanned);
       next_scan = world_.mono_now() + (scanned ? kScanInterval : kScanRetryInterval);
-    }
-    if (is_healthy && world_.mono_now() >= next_copy) {
-      failures_.record({"copy the keys that an earlier release skipped", member.name()},
-                       co_await copy_skipped_keys(context_, member));
-      next_copy = world_.mono_now() + member.limits.longest_retry_delay;
     }
     // Wake up early if a request to a healthy store fails.
     const Duration pause = std::min(is_healthy ? kHealthyInterval : kUnhealthyInterval,

@@ -66,7 +66,6 @@ class RpcClient {
   /// Sets the bearer tokens (one per line) for subsequent RPCs.
   void set_token(std::string token) { node_.token = std::move(token); }
   [[nodiscard]] std::string url() const { return node_.endpoint.to_string() + path_; }
-  [[nodiscard]] ProtocolRange protocols() const { return node_.protocols; }
 
  private:
   [[nodiscard]] Request request_of(const std::string& call, Body& body, Bytes size) const;

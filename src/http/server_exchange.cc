@@ -7,7 +7,7 @@
 #include <boost/beast/http/status.hpp>
 #include <utility>
 
-#include "world/budget.h"
+#include "world/overload.h"
 
 namespace godwit::http {
 namespace {

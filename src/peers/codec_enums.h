@@ -57,7 +57,6 @@ constexpr int wire_number(Depth value) {
 constexpr int wire_number(catalog::Gap value) {
   switch (value) {
     case catalog::Gap::none: return wire::GAP_NONE;
-    case catalog::Gap::skipped: return wire::GAP_SKIPPED;
     case catalog::Gap::kept: return wire::GAP_KEPT;
     case catalog::Gap::held: return wire::GAP_HELD;
   }

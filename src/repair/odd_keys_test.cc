@@ -39,14 +39,6 @@ class OddKeys : public group::GroupFixture {
   Keys dead_letters(const std::string& region) {
     return to_review(ReviewKind::dead_letter, region);
   }
-  /// Puts `key` into the state in which earlier releases left a key that the store rejected.
-  Task<void> mark_skipped(replica::Replica& replica, std::string key) {
-    KeyLocks locks(world_);
-    GODWIT_CO_TRY(const KeyLocks::Held held, co_await locks.acquire(context_, key));
-    const catalog::StoredObject gap{.gap = catalog::Gap::skipped};
-    GODWIT_CO_CHECK(co_await replica.importer().record_stored(held, gap));
-    co_return co_await remove_one(context_, replica.store(), key);
-  }
 
   std::string escape_keys_ = "yes";
 };
@@ -80,21 +72,6 @@ TEST_F(OddKeys, an_older_version_with_an_invalid_file_name_blocks_nothing) {
   const TargetStatus files = status("files");
   EXPECT_EQ(files.lag, 0s);
   EXPECT_EQ(files.tasks, 0U);
-}
-
-TEST_F(OddKeys, keys_that_an_earlier_release_skipped_are_copied_and_never_taken_for_deletes) {
-  options_.detection.propagate_removals = true;
-  open({"files1", "files2"});
-  const std::string key = "docs/";
-  put("files1", key, "1");
-  wait(5s);
-  ASSERT_TRUE(run(mark_skipped(*member("files2").replica, key)));
-  close();
-  group_.reset();
-  open({"files1", "files2"});
-  wait(10s);
-  for (const char* name : {"files1", "files2"}) EXPECT_TRUE(run(store(name).head(context_, key)));
-  EXPECT_EQ(member("files2").replica->self().skipped, 0U);
 }
 
 TEST_F(OddKeys, without_a_primary_a_repair_removes_nothing) {

@@ -47,7 +47,7 @@ Task<void> add_removals(const Member& member, const ReviewQuery& query, ReviewPa
   const auto after = resume_point(query, ReviewKind::removal, member.name());
   if (!after) co_return Result<void>();
   GODWIT_CO_TRY(const auto rows,
-                co_await member.replica->catalog().gaps(catalog::Gap::held, *after, query.most));
+                co_await member.replica->catalog().held_deletes(*after, query.most));
   for (const catalog::CatalogRow& row : rows) {
     const catalog::Entry& entry = row.entry;
     ReviewItem item =

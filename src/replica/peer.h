@@ -33,7 +33,7 @@ struct SelfReport {
   bool is_scanned = false;                ///< the change feed lists the store's existing objects
   std::optional<SyncProgress> sync = {};  ///< see TargetStatus
   std::optional<LastComparison> last_comparison = {};
-  /// The stores that the replica's node would consult in a failover. Empty from older releases.
+  /// The stores that the replica's node would consult in a failover.
   std::set<std::string> stores = {};
   bool operator==(const SelfReport&) const = default;
 };

@@ -155,14 +155,6 @@ Task<ExternalChange> Reconciler::reconcile_system_record(const Context& context,
 Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const Held& held,
                                                    const KeyRecord& record,
                                                    ReconcileOptions options) {
-  if (record.stored.gap == catalog::Gap::skipped && record.expected) {
-    // The store never held the object, except as an entry of the conflict archive.
-    GODWIT_CO_CHECK(
-        co_await installer_.restore(context, held, record.expected, nullptr, kAnySource));
-    const std::string archived = archive_key(record.expected->dot, held.key());
-    core_.report("delete an archived object", co_await remove_one(context, core_.store, archived));
-    co_return ExternalChange::none;
-  }
   const Detection& detection = core_.options.detection;
   // Only a delete by ID removes a version of a bucket with S3 versioning.
   GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(held.key()));

@@ -5,7 +5,7 @@ godwit_add_library(world
           real/real_disk.cc real/real_world.cc real/service_manager.cc
           sim/sim_disk.cc sim/sim_file.cc sim/sim_storage.cc sim/sim_world.cc
   DEPS base
-  TESTS blocking_pool_test.cc budget_test.cc bulkhead_test.cc condition_test.cc directory_watch_test.cc disk_test.cc
+  TESTS blocking_pool_test.cc bulkhead_test.cc condition_test.cc directory_watch_test.cc disk_test.cc
         failure_log_test.cc io_threads_test.cc key_locks_test.cc rate_limit_test.cc
         sim/sim_disk_test.cc service_manager_test.cc world_test.cc)
 # Combined with signal.cc, clang-tidy reports that a destructor could throw when out of memory.

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
-#include "world/budget.h"
+#include "world/overload.h"
 
 namespace godwit {
 

@@ -6,14 +6,11 @@ import collections
 import contextlib
 import itertools
 import os
-import pathlib
-import tarfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from support.daemon import GROUP
 from support.gateway import KEY_SECTION, MIB, client_of, etag_of, noise, raises_s3_error
 from support.ports import reserve_port
 from support.regions import REGIONS, Regions
@@ -22,7 +19,6 @@ from support.wait import eventually
 PROTOCOL = 12
 # Keeps a CPU-starved daemon from being replaced.
 NO_FAILOVER_BY_LOAD = 'failover_detection_window = "20s"\nfailover_check_timeout = "5s"\n'
-CATALOGS = sorted(pathlib.Path(__file__).with_name("upgrade").glob("catalog-*.tar.xz"))
 
 
 @pytest.fixture
@@ -159,26 +155,3 @@ def test_unknown_calls_and_unsupported_versions_get_clear_errors(regions, make_d
     assert "its caller names no version" in call("who", None)
     for name in ("future", "primary/future"):
         assert f"does not know the call '{name}'" in call(name, f"{PROTOCOL}-{PROTOCOL + 1}")
-
-
-@pytest.mark.parametrize("archive", CATALOGS, ids=lambda path: path.name)
-def test_a_catalog_of_an_earlier_release_keeps_its_state(daemon, archive):
-    with tarfile.open(archive) as files:
-        files.extractall(daemon.home)
-    bucket = (f'[s3]\nlisten = "127.0.0.1:{reserve_port()}"\n'
-              f'[s3.buckets.photos]\ngroup = "g"\nprefix = "photos/"\n{KEY_SECTION}')
-    daemon.configure(stores={name: f"rocksdb://{daemon.home / name}" for name in "ab"}, extra=bucket)
-    daemon.start().kill()
-    daemon.start()
-    assert daemon.status()["targets"][0]["state"] == "paused"
-
-    def usage():
-        photos = daemon.get_json("/api/v1/buckets/photos")
-        return photos.get("objects"), photos.get("bytes")
-
-    eventually(lambda: usage() == (2, len(b"old" + b"newer")))
-    assert daemon.request("POST", f"{GROUP}/targets/b/resume")[0] // 100 == 2
-    daemon.wait_settled()
-    assert daemon.request("GET", f"{GROUP}/objects/photos/changed?from=b") == (200, b"newer")
-    assert daemon.request("GET", f"{GROUP}/objects/photos/deleted?from=b")[0] == 404
-    assert daemon.request("GET", f"{GROUP}/objects/notes/kept") == (200, b"old")

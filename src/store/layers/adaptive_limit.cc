@@ -5,7 +5,7 @@
 
 #include "store/layers/around.h"
 #include "store/traffic.h"
-#include "world/budget.h"
+#include "world/overload.h"
 
 namespace godwit {
 namespace {
