@@ -27,7 +27,7 @@ foreach(name path IN ZIP_LISTS NAMES PATHS)
 endforeach()
 
 file(WRITE ${OUT}/assets.cc "// Made by cmake/EmbedFiles.cmake.
-#include \"daemon/console.h\"
+#include \"daemon/common/console.h\"
 
 __asm__(R\"(
 .section .rodata.godwit_assets,\"a\",@progbits

@@ -1,13 +1,10 @@
-# Defines godwit::godwit, the library that applications link: one archive of all layers except
-# postgres, patroni, config, daemon and cli. Also installs include/godwit and the find_package(godwit)
-# files.
+# Defines godwit::godwit, the library that applications link: one archive of GODWIT_LIBRARY_LAYERS.
+# Also installs include/godwit and the find_package(godwit) files.
 include(CMakePackageConfigHelpers)
 include(GNUInstallDirs)
 set(objects)
-foreach(layer ${GODWIT_LAYERS})
-  if(NOT layer MATCHES "^(postgres|patroni|config|daemon|cli)$")
-    list(APPEND objects $<TARGET_OBJECTS:godwit_${layer}>)
-  endif()
+foreach(layer ${GODWIT_LIBRARY_LAYERS})
+  list(APPEND objects $<TARGET_OBJECTS:godwit_${layer}>)
 endforeach()
 add_library(godwit_archive STATIC ${objects})
 add_library(godwit::godwit ALIAS godwit_archive)
@@ -27,13 +24,18 @@ add_library(godwit::postgres ALIAS godwit_postgres_archive)
 set_target_properties(godwit_postgres_archive PROPERTIES
   OUTPUT_NAME godwit_postgres EXPORT_NAME postgres LINKER_LANGUAGE CXX)
 target_link_libraries(godwit_postgres_archive INTERFACE godwit_archive PkgConfig::LIBPQ)
+target_include_directories(godwit_postgres_archive INTERFACE
+  $<BUILD_INTERFACE:${CMAKE_SOURCE_DIR}/pg/include>)
 
 set(package ${CMAKE_INSTALL_LIBDIR}/cmake/godwit)
-install(TARGETS godwit_archive godwit_postgres_archive EXPORT godwitTargets ARCHIVE
+install(TARGETS godwit_archive EXPORT godwitTargets ARCHIVE
         DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
-install(DIRECTORY ${CMAKE_SOURCE_DIR}/include/godwit DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}
-        COMPONENT development)
+install(DIRECTORY ${CMAKE_SOURCE_DIR}/include/godwit ${CMAKE_SOURCE_DIR}/pg/include/godwit
+        DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT development)
 install(EXPORT godwitTargets NAMESPACE godwit:: DESTINATION ${package} COMPONENT development)
+install(TARGETS godwit_postgres_archive EXPORT godwitPostgresTargets ARCHIVE
+        DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development OPTIONAL)
+install(EXPORT godwitPostgresTargets NAMESPACE godwit:: DESTINATION ${package} COMPONENT development)
 configure_package_config_file(${CMAKE_SOURCE_DIR}/cmake/godwitConfig.cmake.in
   ${CMAKE_BINARY_DIR}/generated/godwitConfig.cmake INSTALL_DESTINATION ${package})
 write_basic_package_version_file(${CMAKE_BINARY_DIR}/generated/godwitConfigVersion.cmake

@@ -1,19 +1,22 @@
 # Functions that define libraries, programs and tests.
 
-# The layers of src/, lowest first. A layer may depend only on earlier layers
+# The layers of src/ and pg/src/, lowest first. A layer may depend only on earlier layers
 # (docs/internals/layers.md).
-set(GODWIT_LAYERS
-  base world kv http store store_layers store_memory store_escaping store_file store_rocksdb
+set(GODWIT_LIBRARY_LAYERS
+  base json world kv http store store_layers store_memory store_escaping store_file store_rocksdb
   store_s3 store_table store_redis store_postgres store_schemes
   store_coding clock crdt catalog coordination transfer
-  replica group primary repair peers objects gateway node library postgres patroni config daemon cli)
+  replica group primary repair peers objects gateway node library)
+set(GODWIT_LAYERS ${GODWIT_LIBRARY_LAYERS}
+  config_common daemon_common cli_common config daemon cli
+  postgres patroni pg_config pg_daemon pg_cli)
 
 # The tests that start no thread. `scripts/test races` builds the target threaded_tests, and runs
 # every test that lacks the label no_tsan (tests/README.md).
 set(GODWIT_SINGLE_THREADED_TESTS
   base_test store_layers_test store_escaping_test clock_test crdt_test catalog_test
   coordination_test group_test primary_test repair_test peers_test objects_test gateway_test
-  postgres_test config_test)
+  postgres_test config_test pg_config_test)
 if(GODWIT_TESTS)
   add_custom_target(threaded_tests)
 endif()
@@ -79,4 +82,20 @@ function(godwit_add_test name)
   else()
     add_dependencies(threaded_tests ${name})
   endif()
+endfunction()
+
+# godwit_embed_console(VARIABLE file...)
+# Generates the source file that defines godwit::daemon::assets(), and sets VARIABLE to its path.
+function(godwit_embed_console variable)
+  find_program(GZIP gzip REQUIRED)
+  set(paths ${ARGN})
+  list(TRANSFORM paths REPLACE ".*/" "" OUTPUT_VARIABLE names)
+  set(directory ${CMAKE_CURRENT_BINARY_DIR}/assets)
+  file(MAKE_DIRECTORY ${directory})
+  add_custom_command(OUTPUT ${directory}/assets.cc
+    COMMAND ${CMAKE_COMMAND} "-DNAMES=${names}" "-DPATHS=${paths}" -DGZIP=${GZIP}
+            -DOUT=${directory} -P ${CMAKE_SOURCE_DIR}/cmake/EmbedFiles.cmake
+    DEPENDS ${paths} ${CMAKE_SOURCE_DIR}/cmake/EmbedFiles.cmake VERBATIM)
+  set_source_files_properties(${directory}/assets.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  set(${variable} ${directory}/assets.cc PARENT_SCOPE)
 endfunction()

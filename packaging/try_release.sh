@@ -66,6 +66,7 @@ try_tarball() {
 try_package() {
   inside 'apt-get install -y -qq --no-install-recommends ./godwit_*.deb >/dev/null'
   inside 'godwit config check /usr/share/doc/godwit/examples/godwit.toml >/dev/null'
+  inside 'godwit-pg daemon check -c /usr/share/doc/godwit/examples/godwit-pg.toml >/dev/null'
   if [ "$1" = minimal ]; then "$here/try_serve.py" "$root" nobody; else try_service; fi
   inside 'dpkg --purge godwit >/dev/null && test ! -e /usr/bin/godwit && test ! -e /usr/lib/godwit'
 }
@@ -74,7 +75,7 @@ try_package() {
 try_service() {
   mount -t tmpfs tmpfs "$root/sys"
   mount --mkdir -t cgroup2 -o ro cgroup2 "$root/sys/fs/cgroup" # Debian 11's systemd-analyze reads this.
-  inside 'systemd-analyze verify --man=no godwit.service && systemctl --quiet enable godwit'
+  inside 'systemd-analyze verify --man=no godwit.service godwit-pg.service && systemctl --quiet enable godwit'
   "$here/try_serve.py" "$root" godwit
 }
 

@@ -34,13 +34,8 @@ export function Overview({group}) {
 }
 
 function useProblems() {
-  const {groups, clusters} = useSession();
-  return [
-    ...groups.flatMap(({name, attention}) => attention.map((problem) =>
-      ({...problem, name, link: href(kRemedyPages[problem.kind] ?? 'overview', {group: name})}))),
-    ...clusters.flatMap(({name, attention}) => attention.map((problem) =>
-      ({...problem, name, link: href('postgres')}))),
-  ];
+  return useSession().groups.flatMap(({name, attention}) => attention.map((problem) =>
+    ({...problem, name, link: href(kRemedyPages[problem.kind] ?? 'overview', {group: name})})));
 }
 
 /** Summarizes the problems, unless the banner of an outage is already shown. */

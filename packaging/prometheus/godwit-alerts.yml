@@ -147,31 +147,3 @@ groups:
         annotations:
           summary: "{{ $labels.group }}: the outcome is unknown for {{ $value }} writes"
           action: The outcome is resolved when the primary responds; check the primary with `godwit status`.
-      - alert: GodwitPostgresWithoutLeader
-        expr: max by (cluster) (godwit_postgres_writable) == 0
-        for: 30s
-        labels: {severity: page}
-        annotations:
-          summary: "{{ $labels.cluster }}: no PostgreSQL server accepts writes"
-          action: "`godwit pg status`; `patronictl list` shows why Patroni has not promoted a standby."
-      - alert: GodwitPostgresNotServed
-        expr: godwit_postgres_served == 0
-        for: 30s
-        labels: {severity: page}
-        annotations:
-          summary: "{{ $labels.cluster }}: the proxy on {{ $labels.instance }} is not listening"
-          action: "`godwit doctor` on that machine shows why the port cannot be opened."
-      - alert: GodwitPostgresServerUnhealthy
-        expr: max by (cluster, server) (godwit_postgres_server_healthy) == 0
-        for: 5m
-        labels: {severity: ticket}
-        annotations:
-          summary: "{{ $labels.cluster }}: {{ $labels.server }} is unhealthy"
-          action: "`godwit pg status` shows the reason."
-      - alert: GodwitPostgresLag
-        expr: max by (cluster, server) (godwit_postgres_lag_seconds) > 60
-        for: 1m
-        labels: {severity: ticket}
-        annotations:
-          summary: "{{ $labels.cluster }}: {{ $labels.server }} lags by {{ $value | humanizeDuration }}"
-          action: "`godwit pg doctor`: check for a long-running query or a slow network."

@@ -23,7 +23,7 @@ ROOT = Path(__file__).resolve().parents[2]
 # The contents of a source distribution: everything that a build needs.
 SOURCES = (
     "CMakeLists.txt", "CMakePresets.json", "LICENSE", "README.md", "cmake", "include", "packaging",
-    "pyproject.toml", "python", "scripts", "src", "web",
+    "pg", "pyproject.toml", "python", "scripts", "src", "web",
 )  # fmt: skip
 
 

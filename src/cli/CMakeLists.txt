@@ -1,13 +1,13 @@
 find_package(CLI11 REQUIRED)
+add_subdirectory(common)
 godwit_add_library(cli
-  SOURCES app.cc bench_store.cc completions.cc config.cc config_commands.cc daemon_commands.cc doctor_view.cc group_store.cc job_view.cc
-          key_commands.cc link_command.cc locations.cc object_commands.cc output.cc patroni_cluster.cc patroni_commands.cc patroni_view.cc postgres_command.cc postgres_view.cc
+  SOURCES app.cc bench_store.cc completions.cc config.cc config_commands.cc daemon_commands.cc group_store.cc job_view.cc
+          key_commands.cc link_command.cc locations.cc object_commands.cc output.cc
           progress_line.cc prune_command.cc reference.cc review_command.cc review_view.cc service_client.cc service_commands.cc
-          service_view.cc session.cc setup_command.cc standard_streams.cc sync_commands.cc upkeep_commands.cc version_commands.cc bucket_commands.cc
+          service_view.cc session.cc sync_commands.cc upkeep_commands.cc version_commands.cc bucket_commands.cc
           reload_command.cc
   DEPS base world http store store_schemes store_s3 store_layers store_coding transfer
-       postgres patroni config daemon
-  LINK CLI11::CLI11 nlohmann_json::nlohmann_json
-  TESTS cli_test.cc doctor_view_test.cc job_view_test.cc output_test.cc patroni_view_test.cc postgres_view_test.cc review_view_test.cc service_view_test.cc)
+       config daemon cli_common
+  TESTS cli_test.cc doctor_view_test.cc job_view_test.cc output_test.cc review_view_test.cc service_view_test.cc)
 # Commands in larger batches would collide on private names such as `run_drill`.
 set_target_properties(godwit_cli PROPERTIES UNITY_BUILD_BATCH_SIZE 8)

@@ -4,19 +4,13 @@
 #include <string>
 #include <vector>
 
+#include "cli/common/parser.h"
 #include "cli/session.h"
-
-namespace CLI {
-class App;
-}
 
 namespace godwit::cli {
 
 /// Runs a command line and returns the exit code. `arguments` excludes the program name.
-[[nodiscard]] int run_app(std::vector<std::string> arguments, const Streams& streams);
-
-/// Returns the direct subcommand of `parent` with this name, or null.
-[[nodiscard]] const CLI::App* find_subcommand(const CLI::App& parent, const std::string& name);
+[[nodiscard]] int run_app(const std::vector<std::string>& arguments, const Streams& streams);
 
 /// The subcommand to run. Each `add_X` function below registers the command X, or the commands that
 /// its comment lists, and sets its `chosen` parameter when one of those commands is parsed.
@@ -41,14 +35,9 @@ void add_review_command(CLI::App& app, ChosenCommand& chosen);
 void add_version_commands(CLI::App& app, ChosenCommand& chosen);
 /// Adds `drill doctor jobs`.
 void add_upkeep_commands(CLI::App& app, ChosenCommand& chosen);
-void add_postgres_command(CLI::App& app, ChosenCommand& chosen);
 void add_config_command(CLI::App& app, ChosenCommand& chosen);
 void add_bucket_command(CLI::App& app, ChosenCommand& chosen);
 void add_key_command(CLI::App& app, ChosenCommand& chosen);
-/// Adds `pg setup`.
-void add_setup_command(CLI::App& pg, ChosenCommand& chosen);
-/// Adds `switchover drill pause resume history` to `pg`.
-void add_patroni_commands(CLI::App& pg, ChosenCommand& chosen);
 /// Adds `completions` and the hidden command `complete`.
 void add_completions_command(CLI::App& app, ChosenCommand& chosen);
 /// Adds the hidden command `reference`.

@@ -2,7 +2,8 @@
 
 #include <memory>
 
-#include "cli/command.h"
+#include "cli/app.h"
+#include "cli/common/command.h"
 #include "world/signal.h"
 
 namespace godwit::cli {

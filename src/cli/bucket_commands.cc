@@ -1,6 +1,6 @@
 #include <fmt/format.h>
 
-#include "cli/json_fields.h"
+#include "cli/common/json_fields.h"
 #include "cli/service_command.h"
 
 namespace godwit::cli {

@@ -6,12 +6,12 @@
 #include <sstream>
 
 #include "cli/app.h"
+#include "cli/common/exit_code.h"
+#include "cli/common/standard_streams.h"
 #include "cli/config.h"
-#include "cli/exit_code.h"
 #include "cli/locations.h"
 #include "cli/output.h"
 #include "cli/progress_line.h"
-#include "cli/standard_streams.h"
 #include "http/client.h"
 #include "kv/rocks_engine.h"
 #include "store/coding/coding_spec.h"
@@ -198,7 +198,7 @@ RunResult run(std::vector<std::string> arguments, std::streambuf* in = nullptr,
   std::ostringstream err;
   const Streams streams{
       .in = input, .out = output, .err = err, .working_directory = "/nonexistent"};
-  const int code = run_app(std::move(arguments), streams);
+  const int code = run_app(arguments, streams);
   return {code, printed.str(), err.str()};
 }
 
@@ -565,12 +565,6 @@ TEST(App, the_last_line_of_json_is_the_summary) {
   const RunResult result = run({"--json", "sync", "--state-dir", state, "memory:a", "memory:b"});
   EXPECT_EQ(result.code, kDone) << result.err;
   EXPECT_TRUE(result.out.starts_with("{\"event\":\"summary\",\"total\":0,")) << result.out;
-}
-
-TEST(App, removed_commands_suggest_review) {
-  for (const char* command : {"conflicts", "dead-letters", "rescued"}) {
-    expect_error({command, "list"}, kUsage, "(see godwit review --kind ");
-  }
 }
 
 TEST(App, review_and_restore_validate_arguments_locally) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "cli/common/api_client.h"
 #include "config/config.h"
 #include "world/disk.h"
 
@@ -52,18 +53,6 @@ std::string trim_line(std::string_view text) {
   const std::size_t first = text.find_first_not_of(" \t\r");
   if (first == std::string::npos) return {};
   return std::string(text.substr(first, text.find_last_not_of(" \t\r") - first + 1));
-}
-
-/// Returns the API's URL, using loopback for a wildcard listen address.
-Result<std::string> api_url(const config::ApiConfig& api) {
-  auto parsed = config::parse_listen(api.listen);
-  if (!parsed) return fail(std::move(parsed).error().with_context("'listen' of [api]"));
-  config::ListenAt at = *std::move(parsed);
-  if (at.address.empty() || at.address == "0.0.0.0") at.address = "127.0.0.1";
-  if (at.address == "::") at.address = "::1";
-  const bool is_v6 = at.address.contains(':');
-  return fmt::format("{}://{}:{}", api.certificate_file.empty() ? "http" : "https",
-                     is_v6 ? fmt::format("[{}]", at.address) : at.address, at.port);
 }
 
 }  // namespace

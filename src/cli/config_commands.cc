@@ -2,7 +2,8 @@
 
 #include <memory>
 
-#include "cli/command.h"
+#include "cli/app.h"
+#include "cli/common/command.h"
 #include "config/config.h"
 #include "store/coding/coding_spec.h"
 #include "store/coding/key_file.h"

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/app.h"
+#include "cli/common/run_command.h"
 #include "cli/service_view.h"
 #include "config/cluster_starter.h"
 #include "daemon/daemon.h"
@@ -16,13 +17,7 @@ namespace godwit::cli {
 namespace {
 
 int run_until_stopped(const daemon::DaemonOptions& options, const Streams& streams) {
-  switch (daemon::run_daemon(options, streams.err)) {
-    case daemon::DaemonEnd::stopped: return kDone;
-    case daemon::DaemonEnd::bad_config: return kUsage;
-    case daemon::DaemonEnd::taken: return kTaken;
-    case daemon::DaemonEnd::failed: return kFatal;
-  }
-  return kFatal;
+  return exit_code_of_daemon(daemon::run_daemon(options, streams.err));
 }
 
 int report_failure(const Error& error, const Streams& streams) {
@@ -35,14 +30,8 @@ int run_configured(const std::vector<std::string>& settings, const GlobalOptions
   daemon::DaemonOptions daemon{.config_file = options.config_file,
                                .working_directory = streams.working_directory};
   daemon.overrides = config::choose_node(options.node);
-  for (const std::string& setting : settings) {
-    const std::size_t equals = setting.find('=');
-    if (equals == std::string::npos) {
-      streams.err << "godwit: --set " << setting << " is not SECTION.KEY=VALUE\n";
-      return kUsage;
-    }
-    daemon.overrides.emplace_back(setting.substr(0, equals), setting.substr(equals + 1));
-  }
+  const Result<void> added = add_overrides(settings, daemon.overrides);
+  if (!added) return report_failure(added.error(), streams);
   return run_until_stopped(daemon, streams);
 }
 

@@ -1,8 +1,8 @@
-#include "cli/doctor_view.h"
+#include "cli/common/doctor_view.h"
 
 #include <gtest/gtest.h>
 
-#include "cli/exit_code.h"
+#include "cli/common/exit_code.h"
 
 namespace godwit::cli {
 namespace {

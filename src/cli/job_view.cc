@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "cli/exit_code.h"
-#include "cli/json_fields.h"
+#include "cli/common/exit_code.h"
+#include "cli/common/json_fields.h"
 #include "cli/progress_line.h"
 
 namespace godwit::cli {

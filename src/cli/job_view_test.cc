@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "cli/exit_code.h"
+#include "cli/common/exit_code.h"
 
 namespace godwit::cli {
 namespace {

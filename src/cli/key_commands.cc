@@ -3,7 +3,7 @@
 #include <map>
 #include <memory>
 
-#include "cli/json_fields.h"
+#include "cli/common/json_fields.h"
 #include "cli/service_command.h"
 #include "store/coding/key_file.h"
 

@@ -1,7 +1,8 @@
 #include <memory>
 
 #include "base/duration.h"
-#include "cli/command.h"
+#include "cli/app.h"
+#include "cli/common/command.h"
 #include "cli/group_store.h"
 #include "store/s3/s3_store.h"
 

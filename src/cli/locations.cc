@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "base/suggest.h"
-#include "cli/exit_code.h"
+#include "cli/common/exit_code.h"
 #include "store/plain_name.h"
 #include "store/schemes/schemes.h"
 

@@ -3,9 +3,10 @@
 #include <memory>
 
 #include "base/text.h"
-#include "cli/command.h"
+#include "cli/app.h"
+#include "cli/common/command.h"
+#include "cli/common/standard_streams.h"
 #include "cli/group_store.h"
-#include "cli/standard_streams.h"
 #include "store/objects.h"
 #include "transfer/content_type.h"
 #include "transfer/copy.h"

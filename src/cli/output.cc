@@ -2,10 +2,7 @@
 
 #include <fmt/format.h>
 
-#include <cctype>
 #include <nlohmann/json.hpp>
-
-#include "base/utf8.h"
 
 namespace godwit::cli {
 namespace {
@@ -13,20 +10,10 @@ namespace {
 using transfer::EventKind;
 using Json = nlohmann::ordered_json;
 
-std::string dump(const Json& json) {
-  return json.dump(-1, ' ', false, Json::error_handler_t::replace);
-}
-
-Json to_json(const Error& error) {
-  return {{"code", to_string(error.code())}, {"outcome", to_string(error.outcome())},
-          {"store", error.where().store},    {"operation", error.where().operation},
-          {"message", error.message()},      {"hint", error.hint()}};
-}
-
 double seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
 
 void add_error(Json& json, const char* name, const std::optional<Error>& error) {
-  if (error) json[name] = to_json(*error);
+  if (error) json[name] = json_of_error(*error);
 }
 
 void add_traffic(Json& json, const Traffic& traffic) {
@@ -70,54 +57,12 @@ bool is_verbose_only(EventKind kind) {
 
 }  // namespace
 
-std::string escape_key(std::string_view key) {
-  const bool plain = std::ranges::none_of(key, [](unsigned char c) { return c < ' '; });
-  if (plain && is_utf8(key)) return std::string(key);
-  // Reuse JSON escaping, but drop the enclosing quotes and unescape the inner ones.
-  const std::string quoted = dump(Json(std::string(key)));
-  std::string text;
-  for (std::size_t i = 1; i + 1 < quoted.size(); ++i) {
-    const bool escape = quoted[i] == '\\';
-    if (!escape || quoted[i + 1] != '"') text += quoted[i];
-    if (escape) text += quoted[++i];
-  }
-  return text;
-}
-
 std::string shell_quote_key(std::string_view key) {
   std::string text = escape_key(key);
   if (text == key) return text;
   std::string quoted = "$'";
   for (const char c : text) quoted += c == '\'' ? std::string("\\'") : std::string(1, c);
   return quoted + "'";
-}
-
-std::string counted(std::uint64_t number, const std::string& what) {
-  return fmt::format("{} {}{}", number, what, number == 1 ? "" : "s");
-}
-
-std::string upper(std::string text) {
-  for (char& c : text) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-  return text;
-}
-
-std::string format_time(WallTime time) {
-  const auto day = std::chrono::floor<std::chrono::days>(time);
-  const std::chrono::year_month_day date(day);
-  const std::chrono::hh_mm_ss clock(std::chrono::floor<std::chrono::seconds>(time - day));
-  return fmt::format("{:04}-{:02}-{:02} {:02}:{:02}:{:02}Z", static_cast<int>(date.year()),
-                     static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()),
-                     clock.hours().count(), clock.minutes().count(), clock.seconds().count());
-}
-
-void Output::line(const std::string& text) {
-  before_line();
-  out_ << text << '\n';
-}
-
-void Output::print_error_line(const std::string& text) {
-  before_line();
-  err_ << text << '\n' << std::flush;
 }
 
 void Output::print_run_error(const std::optional<Error>& error) {
@@ -129,7 +74,7 @@ void Output::on_event(const transfer::Event& event) {
     Json json = {{"event", to_string(event.kind)}, {"key", std::string(event.key)}};
     if (event.bytes > 0) json["bytes"] = event.bytes;
     if (!event.message.empty()) json["message"] = std::string(event.message);
-    if (event.error != nullptr) json["error"] = to_json(*event.error);
+    if (event.error != nullptr) json["error"] = json_of_error(*event.error);
     line(dump(json));
     return;
   }
@@ -146,18 +91,6 @@ void Output::on_event(const transfer::Event& event) {
     text += fmt::format(" ({} already transferred)", format_bytes(event.bytes));
   if (!event.message.empty()) text += ": " + std::string(event.message);
   line(text);
-}
-
-void Output::error(const Error& error) {
-  if (format_ == Format::json) {
-    Json json = {{"event", "error"}, {"key", error.where().key}};
-    json["error"] = to_json(error);
-    if (!failed_request_id.empty()) json["request_id"] = failed_request_id;
-    line(dump(json));
-  }
-  const std::string request =
-      failed_request_id.empty() ? "" : fmt::format(" [request {}]", failed_request_id);
-  print_error_line(fmt::format("godwit: {}{}", error.to_string(), request));
 }
 
 void Output::summary(const transfer::SyncSummary& summary, const Traffic& traffic,

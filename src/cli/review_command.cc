@@ -3,7 +3,7 @@
 #include <memory>
 
 #include "base/public_enums.h"
-#include "cli/json_fields.h"
+#include "cli/common/json_fields.h"
 #include "cli/review_view.h"
 #include "cli/service_command.h"
 

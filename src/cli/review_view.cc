@@ -7,8 +7,8 @@
 #include <set>
 
 #include "base/bytes.h"
-#include "cli/exit_code.h"
-#include "cli/json_fields.h"
+#include "cli/common/exit_code.h"
+#include "cli/common/json_fields.h"
 
 namespace godwit::cli {
 namespace {

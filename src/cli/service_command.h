@@ -4,7 +4,9 @@
 #include <memory>
 #include <string>
 
-#include "cli/command.h"
+#include "cli/app.h"
+#include "cli/common/command.h"
+#include "cli/common/daemon_calls.h"
 #include "cli/service_client.h"
 
 // Helpers for the commands that call the daemon.
@@ -41,10 +43,7 @@ CLI::App& add_service_command(CLI::App& app, ChosenCommand& chosen, const std::s
                               const char* name, const char* help,
                               Task<int> (*runner)(Session&, const A&)) {
   CLI::App& command = add_command(app, chosen, a, name, help, runner);
-  command.add_option("--api", a->service.api,
-                     "URL of the daemon (default: $GODWIT_API, otherwise `listen` in godwit.toml)");
-  command.add_option("--token-file", a->service.token_file,
-                     "file that contains the API token (default: use $GODWIT_TOKEN)");
+  add_api_options(command, kGodwit, a->service);
   return command;
 }
 

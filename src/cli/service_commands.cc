@@ -1,18 +1,12 @@
 #include <fmt/format.h>
 
 #include "base/duration.h"
-#include "cli/json_fields.h"
+#include "cli/common/json_fields.h"
 #include "cli/service_command.h"
 #include "cli/service_view.h"
 
 namespace godwit::cli {
 namespace {
-
-constexpr Duration kRedraw = std::chrono::seconds(2);
-/// Poll interval while the daemon is unreachable; shorter, to notice recovery quickly.
-constexpr Duration kRetry = std::chrono::milliseconds(500);
-/// Request timeout, so that a hung daemon is reported as unreachable.
-constexpr Duration kRequestTimeout = std::chrono::seconds(5);
 
 struct ServiceArguments {
   ServiceOptions service;
@@ -36,48 +30,6 @@ struct ServiceArguments {
   bool history = false;
 };
 
-/// Like `print_list`, but colours the text on a terminal.
-void print_status(Session& session, const ServiceJson& groups, const std::string& text) {
-  const bool use_colors =
-      session.streams().out_is_terminal && !session.world().environment("NO_COLOR");
-  print_list(session, groups, use_colors ? colored(text) : text);
-}
-
-/// Returns the status of `only_group`, or if that is empty, of all groups and PostgreSQL clusters.
-Task<ServiceJson> fetch_status(ServiceClient& client, const std::string& only_group) {
-  GODWIT_CO_TRY(ServiceJson all, co_await client.groups());
-  if (!only_group.empty()) co_return all;
-  GODWIT_CO_TRY(const ServiceJson response, co_await client.get("/api/v1/postgres"));
-  for (const ServiceJson& cluster : response["clusters"]) all.push_back(cluster);
-  co_return all;
-}
-
-/// Redraws the status until Ctrl-C. After the first response, an unreachable daemon is not fatal:
-/// the error is displayed with the last known status.
-Task<int> watch_status(Session& session, ServiceClient client, std::string only_group) {
-  client.set_timeout(kRequestTimeout);
-  ServiceJson groups;
-  std::optional<WallTime> unreachable_since;
-  for (;;) {
-    auto response = co_await fetch_status(client, only_group);
-    const bool ends = !response && (groups.is_null() || response.error().code() == Code::cancelled);
-    if (ends) co_return std::unexpected(std::move(response).error());
-    if (session.streams().terminal_width > 0) print(session, "\x1b[H\x1b[2J");
-    if (response) {
-      unreachable_since.reset();
-      groups = *std::move(response);
-      print_status(session, groups, status_view(groups).text);
-    } else {
-      if (!unreachable_since) unreachable_since = session.world().wall_now();
-      const std::string error = response.error().to_string();
-      const ServiceJson line{
-          {{"no_answer_since", format_time(*unreachable_since)}, {"error", error}}};
-      print_status(session, line, unreachable_view(groups, *unreachable_since, error));
-    }
-    GODWIT_CO_CHECK(co_await session.context().sleep(unreachable_since ? kRetry : kRedraw));
-  }
-}
-
 Task<int> run_lag(Session& session, const ServiceArguments& a) {
   std::optional<Duration> max_lag;
   if (!a.max_lag.empty()) {
@@ -96,27 +48,14 @@ Task<int> run_queue(Session& session, const ServiceArguments& a) {
   co_return kDone;
 }
 
-/// Asks /readyz, which needs no token. Any failure exits with 1, as container engines require.
-Task<int> run_ready(Session& session, const ServiceArguments& a) {
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
-  client.set_timeout(kRequestTimeout);
-  const Result<ServiceJson> response = co_await client.get("/readyz");
-  const ServiceJson line{{"ready", response.has_value()}};
-  print_result(session, line,
-               response ? "ready\n" : fmt::format("not ready: {}\n", response.error().to_string()));
-  co_return response ? kDone : kDifferences;
-}
-
 Task<int> run_status(Session& session, const ServiceArguments& a) {
-  if (a.ready) co_return co_await run_ready(session, a);
   if (a.queue) co_return co_await run_queue(session, a);
   if (a.lag || !a.max_lag.empty()) co_return co_await run_lag(session, a);
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
-  if (a.watch) co_return co_await watch_status(session, std::move(client), a.service.group);
-  GODWIT_CO_TRY(const ServiceJson groups, co_await fetch_status(client, a.service.group));
-  const StatusView view = status_view(groups);
-  print_status(session, groups, view.text);
-  co_return view.attention.empty() ? kDone : kDifferences;
+  if (a.ready) co_return co_await show_readiness(session, client);
+  const StatusSource source{.fetch = [&client] { return client.groups(); }, .describe = group_view};
+  if (a.watch) co_return co_await watch_status(session, client, source);
+  co_return co_await show_status(session, source);
 }
 
 /// Adds a target, which must be a store in the daemon's config.
@@ -155,47 +94,12 @@ Task<int> run_targets(Session& session, const ServiceArguments& a) {
   co_return kDone;
 }
 
-void print_event(Session& session, const std::string& data) {
-  const ServiceJson event = ServiceJson::parse(data, nullptr, false);
-  const bool plain = wants_json(session) || !event.is_object();
-  print(session, (plain ? data : event_view(event)) + "\n");
-}
-
-/// Reports that the daemon is unreachable and waits until it responds again.
-Task<void> wait_for_daemon(Session& session, ServiceClient client, std::string cause) {
-  const std::string since = format_time(session.world().wall_now());
-  const ServiceJson line{{"no_answer_since", since}, {"error", cause}};
-  print_result(session, line, fmt::format("NO ANSWER  since {}: {}\n", since, cause));
-  client.set_timeout(kRequestTimeout);
-  for (;;) {
-    GODWIT_CO_CHECK(co_await session.context().sleep(kRetry));
-    const auto groups = co_await client.groups();
-    if (groups) break;
-  }
-  print_text(session, "The daemon is reachable again.\n");
-  co_return Result<void>();
-}
-
-/// Prints events until Ctrl-C or until stdout closes. Reconnects if the daemon goes away.
-Task<int> follow_events(Session& session, ServiceClient client, EventFilter filter) {
-  const std::function<bool(const std::string&)> on_event = [&session](const std::string& data) {
-    print_event(session, data);
-    return session.streams().out.good();
-  };
-  GODWIT_CO_CHECK(co_await client.groups());
-  for (;;) {
-    const auto ended = co_await client.follow(filter, on_event);
-    if (ended) co_return kDone;
-    if (ended.error().code() == Code::cancelled) co_return std::unexpected(ended.error());
-    GODWIT_CO_CHECK(co_await wait_for_daemon(session, client, ended.error().to_string()));
-  }
-}
-
 Task<int> run_events(Session& session, const ServiceArguments& a) {
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
   if (a.follow) {
     const EventFilter filter = a.no_writes ? EventFilter::no_writes : EventFilter::all;
-    co_return co_await follow_events(session, std::move(client), filter);
+    const EventSource source{client.events_path(filter), client.groups_path()};
+    co_return co_await follow_events(session, client, source);
   }
   GODWIT_CO_TRY(const std::string group, co_await client.group());
   const std::string path = group_path(group, a.no_writes ? "/events?writes=false" : "/events");
@@ -249,9 +153,8 @@ Task<int> run_move(Session& session, const ServiceArguments& a) {
 
 void add_status(CLI::App& app, ChosenCommand& chosen) {
   auto a = std::make_shared<ServiceArguments>();
-  CLI::App& status = add_service_command(
-      app, chosen, a, "status", "print the status of a daemon's groups and PostgreSQL clusters",
-      &run_status);
+  CLI::App& status = add_service_command(app, chosen, a, "status",
+                                         "print the status of a daemon's groups", &run_status);
   auto* const group =
       status.add_option("GROUP", a->service.group, "group name (default: all groups)");
   auto* const watch =

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <ranges>
 
-#include "cli/json_fields.h"
+#include "cli/common/json_fields.h"
 #include "cli/output.h"
 
 namespace godwit::cli {
@@ -16,18 +16,6 @@ constexpr std::size_t kMaxListedWrites = 20;
 
 const ServiceJson& targets_of(const ServiceJson& group) { return list_of(group, "targets"); }
 
-/// Adds a group's problems, each followed by its remedy.
-void add_attention(const ServiceJson& group, StatusView& view) {
-  for (const ServiceJson& each : list_of(group, "attention")) {
-    const std::string target = text_of(each, "target");
-    std::string line = fmt::format("{}: {}{}", text_of(group, "name"),
-                                   target.empty() ? "" : target + " ", text_of(each, "message"));
-    const std::string todo = text_of(each, "todo");
-    if (!todo.empty()) line += "\n           do: " + todo;
-    view.attention.push_back(std::move(line));
-  }
-}
-
 /// Describes the quorums of a group that has no primary.
 std::string quorums_of(const ServiceJson& group) {
   const std::uint64_t write = count_of(group, "write_quorum");
@@ -37,15 +25,6 @@ std::string quorums_of(const ServiceJson& group) {
   if (write > 1) text += fmt::format("; {} must acknowledge a write", write);
   if (read > 1) text += fmt::format("; {} must respond to a read", read);
   return text;
-}
-
-/// Returns true if the field is null, which is how the daemon reports an unknown value.
-bool is_unknown(const ServiceJson& target, const char* name) {
-  return target.contains(name) && target[name].is_null();
-}
-
-std::string lag_of(const ServiceJson& target) {
-  return is_unknown(target, "lag_ms") ? "unknown" : duration_of(target, "lag_ms");
 }
 
 std::string tasks_of(const ServiceJson& target) {
@@ -78,66 +57,6 @@ std::string node_versions_text(const ServiceJson& group) {
                                 text_of(node, "release"), count_of(node, "newest_protocol")));
   }
   return nodes.size() < 2 ? "" : fmt::format("  nodes: {}\n", fmt::join(nodes, ", "));
-}
-
-std::string group_text(const ServiceJson& group) {
-  const std::string name = text_of(group, "name");
-  if (!group.value("open", true)) return name + ": not open\n";
-  const std::string topology = text_of(group, "topology");
-  const bool has_no_primary = topology == "multi_primary" || topology == "leaderless";
-  std::string text = fmt::format("{}: primary {} ({}), epoch {}\n", name, text_of(group, "primary"),
-                                 text_of(group, "primary_health"), count_of(group, "epoch"));
-  if (has_no_primary) text = fmt::format("{}: {}\n", name, quorums_of(group));
-  text += failover_text(group) + node_versions_text(group);
-  if (const auto in_doubt = count_of(group, "in_doubt"); in_doubt > 0) {
-    text += fmt::format("  {} in-doubt writes are being resolved\n", in_doubt);
-  }
-  if (const auto written = count_of(group, "being_written"); written > 0) {
-    text +=
-        fmt::format("  external tools are writing {}; each is imported when it stops changing\n",
-                    counted(written, "object"));
-  }
-  std::vector<std::vector<std::string>> rows = {{has_no_primary ? "STORE" : "TARGET", "REGION",
-                                                 "HEALTH", "STATE", "LAG", "QUEUE", "LAST COMPARED",
-                                                 ""}};
-  for (const ServiceJson& target : targets_of(group)) {
-    rows.push_back({text_of(target, "name"), text_of(target, "region"), text_of(target, "health"),
-                    text_of(target, "state"), lag_of(target), tasks_of(target),
-                    text_of(target, "compared"), text_of(target, "note")});
-  }
-  // Without a primary, stores are compared only on request, so there may be no comparison to show.
-  const auto was_compared = [](const ServiceJson& each) {
-    return each.contains("last_comparison");
-  };
-  if (has_no_primary && std::ranges::none_of(targets_of(group), was_compared)) {
-    constexpr std::ptrdiff_t kCompared = 6;
-    for (auto& row : rows) row.erase(row.begin() + kCompared);
-  }
-  return text + table(rows);
-}
-
-/// Formats a PostgreSQL cluster.
-std::string cluster_text(const ServiceJson& cluster) {
-  const std::string leader = text_of(cluster, "leader");
-  std::string text = fmt::format("{}: PostgreSQL, {}\n", text_of(cluster, "name"),
-                                 leader.empty() ? "no leader" : "leader " + leader);
-  std::vector<std::vector<std::string>> rows = {{"SERVER", "ROLE", "HEALTH", "LAG"}};
-  for (const ServiceJson& server : list_of(cluster, "servers")) {
-    const bool is_primary = text_of(server, "role") == "primary";
-    // The last known role of an unreachable server may be outdated.
-    const bool is_unreachable = text_of(server, "health") == "unhealthy";
-    rows.push_back({text_of(server, "name"), is_unreachable ? "unknown" : text_of(server, "role"),
-                    text_of(server, "health"), is_primary ? "" : lag_of(server)});
-  }
-  return text + table(rows);
-}
-
-std::string groups_text(const ServiceJson& groups) {
-  std::string text;
-  for (const ServiceJson& group : groups) {
-    text += "\n" + (group.contains("servers") ? cluster_text(group) : group_text(group));
-  }
-  return text;
 }
 
 /// Describes how many keys the new primary is missing, and how many of them other stores have.
@@ -192,50 +111,43 @@ std::string risk_of(const ServiceJson& report, const ServiceJson& group) {
 
 }  // namespace
 
-std::string table(const std::vector<std::vector<std::string>>& rows) {
-  std::vector<std::size_t> widths;
-  for (const auto& row : rows) {
-    widths.resize(std::max(widths.size(), row.size()));
-    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
+std::string group_view(const ServiceJson& group) {
+  const std::string name = text_of(group, "name");
+  if (!group.value("open", true)) return name + ": not open\n";
+  const std::string topology = text_of(group, "topology");
+  const bool has_no_primary = topology == "multi_primary" || topology == "leaderless";
+  std::string text = fmt::format("{}: primary {} ({}), epoch {}\n", name, text_of(group, "primary"),
+                                 text_of(group, "primary_health"), count_of(group, "epoch"));
+  if (has_no_primary) text = fmt::format("{}: {}\n", name, quorums_of(group));
+  text += failover_text(group) + node_versions_text(group);
+  if (const auto in_doubt = count_of(group, "in_doubt"); in_doubt > 0) {
+    text += fmt::format("  {} in-doubt writes are being resolved\n", in_doubt);
   }
-  std::string text;
-  for (const auto& row : rows) {
-    std::string line = " ";
-    for (std::size_t i = 0; i < row.size(); ++i) {
-      line.append(" " + row[i]).append(widths[i] - row[i].size() + 1, ' ');
-    }
-    text += line.substr(0, line.find_last_not_of(' ') + 1) + "\n";
+  if (const auto written = count_of(group, "being_written"); written > 0) {
+    text +=
+        fmt::format("  external tools are writing {}; each is imported when it stops changing\n",
+                    counted(written, "object"));
   }
-  return text;
+  std::vector<std::vector<std::string>> rows = {{has_no_primary ? "STORE" : "TARGET", "REGION",
+                                                 "HEALTH", "STATE", "LAG", "QUEUE", "LAST COMPARED",
+                                                 ""}};
+  for (const ServiceJson& target : targets_of(group)) {
+    rows.push_back({text_of(target, "name"), text_of(target, "region"), text_of(target, "health"),
+                    text_of(target, "state"), lag_of(target), tasks_of(target),
+                    text_of(target, "compared"), text_of(target, "note")});
+  }
+  // Without a primary, stores are compared only on request, so there may be no comparison to show.
+  const auto was_compared = [](const ServiceJson& each) {
+    return each.contains("last_comparison");
+  };
+  if (has_no_primary && std::ranges::none_of(targets_of(group), was_compared)) {
+    constexpr std::ptrdiff_t kCompared = 6;
+    for (auto& row : rows) row.erase(row.begin() + kCompared);
+  }
+  return text + table(rows);
 }
 
-StatusView status_view(const ServiceJson& groups) {
-  StatusView view;
-  for (const ServiceJson& group : groups) add_attention(group, view);
-  for (const std::string& each : view.attention) view.text += fmt::format("ATTENTION  {}\n", each);
-  if (view.attention.empty()) view.text = "All is well.\n";
-  view.text += groups_text(groups);
-  return view;
-}
-
-std::string unreachable_view(const ServiceJson& groups, WallTime since, const std::string& error) {
-  return fmt::format("NO ANSWER  since {}: {}\n           The last known status follows.\n{}",
-                     format_time(since), error, groups_text(groups));
-}
-
-std::string colored(std::string_view status) {
-  std::string text;
-  for (const auto each : std::views::split(status, '\n')) {
-    const std::string_view line(each.begin(), each.end());
-    const bool is_bad = line.starts_with("ATTENTION") || line.starts_with("NO ANSWER") ||
-                        line.contains("unhealthy");
-    std::string_view color = is_bad ? "\x1b[1;31m" : "";
-    if (line.starts_with("All is well")) color = "\x1b[32m";
-    text += fmt::format("{}{}{}\n", color, line, color.empty() ? "" : "\x1b[0m");
-  }
-  text.pop_back();  // the loop added one newline too many
-  return text;
-}
+StatusView status_view(const ServiceJson& groups) { return status_view(groups, group_view); }
 
 std::string lag_view(const ServiceJson& groups) {
   std::vector<std::vector<std::string>> rows = {{"GROUP", "TARGET", "LAG", "QUEUE", ""}};
@@ -316,16 +228,6 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
 bool is_move(const ServiceJson& event) {
   const std::string name = text_of(event, "event");
   return name.starts_with("failover_") || name == "primary_moved" || name == "taken_over";
-}
-
-std::string event_view(const ServiceJson& event) {
-  const auto at = std::chrono::milliseconds(static_cast<std::int64_t>(number_of(event, "at_ms")));
-  std::string text = format_time(WallTime(at));
-  for (const char* name : {"group", "event", "target", "key", "message"}) {
-    const std::string part = text_of(event, name);
-    if (!part.empty()) text += "  " + part;
-  }
-  return text;
 }
 
 }  // namespace godwit::cli

@@ -64,21 +64,10 @@ TEST(StatusView, prints_null_values_as_unknown) {
   EXPECT_NE(lag_view(groups).find("nyc3    unknown  unknown"), std::string::npos);
 }
 
-TEST(StatusView, shows_postgresql_clusters_too) {
-  const ServiceJson servers = {
-      {{"name", "a:5432"}, {"role", "primary"}, {"health", "healthy"}, {"lag_ms", nullptr}},
-      {{"name", "b:5432"}, {"role", "standby"}, {"health", "healthy"}, {"lag_ms", 12.0}}};
-  const ServiceJson cluster = {{"name", "orders"}, {"leader", "a"}, {"servers", servers}};
-  EXPECT_EQ(status_view(ServiceJson::array({cluster})).text,
-            "All is well.\n\norders: PostgreSQL, leader a\n"
-            "  SERVER  ROLE     HEALTH   LAG\n"
-            "  a:5432  primary  healthy\n"
-            "  b:5432  standby  healthy  12ms\n");
-}
-
 TEST(StatusView, unreachable_daemon_is_not_reported_as_well) {
   const ServiceJson groups = group({target("nyc3")});
-  const std::string text = unreachable_view(groups, WallTime(1'700'000'000s), "connection refused");
+  const std::string text =
+      unreachable_view(groups, group_view, WallTime(1'700'000'000s), "connection refused");
   EXPECT_EQ(text.find("All is well"), std::string::npos) << text;
   EXPECT_NE(text.find("  nyc3    r-1     healthy "), std::string::npos) << text;
   EXPECT_TRUE(

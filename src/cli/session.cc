@@ -24,54 +24,20 @@ bool may_write_in(Disk& disk, const std::string& directory) {
 }  // namespace
 
 Session::Session(const GlobalOptions& options, const Streams& streams)
-    : options_(options),
-      streams_(streams),
+    : Invocation(kGodwit, options, streams),
+      options_(options),
       output_(streams.out, streams.err, options.format, options.detail) {}
 
 Result<void> Session::prepare() {
-  auto loaded =
-      load_config(world_, options_.config_file, streams_.working_directory, options_.node);
-  if (!loaded && options_.needs_config) return fail(std::move(loaded).error());
-  config_ = std::move(loaded).value_or(Config{.file = options_.config_file});
-  http::ClientOptions client;
-  client.tls.ca_file = options_.ca_file.empty() ? config_.ca_file : options_.ca_file;
-  client_ = http::make_client(world_, client);
+  GODWIT_TRY(config_,
+             load_config(world_, options_.config_file, streams_.working_directory, options_.node));
+  GODWIT_CHECK(connect(config_.ca_file));
   add_schemes(registry_, *client_, engine_);
-  Context context = Context(world_).with_cancel(cancel_.token());
-  context = context.with_retry_budget(std::make_shared<RetryBudget>());
-  if (!options_.timeout.empty()) {
-    GODWIT_TRY(const Duration timeout, parse_duration(options_.timeout));
-    context = context.with_timeout(timeout);
-  }
-  context_ = context;
   return {};
 }
 
 int Session::run(const Command& command) {
-  if (const Result<void> prepared = prepare(); !prepared) {
-    output_.error(prepared.error());
-    return kUsage;
-  }
-  world_.on_interrupt([this] { interrupted(); });
-  int exit_code = kFatal;
-  world_.run(run_command(command, exit_code));
-  return exit_code;
-}
-
-void Session::interrupted() {
-  if (++interrupts_ > 1) std::_Exit(kInterrupted);
-  cancel_.cancel();
-}
-
-asio::awaitable<void> Session::run_command(const Command& command, int& exit_code) {
-  const Result<int> ended = co_await command(*this);
-  if (ended) {
-    exit_code = *ended;
-  } else {
-    output_.error(ended.error());
-    exit_code = exit_code_of_error(ended.error());
-  }
-  (void)co_await client_->close();
+  return execute(prepare(), [&] { return command(*this); });
 }
 
 Result<Location> Session::locate(const std::string& text, LocationKind kind) {
@@ -92,11 +58,6 @@ Result<Location> Session::locate_destination(const std::string& text, const std:
     if (existing && existing->type == FileType::directory) return directory;
   }
   return parse_destination(text, name, config_, streams_.working_directory);
-}
-
-std::string Session::absolute(const std::string& path) const {
-  if (path.empty() || path.starts_with('/')) return path;
-  return fmt::format("{}/{}", streams_.working_directory, path);
 }
 
 Result<std::unique_ptr<Store>> Session::open(StoreSpec spec, Role role) {
@@ -130,12 +91,6 @@ std::string Session::default_state_directory() {
        .key = directory,
        .message = "is not writable, so interrupted transfers restart (see --state-dir)"});
   return {};
-}
-
-bool Session::wants_progress() const {
-  const bool terminal = streams_.terminal_width > 0 && options_.format == Format::text &&
-                        options_.detail != Detail::quiet;
-  return options_.progress.value_or(terminal);
 }
 
 Result<void> check_consent(bool yes, bool dry_run, std::string what) {

@@ -2,7 +2,8 @@
 
 #include <memory>
 
-#include "cli/command.h"
+#include "cli/app.h"
+#include "cli/common/command.h"
 #include "cli/progress_line.h"
 #include "transfer/content_type.h"
 #include "transfer/copy.h"
@@ -189,8 +190,8 @@ Result<SyncOptions> parse_sync(Session& session, const SyncArguments& a) {
   return options;
 }
 
-Result<RepairOptions> parse_repair(Session& session, const SyncArguments& a) {
-  RepairOptions options;
+Result<transfer::RepairOptions> parse_repair(Session& session, const SyncArguments& a) {
+  transfer::RepairOptions options;
   GODWIT_TRY(options.verify.transfer, parse_transfer(session, a));
   GODWIT_TRY(options.verify.filter, parse_filter(session, a));
   const std::map<std::string, VerifyLevel> levels = {{"listing", VerifyLevel::listing},
@@ -321,7 +322,7 @@ Task<int> run_copy(Session& session, const SyncArguments& a) {
 Task<int> run_verify(Session& session, const SyncArguments& a) {
   GODWIT_CO_TRY(const auto source, session.open_tree(a.source, Role::source));
   GODWIT_CO_TRY(const auto target, session.open_tree(a.target, Role::target));
-  GODWIT_CO_TRY(const RepairOptions options, parse_repair(session, a));
+  GODWIT_CO_TRY(const transfer::RepairOptions options, parse_repair(session, a));
   Task<VerifySummary> task =
       transfer::verify(session.context(), *source, *target, options.verify, session.output());
   GODWIT_CO_TRY(const VerifySummary found, co_await with_progress(session, std::move(task)));
@@ -332,7 +333,7 @@ Task<int> run_verify(Session& session, const SyncArguments& a) {
 Task<int> run_repair(Session& session, const SyncArguments& a) {
   GODWIT_CO_TRY(const auto source, session.open_tree(a.source, Role::source));
   GODWIT_CO_TRY(const auto target, session.open_tree(a.target, Role::target));
-  GODWIT_CO_TRY(const RepairOptions options, parse_repair(session, a));
+  GODWIT_CO_TRY(const transfer::RepairOptions options, parse_repair(session, a));
   Task<RepairSummary> task =
       transfer::repair(session.context(), *source, *target, options, session.output());
   GODWIT_CO_TRY(const RepairSummary summary, co_await with_progress(session, std::move(task)));

@@ -1,6 +1,6 @@
-#include "cli/doctor_view.h"
+#include "cli/common/doctor_view.h"
+#include "cli/common/json_fields.h"
 #include "cli/job_view.h"
-#include "cli/json_fields.h"
 #include "cli/service_command.h"
 
 namespace godwit::cli {
@@ -168,7 +168,7 @@ Examples:
   a = std::make_shared<UpkeepArguments>();
   CLI::App& doctor = add_service_command(app, chosen, a, "doctor",
                                          "check a daemon's setup for common problems", &run_doctor);
-  doctor.add_option("GROUP", a->service.group, "check only this group or PostgreSQL cluster");
+  doctor.add_option("GROUP", a->service.group, "check only this group");
   doctor.add_option("--at", a->at, "check the node that serves this store (default: this node)");
   doctor.add_flag("--no-probe", a->no_probe,
                   "skip the access and clock probes of the stores; needs only a read token");

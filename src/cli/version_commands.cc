@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "base/bytes.h"
-#include "cli/json_fields.h"
+#include "cli/common/json_fields.h"
 #include "cli/review_view.h"
 #include "cli/service_command.h"
 

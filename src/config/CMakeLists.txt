@@ -1,9 +1,8 @@
 find_package(tomlplusplus REQUIRED)
+add_subdirectory(common)
 godwit_add_library(config
-  SOURCES cluster_starter.cc config.cc environment_group.cc keys.cc listen.cc load.cc
-          node_view.cc starter.cc value.cc
-  DEPS base world http store store_coding objects node patroni
-  LINK tomlplusplus::tomlplusplus
+  SOURCES cluster_starter.cc config.cc environment_group.cc keys.cc node_view.cc starter.cc
+  DEPS base world http store store_coding objects node config_common
   TESTS config_test.cc node_view_test.cc)
 if(GODWIT_TESTS)
   target_compile_definitions(config_test PRIVATE GODWIT_SOURCE_DIR="${CMAKE_SOURCE_DIR}")

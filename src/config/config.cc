@@ -7,6 +7,7 @@
 
 #include "base/suggest.h"
 #include "base/text.h"
+#include "config/common/table_reader.h"
 #include "config/keys.h"
 #include "config/node_view.h"
 #include "http/transport.h"
@@ -16,15 +17,8 @@
 namespace godwit::config {
 namespace {
 
-const std::vector<std::string> kSections = {"node", "nodes",  "api",    "s3",
-                                            "log",  "stores", "groups", "postgres"};
-
-template <class T>
-std::vector<std::string> names_of(const Keys<T>& keys) {
-  std::vector<std::string> names;
-  for (const Key<T>& key : keys) names.push_back(key.info.name);
-  return names;
-}
+const std::vector<std::string> kSections = {"node", "nodes",  "api",   "s3",
+                                            "log",  "stores", "groups"};
 
 template <class T, class Less>
 std::vector<std::string> names_of(const std::map<std::string, T, Less>& by_name) {
@@ -32,93 +26,32 @@ std::vector<std::string> names_of(const std::map<std::string, T, Less>& by_name)
   return {names.begin(), names.end()};
 }
 
-/// Converts a TOML scalar or string array. Returns nullopt for other node types.
-std::optional<Value> value_of(World& world, const toml::node& node) {
-  if (const auto* text = node.as_string()) return Value{world, text->get()};
-  if (const auto* number = node.as_integer()) return Value{world, number->get()};
-  if (const auto* fraction = node.as_floating_point()) return Value{world, fraction->get()};
-  if (const auto* boolean = node.as_boolean()) return Value{world, boolean->get()};
-  const toml::array* array = node.as_array();
-  if (array == nullptr) return std::nullopt;
-  if (!array->empty() && !array->is_homogeneous<std::string>()) return std::nullopt;
-  std::vector<std::string> texts;
-  for (const auto& text : *array) texts.push_back(text.value_or(std::string()));
-  return Value{world, std::move(texts)};
-}
-
-/// Formats a value for comparison in `Config::settings`.
-std::string text_of(const Value& value) {
-  const auto format = []<class T>(const T& any) {
-    if constexpr (std::floating_point<T>) {
-      return std::to_string(any);
-    } else {
-      return show_value(any);
-    }
-  };
-  return std::visit(format, value.any);
-}
-
-/// Applies a value, and records the value in `config.settings`.
-template <class T>
-Result<void> apply_value(const Key<T>& key, const std::string& table, const Value& given, T& into,
-                         Config& config) {
-  GODWIT_CHECK(key.parse(into, given));
-  config.settings[fmt::format("{}.{}", table, key.info.name)] =
-      key.secret ? key.secret(into) : text_of(given);
-  return {};
-}
-
-/// Visits the sections that the environment and flags can also set.
-template <class F>
-Result<void> for_each_section(Config& config, F visit) {
-  GODWIT_CHECK(visit("node", node_keys(), config.node));
-  GODWIT_CHECK(visit("api", api_keys(), config.api));
-  return visit("log", log_keys(), config.log);
-}
-
 /// Reads one file. Every error names the file, the line and the key.
-class Reader {
+class Reader : private TableReader {
  public:
   Reader(World& world, const std::string& working_directory, Config& config)
-      : world_(world), working_directory_(working_directory), config_(config) {}
+      : TableReader(world, config), working_directory_(working_directory), config_(config) {}
 
   /// Reads the [nodes.NAME] tables, which may be absent.
   [[nodiscard]] Result<std::map<std::string, NodeEntry>> read_nodes(const toml::table& root);
   /// Reads [node], [api], [log] and [stores], and rejects unknown sections.
-  [[nodiscard]] Result<void> read(const toml::table& root);
-  /// Call after `read` and after applying the overrides.
+  [[nodiscard]] Result<void> read(const toml::table& root, const Overrides& overrides);
+  /// Call after `read`.
   [[nodiscard]] Result<void> read_groups(const toml::table& root);
-  /// Call after `read_groups`, to reject a cluster named like a group: metrics would mix the two.
-  [[nodiscard]] Result<void> read_clusters(const toml::table& root);
   /// Call after `read_groups`.
   [[nodiscard]] Result<void> read_s3(const toml::table& root);
 
  private:
-  /// Returns an error that starts with the file and the line of `node`.
-  [[nodiscard]] std::unexpected<Error> error_at(const toml::node& node, std::string_view message,
-                                                const std::string& hint) const {
-    return fail(Error(Code::invalid_argument,
-                      fmt::format("{}:{}: {}", config_.file, node.source().begin.line, message))
-                    .with_hint(hint));
-  }
-  [[nodiscard]] std::unexpected<Error> error_at(const toml::node& node, const Error& error) const {
-    return error_at(node, error.message(), error.hint());
-  }
-
-  /// Applies the keys of the table `node` to `into`. `path` names the table: "groups.NAME".
-  template <class T>
-  Result<void> read_table(const toml::node& node, const Keys<T>& keys, const std::string& path,
-                          T& into);
   Result<void> read_node(const std::string& name, const toml::node& node);
   Result<void> read_store(const std::string& name, const toml::node& node);
   Result<void> read_group(const std::string& name, const toml::node& node);
-  Result<void> read_cluster(const std::string& name, const toml::node& node);
   Result<void> read_bucket(const std::string& name, const toml::node& node);
   Result<void> read_access_key(const std::string& name, const toml::node& node);
   [[nodiscard]] Result<void> check_group(const std::string& name, const toml::node& node) const;
-  using ReadNamed = Result<void> (Reader::*)(const std::string& name, const toml::node& node);
-  /// Calls `read_one` for each table [`path`.NAME]. `tables` may be null.
-  Result<void> read_named(const toml::node* tables, const std::string& path, ReadNamed read_one);
+  using ReadMember = Result<void> (Reader::*)(const std::string& name, const toml::node& node);
+  Result<void> read_named(const toml::node* tables, const std::string& path, ReadMember read_one) {
+    return for_each_table(tables, path, std::bind_front(read_one, this));
+  }
   Result<void> read_target(const toml::node& node, const std::string& group,
                            ReplicationConfig& into);
   Result<void> read_replica(const toml::node& node, const std::string& group,
@@ -132,65 +65,19 @@ class Reader {
   Result<StoreSpec*> find_store(const std::string& name, const toml::table& table, const char* key);
   Result<void> apply_compression(StoreSpec& store, const TargetDraft& draft,
                                  const toml::node& node) const;
-  [[nodiscard]] std::unexpected<Error> error_at_key(const toml::table& table,
-                                                    const Error& error) const;
 
-  World& world_;
   const std::string& working_directory_;
   Config& config_;
   std::map<std::string, NodeEntry> nodes_;
 };
 
-template <class T>
-Result<void> Reader::read_table(const toml::node& node, const Keys<T>& keys,
-                                const std::string& path, T& into) {
-  const toml::table* table = node.as_table();
-  if (table == nullptr) return error_at(node, path + " must be a table", fmt::format("[{}]", path));
-  for (const auto& [toml_key, value] : *table) {
-    const std::string name(toml_key.str());
-    const std::string quoted = fmt::format("'{}'", name);
-    const auto key =
-        std::ranges::find_if(keys, [&](const Key<T>& k) { return k.info.name == name; });
-    if (key == keys.end()) {
-      return error_at(value, fmt::format("{} is not a key of {}", quoted, path),
-                      suggest(name, names_of(keys)));
-    }
-    if (!key->parse) continue;
-    const auto given = value_of(world_, value);
-    if (!given) return error_at(value, quoted + " cannot be a table, a list or a date", "");
-    auto applied = apply_value(*key, path, *given, into, config_);
-    if (!applied) return error_at(value, std::move(applied).error().with_context(quoted));
-    const bool is_inline = !after_prefix(*given, kFromVariable) && !after_prefix(*given, kFromFile);
-    if (key->is_confidential && is_inline) config_.inline_secret = fmt::format("{}.{}", path, name);
-  }
-  return {};
-}
-
-Result<void> Reader::read(const toml::table& root) {
-  for (const auto& [key, node] : root) {
-    const std::string section(key.str());
-    if (std::ranges::find(kSections, section) == kSections.end()) {
-      return error_at(node, fmt::format("'{}' is not a known section", section),
-                      suggest(section, kSections));
-    }
-  }
-  const auto read_section = [&](const char* name, const auto& keys, auto& into) {
-    return root.contains(name) ? read_table(*root.get(name), keys, name, into) : Result<void>();
-  };
-  GODWIT_CHECK(for_each_section(config_, read_section));
+Result<void> Reader::read(const toml::table& root, const Overrides& overrides) {
+  GODWIT_CHECK(check_sections(root, kSections));
+  const std::vector<BoundTable> sections = {{"node", node_keys(), config_.node},
+                                            {"api", api_keys(), config_.api},
+                                            {"log", log_keys(), config_.log}};
+  GODWIT_CHECK(read_sections(kGodwit, root, overrides, sections));
   return read_named(root.get("stores"), "stores", &Reader::read_store);
-}
-
-Result<void> Reader::read_named(const toml::node* tables, const std::string& path,
-                                ReadNamed read_one) {
-  if (tables == nullptr) return {};
-  if (!tables->is_table())
-    return error_at(*tables, fmt::format("'{}' must be a table", path),
-                    fmt::format("[{}.NAME]", path));
-  for (const auto& [name, table] : *tables->as_table()) {
-    GODWIT_CHECK((this->*read_one)(std::string(name.str()), table));
-  }
-  return {};
 }
 
 Result<std::map<std::string, NodeEntry>> Reader::read_nodes(const toml::table& root) {
@@ -221,7 +108,7 @@ Result<void> Reader::read_store(const std::string& name, const toml::node& node)
     const auto file = spec->options.find(option);
     if (file == spec->options.end() || !file->second.starts_with('/')) continue;
     std::string path;
-    auto read = read_path({world_, file->second}, path);
+    auto read = read_path({world(), file->second}, path);
     if (!read) return error_at(node, std::move(read).error().with_context(option));
   }
   spec->secrets = std::move(draft.secrets);
@@ -324,17 +211,6 @@ Result<void> Reader::read_stores(const toml::table& table, const char* key,
   return {};
 }
 
-/// Returns `error` with the file and line of the config key that starts its message, if any.
-std::unexpected<Error> Reader::error_at_key(const toml::table& table, const Error& error) const {
-  std::string field = error.message().substr(0, error.message().find_first_of(" :."));
-  std::erase(field, '\'');
-  for (const auto& [key, node] : table) {
-    const bool is_in_file = node.source().begin.line != 0;
-    if (is_in_file && !field.empty() && key.str().starts_with(field)) return error_at(node, error);
-  }
-  return error_at(table, error);
-}
-
 Result<void> Reader::read_group(const std::string& name, const toml::node& node) {
   GroupDraft draft;
   GODWIT_CHECK(read_table(node, group_keys(), "groups." + name, draft));
@@ -425,34 +301,6 @@ Result<void> Reader::read_detection(const toml::table& table, GroupDraft& draft)
 
 Result<void> Reader::read_groups(const toml::table& root) {
   return read_named(root.get("groups"), "groups", &Reader::read_group);
-}
-
-Result<void> Reader::read_clusters(const toml::table& root) {
-  return read_named(root.get("postgres"), "postgres", &Reader::read_cluster);
-}
-
-Result<void> Reader::read_cluster(const std::string& name, const toml::node& node) {
-  patroni::ClusterConfig cluster{.name = name, .scope = name};
-  cluster.etcd.tls.ca_file = config_.node.ca_file;
-  GODWIT_CHECK(read_table(node, cluster_keys(), "postgres." + name, cluster));
-  cluster.login.tls.ca_file = cluster.etcd.tls.ca_file;
-  if (std::ranges::find(config_.groups, name, &ReplicationConfig::name) != config_.groups.end()) {
-    return error_at(node, fmt::format("a group is also named '{}'", name),
-                    "give one of them another name");
-  }
-  const toml::table& table = *node.as_table();
-  const std::string section = fmt::format("[postgres.{}]", name);
-  if (cluster.servers.empty()) {
-    return error_at(node, section + " has no servers", "servers = [\"host=a\", \"host=b\"]");
-  }
-  if (!table.contains("etcd")) {
-    return error_at(node, section + " has no 'etcd' key",
-                    "etcd = [\"http://a:2379\"], or [] where Patroni uses another store");
-  }
-  const auto valid = patroni::check(cluster);
-  if (!valid) return error_at_key(table, valid.error());
-  config_.postgres.push_back(std::move(cluster));
-  return {};
 }
 
 Result<void> Reader::read_s3(const toml::table& root) {
@@ -558,63 +406,12 @@ Result<void> place_access_keys(Config& config) {
   return {};
 }
 
-Result<void> apply_environment(World& world, Config& config) {
-  const auto apply_section = [&](const std::string& section, const auto& keys,
-                                 auto& into) -> Result<void> {
-    for (const auto& key : keys) {
-      const std::string variable = variable_of(section, key.info.name);
-      auto found = world.environment(variable);
-      if (!found) continue;
-      auto applied =
-          apply_value(key, section, Value::untyped(world, *std::move(found)), into, config);
-      if (!applied) return fail(std::move(applied).error().with_context("$" + variable));
-    }
-    return {};
-  };
-  return for_each_section(config, apply_section);
-}
-
-Result<void> apply_override(World& world, const Overrides::value_type& given, Config& config) {
-  std::vector<std::string> names;
-  const std::string quoted = fmt::format("'{}'", given.first);
-  bool is_known = false;
-  const auto apply_if_named = [&](const std::string& section, const auto& keys,
-                                  auto& into) -> Result<void> {
-    for (const auto& key : keys) {
-      names.push_back(fmt::format("{}.{}", section, key.info.name));
-      if (given.first != names.back()) continue;
-      is_known = true;
-      auto applied = apply_value(key, section, Value::untyped(world, given.second), into, config);
-      if (!applied) return fail(std::move(applied).error().with_context(quoted));
-    }
-    return {};
-  };
-  GODWIT_CHECK(for_each_section(config, apply_if_named));
-  if (is_known) return {};
-  return fail(Error(Code::invalid_argument, quoted + " cannot be set")
-                  .with_hint(suggest(given.first, names)));
-}
-
-/// Rejects a line with very many dots. The TOML parser overflows the stack on a key with thousands
-/// of dotted parts.
-Result<void> check_dots(const std::string& text, const std::string& file) {
-  constexpr std::ptrdiff_t kMaxDots = 200;
-  std::size_t number = 0;
-  for (const std::string_view line : split(text, '\n')) {
-    ++number;
-    if (std::ranges::count(line, '.') <= kMaxDots) continue;
-    return fail(Code::invalid_argument,
-                fmt::format("{}:{}: the line has more than {} dots", file, number, kMaxDots));
-  }
-  return {};
-}
-
 /// Returns the node that a flag, the environment or the file chooses, in that order, or "".
 std::string chosen_node(World& world, const toml::table& root, const Overrides& overrides) {
   for (const auto& [key, value] : overrides | std::views::reverse) {
     if (key == "node.name") return value;
   }
-  const std::string fallback = world.environment(variable_of("node", "name")).value_or("");
+  const std::string fallback = world.environment(variable_of(kGodwit, "node", "name")).value_or("");
   return world.environment("GODWIT_NODE").value_or(root["node"]["name"].value_or(fallback));
 }
 
@@ -634,13 +431,6 @@ Result<Config> first_valid(const std::vector<std::string>& nodes, Overrides over
     if (!first_error) first_error = std::move(config).error().with_context("--node " + node);
   }
   return fail(*std::move(first_error));
-}
-
-template <class T>
-SectionInfo info_of(std::string name, const Keys<T>& keys) {
-  SectionInfo section{.name = std::move(name)};
-  for (const Key<T>& key : keys) section.keys.push_back(key.info);
-  return section;
 }
 
 }  // namespace
@@ -673,29 +463,14 @@ std::vector<SectionInfo> config_sections() {
           info_of("stores.NAME", store_keys()),
           info_of("groups.NAME", group_keys()),
           info_of("groups.NAME.targets", target_keys()),
-          info_of("groups.NAME.replicas", replica_keys()),
-          info_of("postgres.NAME", cluster_keys())};
-}
-
-std::string variable_of(const std::string& section, const std::string& key) {
-  std::string name = fmt::format("GODWIT_{}_{}", section, key);
-  std::ranges::transform(name, name.begin(),
-                         [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
-  return name;
+          info_of("groups.NAME.replicas", replica_keys())};
 }
 
 Result<Config> parse_config(World& world, const std::string& text, const std::string& file,
                             const Overrides& overrides, const std::string& working_directory) {
   Config config;
   config.file = file;
-  GODWIT_CHECK(check_dots(text, file));
-  toml::table root;
-  try {
-    root = toml::parse(text, file);
-  } catch (const toml::parse_error& error) {
-    return fail(Code::invalid_argument,
-                fmt::format("{}:{}: {}", file, error.source().begin.line, error.description()));
-  }
+  GODWIT_TRY(toml::table root, parse_toml(text, file));
   Reader reader(world, working_directory, config);
   GODWIT_TRY(const auto nodes, reader.read_nodes(root));
   const std::string own = chosen_node(world, root, overrides);
@@ -710,16 +485,23 @@ Result<Config> parse_config(World& world, const std::string& text, const std::st
   }
   if (!nodes.empty()) GODWIT_CHECK(reduce_to_node(root, nodes, own));
   if (!own.empty()) config.node.name = own;
-  GODWIT_CHECK(apply_environment(world, config));
-  GODWIT_CHECK(reader.read(root));
-  for (const auto& given : overrides) GODWIT_CHECK(apply_override(world, given, config));
+  GODWIT_CHECK(reader.read(root, overrides));
   if (!config.node.data_dir.starts_with('/')) {
     config.node.data_dir = fmt::format("{}/{}", working_directory, config.node.data_dir);
   }
   GODWIT_CHECK(reader.read_groups(root));
-  GODWIT_CHECK(reader.read_clusters(root));
   GODWIT_CHECK(reader.read_s3(root));
   GODWIT_CHECK(place_access_keys(config));
+  return config;
+}
+
+Result<Config> load_config(World& world, const std::string& explicit_path,
+                           const std::string& working_directory, const Overrides& overrides) {
+  GODWIT_TRY(const ConfigFile file,
+             find_config_file(world, kGodwit, explicit_path, working_directory));
+  GODWIT_TRY(Config config,
+             parse_config(world, file.text, file.path, overrides, working_directory));
+  GODWIT_CHECK(check_inline_secret(world.disk(), config));
   return config;
 }
 

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "config/value.h"
+#include "config/common/value.h"
 #include "support/fake_world.h"
 #include "world/real/real_world.h"
 
@@ -495,26 +495,6 @@ TEST(ServiceConfig, environment_variables_define_a_group_without_a_file) {
   EXPECT_TRUE(says(refused("REPLICATION_MAX_WORKERS", "0"), "$REPLICATION_MAX_WORKERS: "));
   EXPECT_TRUE(says(refused("SECONDARY_BUCKET", ""), "$SECONDARY_BUCKET is empty"));
   EXPECT_TRUE(says(refused("DO_SPACES_SECRET", ""), "$DO_SPACES_SECRET"));
-}
-
-TEST(Config, has_clusters_of_postgresql) {
-  FakeWorld world;
-  const std::string etcd = "etcd = [\"http://a:2379\"]\n";
-  const auto config = parse_config(
-      world, "[postgres.orders]\nservers = [\"a:5432\", \"host=b\"]\n" + etcd, "f.toml");
-  ASSERT_TRUE(config) << config.error().to_string();
-  const patroni::ClusterConfig& cluster = config->postgres.at(0);
-  EXPECT_EQ(cluster.scope, "orders");
-  EXPECT_EQ(patroni::addresses_of(cluster)->at(0).setting("port"), "5432");
-  EXPECT_TRUE(parse_config(world, "[postgres.orders]\nservers = \"a\"\netcd = []\n", "f.toml"));
-  for (const auto& [text, why] : std::vector<std::pair<std::string, std::string>>{
-           {etcd, "has no servers"},
-           {"servers = \"a\"\n", "has no 'etcd' key"},
-           {"servers = \"a\"\netcd = 5\n", "'etcd': must be a list of strings"},
-           {"servers = \"hots=a\"\n" + etcd, "f.toml:2: servers: "},
-           {"servers = \"a\"\netcd = \"a\"\n", "f.toml:3: etcd: "}}) {
-    EXPECT_TRUE(says(message_of(world, "[postgres.orders]\n" + text), why)) << text;
-  }
 }
 
 TEST(ListenAddress, a_listen_address_needs_a_port_and_loopback_is_recognized) {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "config/common/value.h"
 #include "config/config.h"
-#include "config/value.h"
 
 namespace godwit::config {
 namespace {

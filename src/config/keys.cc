@@ -15,99 +15,6 @@
 namespace godwit::config {
 namespace {
 
-/// A function that returns the member of the config struct `T` that holds a key's value.
-template <class T, class Member>
-using Field = Member& (*)(T&);
-
-/// Makes a `Field` accessor for `member`. The calling scope must name the table's type `T`.
-#define GODWIT_FIELD(member) (+[](T& table) -> auto& { return table.member; })
-
-/// Defines a key whose type and default value are those of `field`.
-template <class T, class Member>
-Key<T> key(const char* name, Field<T, Member> field, const char* help) {
-  T defaults{};
-  return {{name, values_of(field(defaults)), show_value(field(defaults)), help},
-          [field](T& into, const Value& given) { return read_value(given, field(into)); }};
-}
-
-/// Defines a key for a size such as "8MiB".
-template <class T>
-Key<T> size_key(const char* name, Field<T, Bytes> field, const char* help) {
-  T defaults{};
-  return {{name, "size", show_size(field(defaults)), help},
-          [field](T& into, const Value& given) { return read_size(given, field(into)); }};
-}
-
-/// Defines a duration key that is written as a plain number of `unit`s.
-template <class T>
-Key<T> unit_key(const char* name, Duration unit, Field<T, Duration> field, const char* help) {
-  T defaults{};
-  return {{name, "number", std::to_string(field(defaults) / unit), help},
-          [=](T& into, const Value& given) { return read_units(given, unit, field(into)); }};
-}
-
-constexpr const char* kRelativePathHelp =
-    "; a relative path is resolved in `$CREDENTIALS_DIRECTORY`";
-
-/// Defines a key whose value is "env:NAME", "file:PATH" or the secret itself.
-template <class T, class SecretField>
-void add_secret(Keys<T>& keys, const std::string& name, const SecretField& field,
-                const std::string& what) {
-  const auto parse = [field](T& into, const Value& given) {
-    return read_secret(given, field(into));
-  };
-  keys.push_back({.info = {.name = name, .values = "[secret](#secrets)", .help = what},
-                  .parse = parse,
-                  .secret = field,
-                  .is_confidential = true});
-}
-
-/// Rejects a secret that is short enough to guess. A token file has one secret per line.
-Result<void> check_strength(std::string_view secrets) {
-  constexpr std::size_t kMinLength = 16;
-  for (std::string_view line : split(secrets, '\n')) {
-    if (line.ends_with('\r')) line.remove_suffix(1);
-    if (line.empty() || line.size() >= kMinLength) continue;
-    return fail(Error(Code::invalid_argument,
-                      fmt::format("the secret has fewer than {} characters", kMinLength))
-                    .with_hint("generate one with `openssl rand -hex 32`"));
-  }
-  return {};
-}
-
-/// Like `add_secret`, for a secret with which clients log in to godwit.
-template <class T>
-void add_login_secret(Keys<T>& keys, const std::string& name, Field<T, std::string> field,
-                      const std::string& what) {
-  add_secret(keys, name, field, what);
-  keys.back().parse = [field](T& into, const Value& given) -> Result<void> {
-    GODWIT_CHECK(read_secret(given, field(into)));
-    return check_strength(field(into));
-  };
-}
-
-/// Defines a config key that names a file. Parsing only checks the file, which is loaded later.
-template <class T>
-Key<T> file_key(const char* name, Field<T, std::string> field, const std::string& help) {
-  return {{name, "text", "", help + kRelativePathHelp},
-          [field](T& into, const Value& given) { return read_path(given, field(into)); }};
-}
-
-/// Extends `key` with a validation that runs after the value is parsed.
-template <class T>
-Key<T> with_check(Key<T> key, Result<void> (*check)(const T&)) {
-  key.parse = [parse = std::move(key.parse), check](T& into, const Value& given) -> Result<void> {
-    GODWIT_CHECK(parse(into, given));
-    return check(into);
-  };
-  return key;
-}
-
-template <class T>
-void append(Keys<T>& keys, Keys<T> more) {
-  std::ranges::move(more, std::back_inserter(keys));
-}
-
 /// Defines a key that `reduce_to_node` consumes. The parser sees the key only without [nodes].
 template <class T>
 Key<T> shared_config_key(KeyInfo info) {
@@ -129,18 +36,6 @@ Result<void> check_data_dir(const NodeConfig& node) {
   return fail(Error(Code::invalid_argument, "is empty").with_hint("such as /var/lib/godwit"));
 }
 
-template <class T>
-Result<void> check_listen(const T& server) {
-  GODWIT_CHECK(parse_listen(server.listen));
-  return {};
-}
-
-template <class T>
-Result<void> check_max_connections(const T& server) {
-  if (server.max_connections > 0) return {};
-  return fail(Code::invalid_argument, "must be at least 1");
-}
-
 /// Checks that `metrics_alias` is a valid prefix for Prometheus metric names.
 Result<void> check_metrics_alias(const ApiConfig& api) {
   const auto is_legal = [](unsigned char c) {
@@ -152,29 +47,6 @@ Result<void> check_metrics_alias(const ApiConfig& api) {
   return fail(
       Error(Code::invalid_argument, fmt::format("'{}' is not a valid metric name prefix", alias))
           .with_hint("letters, digits and _, such as genesis_replication_"));
-}
-
-template <class T>
-void add_certificate(Keys<T>& keys) {
-  keys.push_back(
-      file_key("certificate_file", GODWIT_FIELD(certificate_file),
-               "PEM certificate chain for https (default: plain http); can be reloaded"));
-  keys.push_back(
-      file_key("key_file", GODWIT_FIELD(key_file),
-               "PEM private key (default: read from `certificate_file`); can be reloaded"));
-}
-
-template <class T>
-void add_etcd_certificate(Keys<T>& keys, Field<T, std::string> certificate,
-                          Field<T, std::string> private_key) {
-  keys.push_back(file_key("etcd_certificate", certificate, "PEM client certificate for etcd"));
-  keys.push_back(
-      file_key("etcd_key", private_key, "PEM private key (default: read from `etcd_certificate`)"));
-}
-
-Result<void> check_access_file(const LogConfig& log) {
-  if (log.access_file.empty() || log.access_file.starts_with('/')) return {};
-  return fail(Code::invalid_argument, "must be an absolute path");
 }
 
 /// Defines a config key for a compression or encryption option, validated later with the URL.
@@ -408,38 +280,6 @@ void add_failover_keys(Keys<GroupDraft>& keys) {
                         "`name` and `region`; replaces `primary` and `targets`"}});
 }
 
-/// Keys for the addresses and credentials of a cluster's servers, etcd and Patroni.
-Keys<patroni::ClusterConfig> make_connection_keys() {
-  using T = patroni::ClusterConfig;
-  Keys<T> keys = {
-      key("servers", GODWIT_FIELD(servers),
-          "required; servers, each `HOST:PORT` or a connection string such as `host=a "
-          "user=monitor`, whose user needs the role `pg_monitor`; other members in etcd get the "
-          "first entry's login"),
-      key("etcd", GODWIT_FIELD(etcd.endpoints),
-          "required; Patroni's etcd endpoints, such as `http://a:2379`; `[]` if Patroni does not "
-          "use etcd, in which case only Patroni detects a dead leader"),
-      key("scope", GODWIT_FIELD(scope), "the cluster's name in Patroni (default: NAME)"),
-      key("namespace", GODWIT_FIELD(name_space), "Patroni's `namespace` setting"),
-      key("etcd_user", GODWIT_FIELD(etcd.user),
-          "etcd user that may read the cluster's keys and revoke the leader's lease (default: no "
-          "authentication)"),
-      file_key("ca_file", GODWIT_FIELD(etcd.tls.ca_file),
-               "PEM file of the CA of etcd and Patroni (default: `ca_file` in [node])"),
-      file_key("patroni_certificate", GODWIT_FIELD(login.tls.certificate_file),
-               "PEM client certificate for Patroni's REST API"),
-      file_key("patroni_key", GODWIT_FIELD(login.tls.key_file),
-               "PEM private key (default: read from `patroni_certificate`)"),
-      key("patroni_user", GODWIT_FIELD(login.user),
-          "user from `restapi.authentication` in Patroni's config (default: none)")};
-  add_secret(keys, "etcd_password", GODWIT_FIELD(etcd.password), "the password of `etcd_user`");
-  add_etcd_certificate(keys, GODWIT_FIELD(etcd.tls.certificate_file),
-                       GODWIT_FIELD(etcd.tls.key_file));
-  add_secret(keys, "patroni_password", GODWIT_FIELD(login.password),
-             "the password of `patroni_user`");
-  return keys;
-}
-
 }  // namespace
 
 Keys<NodeConfig> node_keys() {
@@ -485,31 +325,11 @@ Keys<NodeEntry> node_entry_keys() {
 
 Keys<ApiConfig> api_keys() {
   using T = ApiConfig;
-  const auto listen = key("listen", GODWIT_FIELD(listen),
-                          "ADDRESS:PORT; a non-loopback address requires an operate token");
-  Keys<T> keys = {with_check(listen, check_listen<T>)};
-  add_login_secret(keys, "read_token", GODWIT_FIELD(read_token),
-                   "the bearer token for read-only access");
-  add_login_secret(keys, "operate_token", GODWIT_FIELD(operate_token),
-                   "the bearer token for full access");
-  add_login_secret(keys, "metrics_token", GODWIT_FIELD(metrics_token),
-                   "the bearer token for `/metrics` only");
-  add_certificate(keys);
+  Keys<T> keys = common_api_keys();
   keys.push_back(
       size_key("max_body", GODWIT_FIELD(max_body), "maximum size of an uploaded object"));
-  const auto connections =
-      key("max_connections", GODWIT_FIELD(max_connections),
-          "maximum concurrent connections; a new connection replaces an idle or unauthenticated "
-          "connection, or is rejected with 503");
-  keys.push_back(with_check(connections, check_max_connections<T>));
   keys.push_back(key("request_timeout", GODWIT_FIELD(request_timeout),
                      "default timeout of object and list requests"));
-  keys.push_back(
-      key("rate_limit", GODWIT_FIELD(rate_limit),
-          "maximum requests per second per token, or per address without a token; excess requests "
-          "get 429; 0: unlimited; can be reloaded"));
-  keys.push_back(key("rate_burst", GODWIT_FIELD(rate_burst),
-                     "maximum burst of requests; 0: twice `rate_limit`; can be reloaded"));
   const auto alias =
       key("metrics_alias", GODWIT_FIELD(metrics_alias),
           "name prefix, such as `genesis_replication_`, under which `/metrics` also exports each "
@@ -574,18 +394,6 @@ Keys<objects::BucketLocation> bucket_keys() {
   return {key("group", GODWIT_FIELD(group), "the group that holds the bucket's objects"),
           key("prefix", GODWIT_FIELD(prefix),
               "key prefix in the group, ending in `/` (default: the bucket is the whole group)")};
-}
-
-Keys<LogConfig> log_keys() {
-  using T = LogConfig;
-  return {key("level", GODWIT_FIELD(level), "minimum level to log"),
-          key("format", GODWIT_FIELD(format), "format of the log lines on standard error"),
-          key("slow", GODWIT_FIELD(slow),
-              "requests and store calls that take longer are logged as warnings; `0s`: disabled; a "
-              "change applies to store calls only after a restart"),
-          with_check(key("access_file", GODWIT_FIELD(access_file),
-                         "file that receives one JSON line per S3 or API request (default: none)"),
-                     check_access_file)};
 }
 
 Keys<StoreDraft> store_keys() {
@@ -675,28 +483,5 @@ Keys<ReplicaDraft> replica_keys() {
           "unique in the group, and the same on all nodes (default: the store's name)"),
       key("region", GODWIT_FIELD(region), "region of the replica (default: its name)")};
 }
-
-Keys<patroni::ClusterConfig> cluster_keys() {
-  using T = patroni::ClusterConfig;
-  Keys<T> keys = make_connection_keys();
-  append(
-      keys,
-      {key("read_write", GODWIT_FIELD(proxy.read_write),
-           "ADDRESS:PORT of the proxy to the leader (default: disabled)"),
-       key("read_only", GODWIT_FIELD(proxy.read_only),
-           "ADDRESS:PORT of the round-robin proxy to the standbys"),
-       key("patience", GODWIT_FIELD(proxy.server_timeout),
-           "how long the proxy lets a new client wait for a leader before rejecting the client"),
-       key("max_sessions", GODWIT_FIELD(proxy.max_sessions),
-           "maximum sessions on both ports combined; further sessions are rejected"),
-       key("fence_command", GODWIT_FIELD(fence_command),
-           "run with the leader's name and host as arguments when its machine is unreachable; "
-           "exit code 0 confirms that the machine is off (default: wait for Patroni's lease)"),
-       key("fence_timeout", GODWIT_FIELD(fence_timeout),
-           "timeout of `fence_command`; after a timeout, the machine is not assumed to be off")});
-  return keys;
-}
-
-#undef GODWIT_FIELD
 
 }  // namespace godwit::config

@@ -5,24 +5,10 @@
 #include <string>
 #include <vector>
 
+#include "config/common/key.h"
 #include "config/config.h"
-#include "config/value.h"
 
 namespace godwit::config {
-
-/// Defines one key of a godwit.toml table. The same definitions drive parsing, suggestions for
-/// misspelled keys, and the reference documentation.
-template <class T>
-struct Key {
-  KeyInfo info;
-  /// Parses a value into the config. Null for a key that holds nested tables.
-  std::function<Result<void>(T&, const Value&)> parse;
-  /// Returns the resolved secret. Null if the key is not a secret.
-  std::function<std::string(T&)> secret;
-  bool is_confidential = false;  ///< an inline value requires a private config file
-};
-template <class T>
-using Keys = std::vector<Key<T>>;
 
 /// A [nodes.NAME] table. An empty field keeps the shared setting.
 struct NodeEntry {
@@ -78,12 +64,10 @@ struct AccessKeyDraft : objects::AccessKey {
 [[nodiscard]] Keys<S3Config> s3_keys();
 [[nodiscard]] Keys<AccessKeyDraft> access_key_keys();
 [[nodiscard]] Keys<objects::BucketLocation> bucket_keys();
-[[nodiscard]] Keys<LogConfig> log_keys();
 [[nodiscard]] Keys<StoreDraft> store_keys();
 [[nodiscard]] Keys<GroupDraft> group_keys();
 [[nodiscard]] Keys<TargetDraft> target_keys();
 [[nodiscard]] Keys<ReplicaDraft> replica_keys();
-[[nodiscard]] Keys<patroni::ClusterConfig> cluster_keys();
 
 // Keys of a group that list its stores.
 inline constexpr const char* kTargets = "targets";

@@ -4,7 +4,6 @@
 #include "daemon/doctor.h"
 #include "daemon/exposure.h"
 #include "daemon/forwarding.h"
-#include "daemon/postgres_attention.h"
 #include "daemon/service.h"
 #include "node/admin.h"
 
@@ -12,20 +11,6 @@ namespace godwit::daemon {
 namespace {
 
 enum class Probing : std::uint8_t { no, yes };
-
-NodeFacts node_facts(Service& service) {
-  const config::ApiConfig& api = service.config().api;
-  const auto at = config::parse_listen(api.listen);
-  const MonoTime now = service.world().mono_now();
-  NodeFacts node{.now = service.world().wall_now(),
-                 .reachable = at && !at->is_loopback(),
-                 .has_tokens = api.has_tokens(),
-                 .has_tls = !api.certificate_file.empty(),
-                 .up = now - service.started_at(),
-                 .access_log_error = service.access_log_error()};
-  if (const auto scraped = service.last_scrape()) node.since_scrape = now - *scraped;
-  return node;
-}
 
 Task<GroupFacts> group_facts(const ServedGroup& group, Probing probing) {
   GroupFacts facts{
@@ -39,28 +24,11 @@ Task<GroupFacts> group_facts(const ServedGroup& group, Probing probing) {
   co_return facts;
 }
 
-std::vector<ClusterFacts> clusters_named(PostgresClusters& clusters, const std::string& only) {
-  std::vector<ClusterFacts> all;
-  for (const auto& [name, served] : clusters.all()) {
-    if (!only.empty() && only != name) continue;
-    const auto open = clusters.find(name);
-    patroni::Status status =
-        open ? (*open)->cluster->status() : patroni::Status{.last_error = open.error().message()};
-    all.push_back({.name = name,
-                   .state = status.state,
-                   .trouble = status.last_error,
-                   .is_served = open.has_value(),
-                   .attention = attention_of(name, status)});
-  }
-  return all;
-}
-
 Task<Reply> diagnosis_reply(Call& call, Probing probing) {
   Service& service = call.service;
   const std::string only = call.via_group.empty() ? call.argument("group") : call.via_group;
-  std::vector<ClusterFacts> clusters = clusters_named(service.postgres(), only);
-  if (!only.empty() && clusters.empty()) GODWIT_CO_CHECK(service.groups().find(only));
-  Facts facts{.node = node_facts(service), .groups = {}, .clusters = std::move(clusters)};
+  if (!only.empty()) GODWIT_CO_CHECK(service.groups().find(only));
+  Facts facts{.node = service.node_facts(), .groups = {}};
   auto measure = [&disk = service.world().disk(), data_dir = service.config().node.data_dir] {
     return disk.space(data_dir);
   };

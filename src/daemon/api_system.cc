@@ -1,9 +1,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/version.h"
 #include "daemon/api.h"
 #include "daemon/attention.h"
+#include "daemon/common/metrics_writer.h"
+#include "daemon/common/serve.h"
 #include "daemon/forwarding.h"
 #include "daemon/metrics_text.h"
 #include "daemon/service.h"
@@ -11,18 +12,7 @@
 namespace godwit::daemon {
 namespace {
 
-/// Interval between keep-alive comments in an event stream.
-constexpr Duration kKeepAliveInterval = std::chrono::seconds(15);
-
-Task<Reply> send_text(Call& call, const char* type, std::string text) {
-  http::ServerResponse response{.body = std::move(text)};
-  response.headers.set("Content-Type", type);
-  response.headers.set("X-Request-Id", call.id);
-  GODWIT_CO_CHECK(co_await call.exchange.respond(std::move(response)));
-  co_return Reply{.sent = true};
-}
-
-Task<Reply> healthz(Call&) { co_return Reply{.body = {{"status", "ok"}, {"version", kVersion}}}; }
+Task<Reply> healthz(Call&) { co_return alive_reply(); }
 
 Task<Reply> readyz(Call& call) {
   Service& service = call.service;
@@ -36,12 +26,7 @@ Task<Reply> readyz(Call& call) {
     groups[name] = readiness;
     ready = ready && readiness == "open";
   }
-  Json body{{"ready", false}, {"groups", std::move(groups)}};
-  for (const auto& [name, served] : service.postgres().all()) {
-    body["postgres"][name] = served.readiness();
-    ready = ready && served.readiness() == "open";
-  }
-  body["ready"] = ready;
+  Json body{{"ready", ready}, {"groups", std::move(groups)}};
   co_return Reply{.status = ready ? 200U : 503U, .body = std::move(body)};
 }
 
@@ -73,61 +58,22 @@ Task<Reply> metrics(Call& call) {
   if (service.is_ready() && service.s3() != nullptr) {
     GODWIT_CO_TRY(process.s3, co_await service.s3()->metrics());
   }
-  std::vector<PostgresMetricsInput> clusters;
-  for (const auto& [name, served] : service.postgres().all()) {
-    process.ready = process.ready && served.readiness() == "open";
-    clusters.push_back({.name = name,
-                        .status = served.cluster ? served.cluster->status() : patroni::Status(),
-                        .is_served = served.cluster != nullptr});
-  }
-  std::string text = metrics_text(groups, clusters, process, service.config().api.metrics_alias);
-  co_return co_await send_text(call, "text/plain; version=0.0.4; charset=utf-8", std::move(text));
+  std::string text = metrics_text(groups, process, service.config().api.metrics_alias);
+  co_return co_await send_text(call, kMetricsMediaType, std::move(text));
 }
 
-Task<Reply> openapi_document(Call& call) { return send_text(call, "application/json", openapi()); }
-
-/// Streams events until the service stops. Fails if the client disconnects.
-Task<void> send_events(Call& call, Subscription& subscription) {
-  GODWIT_CO_CHECK(co_await call.exchange.send(as_bytes(": following\n\n")));
-  const CancelToken& stopping = call.exchange.stopping();
-  while (!stopping.cancelled()) {
-    co_await subscription.wait(call.service.world(), kKeepAliveInterval, stopping);
-    std::string lines = format_server_sent_events(subscription.take());
-    if (lines.empty() && !stopping.cancelled()) lines = ": still here\n\n";
-    GODWIT_CO_CHECK(co_await call.exchange.send(as_bytes(lines)));
-  }
-  co_return co_await call.exchange.end();
-}
+Task<Reply> send_openapi(Call& call) { return send_text(call, "application/json", openapi()); }
 
 /// Serves live events as server-sent events.
 Task<Reply> follow_events(Call& call) {
   const std::string group = call.argument("group");
   if (!group.empty()) GODWIT_CO_CHECK(call.service.groups().find(group));
   const bool writes = call.argument("writes") != "false";
-  const auto subscription = call.service.events().subscribe(
-      {.group = group, .writes = writes ? Writes::all : Writes::none});
-  http::ServerResponse response;
-  response.headers.set("Content-Type", "text/event-stream");
-  response.headers.set("Cache-Control", "no-cache");
-  response.headers.set("X-Request-Id", call.id);
-  GODWIT_CO_CHECK(co_await call.exchange.begin(std::move(response), {}));
-  // A client disconnect is the normal end of the stream.
-  (void)co_await send_events(call, *subscription);
-  co_return Reply{.sent = true, .follows = true};
+  const EventFilter filter{.group = group, .writes = writes ? Writes::all : Writes::none};
+  co_return co_await stream_events(call.service, call, filter);
 }
 
-Task<Reply> reload(Call& call) {
-  const bool is_dry_run = call.argument("dry_run") == "true";
-  const ReloadMode mode = is_dry_run ? ReloadMode::dry_run : ReloadMode::apply;
-  GODWIT_CO_TRY(const ReloadReport report, co_await call.service.reload(mode));
-  Reply reply{
-      .body = {{"applied", report.applied}, {"refused", Json::array()}, {"dry_run", is_dry_run}}};
-  for (const ReloadReport::Refused& refused : report.refused) {
-    reply.body["refused"].push_back(
-        {{"key", refused.key}, {"why", refused.why}, {"needs_restart", refused.needs_restart}});
-  }
-  co_return reply;
-}
+Task<Reply> reload(Call& call) { return reload_reply(call.service, call); }
 
 /// Reloads this node, and then the other nodes that its config lists both before and afterwards.
 /// Their keys are reported as "STORE: KEY".
@@ -175,7 +121,7 @@ std::vector<Route> system_routes() {
            .path = "/readyz",
            .access = Access::open,
            .handler = readyz,
-           .summary = "Returns 200 if this node can serve each group and cluster, otherwise 503",
+           .summary = "Returns 200 if this node can serve each group, otherwise 503",
            .response = "Readiness",
            .error_status_with_body = 503},
           {.method = "GET",
@@ -192,7 +138,7 @@ std::vector<Route> system_routes() {
           {.method = "GET",
            .path = "/api/v1/openapi.json",
            .access = Access::open,
-           .handler = openapi_document,
+           .handler = send_openapi,
            .summary = "Returns this OpenAPI document",
            .response = "object"},
           {.method = "GET",

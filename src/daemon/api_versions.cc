@@ -1,8 +1,8 @@
 #include <algorithm>
 
 #include "daemon/api.h"
+#include "daemon/common/request.h"
 #include "daemon/forwarding.h"
-#include "daemon/request.h"
 #include "daemon/service.h"
 #include "daemon/shapes.h"
 #include "node/admin.h"

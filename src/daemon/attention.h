@@ -4,26 +4,19 @@
 #include <string_view>
 #include <vector>
 
+#include "daemon/common/shapes.h"
 #include "godwit/config.h"
 #include "godwit/status.h"
 
 // Human-readable descriptions of a group's status, shared by the API, the CLI and the console.
 namespace godwit::daemon {
 
-/// A problem that needs an operator's attention.
-struct Attention {
-  /// Machine-readable kind. For a group: "primary_away", "writes_refused", "failover_paused",
-  /// "etcd", "etcd_member", "background", "no_quorum", "one_copy", "scan", "conflicts",
-  /// "removals_held", "primary_moved". For a target: "failed", "paused", "away", "full",
-  /// "dead_letters", "differs", "extra", "lag", "queue", "warning". For both: "syncing".
-  std::string kind;
-  std::string target;  ///< empty if the problem concerns the whole group
-  std::string message;
-  std::string todo{};  ///< suggested remedy, as a command if possible
-};
-
 /// Returns the problems of the group and its primary, then the worst problem of each target. An
 /// empty result means healthy. `last_scan_error` comes from `ChangeDetector::last_scan_error`.
+/// Kinds for a group: "primary_away", "writes_refused", "failover_paused", "etcd", "etcd_member",
+/// "background", "no_quorum", "one_copy", "scan", "conflicts", "removals_held", "primary_moved".
+/// For a target: "failed", "paused", "away", "full", "dead_letters", "differs", "extra", "lag",
+/// "queue", "warning". For both: "syncing".
 [[nodiscard]] std::vector<Attention> attention_of(const GroupStatus& status,
                                                   const ReplicationConfig& config,
                                                   const std::string& last_scan_error = {});

@@ -1,4 +1,4 @@
-#include "daemon/console.h"
+#include "daemon/common/console.h"
 
 #include <gtest/gtest.h>
 
@@ -79,9 +79,9 @@ TEST(Console, is_complete_small_and_contacts_no_other_host) {
     }
     const std::regex named(R"re((/console/|from '\./)([a-z_.]+))re");
     for (std::sregex_iterator at(text.begin(), text.end(), named), end; at != end; ++at) {
-      EXPECT_NE(find_asset((*at)[2].str()), nullptr) << (*at)[2] << " of " << asset.name;
+      EXPECT_NE(find_asset(assets(), (*at)[2].str()), nullptr) << (*at)[2] << " of " << asset.name;
       const bool preloaded =
-          find_asset("index.html")->bytes.find((*at)[2].str()) != std::string_view::npos;
+          find_asset(assets(), "index.html")->bytes.find((*at)[2].str()) != std::string_view::npos;
       EXPECT_TRUE(preloaded) << (*at)[2] << " is not preloaded";
     }
   }

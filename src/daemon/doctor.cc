@@ -9,7 +9,6 @@
 #include "base/bytes.h"
 #include "base/duration.h"
 #include "daemon/shapes.h"
-#include "patroni/doctor.h"
 
 namespace godwit::daemon {
 namespace {
@@ -19,50 +18,7 @@ constexpr Duration kMaxDrillAge = std::chrono::hours(24 * 31);
 constexpr Duration kMaxComparisonAge = kMaxDrillAge;
 /// Clock offset that causes a warning. An offset above `max_clock_drift` is a problem.
 constexpr Duration kClockOffsetWarning = std::chrono::seconds(5);
-constexpr Duration kMaxScrapeInterval = std::chrono::minutes(10);
 constexpr Bytes kMinFreeSpace = Bytes{512} * kMiB;
-
-/// Collects the results for one group, one cluster or the daemon.
-class CheckList {
- public:
-  CheckList(std::vector<CheckResult>& results, std::string group)
-      : results_(results), group_(std::move(group)) {}
-
-  /// Records that the check `id` passed. `about` names the store, if the check concerns one.
-  void pass(const char* id, std::string what, const std::string& about = {}) {
-    results_.push_back({.id = id, .group = group_, .about = about, .what = std::move(what)});
-  }
-  /// Records a failed check.
-  void flag(CheckResult result) {
-    result.group = group_;
-    results_.push_back(std::move(result));
-  }
-  [[nodiscard]] const std::string& group() const { return group_; }
-
- private:
-  std::vector<CheckResult>& results_;
-  std::string group_;
-};
-
-void check_tokens(const NodeFacts& node, CheckList& checks) {
-  if (node.has_tokens) return checks.pass("tokens", "the API requires a token");
-  checks.flag(
-      {.id = "tokens",
-       .severity = Severity::advice,
-       .what = "the API requires no token",
-       .why = "every user of this machine can read and remove objects, and move the primary",
-       .todo = "set api.read_token and api.operate_token"});
-}
-
-void check_tls(const NodeFacts& node, CheckList& checks) {
-  if (node.has_tls) return checks.pass("tls", "the API uses https");
-  if (!node.reachable) return checks.pass("tls", "the API is reachable only from this machine");
-  checks.flag({.id = "tls",
-               .severity = Severity::warning,
-               .what = "the API is reachable from other hosts over plain http",
-               .why = "an eavesdropper can read the token and all transferred objects",
-               .todo = "set api.certificate_file, or listen on 127.0.0.1 behind a proxy"});
-}
 
 void check_disk(const NodeFacts& node, CheckList& checks) {
   if (!node.space) {
@@ -83,26 +39,6 @@ void check_disk(const NodeFacts& node, CheckList& checks) {
                .what = what,
                .why = "writes fail when the disk is full",
                .todo = "free space on the disk of node.data_dir, or use a dedicated disk"});
-}
-
-void check_access_log(const NodeFacts& node, CheckList& checks) {
-  if (node.access_log_error.empty()) return;
-  checks.flag({.id = "access_log",
-               .severity = Severity::problem,
-               .what = "cannot write the access log: " + node.access_log_error,
-               .why = "once the log's buffer is full, requests leave no record",
-               .todo = "repair the disk, or change log.access_file and reload"});
-}
-
-void check_monitoring(const NodeFacts& node, CheckList& checks) {
-  const Duration unmonitored = std::min(node.up, node.since_scrape.value_or(node.up));
-  if (unmonitored < kMaxScrapeInterval) return checks.pass("alerts", "/metrics is being scraped");
-  checks.flag(
-      {.id = "alerts",
-       .severity = Severity::advice,
-       .what = "/metrics has not been scraped for " + format_duration(unmonitored),
-       .why = "lag and failovers go unnoticed without monitoring",
-       .todo = "scrape /metrics with Prometheus and load the alerts in packaging/prometheus"});
 }
 
 /// Returns false if all stores accept writes. `GroupStatus::targets` then lists every store.
@@ -371,74 +307,16 @@ void check_group(const NodeFacts& node, const GroupFacts& group,
   }
 }
 
-void check_cluster(const NodeFacts& node, const ClusterFacts& cluster,
-                   std::vector<CheckResult>& results) {
-  CheckList checks(results, cluster.name);
-  const std::string status_command = "godwit pg status " + cluster.name;
-  if (!cluster.is_served) {
-    return checks.flag({.id = "proxy",
-                        .severity = Severity::problem,
-                        .what = cluster.trouble,
-                        .why = "clients cannot connect through this node",
-                        .todo = "free the port, or correct read_write and read_only and restart"});
-  }
-  if (!cluster.state) {
-    return checks.flag({.id = "patroni",
-                        .severity = Severity::problem,
-                        .what = cluster.trouble,
-                        .why = "failover of a dead leader depends on Patroni's own timeouts",
-                        .todo = "check that the cluster's etcd is reachable: " + status_command});
-  }
-  for (const Attention& problem : cluster.attention) {
-    if (problem.kind == "failover_paused") continue;  // `patroni::judge` reports a pause
-    checks.flag({.id = "attention",
-                 .severity = Severity::problem,
-                 .about = problem.target,
-                 .what = problem.message,
-                 .why = "the cluster is unavailable, or less able to survive a failure",
-                 .todo = problem.todo.empty() ? status_command : problem.todo});
-  }
-  for (postgres::Finding& finding : patroni::judge(*cluster.state, node.now)) {
-    results.push_back({.id = std::move(finding.id),
-                       .severity = finding.severity,
-                       .group = cluster.name,
-                       .about = std::move(finding.about),
-                       .what = std::move(finding.what),
-                       .why = std::move(finding.why),
-                       .todo = std::move(finding.todo)});
-  }
-}
-
 }  // namespace
 
 std::vector<CheckResult> examine(const Facts& facts) {
   std::vector<CheckResult> results = facts.exposure;
   for (const GroupFacts& group : facts.groups) check_group(facts.node, group, results);
-  for (const ClusterFacts& cluster : facts.clusters) check_cluster(facts.node, cluster, results);
   CheckList checks(results, "");
   check_disk(facts.node, checks);
-  check_tokens(facts.node, checks);
-  check_tls(facts.node, checks);
-  check_access_log(facts.node, checks);
-  check_monitoring(facts.node, checks);
+  check_api(facts.node, checks);
   std::ranges::stable_sort(results, std::greater(), &CheckResult::severity);
   return results;
-}
-
-Shape shape_of(const CheckResult& check) {
-  return {"Check",
-          {{"id", check.id, "stable identifier of the check"},
-           {"severity", {to_string(check.severity), "ok|advice|warning|problem"}},
-           {"group", if_any(check.group)},
-           {"about", if_any(check.about), "the store concerned"},
-           {"what", check.what},
-           {"why", if_any(check.why)},
-           {"todo", if_any(check.todo)}}};
-}
-
-Json shape(const std::vector<CheckResult>& checks) {
-  const Severity worst = checks.empty() ? Severity::ok : checks.front().severity;
-  return {{"severity", to_string(worst)}, {"checks", JsonValue(checks).json}};
 }
 
 }  // namespace godwit::daemon

@@ -4,8 +4,6 @@
 
 #include <functional>
 
-#include "patroni/drills.h"
-#include "patroni/setup.h"
 #include "support/service_fixture.h"
 
 namespace godwit::daemon {
@@ -19,16 +17,6 @@ Json drill_of(const char* result, Duration age) {
   const auto at =
       std::chrono::duration_cast<std::chrono::milliseconds>((kNow - age).time_since_epoch());
   return {{"result", result}, {"at_ms", at.count()}};
-}
-
-/// Returns the state of a PostgreSQL cluster with godwit's recommended settings.
-patroni::State healthy_cluster() {
-  patroni::State state{.leader = "a", .synchronous_standbys = {"b"}};
-  state.synchronous = patroni::Synchronous::quorum;
-  Json settings = patroni::dynamic_settings({});
-  settings.update(Json(patroni::with_drill({}, {.when = kNow - 24h})));
-  state.settings = settings.dump();
-  return state;
 }
 
 /// Returns the facts of a daemon that passes every check.
@@ -62,7 +50,6 @@ Facts healthy_facts() {
     group.probes.push_back({.store = name, .clock_offset = Duration::zero()});
   }
   facts.groups.push_back(group);
-  facts.clusters.push_back({.name = "orders", .state = healthy_cluster(), .trouble = ""});
   return facts;
 }
 
@@ -182,17 +169,6 @@ TEST(Doctor, the_comparison_check_fails_if_stale_or_with_differences) {
        [](Facts& f) { f.groups[0].status.targets[0].last_comparison->differ = 202; }},
       {"extra", warning, "nyc3",
        [](Facts& f) { f.groups[0].status.targets[0].last_comparison->extra = 1; }}};
-  for (const Case& each : all) check(each);
-}
-
-TEST(Doctor, a_postgresql_cluster_is_checked_using_patroni_state) {
-  using enum Severity;
-  const std::vector<Case> all = {
-      {"leader", problem, "", [](Facts& f) { f.clusters[0].state->leader.clear(); }},
-      {"setting", warning, "", [](Facts& f) { f.clusters[0].state->settings.clear(); }},
-      {"patroni", problem, "", [](Facts& f) {
-         f.clusters[0] = {.name = "orders", .state = {}, .trouble = "etcd does not answer"};
-       }}};
   for (const Case& each : all) check(each);
 }
 

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "base/enum_names.h"
-#include "daemon/json.h"
-#include "node/json.h"
+#include "daemon/common/json.h"
+#include "json/shape.h"
 #include "node/session.h"
 
 // A drill is an end-to-end test of a group: write, replicate, read back and delete a test object.

@@ -1,4 +1,4 @@
-#include "daemon/event_record.h"
+#include "daemon/common/event_record.h"
 
 #include <gtest/gtest.h>
 

@@ -3,8 +3,8 @@
 #include <memory>
 #include <string>
 
-#include "daemon/event_hub.h"
-#include "daemon/line_log.h"
+#include "daemon/common/event_hub.h"
+#include "daemon/common/line_log.h"
 #include "http/transport.h"
 #include "world/context.h"
 

@@ -5,7 +5,7 @@
 
 #include <utility>
 
-#include "daemon/request.h"
+#include "daemon/common/request.h"
 #include "node/public_bucket.h"
 #include "store/coding/coding_spec.h"
 #include "world/disk.h"
@@ -15,24 +15,6 @@ namespace {
 
 bool is_plain_and_reachable(const std::string& listen, const std::string& certificate_file) {
   return !listen.empty() && certificate_file.empty() && !is_loopback_host(listen);
-}
-
-void check_etcd(const std::string& owner, const std::vector<std::string>& endpoints,
-                bool has_credentials, std::vector<CheckResult>& findings) {
-  for (const std::string& text : endpoints) {
-    const auto url = http::parse_url(text);
-    if (!url || is_loopback_host(url->endpoint.authority())) continue;
-    const bool has_tls = url->endpoint.scheme == http::Scheme::https;
-    if (has_tls && has_credentials) continue;
-    findings.push_back(
-        {.id = "open_etcd",
-         .severity = Severity::warning,
-         .group = owner,
-         .what = fmt::format("etcd at {} is used without {}", text, has_tls ? "a login" : "TLS"),
-         .why = "anyone who can write to etcd can move the primary",
-         .todo = "use https endpoints, and set etcd_certificate or etcd_user"});
-    return;
-  }
 }
 
 /// Returns true if other users, such as a web server, can read the store's directory.
@@ -63,13 +45,8 @@ std::vector<CheckResult> find_open_ports(const config::Config& config) {
                           .todo = "set nodes_certificate, unless the network is encrypted"});
     }
     const EtcdConfig& etcd = group.etcd;
-    check_etcd(group.name, etcd.endpoints, !etcd.user.empty() || !etcd.certificate_file.empty(),
-               findings);
-  }
-  for (const patroni::ClusterConfig& cluster : config.postgres) {
-    const auto& etcd = cluster.etcd;
-    check_etcd(cluster.name, etcd.endpoints,
-               !etcd.user.empty() || !etcd.tls.certificate_file.empty(), findings);
+    const bool has_login = !etcd.user.empty() || !etcd.certificate_file.empty();
+    check_etcd(group.name, {.endpoints = etcd.endpoints, .has_credentials = has_login}, findings);
   }
   return findings;
 }

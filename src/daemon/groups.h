@@ -7,11 +7,11 @@
 #include <vector>
 
 #include "daemon/change_detector.h"
+#include "daemon/common/event_hub.h"
+#include "daemon/common/event_record.h"
+#include "daemon/common/line_log.h"
 #include "daemon/drill.h"
-#include "daemon/event_hub.h"
-#include "daemon/event_record.h"
 #include "daemon/history.h"
-#include "daemon/line_log.h"
 #include "node/host.h"
 
 namespace godwit::daemon {

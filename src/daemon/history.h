@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/json.h"
+#include "daemon/common/json.h"
 #include "godwit/status.h"
 #include "world/world.h"
 

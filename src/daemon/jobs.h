@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "base/enum_names.h"
-#include "daemon/json.h"
+#include "daemon/common/json.h"
 #include "godwit/verification.h"
-#include "node/json.h"
+#include "json/shape.h"
 #include "world/signal.h"
 #include "world/world.h"
 

@@ -2,105 +2,14 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
-#include <cmath>
-#include <limits>
-
 #include "base/public_enums.h"
-#include "base/version.h"
-#include "daemon/postgres_attention.h"
+#include "daemon/common/metrics_writer.h"
 
 namespace godwit::daemon {
 namespace {
 
-/// Formats a Prometheus label as `name="value"`, escaping the value.
-std::string label(std::string_view name, std::string_view value) {
-  std::string escaped;
-  for (const char c : value) {
-    if (c == '\\' || c == '"' || c == '\n') escaped += '\\';
-    escaped += c == '\n' ? 'n' : c;
-  }
-  return fmt::format("{}=\"{}\"", name, escaped);
-}
-
-/// Formats `value` with the fewest characters that preserve it, such as "0.25" or "1e+06".
-std::string number(double value) {
-  char text[32];
-  const auto end = std::to_chars(text, text + sizeof text, value);
-  return {text, end.ptr};
-}
-
-double seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
-
-enum class Kind : std::uint8_t { gauge, counter, histogram };
-BOOST_DESCRIBE_ENUM(Kind, gauge, counter, histogram)
-
-/// Marks an unknown value. A series with this value is omitted from the response.
-constexpr double kUnknown = std::numeric_limits<double>::quiet_NaN();
-
-/// A metric that has one series per `Subject`: a group, a target or a PostgreSQL cluster.
-template <class Subject>
-struct Metric {
-  std::string name;
-  Kind kind = Kind::gauge;
-  const char* help = "";
-  double (*value)(const Subject&) = nullptr;
-};
 using GroupMetric = Metric<GroupMetricsInput>;
 using TargetMetric = Metric<TargetStatus>;
-using ClusterMetric = Metric<patroni::Status>;
-
-/// A list of groups, targets or clusters, each with its Prometheus labels.
-template <class Subject>
-using Labeled = std::vector<std::pair<std::string, const Subject*>>;
-
-/// Builds the response text, one metric at a time.
-class MetricsWriter {
- public:
-  /// Starts a metric. The series that are written next belong to it.
-  void begin(const std::string& name, Kind kind, const char* help) {
-    name_ = name;
-    text_ += fmt::format("# HELP {0} {1}\n# TYPE {0} {2}\n", name, help, enum_name(kind));
-  }
-  void value(const std::string& labels, double value) {
-    if (!std::isnan(value)) line("", labels, value);
-  }
-  /// Writes all series of a histogram. `labels` must not be empty.
-  void value(const std::string& labels, const DurationHistogram& histogram) {
-    std::uint64_t cumulative = 0;
-    for (std::size_t i = 0; i < histogram.kBounds.size(); ++i) {
-      cumulative += histogram.counts()[i];
-      const std::string bound = number(seconds(histogram.kBounds[i]));
-      line("_bucket", fmt::format("{},le=\"{}\"", labels, bound), double(cumulative));
-    }
-    line("_bucket", labels + ",le=\"+Inf\"", double(histogram.count()));
-    line("_sum", labels, seconds(histogram.sum()));
-    line("_count", labels, double(histogram.count()));
-  }
-  /// Writes one series per enumerator: 1 for `current`, 0 for the rest.
-  template <class E>
-  void states(const std::string& labels, E current) {
-    for_each_name<E>([&](std::string_view name, E state) {
-      value(fmt::format("{},state=\"{}\"", labels, name), state == current ? 1 : 0);
-    });
-  }
-  /// Writes a metric with all its series.
-  template <class Subject>
-  void add(const Metric<Subject>& metric, const Labeled<Subject>& subjects) {
-    begin(metric.name, metric.kind, metric.help);
-    for (const auto& [labels, subject] : subjects) value(labels, metric.value(*subject));
-  }
-  [[nodiscard]] std::string take() { return std::move(text_); }
-
- private:
-  void line(const char* suffix, const std::string& labels, double value) {
-    text_ += labels.empty() ? fmt::format("{}{} {}\n", name_, suffix, number(value))
-                            : fmt::format("{}{}{{{}}} {}\n", name_, suffix, labels, number(value));
-  }
-
-  std::string name_;
-  std::string text_;
-};
 
 /// The groups and their targets.
 struct Subjects {
@@ -311,56 +220,6 @@ void add_aliases(MetricsWriter& out, const Subjects& subjects, const std::string
   for (const TargetMetric& metric : metrics) out.add(metric, subjects.targets_for(metric));
 }
 
-const std::vector<ClusterMetric>& cluster_metrics() {
-  using S = const patroni::Status&;
-  static const std::vector<ClusterMetric> metrics = {
-      {"godwit_postgres_writable", Kind::gauge, "1 if a server accepts writes.",
-       [](S s) { return s.leader.empty() ? 0.0 : 1.0; }},
-      {"godwit_postgres_may_lose_bytes", Kind::gauge,
-       "WAL bytes that no standby has received; absent if unknown.",
-       [](S s) {
-         const auto bytes = wal_at_risk(s);
-         return bytes ? double(*bytes) : kUnknown;
-       }},
-      {"godwit_postgres_sessions", Kind::gauge, "Client sessions through this node.",
-       [](S s) { return double(s.proxy.sessions); }},
-      {"godwit_postgres_sessions_cut_total", Kind::counter,
-       "Sessions closed because their server is no longer the leader.",
-       [](S s) { return double(s.proxy.cut); }},
-      {"godwit_postgres_sessions_refused_total", Kind::counter,
-       "Sessions refused because no server was available in time, or at max_sessions.",
-       [](S s) { return double(s.proxy.refused); }},
-      {"godwit_postgres_dead_leaders_total", Kind::counter,
-       "Leaders that this node has proven dead.", [](S s) { return double(s.sessions_ended); }}};
-  return metrics;
-}
-
-void add_clusters(MetricsWriter& out, const std::vector<PostgresMetricsInput>& inputs) {
-  Labeled<patroni::Status> clusters;
-  out.begin("godwit_postgres_served", Kind::gauge, "0 while this node's proxy is not listening.");
-  for (const auto& [name, status, is_served] : inputs) {
-    out.value(label("cluster", name), is_served ? 1 : 0);
-    clusters.emplace_back(label("cluster", name), &status);
-  }
-  for (const ClusterMetric& metric : cluster_metrics()) out.add(metric, clusters);
-  out.begin("godwit_postgres_server_healthy", Kind::gauge,
-            "0 if the server is unreachable, frozen, lagging or diverged.");
-  for (const auto& [labels, cluster] : clusters) {
-    for (const postgres::ServerStatus& server : cluster->servers.servers) {
-      out.value(fmt::format("{},{}", labels, label("server", server.name)),
-                server.health == Health::healthy ? 1 : 0);
-    }
-  }
-  out.begin("godwit_postgres_lag_seconds", Kind::gauge,
-            "Time since the primary was at the standby's WAL position; absent if unknown.");
-  for (const auto& [labels, cluster] : clusters) {
-    for (const postgres::ServerStatus& server : cluster->servers.servers) {
-      if (!server.lag) continue;
-      out.value(fmt::format("{},{}", labels, label("server", server.name)), seconds(*server.lag));
-    }
-  }
-}
-
 void add_s3_requests(MetricsWriter& out, const gateway::RequestMetrics& s3) {
   out.begin("godwit_s3_requests_total", Kind::counter,
             "Requests to the S3 endpoint. A label is empty if its value is unknown.");
@@ -390,16 +249,10 @@ void add_s3_requests(MetricsWriter& out, const gateway::RequestMetrics& s3) {
 }  // namespace
 
 std::string metrics_text(const std::vector<GroupMetricsInput>& groups,
-                         const std::vector<PostgresMetricsInput>& clusters,
                          const ProcessMetricsInput& process, const std::string& alias) {
   const Subjects subjects(groups);
   MetricsWriter out;
-  out.begin("godwit_build_info", Kind::gauge, "Always 1; the version is a label.");
-  out.value(label("version", kVersion), 1);
-  out.begin("godwit_ready", Kind::gauge, "1 if /readyz returns 200.");
-  out.value("", process.ready ? 1 : 0);
-  out.begin("godwit_api_connections", Kind::gauge, "Connections to the API.");
-  out.value("", double(process.connections));
+  add_process(out, "godwit_", {.is_ready = process.ready, .connections = process.connections});
   out.begin("godwit_jobs_running", Kind::gauge, "Running syncs, verifies, repairs and drills.");
   out.value("", double(process.jobs_running));
   for (const GroupMetric& metric : group_metrics()) out.add(metric, subjects.groups);
@@ -407,7 +260,6 @@ std::string metrics_text(const std::vector<GroupMetricsInput>& groups,
   add_targets(out, subjects);
   add_histograms(out, subjects);
   for (const GroupMetric& metric : drill_metrics()) out.add(metric, subjects.groups);
-  add_clusters(out, clusters);
   add_s3_requests(out, process.s3);
   if (!alias.empty()) add_aliases(out, subjects, alias);
   return out.take();

@@ -3,10 +3,9 @@
 #include <string>
 #include <vector>
 
-#include "daemon/json.h"
+#include "daemon/common/json.h"
 #include "gateway/access_record.h"
 #include "godwit/status.h"
-#include "patroni/managed_cluster.h"
 
 namespace godwit::daemon {
 
@@ -16,13 +15,6 @@ struct GroupMetricsInput {
   ReplicationMetrics metrics;
   bool scan_failing = false;  ///< scans for external changes keep failing
   Json last_drill;            ///< from `DrillRecord::last`
-};
-
-/// The data from which one PostgreSQL cluster's Prometheus metrics are rendered.
-struct PostgresMetricsInput {
-  std::string name;
-  patroni::Status status;
-  bool is_served = true;  ///< false while the proxy cannot listen
 };
 
 /// The data from which the process-wide Prometheus metrics are rendered.
@@ -36,7 +28,6 @@ struct ProcessMetricsInput {
 /// Renders all metrics in the Prometheus text format (version 0.0.4). A non-empty `alias` adds four
 /// series per target, named `alias` followed by lag_seconds, queue_size, success and total.
 [[nodiscard]] std::string metrics_text(const std::vector<GroupMetricsInput>& groups,
-                                       const std::vector<PostgresMetricsInput>& clusters,
                                        const ProcessMetricsInput& process,
                                        const std::string& alias);
 

@@ -3,26 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <span>
 #include <utility>
 
 #include "node/admin.h"
 
 namespace godwit::daemon {
 namespace {
-
-/// Returns the keys that were added, removed or changed.
-std::set<std::string> changed_keys(const config::Config& before, const config::Config& now) {
-  std::set<std::string> changed;
-  for (const auto& [key, value] : before.settings) {
-    const auto other = now.settings.find(key);
-    if (other == now.settings.end() || other->second != value) changed.insert(key);
-  }
-  for (const auto& [key, value] : now.settings) {
-    if (!before.settings.contains(key)) changed.insert(key);
-  }
-  return changed;
-}
 
 std::string path_of(const std::string& group) { return fmt::format("groups.{}.", group); }
 
@@ -64,22 +50,13 @@ const ReplicaTarget* find(const ReplicationConfig& group, const std::string& tar
 
 }  // namespace
 
-Rate rate_of(const config::ApiConfig& api) {
-  const std::uint32_t burst = api.rate_burst > 0 ? api.rate_burst : 2 * api.rate_limit;
-  return {.per_second = static_cast<double>(api.rate_limit), .burst = static_cast<double>(burst)};
-}
-
 Reload::Reload(const Components& running, const config::Config& new_config, ReloadMode mode)
-    : running_(running),
-      new_config_(new_config),
-      is_dry_run_(mode == ReloadMode::dry_run),
-      changed_(changed_keys(running.config, new_config)) {}
+    : CommonReload(running.config, new_config, running.api, mode),
+      running_(running),
+      new_config_(new_config) {}
 
 asio::awaitable<ReloadReport> Reload::run() {
-  apply_log();
-  apply_tokens();
-  apply_api();
-  apply_certificate();
+  apply_common();
   co_await apply_s3();
   running_.config.node.drain = new_config_.node.drain;
   mark_applied("node.drain");
@@ -89,64 +66,7 @@ asio::awaitable<ReloadReport> Reload::run() {
     co_await apply_group(group);
   }
   drop_old_stores();
-  mark_for_restart("");
-  std::ranges::sort(report_.applied);
-  std::ranges::sort(report_.refused, {}, &ReloadReport::Refused::key);
-  co_return std::move(report_);
-}
-
-void Reload::apply_log() {
-  if (!has_changed("log.")) return;
-  running_.config.log = new_config_.log;
-  if (!is_dry_run_) running_.log.configure(new_config_.log);
-  mark_applied("log.");
-}
-
-void Reload::apply_tokens() {
-  config::ApiConfig wanted = running_.config.api;  // check against the current listen address
-  wanted.read_token = new_config_.api.read_token;
-  wanted.operate_token = new_config_.api.operate_token;
-  wanted.metrics_token = new_config_.api.metrics_token;
-  const Result<void> safe = config::check_listen_security(wanted);
-  if (safe) running_.config.api = std::move(wanted);
-  for (const char* token : {"api.read_token", "api.operate_token", "api.metrics_token"}) {
-    mark_result(token, safe);
-  }
-}
-
-void Reload::apply_api() {
-  config::ApiConfig& api = running_.config.api;
-  const config::ApiConfig& wanted = new_config_.api;
-  if (has_changed("api.rate_")) {
-    api.rate_limit = wanted.rate_limit;
-    api.rate_burst = wanted.rate_burst;
-    if (!is_dry_run_) running_.rate_limit.configure(rate_of(api));
-    mark_applied("api.rate_");
-  }
-  api.max_body = wanted.max_body;
-  api.request_timeout = wanted.request_timeout;
-  api.metrics_alias = wanted.metrics_alias;
-  for (const char* key : {"api.max_body", "api.request_timeout", "api.metrics_alias"}) {
-    mark_applied(key);
-  }
-}
-
-void Reload::apply_certificate() {
-  config::ApiConfig& api = running_.config.api;
-  const http::TlsOptions wanted{.certificate_file = new_config_.api.certificate_file,
-                                .key_file = new_config_.api.key_file};
-  // Switching between http and https needs a restart.
-  if (api.certificate_file.empty() || wanted.certificate_file.empty()) return;
-  const Result<void> renewed =
-      is_dry_run_ ? Result<void>() : running_.server.renew_certificate(wanted);
-  if (renewed) {
-    api.certificate_file = wanted.certificate_file;
-    api.key_file = wanted.key_file;
-  }
-  // Always reload the certificate: the file's content may have changed even if its name has not.
-  changed_.insert("api.certificate_file");
-  mark_result("api.certificate_file", renewed);
-  mark_result("api.key_file", renewed);
+  co_return finish();
 }
 
 asio::awaitable<void> Reload::apply_s3() {
@@ -360,56 +280,6 @@ asio::awaitable<void> Reload::apply_limits(ServedGroup& group, const ReplicaTarg
 Task<void> Reload::perform(Task<void> change) const {
   if (is_dry_run_) co_return Result<void>();
   co_return co_await std::move(change);
-}
-
-bool Reload::has_changed(const std::string& prefix) const {
-  const auto first = changed_.lower_bound(prefix);
-  return first != changed_.end() && first->starts_with(prefix);
-}
-
-/// Returns true if the running config has a key with this prefix.
-bool Reload::was_configured(const std::string& prefix) const {
-  const auto first = running_.config.settings.lower_bound(prefix);
-  return first != running_.config.settings.end() && first->first.starts_with(prefix);
-}
-
-/// Marks the changed keys with this prefix as applied.
-void Reload::mark_applied(const std::string& prefix) {
-  auto& now = running_.config.settings;
-  for (auto key = changed_.lower_bound(prefix);
-       key != changed_.end() && key->starts_with(prefix);) {
-    // Update the baseline for the next reload. Refused keys keep their old values.
-    const auto value = new_config_.settings.find(*key);
-    if (value == new_config_.settings.end()) {
-      now.erase(*key);
-    } else {
-      now[*key] = value->second;
-    }
-    report_.applied.push_back(*key);
-    key = changed_.erase(key);
-  }
-}
-
-void Reload::mark_refused(const std::string& prefix, const std::string& why) {
-  for (auto key = changed_.lower_bound(prefix);
-       key != changed_.end() && key->starts_with(prefix);) {
-    report_.refused.push_back({*key, why});
-    key = changed_.erase(key);
-  }
-}
-
-void Reload::mark_for_restart(const std::string& prefix, const std::string& why) {
-  const std::size_t first = report_.refused.size();
-  mark_refused(prefix, why);
-  for (auto& refused : std::span(report_.refused).subspan(first)) refused.needs_restart = true;
-}
-
-void Reload::mark_result(const std::string& prefix, const Result<void>& result) {
-  if (result) {
-    mark_applied(prefix);
-  } else {
-    mark_refused(prefix, result.error().to_string());
-  }
 }
 
 }  // namespace godwit::daemon

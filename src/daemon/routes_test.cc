@@ -265,11 +265,6 @@ class ResponsesTest : public ServiceTest {
     }
     return got;
   }
-  void refuse_clients(const std::string& port) {
-    EXPECT_EQ(ask("GET", "/api/v1/postgres/p/" + port).status, 503U);
-    const auto& all = routes();
-    succeeded_.insert(&*std::ranges::find(all, "/api/v1/postgres/{cluster}/" + port, &Route::path));
-  }
   void get_all(const std::string& below, const std::vector<std::string>& paths) {
     for (const std::string& path : paths) succeed("GET", below + path);
   }
@@ -317,8 +312,7 @@ class ResponsesTest : public ServiceTest {
 TEST_F(ResponsesTest, every_response_matches_the_openapi_document) {
   group =
       "detect_changes = \"webhook\"\nconflict_resolution = \"manual\"\nkeep_versions = \"1h\"\n";
-  more = "[postgres.p]\nservers = \"127.0.0.1:1\"\netcd = \"http://127.0.0.1:1\"\n";
-  more += kS3Section + "new_buckets_in = \"g\"\n";
+  more = kS3Section + "new_buckets_in = \"g\"\n";
   node_settings = kClusterSecret;
   token = "the-operate-token";
   api = "operate_token = \"the-operate-token\"\n";
@@ -350,9 +344,6 @@ TEST_F(ResponsesTest, every_response_matches_the_openapi_document) {
   do_jobs();
   manage_buckets_and_keys();
   get_all("/primary/g", {"/a"});
-  get_all("/api/v1/postgres", {"", "/p", "/p/events"});
-  // No server listens at this address.
-  for (const std::string port : {"read-write", "read-only"}) refuse_clients(port);
   succeed("POST", kGroup + "/failover/pause");
   succeed("POST", kGroup + "/failover/resume");
   succeed("POST", kGroup + "/failover");

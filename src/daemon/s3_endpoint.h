@@ -3,7 +3,7 @@
 #include <optional>
 
 #include "config/config.h"
-#include "daemon/access_log.h"
+#include "daemon/common/access_log.h"
 #include "daemon/groups.h"
 #include "gateway/gateway.h"
 #include "node/engine.h"

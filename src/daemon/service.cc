@@ -21,9 +21,6 @@ namespace {
 /// Minimum time allowed for in-flight requests at shutdown.
 constexpr Duration kGrace = std::chrono::seconds(3);
 
-constexpr Duration kAccessLogInterval = std::chrono::seconds(1);
-constexpr Duration kMaxFlushTime = std::chrono::seconds(5);
-
 void log_closing(LineLog& log, const GroupClosing& closing) {
   if (!closing.report) {
     log.line(LogLevel::error, "group did not close cleanly", closing.name,
@@ -55,50 +52,28 @@ asio::awaitable<void> stop_server(http::Server* server, Duration grace, CancelSo
 }  // namespace
 
 Service::Service(World& world, config::Config config, Reader reader, std::ostream& log)
-    : world_(world),
+    : ApiService(world, config, log),
       config_(std::move(config)),
       reader_(std::move(reader)),
-      log_(world, log, config_.log),
-      events_(std::make_shared<EventHub>(world)),
       groups_(world, log_, events_),
-      postgres_(world, log_, events_),
       jobs_(world),
-      rate_limit_(rate_of(config_.api)),
       helpers_(world.executor()),
-      background_(world.executor()),
-      started_at_(world.mono_now()) {}
+      background_(world.executor()) {}
 
-std::string Service::new_request_id() { return fmt::format("{:016x}", world_.random()); }
-
-Result<void> Service::listen() {
-  const config::ApiConfig& api = config_.api;
-  GODWIT_CHECK(config::check_listen_security(api));
-  GODWIT_TRY(const config::ListenAt at, config::parse_listen(api.listen));
-  if (!at.is_loopback() && api.certificate_file.empty()) {
-    log_.write(LogLevel::warning, "tokens are sent unencrypted: no certificate_file is set", {});
-  }
-  http::ServerOptions options{.address = at.address,
-                              .port = at.port,
-                              .max_connections = api.max_connections,
-                              .certificate_file = api.certificate_file,
-                              .key_file = api.key_file,
-                              .log = &log_,
-                              .name = "api"};
-  options.refuse = [this](unsigned status, const std::string& reason) {
-    const Code code = status == 500   ? Code::internal
-                      : status == 501 ? Code::unsupported
-                      : status == 503 ? Code::throttled
-                                      : Code::invalid_argument;
-    http::ServerResponse response{
-        .status = status, .body = dump(error_json(Error(code, reason), new_request_id())) + "\n"};
-    response.headers.set("Content-Type", "application/json");
-    return response;
-  };
-  GODWIT_TRY(server_, http::listen(world_, std::move(options), [this](http::Exchange& exchange) {
-               return serve(*this, exchange);
-             }));
+Result<void> Service::listen_and_list_groups() {
+  GODWIT_CHECK(listen());
   // List the groups before the first request, which would otherwise find nothing amiss.
   return groups_.prepare(config_);
+}
+
+Task<Reply> Service::handle(std::size_t route, ApiRequest request) {
+  Call call{std::move(request), *this};
+  co_return co_await dispatch(call, routes()[route]);
+}
+
+std::string Service::hook_secret(const ApiRequest& request) {
+  const auto group = groups_.all().find(request.path.at("group"));
+  return group == groups_.all().end() ? "" : group->second.detect.hook_secret;
 }
 
 /// Listens with the token in `data_dir`, which is created if necessary. Without a token, any local
@@ -112,7 +87,7 @@ Task<void> Service::listen_with_generated_token() {
   token = http::first_token(saved.value_or(""));
   const bool is_new = token.empty();
   if (is_new) token = new_secret(world_, 32);
-  GODWIT_CO_CHECK(listen());
+  GODWIT_CO_CHECK(listen_and_list_groups());
   if (config_.api.operate_token.empty()) {
     log_.write(LogLevel::info, "the API requires the generated token", {{"file", path}});
   }
@@ -127,20 +102,18 @@ Task<void> Service::listen_with_generated_token() {
 }
 
 Task<void> Service::open() {
-  access_log_.set_path(config_.log.access_file);
-  GODWIT_CO_CHECK(co_await flush(access_log_));
+  GODWIT_CO_CHECK(co_await open_access_log());
   if (config_.s3) {
     GODWIT_CO_CHECK(co_await listen_with_generated_token());
   } else {
-    GODWIT_CO_CHECK(listen());
+    GODWIT_CO_CHECK(listen_and_list_groups());
   }
-  background_.spawn(access_log_loop());
+  background_.spawn(access_log_loop(drained_.token()));
   log_.write(LogLevel::info, "listening",
              {{"address", server_->endpoint().to_string()}, {"node", config_.node.name}});
   start_webhooks();
   GODWIT_CO_CHECK(co_await groups_.open(config_));
   if (config_.s3) GODWIT_CO_CHECK(co_await open_s3());
-  co_await postgres_.open(config_);
   GODWIT_CO_CHECK(co_await accept_forwarded(*this));
   ready_ = true;
   helpers_.spawn(history_loop());
@@ -156,34 +129,6 @@ Task<void> Service::open_s3() {
   log_.write(LogLevel::info, "listening for S3 clients", {{"address", at->to_string()}});
   background_.spawn(upload_expiry_loop());
   co_return Result<void>();
-}
-
-Task<void> Service::flush(AccessLog& access_log) {
-  if (!access_log.is_enabled()) co_return Result<void>();
-  auto write = [&] { return access_log.flush(world_.disk()); };
-  auto flushed = co_await run_blocking(world_, std::move(write));
-  if (!flushed) co_return fail(std::move(flushed).error().with_context("log.access_file"));
-  co_return flushed;
-}
-
-/// Runs until the requests have ended, and then writes their last lines.
-asio::awaitable<void> Service::access_log_loop() {
-  const Context context = Context(world_).with_cancel(drained_.token());
-  for (bool is_running = true; is_running;) {
-    is_running = (co_await context.sleep(until_next(world_, kAccessLogInterval))).has_value();
-    flushing_since_ = world_.mono_now();
-    const Result<void> flushed = co_await flush(access_log_);
-    flushing_since_.reset();
-    const std::string error = flushed ? "" : flushed.error().to_string();
-    if (std::exchange(flush_error_, error) == error || flushed) continue;
-    log_.write(LogLevel::error, "cannot write the access log", {{"error", error}});
-  }
-}
-
-std::string Service::access_log_error() const {
-  const Duration waited = world_.mono_now() - flushing_since_.value_or(world_.mono_now());
-  if (waited < kMaxFlushTime) return flush_error_;
-  return "log.access_file: the disk has not responded for " + format_duration(waited);
 }
 
 asio::awaitable<void> Service::upload_expiry_loop() {
@@ -243,7 +188,6 @@ asio::awaitable<void> Service::close() {
   ready_ = false;
   closing_.cancel();
   co_await helpers_.join();
-  co_await postgres_.close();
   if (webhook_client_) (void)co_await webhook_client_->close();
   TaskGroup stopping(world_.executor());
   // Keep connections open while targets catch up, so that waiting clients still get their result.
@@ -275,27 +219,16 @@ Task<ReloadReport> Service::reload(ReloadMode mode) {
   std::optional<config::Config> copy;  // a dry run changes only this copy
   if (mode == ReloadMode::dry_run) {
     copy = config_;
-  } else if (fresh.log.access_file != config_.log.access_file) {
-    AccessLog trial;
-    trial.set_path(fresh.log.access_file);
-    GODWIT_CO_CHECK(co_await flush(trial));
+  } else {
+    GODWIT_CO_CHECK(co_await try_access_log(fresh.log));
   }
   Reload reload({.config = copy ? *copy : config_,
-                 .log = log_,
-                 .rate_limit = rate_limit_,
+                 .api = api_components(),
                  .groups = groups_,
-                 .server = *server_,
                  .s3 = s3_.get()},
                 fresh, mode);
   ReloadReport report = co_await reload.run();
-  if (mode == ReloadMode::dry_run) co_return report;
-  access_log_.set_path(config_.log.access_file);
-  for (const std::string& key : report.applied) {
-    log_.write(LogLevel::info, "reloaded", {{"key", key}});
-  }
-  for (const ReloadReport::Refused& refused : report.refused) {
-    log_.write(LogLevel::warning, "not reloaded", {{"key", refused.key}, {"why", refused.why}});
-  }
+  if (mode == ReloadMode::apply) finish_reload(report);
   co_return report;
 }
 

@@ -7,7 +7,6 @@
 
 #include "base/duration.h"
 #include "base/integer.h"
-#include "daemon/postgres_attention.h"
 #include "objects/registry.h"
 #include "repair/locations.h"
 #include "repair/versions.h"
@@ -85,14 +84,6 @@ Shape shape_of(const KeyInfo& info, const std::string& new_secret) {
 
 namespace godwit::daemon {
 
-Shape shape_of(const Attention& attention) {
-  return {"Attention",
-          {{"kind", attention.kind},
-           {"message", attention.message},
-           {"target", if_any(attention.target)},
-           {"todo", if_any(attention.todo), "suggested action"}}};
-}
-
 Shape shape_of(const LastMove& move) {
   return {"LastMove",
           {{"kind", move.kind},
@@ -129,72 +120,6 @@ Shape shape_of(const GroupStatus& status, const ReplicationConfig& config,
         "problems that need an operator"},
        {"open", true},
        {"last_drill", {last_drill, "Drill?"}}});
-}
-
-Shape shape_of(const patroni::Promotion& promotion) {
-  return {"PostgresPromotion",
-          {{"timeline", promotion.timeline, "the timeline that ended"},
-           {"position", promotion.position, "where"},
-           {"when", promotion.when},
-           {"leader", promotion.leader, "leader of the next timeline; \"\" if not recorded"},
-           {"why", promotion.why}}};
-}
-
-Shape shape_of(const patroni::ProxyCounts& counts) {
-  return {"PostgresProxy",
-          {{"sessions", counts.sessions, "now"},
-           {"waiting", counts.waiting, "sessions waiting for a leader"},
-           {"begun", counts.begun},
-           {"cut", counts.cut, "sessions closed because the leader changed"},
-           {"refused", counts.refused},
-           {"bytes", counts.bytes, "in both directions"}}};
-}
-
-Shape shape_of(const std::string& name, const patroni::Status& status) {
-  const Json observed = Json::parse(postgres::to_json(status.servers));
-  const patroni::State state = status.state.value_or(patroni::State());
-  const auto promotion = [](const patroni::Promotion& entry) { return shape_of(entry); };
-  return {"PostgresCluster",
-          {{"name", name},
-           {"open", true},
-           {"leader", state.leader, "according to Patroni; \"\" if none"},
-           {"failover_paused", state.is_paused, "true if Patroni's automatic failover is paused"},
-           {"cluster", {observed["cluster"], "string"}, "PostgreSQL's system identifier"},
-           {"primary", status.servers.primary, "the server that reports itself as writable"},
-           {"alarms", status.servers.alarms},
-           {"servers", {observed["servers"], "[PostgresServer]"}},
-           {"synchronous",
-            {status.state ? to_string(state.synchronous) : "unknown", "unknown|off|on|quorum"}},
-           {"may_lose_bytes", or_null(wal_at_risk(status)),
-            "WAL at risk if the leader were lost now; null if unknown"},
-           {"history", JsonValue::list_of(state.history, promotion), "oldest first"},
-           {"proxy", shape_of(status.proxy)},
-           {"sessions_ended", status.sessions_ended,
-            "number of leaders that this node has proven dead"},
-           {"last_failover_ms", or_null(status.last_failover),
-            "time from proving the leader dead to having a new leader"},
-           {"attention", attention_of(name, status), "problems that need an operator"}}};
-}
-
-Shape shape_of_unopened(const std::string& name, const std::optional<Error>& failure) {
-  const Attention why{.kind = failure ? "not_served" : "opening",
-                      .message = failure ? "not served: " + failure->to_string() : "not open yet"};
-  return {"GroupThatOpens", {{"name", name}, {"open", false}, {"attention", std::vector{why}}}};
-}
-
-Shape shape_of_error(const Error& error) {
-  return {"ErrorDetail",
-          {{"code", std::string(to_string(error.code()))},
-           {"message", error.message()},
-           {"retry", error.retry() == Retry::later, "true if the same request may succeed later"},
-           {"outcome",
-            {to_string(error.outcome()), "not_applied|applied|unknown"},
-            "whether the write took effect"},
-           {"hint", if_any(error.hint()), "suggested action"},
-           {"region", if_any(error.where().region)},
-           {"store", if_any(error.where().store)},
-           {"operation", if_any(error.where().operation), "the store operation that failed"},
-           {"key", if_any(error.where().key)}}};
 }
 
 Result<std::optional<Duration>> duration_argument(const std::string& name,

@@ -5,9 +5,8 @@
 #include "base/public_enums.h"
 #include "daemon/api.h"
 #include "daemon/attention.h"
-#include "daemon/json.h"
+#include "daemon/common/json.h"
 #include "node/json_shapes.h"
-#include "patroni/managed_cluster.h"
 
 namespace godwit::replica {
 struct VersioningPolicy;
@@ -35,23 +34,15 @@ struct KeyInfo;
 
 }  // namespace godwit::objects
 
-// The fields of the API's JSON responses (extending node/json.h), and request argument parsers.
+// The fields of the API's JSON responses (extending json/shape.h), and request argument parsers.
 namespace godwit::daemon {
 
-[[nodiscard]] Shape shape_of(const Attention& attention);
 [[nodiscard]] Shape shape_of(const LastMove& move);
 /// Returns a target's JSON fields: those of the library, plus human-readable summaries.
 [[nodiscard]] Shape shape_of(const TargetStatus& target, const GroupStatus& status);
 /// Returns the JSON fields of an open group. `last_drill` comes from `DrillRecord::last`.
 [[nodiscard]] Shape shape_of(const GroupStatus& status, const ReplicationConfig& config,
                              const std::string& last_scan_error, const Json& last_drill);
-[[nodiscard]] Shape shape_of(const patroni::Promotion& promotion);
-[[nodiscard]] Shape shape_of(const patroni::ProxyCounts& counts);
-/// Combines godwit's observations of the servers with Patroni's cluster state.
-[[nodiscard]] Shape shape_of(const std::string& name, const patroni::Status& status);
-/// Returns the JSON fields of a group or cluster that is still opening, or failed with `failure`.
-[[nodiscard]] Shape shape_of_unopened(const std::string& name, const std::optional<Error>& failure);
-[[nodiscard]] Shape shape_of_error(const Error& error);
 
 // These functions parse an argument. Empty text yields nullopt. Errors: invalid_argument.
 [[nodiscard]] Result<std::optional<Duration>> duration_argument(const std::string& name,

@@ -4,19 +4,6 @@
 
 namespace godwit {
 
-Shape shape_of(const Event& event) {
-  return {"Event",
-          {{"number", event.number},
-           {"event", event.type},
-           {"at_ms", since_1970(event.at), "Unix time"},
-           {"node", if_any(std::string()), "with `at=all`: the store of the event's node"},
-           {"target", if_any(event.target)},
-           {"key", if_any(event.key)},
-           {"message", if_any(event.message)},
-           {"failed", only_if(event.type == EventType::sync_completed, event.failed),
-            "sync_completed only: the sync was aborted"}}};
-}
-
 Shape shape_of(const LastComparison& comparison) {
   return {"Comparison",
           {{"when", comparison.when, "when the comparison ended"},
@@ -414,7 +401,6 @@ Shape shape_of(const PurgeReport& report, const PurgeOptions& options) {
             "pass as `start_after` in the next call; \"\": the purge is complete"}}};
 }
 
-std::string to_json(const Event& event) { return shape_of(event).text(); }
 std::string to_json(const GroupStatus& status) { return shape_of(status).text(); }
 std::string to_json(const ReplicationMetrics& metrics) { return shape_of(metrics).text(); }
 std::string to_json(const ReplicationStatus& status) { return shape_of(status).text(); }

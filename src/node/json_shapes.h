@@ -2,12 +2,12 @@
 
 #include "godwit/replicated_store.h"
 #include "godwit/replication_manager.h"
-#include "node/json.h"
+#include "json/event_shape.h"
+#include "json/shape.h"
 
 // The JSON shapes of the public types, for `to_json`, the daemon's API and its OpenAPI document.
 namespace godwit {
 
-[[nodiscard]] Shape shape_of(const Event& event);
 [[nodiscard]] Shape shape_of(const LastComparison& comparison);
 [[nodiscard]] Shape shape_of(const SyncProgress& progress);
 [[nodiscard]] Shape shape_of(const TargetStatus& target);

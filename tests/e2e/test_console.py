@@ -5,7 +5,6 @@ import json
 import os
 import re
 import shutil
-import socket
 import time
 import urllib.request
 from datetime import datetime
@@ -16,7 +15,6 @@ import pytest
 from support.browser import ENTER, ESCAPE, Page, open_browser
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, block_key, break_store
 from support.gateway import client_of, raises_s3_error
-from support.ports import reserve_port
 from support.programs import require
 from support.regions import Regions
 from support.wait import DEFAULT_TIMEOUT, eventually
@@ -503,7 +501,7 @@ def test_access_key_is_created_changed_and_revoked(page, gateway):
         write()
 
 
-# Review, jobs and PostgreSQL.
+# Review and jobs.
 
 
 def test_conflict_is_restored_and_dropped(page, daemon):
@@ -582,29 +580,6 @@ def test_jobs_find_and_repair_a_difference(page, daemon):
     page.click("Repair")
     page.click("Start")
     page.wait_text("Repair b succeeded", "#jobs")
-
-
-@pytest.mark.databases
-def test_postgres_servers_and_history_are_shown(page, daemon, postgres_servers, etcd):
-    history = [[1, 100, "no recovery target specified", "2026-01-02T12:00:00+00:00", "pg-nyc3"]]
-    for name, value in (("config", {"ttl": 30}), ("history", history)):
-        fields = {"key": f"/service/orders/{name}", "value": json.dumps(value)}
-        body = {field: base64.b64encode(text.encode()).decode() for field, text in fields.items()}
-        HTTP.open(f"{etcd.url}/v3/kv/put", json.dumps(body).encode()).close()
-    with postgres_servers("ab") as servers:
-        port = reserve_port()
-        daemon.configure(extra=f"[postgres.orders]\nservers = {json.dumps(servers.urls)}\n"
-                               f'etcd = ["{etcd.url}"]\nread_write = "127.0.0.1:{port}"\n').start()
-        page.visit("postgres")
-        page.wait_text(f"{servers['a'].port} primary healthy")
-        page.wait_text(f"{servers['b'].port} standby healthy 0")
-        page.wait_text("pg-nyc3 1 → 2 no recovery target specified 2026-01-0")
-        with socket.create_connection(("127.0.0.1", port)) as client:
-            # A connection becomes a session with its first message, here an SSLRequest.
-            client.sendall(bytes.fromhex("00000008 04d2162f"))
-            page.wait_text("Sessions 1")
-        servers["b"].kill()
-        page.wait_text(f"{servers['b'].port} unknown unhealthy")
 
 
 # Login, accessibility and lost connections.

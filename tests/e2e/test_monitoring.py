@@ -86,7 +86,7 @@ def test_metrics_page_passes_promtool(daemon):
 
 
 def test_rules_and_dashboard_use_only_existing_series(daemon):
-    # Without PostgreSQL, the PostgreSQL series appear only in TYPE lines.
+    # Metrics without a series appear only in TYPE lines.
     names = set(re.findall(r"^(?:# TYPE )?(\w+)[{ ]", metrics_page(daemon), re.MULTILINE))
     for path in (RULES, DASHBOARD):
         used = set(re.findall(r"\bgodwit_\w+", path.read_text(encoding="utf-8")))

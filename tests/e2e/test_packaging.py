@@ -45,7 +45,9 @@ def test_systemd_accepts_the_unit(prefix):
 
 def test_building_the_program_also_builds_the_installed_library(build):
     # scripts/demo builds only the target `godwit`, and an installation must work afterwards.
-    assert "libgodwit.a" in run("ninja", "-C", build, "-t", "inputs", "godwit").splitlines()
+    inputs = run("ninja", "-C", build, "-t", "inputs", "godwit").splitlines()
+    assert "libgodwit.a" in inputs
+    assert not [path for path in inputs if path.startswith("pg/")]
 
 
 def test_debian_package_contents(build, tmp_path):
@@ -53,6 +55,8 @@ def test_debian_package_contents(build, tmp_path):
     (package,) = tmp_path.glob("*.deb")
     paths = run("dpkg", "-c", package).split()
     assert "./usr/bin/godwit" in paths
+    assert "./usr/bin/godwit-pg" in paths
+    assert "./usr/lib/systemd/system/godwit-pg.service" in paths
     assert "./usr/lib/systemd/system/godwit.service" in paths
     assert "./usr/share/doc/godwit/docs/guides/runbook.md" in paths
 

@@ -1,8 +1,8 @@
 #include <cstdint>
 
 #include "config/config.h"
+#include "daemon/common/request.h"
 #include "daemon/forwarding.h"
-#include "daemon/request.h"
 #include "support/must.h"
 
 /// Matches a request target against every route. An accepted body must have the fields of the

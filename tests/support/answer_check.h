@@ -4,7 +4,7 @@
 #include <string>
 
 #include "daemon/api.h"
-#include "daemon/request.h"
+#include "daemon/common/request.h"
 #include "daemon/schemas.h"
 
 namespace godwit::daemon {

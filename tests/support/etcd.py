@@ -15,7 +15,7 @@ import urllib.request
 from support.ports import reserve_port
 from support.wait import eventually
 
-_DOWNLOAD_SCRIPT = pathlib.Path(__file__).resolve().parents[1] / "e2e/patroni/get_patroni.sh"
+_DOWNLOAD_SCRIPT = pathlib.Path(__file__).resolve().parents[2] / "pg/tests/patroni/get_patroni.sh"
 
 
 class EtcdUnavailable(Exception):

@@ -1,0 +1,86 @@
+#include "pg_daemon/metrics.h"
+
+#include "daemon/common/metrics_writer.h"
+#include "pg_daemon/attention.h"
+
+namespace godwit::pg {
+namespace {
+
+using daemon::Kind;
+using daemon::label;
+using ClusterMetric = daemon::Metric<patroni::Status>;
+
+struct ClusterSample {
+  std::string name;
+  patroni::Status status;
+  bool is_served = true;  ///< false while the proxy cannot listen
+};
+
+const std::vector<ClusterMetric>& cluster_metrics() {
+  using S = const patroni::Status&;
+  static const std::vector<ClusterMetric> metrics = {
+      {"godwit_postgres_writable", Kind::gauge, "1 if a server accepts writes.",
+       [](S s) { return s.leader.empty() ? 0.0 : 1.0; }},
+      {"godwit_postgres_may_lose_bytes", Kind::gauge,
+       "WAL bytes that no standby has received; absent if unknown.",
+       [](S s) {
+         const auto bytes = wal_at_risk(s);
+         return bytes ? double(*bytes) : daemon::kUnknown;
+       }},
+      {"godwit_postgres_sessions", Kind::gauge, "Client sessions through this node.",
+       [](S s) { return double(s.proxy.sessions); }},
+      {"godwit_postgres_sessions_cut_total", Kind::counter,
+       "Sessions closed because their server is no longer the leader.",
+       [](S s) { return double(s.proxy.cut); }},
+      {"godwit_postgres_sessions_refused_total", Kind::counter,
+       "Sessions refused because no server was available in time, or at max_sessions.",
+       [](S s) { return double(s.proxy.refused); }},
+      {"godwit_postgres_dead_leaders_total", Kind::counter,
+       "Leaders that this node has proven dead.", [](S s) { return double(s.sessions_ended); }}};
+  return metrics;
+}
+
+void add_clusters(daemon::MetricsWriter& out, const std::vector<ClusterSample>& inputs) {
+  daemon::Labeled<patroni::Status> clusters;
+  out.begin("godwit_postgres_served", Kind::gauge, "0 while this node's proxy is not listening.");
+  for (const auto& [name, status, is_served] : inputs) {
+    out.value(label("cluster", name), is_served ? 1 : 0);
+    clusters.emplace_back(label("cluster", name), &status);
+  }
+  for (const ClusterMetric& metric : cluster_metrics()) out.add(metric, clusters);
+  out.begin("godwit_postgres_server_healthy", Kind::gauge,
+            "0 if the server is unreachable, frozen, lagging or diverged.");
+  for (const auto& [labels, cluster] : clusters) {
+    for (const postgres::ServerStatus& server : cluster->servers.servers) {
+      out.value(fmt::format("{},{}", labels, label("server", server.name)),
+                server.health == Health::healthy ? 1 : 0);
+    }
+  }
+  out.begin("godwit_postgres_lag_seconds", Kind::gauge,
+            "Time since the primary was at the standby's WAL position; absent if unknown.");
+  for (const auto& [labels, cluster] : clusters) {
+    for (const postgres::ServerStatus& server : cluster->servers.servers) {
+      if (!server.lag) continue;
+      out.value(fmt::format("{},{}", labels, label("server", server.name)),
+                daemon::seconds(*server.lag));
+    }
+  }
+}
+
+}  // namespace
+
+std::string metrics_text(Service& service) {
+  std::vector<ClusterSample> samples;
+  for (const auto& [name, served] : service.clusters().all()) {
+    samples.push_back({.name = name,
+                       .status = served.cluster ? served.cluster->status() : patroni::Status(),
+                       .is_served = served.cluster != nullptr});
+  }
+  daemon::MetricsWriter out;
+  daemon::add_process(out, "godwit_postgres_",
+                      {.is_ready = service.is_ready(), .connections = service.connections()});
+  add_clusters(out, samples);
+  return out.take();
+}
+
+}  // namespace godwit::pg

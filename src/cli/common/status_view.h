@@ -1,0 +1,29 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "cli/common/format.h"
+
+// Formats a daemon's status and events as text.
+namespace godwit::cli {
+
+struct StatusView {
+  std::string text;
+  std::vector<std::string> attention;  ///< problems that need an operator
+};
+
+/// Formats the details of one group or cluster.
+using Describe = std::string (*)(const ServiceJson& subject);
+
+/// Formats the problems of all `subjects` and their remedies (or "All is well"), then the details.
+[[nodiscard]] StatusView status_view(const ServiceJson& subjects, Describe describe);
+/// Formats the error for an unreachable daemon, followed by the last known details.
+[[nodiscard]] std::string unreachable_view(const ServiceJson& subjects, Describe describe,
+                                           WallTime since, const std::string& error);
+/// Adds terminal colours to a status text: red for problems, green for "All is well".
+[[nodiscard]] std::string colored(std::string_view status);
+/// Formats an event: "2026-11-21 05:31:10Z  backups  target_unhealthy  nyc3  KEY  message".
+[[nodiscard]] std::string event_view(const ServiceJson& event);
+
+}  // namespace godwit::cli

@@ -1,0 +1,57 @@
+#pragma once
+
+#include <atomic>
+#include <mutex>
+#include <ostream>
+#include <string>
+
+#include "config/common/config.h"
+#include "godwit/log.h"
+#include "world/world.h"
+
+namespace godwit::daemon {
+
+/// Writes log lines to a stream, as "2026-11-21T05:31:10.123Z info message key=value" or as JSON.
+/// Omits empty fields. Thread-safe.
+class LineLog final : public LogSink {
+ public:
+  /// `out` must outlive the log.
+  LineLog(World& world, std::ostream& out, const config::LogConfig& config)
+      : world_(world), out_(out), level_(config.level), format_(config.format) {}
+
+  /// Changes the level and format of subsequent lines.
+  void configure(const config::LogConfig& config);
+  [[nodiscard]] bool wants(LogLevel level) const override { return level >= level_; }
+  void write(LogLevel level, std::string_view message,
+             std::initializer_list<LogField> fields) override {
+    line(level, message, {}, fields);
+  }
+  /// Like `write`, but adds a `group` field unless `group` is empty.
+  void line(LogLevel level, std::string_view message, std::string_view group,
+            std::initializer_list<LogField> fields);
+
+ private:
+  World& world_;
+  std::ostream& out_;
+  std::mutex mutex_;
+  std::atomic<LogLevel> level_;
+  std::atomic<config::LogFormat> format_;
+};
+
+/// A log sink that adds a group's name to every line.
+class GroupLog final : public LogSink {
+ public:
+  /// `log` must outlive this sink.
+  GroupLog(LineLog& log, std::string group) : log_(log), group_(std::move(group)) {}
+  [[nodiscard]] bool wants(LogLevel level) const override { return log_.wants(level); }
+  void write(LogLevel level, std::string_view message,
+             std::initializer_list<LogField> fields) override {
+    log_.line(level, message, group_, fields);
+  }
+
+ private:
+  LineLog& log_;
+  std::string group_;
+};
+
+}  // namespace godwit::daemon

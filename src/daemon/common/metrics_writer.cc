@@ -1,0 +1,33 @@
+#include "daemon/common/metrics_writer.h"
+
+#include <charconv>
+
+#include "base/version.h"
+
+namespace godwit::daemon {
+
+std::string label(std::string_view name, std::string_view value) {
+  std::string escaped;
+  for (const char c : value) {
+    if (c == '\\' || c == '"' || c == '\n') escaped += '\\';
+    escaped += c == '\n' ? 'n' : c;
+  }
+  return fmt::format("{}=\"{}\"", name, escaped);
+}
+
+std::string number(double value) {
+  char text[32];
+  const auto end = std::to_chars(text, text + sizeof text, value);
+  return {text, end.ptr};
+}
+
+void add_process(MetricsWriter& out, const std::string& prefix, const ProcessState& process) {
+  out.begin(prefix + "build_info", Kind::gauge, "Always 1; the version is a label.");
+  out.value(label("version", kVersion), 1);
+  out.begin(prefix + "ready", Kind::gauge, "1 if /readyz returns 200.");
+  out.value("", process.is_ready ? 1 : 0);
+  out.begin(prefix + "api_connections", Kind::gauge, "Connections to the API.");
+  out.value("", double(process.connections));
+}
+
+}  // namespace godwit::daemon

@@ -1,0 +1,36 @@
+#include "daemon/common/shapes.h"
+
+#include <vector>
+
+namespace godwit::daemon {
+
+Shape shape_of(const Attention& attention) {
+  return {"Attention",
+          {{"kind", attention.kind},
+           {"message", attention.message},
+           {"target", if_any(attention.target)},
+           {"todo", if_any(attention.todo), "suggested action"}}};
+}
+
+Shape shape_of_unopened(const std::string& name, const std::optional<Error>& failure) {
+  const Attention why{.kind = failure ? "not_served" : "opening",
+                      .message = failure ? "not served: " + failure->to_string() : "not open yet"};
+  return {"GroupThatOpens", {{"name", name}, {"open", false}, {"attention", std::vector{why}}}};
+}
+
+Shape shape_of_error(const Error& error) {
+  return {"ErrorDetail",
+          {{"code", std::string(to_string(error.code()))},
+           {"message", error.message()},
+           {"retry", error.retry() == Retry::later, "true if the same request may succeed later"},
+           {"outcome",
+            {to_string(error.outcome()), "not_applied|applied|unknown"},
+            "whether the write took effect"},
+           {"hint", if_any(error.hint()), "suggested action"},
+           {"region", if_any(error.where().region)},
+           {"store", if_any(error.where().store)},
+           {"operation", if_any(error.where().operation), "the store operation that failed"},
+           {"key", if_any(error.where().key)}}};
+}
+
+}  // namespace godwit::daemon

@@ -1,0 +1,22 @@
+#include "json/event_shape.h"
+
+#include "base/public_enums.h"
+
+namespace godwit {
+
+Shape shape_of(const Event& event) {
+  return {"Event",
+          {{"number", event.number},
+           {"event", event.type},
+           {"at_ms", since_1970(event.at), "Unix time"},
+           {"node", if_any(std::string()), "with `at=all`: the store of the event's node"},
+           {"target", if_any(event.target)},
+           {"key", if_any(event.key)},
+           {"message", if_any(event.message)},
+           {"failed", only_if(event.type == EventType::sync_completed, event.failed),
+            "sync_completed only: the sync was aborted"}}};
+}
+
+std::string to_json(const Event& event) { return shape_of(event).text(); }
+
+}  // namespace godwit
