@@ -174,7 +174,7 @@ Task<void> PostgresProxy::dispatch(Socket& client, Access access) {
   }
   if (sessions_.count() + connecting_ >= options_.max_sessions && !sessions_.evict_silent()) {
     std::string response =
-        error_response("53300", "godwit has reached its session limit",
+        error_response("53300", "godwit-pg has reached its session limit",
                        "raise max_sessions, or the process's limit of open files");
     co_return co_await refuse(client, std::move(startup), std::move(response));
   }

@@ -141,7 +141,7 @@ Result<Socket> listen_at(const SocketAddress& address) {
   const std::string what =
       fmt::format("cannot listen on {}: {}", name_of(address), message_of(error));
   if (error == EADDRINUSE) {
-    return fail(Error(Code::precondition_failed, what).with_hint("is godwit already running?"));
+    return fail(Error(Code::precondition_failed, what).with_hint("is godwit-pg already running?"));
   }
   if (error == EACCES) {
     return fail(Error(Code::permission_denied, what).with_hint("ports below 1024 require root"));

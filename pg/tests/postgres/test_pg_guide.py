@@ -167,7 +167,7 @@ def test_documented_steps_give_the_documented_output(program, servers, a, cleanu
     for kind, text, _ in blocks:
         if kind == "console":
             command, _, expected = localize(text).partition("\n")
-            if " pg status " in command:  # the page shows a replica that has caught up
+            if "godwit-pg status " in command:  # the page shows a replica that has caught up
                 wait_for(expected, lambda: shell(command).stdout.split() == expected.split())
                 continue
             done = shell(command)
