@@ -34,7 +34,7 @@ ADDRESSES = {
 PROGRAMS = os.environ.get("GODWIT_PATRONI", "/tmp/godwit-patroni")
 SCOPE = "orders"
 ROUTINE_LOG_LINES = r"waiting for WAL|connect to the primary|Lock owner|no action|in progress$|^\s"
-TRUST = [
+TRUST = ["local all all trust"] + [
     f"host {what} all {where} trust"
     for what in ("all", "replication")
     for where in ("127.0.0.1/32", "10.7.0.0/24")
@@ -140,7 +140,8 @@ class Machine:
 class Lab:
     """A three-member Patroni cluster, started from a copy of a cached template."""
 
-    def __init__(self, version=4, synchronous="quorum", failsafe=True, durable=False, **dynamic):
+    def __init__(self, version=4, synchronous="quorum", failsafe=True, durable=False,
+                 parameters=None, **dynamic):
         if synchronous == "quorum" and version < 4:
             synchronous = "on"
         self.version, self.durable = version, durable
@@ -164,6 +165,7 @@ class Lab:
                     "autovacuum": "off",
                     "fsync": "on" if durable else "off",
                     "log_line_prefix": "%m [%p] ",
+                    **(parameters or {}),
                 },
             },
             **dynamic,
@@ -210,6 +212,13 @@ class Lab:
     def data(self, name):
         return f"{self.directory}/{name}"
 
+    def sockets(self, name):
+        """Returns the directory of a member's Unix socket, and creates it if necessary."""
+        path = f"{self.directory}/{name}.sockets"
+        os.makedirs(path, exist_ok=True)
+        shutil.chown(path, "postgres")
+        return path
+
     # Programs.
 
     def start_etcd(self):
@@ -242,7 +251,7 @@ class Lab:
             "listen_addresses": f"{ADDRESSES[name]},127.0.0.1",
             "port": 5432,
             "cluster_name": SCOPE,
-            "unix_socket_directories": "",
+            "unix_socket_directories": self.sockets(name),
             "wal_log_hints": "on",
         }
         with open(f"{self.data(name)}/pg_hba.conf", "w") as file:
@@ -283,7 +292,7 @@ class Lab:
                             "replication": {"username": "postgres"},
                         },
                         "pg_hba": TRUST,
-                        "parameters": {"unix_socket_directories": ""},
+                        "parameters": {"unix_socket_directories": self.sockets(name)},
                     },
                 },
                 file,

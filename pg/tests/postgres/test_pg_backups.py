@@ -81,7 +81,7 @@ def test_backups_continue_after_losing_a_store_and_restore_from_one_region(build
         server.configure(unix_socket_directories=home,
                          **dict(re.findall(r'(archive_\w+): "?([^"\n]+)', site.examples("yaml")[0])))
         server.start()
-        _, backup, restore = site.examples("console")
+        _, backup, _, restore, _ = site.examples("console")  # The other blocks are for Patroni.
         site.run_examples(backup)
         wait_for("the first row is archived", site.archive(1))
 
