@@ -86,6 +86,25 @@ def test_a_reload_applies_tokens_and_reports_what_needs_a_restart(daemon, godwit
     assert daemon.request("GET", "/metrics")[0] == 401
 
 
+@pytest.mark.databases
+def test_a_dead_etcd_member_and_a_full_etcd_are_reported(daemon, godwit_pg, postgres_servers, etcd):
+    dead = "http://127.0.0.1:1"
+    put_key(etcd, "config", {"ttl": 30})
+    with postgres_servers("a") as servers:
+        start(daemon, f"[postgres.orders]\nservers = {json.dumps(servers.urls)}\n"
+                      f'etcd = ["{etcd.url}", "{dead}"]\n')
+        assert f"{dead}: the etcd member" in godwit_pg("doctor", "orders", expect=1).stdout
+        assert etcd.url not in godwit_pg("status", "orders", expect=1).stdout
+        member = post_to_etcd(etcd, "maintenance/status")["header"]["member_id"]
+        post_to_etcd(etcd, "maintenance/alarm", action="ACTIVATE", alarm="NOSPACE", memberID=member)
+        assert "database space exceeded" in godwit_pg("drill", expect=4).stderr
+        for command in ("status orders", "doctor orders", "daemon status", "daemon doctor"):
+            eventually(lambda: all(url in godwit_pg(*command.split(), expect=1).stdout
+                                   for url in (etcd.url, dead)))
+        metrics = daemon.request("GET", "/metrics")[1].decode()
+        assert 'godwit_postgres_etcd_members_failing{cluster="orders"} 2' in metrics
+
+
 def test_a_daemon_needs_a_cluster(godwit_pg):
     assert "defines no PostgreSQL cluster" in godwit_pg("run", expect=2).stderr
 

@@ -1,5 +1,7 @@
 #include "coordination/etcd_members.h"
 
+#include "coordination/etcd_health.h"
+
 #include <fmt/format.h>
 
 #include <utility>
@@ -47,16 +49,21 @@ asio::awaitable<void> MemberMonitor::monitor(std::string endpoint) {
   } while (co_await context_.sleep(kMemberCheckInterval));
 }
 
-/// etcd responds with 200 only if the member has a leader and no alarm, such as a full database.
 Task<void> MemberMonitor::check(const std::string& endpoint) {
+  return check_member(context_, transport_, options_, endpoint);
+}
+
+/// etcd responds with 200 only if the member has a leader and no alarm, such as a full database.
+Task<void> check_member(const Context& context, http::Transport& transport, const Options& options,
+                        const std::string& endpoint) {
   GODWIT_CO_TRY(const http::Url url, http::parse_url(endpoint));
   http::Request request{.method = "GET",
                         .endpoint = url.endpoint,
                         .target = "/health",
-                        .tls = &options_.tls,
+                        .tls = &options.tls,
                         .proxying = http::Proxying::never};
-  const Context bounded = context_.with_timeout(kMemberCheckTimeout);
-  GODWIT_CO_TRY(const http::Response response, co_await transport_.send(bounded, request));
+  const Context bounded = context.with_timeout(kMemberCheckTimeout);
+  GODWIT_CO_TRY(const http::Response response, co_await transport.send(bounded, request));
   GODWIT_CO_CHECK(co_await read_all(*response.body, kMaxHealthResponseSize));
   if (response.status == 200) co_return Result<void>();
   co_return fail(Code::unavailable,

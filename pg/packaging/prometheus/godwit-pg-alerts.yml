@@ -41,3 +41,10 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.server }} lags by {{ $value | humanizeDuration }}"
           action: "`godwit-pg doctor`: check for a long-running query or a slow network."
+      - alert: GodwitPostgresEtcdMemberFailing
+        expr: max by (cluster) (godwit_postgres_etcd_members_failing) > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.cluster }}: an etcd member is unreachable or full"
+          action: "`godwit-pg doctor` with the cluster's name shows the member and the remedy."

@@ -141,4 +141,11 @@ Result<void> check_candidates(const State& state, const std::vector<Candidate>& 
           .with_hint("Patroni needs about ten seconds after a start or a failover: try again"));
 }
 
+Task<void> check_election(const Context& context, etcd::Client& etcd) {
+  auto lease = co_await etcd.grant(context, std::chrono::seconds(1));
+  if (lease) co_return Result<void>();
+  co_return fail(std::move(lease).error().with_context(
+      "no standby can take over, because etcd grants no lease"));
+}
+
 }  // namespace godwit::patroni

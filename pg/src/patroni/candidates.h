@@ -27,6 +27,10 @@ using Reports = std::map<std::string, MemberReport>;
 /// Returns why the cluster's settings forbid godwit to end a leader's lease early, or "".
 [[nodiscard]] std::string why_no_early_failover(const State& state);
 
+/// Checks that etcd grants a lease, which the next leader needs. A full etcd still renews and
+/// revokes leases, but grants none. The trial lease has no keys, and expires within seconds.
+[[nodiscard]] Task<void> check_election(const Context& context, etcd::Client& etcd);
+
 /// Evaluates each standby by Patroni's promotion rules. Does no I/O.
 [[nodiscard]] std::vector<Candidate> candidates_of(const State& state, const Reports& reports);
 

@@ -103,7 +103,7 @@ void check_restart(const State& state, Findings& findings) {
   add_check(findings, prefers_restart(state),
             {.id = "restart",
              .severity = Severity::advice,
-             .what = "godwit leaves a dead leader to Patroni, and runs no fence_command",
+             .what = "godwit-pg leaves a dead leader to Patroni, and runs no fence_command",
              .why = "commits are asynchronous, so an early failover could lose commits that a "
                     "restart keeps",
              .todo = "make commits synchronous, or accept the loss with primary_start_timeout: 0"});
@@ -131,6 +131,18 @@ std::string possible_loss(const State& state) {
   }
   return state.synchronous_standbys.empty() ? "all commits since the last standby disconnected"
                                             : "";
+}
+
+Finding judge_etcd_member(const etcd::MemberMonitor::Member& member) {
+  if (member.error.empty()) return {.id = "etcd_member", .about = member.endpoint};
+  return {.id = "etcd_member",
+          .severity = Severity::problem,
+          .about = member.endpoint,
+          .what = "the etcd member is failing: " + member.error,
+          .why = "no standby can take over while etcd is full or has lost most of its members",
+          .todo =
+              "start the member; if `etcdctl alarm list` shows NOSPACE, compact and defragment "
+              "etcd, then disarm the alarm"};
 }
 
 std::vector<Finding> judge(const State& state, WallTime now) {

@@ -312,7 +312,21 @@ asio::awaitable<void> Failover::query_standby(const Context& context, const Memb
   if (wal.last_message_age && *wal.last_message_age < port_timeout()) ++evidence.recently_contacted;
 }
 
+asio::awaitable<bool> Failover::can_elect(const Context& context, const Leader& leader) {
+  const Result<void> checked = co_await check_election(context, etcd_);
+  if (!checked && !context.cancel().cancelled()) {
+    report_obstacle(leader, checked.error().to_string() + "; leaving the leader to Patroni");
+  }
+  co_return checked.has_value();
+}
+
+void Failover::report_obstacle(const Leader& leader, std::string why) {
+  if (std::exchange(last_obstacle_, why) == why) return;
+  emit_event(EventType::failover_failed, leader.member.name, std::move(why));
+}
+
 asio::awaitable<bool> Failover::fence(const Context& context, const Leader& leader) {
+  if (!co_await can_elect(context, leader)) co_return false;
   fenced_ = leader.lease;
   const Context limited = context.with_timeout(options_.fence_timeout);
   const Result<void> fenced = co_await machines_.fence(limited, leader.member);
@@ -329,10 +343,15 @@ asio::awaitable<void> Failover::revoke_lease(const Leader& leader) {
   const MonoTime proven = world_.mono_now();
   if (is_in_cooldown(leader)) co_return;
   cooldown_member_ = leader.member.name;
+  if (!co_await can_elect(context_, leader)) {
+    cooldown_until_ = proven + kMaxPause;
+    co_return;
+  }
   // Use `context_`: the leader may change, cancelling the caller's context, before etcd responds.
   const Result<void> ended = co_await etcd_.revoke(context_, leader.lease);
   if (ended) {
     ++counts_.sessions_ended;
+    last_obstacle_.clear();
     revoked_ = leader;
     proven_ = proven;
     cooldown_until_ = proven + kCooldown;
@@ -344,9 +363,7 @@ asio::awaitable<void> Failover::revoke_lease(const Leader& leader) {
   // Another node has already revoked the lease.
   if (ended.error().code() == Code::not_found) co_return;
   cooldown_until_ = proven + kMaxPause;
-  const std::string why = ended.error().to_string() + "; waiting for Patroni's lease to expire";
-  if (std::exchange(last_revoke_error_, why) != why)
-    emit_event(EventType::failover_failed, leader.member.name, why);
+  report_obstacle(leader, ended.error().to_string() + "; waiting for Patroni's lease to expire");
 }
 
 }  // namespace godwit::patroni

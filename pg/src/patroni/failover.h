@@ -24,8 +24,9 @@ namespace godwit::patroni {
 ///    (`is_silent`), the fence command runs, once per lease. Its success counts as proof.
 ///
 /// Patroni then promotes a standby. A leader that is alive after all reacquires the leader key.
-/// The operator's policy (`why_no_early_failover`) can veto both the revocation and the fencing.
-/// Use only on the event loop thread. Await `stop` before destroying this object.
+/// The operator's policy (`why_no_early_failover`) can veto both the revocation and the fencing,
+/// and so does an etcd that could not record a successor (`check_election`). Use only on the event
+/// loop thread. Await `stop` before destroying this object.
 class Failover {
  public:
   using OnEvent = std::function<void(Event)>;
@@ -83,6 +84,10 @@ class Failover {
   /// Adds to `evidence` whether `standby` still receives WAL from the leader.
   [[nodiscard]] asio::awaitable<void> query_standby(const Context& context, const Member& standby,
                                                     const State& state, Evidence& evidence);
+  /// Returns true if etcd could record a new leader. Otherwise reports the obstacle.
+  [[nodiscard]] asio::awaitable<bool> can_elect(const Context& context, const Leader& leader);
+  /// Emits `failover_failed`, unless `why` was also the last obstacle.
+  void report_obstacle(const Leader& leader, std::string why);
   [[nodiscard]] asio::awaitable<bool> fence(const Context& context, const Leader& leader);
   [[nodiscard]] asio::awaitable<void> revoke_lease(const Leader& leader);
   void report_next_leader();
@@ -101,7 +106,7 @@ class Failover {
   MonoTime proven_{};              ///< when `revoked_` was proven dead
   std::string cooldown_member_;    ///< member whose lease is not revoked during the cooldown
   MonoTime cooldown_until_{};      ///< end of the cooldown
-  std::string last_revoke_error_;  ///< last reported revocation error
+  std::string last_obstacle_;      ///< last reported reason for not revoking a lease
   MonoTime next_check_{};          ///< time of the next permission check
   std::int64_t fenced_ = 0;        ///< lease for which the fence command last ran
   std::int64_t guarded_ = 0;       ///< lease of the leader being monitored

@@ -88,6 +88,34 @@ TEST_F(FailoverTest, revokes_the_lease_of_a_dead_leader_immediately) {
   });
 }
 
+TEST_F(FailoverTest, a_dead_leader_keeps_its_lease_until_etcd_can_grant_another) {
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    test.etcd.is_full = true;
+    test.kill_leader();
+    co_await test.pass(10s);
+    EXPECT_TRUE(test.etcd.revoked.empty());
+    EXPECT_EQ(test.count(EventType::failover_failed), 1);
+    test.etcd.is_full = false;
+    co_await test.pass(3s);
+    EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
+  });
+}
+
+TEST_F(FailoverTest, a_silent_leader_is_not_fenced_until_etcd_can_grant_a_lease) {
+  options.has_fence_command = true;
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    co_await test.pass(1s);
+    test.etcd.is_full = true;
+    test.become_unreachable();
+    test.machines.wal = WalStream::ended;
+    co_await test.pass(10s);
+    EXPECT_EQ(test.machines.fences, 0);
+    test.etcd.is_full = false;
+    co_await test.pass(5s);
+    EXPECT_EQ(test.machines.fences, 1);
+  });
+}
+
 TEST_F(FailoverTest, a_leader_that_streams_to_a_standby_keeps_its_lease) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
     test.kill_leader();

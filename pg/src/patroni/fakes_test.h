@@ -81,10 +81,14 @@ class FakeEtcd final : public etcd::Client {
       GODWIT_CO_CHECK(co_await context.sleep(std::chrono::milliseconds(5)));
     }
   }
-  // godwit never writes to the etcd of a Patroni cluster.
+  // godwit-pg never writes a key to the etcd of a Patroni cluster.
   Task<void> replace(const Context&, const etcd::KeyValue&) override { std::abort(); }
-  Task<std::int64_t> grant(const Context&, std::chrono::seconds) override { std::abort(); }
   Task<void> renew(const Context&, std::int64_t) override { std::abort(); }
+  Task<std::int64_t> grant(const Context& context, std::chrono::seconds) override {
+    GODWIT_CO_CHECK(co_await answer(context));
+    if (is_full) co_return fail(Code::unavailable, "etcdserver: mvcc: database space exceeded");
+    co_return std::int64_t{1000};
+  }
   Task<etcd::Lease> time_to_live(const Context& context, std::int64_t lease) override {
     GODWIT_CO_CHECK(co_await answer(context));
     const auto found = ends_.find(lease);
@@ -108,6 +112,7 @@ class FakeEtcd final : public etcd::Client {
   }
 
   bool is_away = false;
+  bool is_full = false;  ///< rejects new leases, but still revokes them
   bool may_write = true;
   std::vector<std::int64_t> revoked;
 

@@ -149,13 +149,34 @@ asio::awaitable<bool> LeaderWatch::is_promoted(const State& state) {
   co_return true;
 }
 
+std::string LeaderWatch::complete_paused_state(State& state) const {
+  for (const Member& known : state_ ? state_->members : std::vector<Member>()) {
+    const auto is_same = [&known](const Member& each) {
+      return each.name == known.name || (each.host == known.host && each.port == known.port);
+    };
+    if (std::ranges::none_of(state.members, is_same)) state.members.push_back(known);
+  }
+  if (!sources_.is_only_primary) return "";
+  for (const Member& member : state.members) {
+    const bool may_lead = state.leader.empty() || state.leader == member.name;
+    if (may_lead && sources_.is_only_primary(member, state)) return member.name;
+  }
+  if (!state.leader.empty()) return "";
+  // The primary's Patroni may have stopped before this process started.
+  for (const Member& member : sources_.members) {
+    if (sources_.is_only_primary(member, state)) return state.members.emplace_back(member).name;
+  }
+  return "";
+}
+
 Task<void> LeaderWatch::poll_etcd() {
   const std::uint64_t before = changes_;
   const MonoTime begun = world_.mono_now();
   GODWIT_CO_TRY(const etcd::Snapshot snapshot,
                 co_await sources_.etcd->list(context_, sources_.prefix));
   GODWIT_CO_TRY(State state, parse_state(snapshot, sources_.prefix));
-  if (has_outlived_lease()) {
+  const std::string paused_leader = state.is_paused ? complete_paused_state(state) : "";
+  if (paused_leader.empty() && has_outlived_lease()) {
     if (is_missing(state)) {
       state_->revision = state.revision;  // resume the watch from this revision
       changed_.notify_all();
@@ -177,6 +198,11 @@ Task<void> LeaderWatch::poll_etcd() {
   const bool is_writable = co_await is_promoted(state);
   awaits_promotion_ = state.leading() != nullptr && !is_writable;
   if (!is_writable) until = MonoTime::min();
+  if (!paused_leader.empty()) {
+    state.leader = paused_leader;
+    until = std::max(until, begun + kClaimLifetime);
+    awaits_promotion_ = false;
+  }
   etcd_polled_at_ = begun;
   // Discard the result if the leader key in etcd changed during the poll.
   if (before == changes_) accept(std::move(state), until);
@@ -213,9 +239,10 @@ asio::awaitable<void> LeaderWatch::watch_key() {
     if (revision != 0)
       seen = co_await sources_.etcd->wait(context, sources_.prefix + "leader", revision);
     if (seen) {
-      // If the lease expired in an etcd outage, the leader key changes without a new leader.
-      if (has_outlived_lease()) {
+      // If the lease expired in an etcd outage or a pause, the key changes without a new leader.
+      if (has_outlived_lease() || state_->is_paused) {
         ++changes_;
+        certain_until_ = std::min(certain_until_, world_.mono_now() + kClaimLifetime);
       } else {
         forget_leader();
       }

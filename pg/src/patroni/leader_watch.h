@@ -23,6 +23,9 @@ namespace godwit::patroni {
 /// - t=60: etcd is back, without the key. `a` stays the leader while its Patroni says so, and
 ///   normally reacquires the key. If another member acquires it, `a` is no longer the leader.
 ///
+/// While the cluster is paused, Patroni promotes no server and may be stopped, which lets its keys
+/// expire. The members are then remembered, and the only primary leads without the leader key.
+///
 /// If Patroni does not use etcd, only Patroni is polled.
 class LeaderWatch final : public Leadership {
  public:
@@ -37,6 +40,8 @@ class LeaderWatch final : public Leadership {
     std::function<void(State&)> amend;
     /// Optional. Returns the round-trip time to the farthest member.
     std::function<Duration()> round_trip;
+    /// Optional. Returns true if the member's PostgreSQL is the only primary of the cluster.
+    std::function<bool(const Member&, const State&)> is_only_primary;
   };
   /// The objects in `sources` must outlive the watch.
   LeaderWatch(World& world, Sources sources);
@@ -74,6 +79,9 @@ class LeaderWatch final : public Leadership {
 
   [[nodiscard]] asio::awaitable<void> follow_etcd();
   [[nodiscard]] Task<void> poll_etcd();
+  /// Adds the known members that a paused cluster's `state` lacks. Returns the name of the only
+  /// primary, or "" if there is none or another member holds the leader key.
+  [[nodiscard]] std::string complete_paused_state(State& state) const;
   /// Returns true if the holder of the leader key has been promoted. Also settles any doubt.
   [[nodiscard]] asio::awaitable<bool> is_promoted(const State& state);
   [[nodiscard]] asio::awaitable<void> watch_key();

@@ -59,8 +59,34 @@ class LeaderWatchTest : public testing::Test {
   test::ScriptedTransport transport{
       world, [this](const test::Asked& request) { return respond(request); }};
   MemberApi api{transport, {}};
-  LeaderWatch watch{world, {.etcd = &etcd, .prefix = kOrders, .api = &api, .members = {}}};
+  std::string only_primary = "a";
+  LeaderWatch watch{world,
+                    {.etcd = &etcd,
+                     .prefix = kOrders,
+                     .api = &api,
+                     .members = {},
+                     .is_only_primary = [this](const Member& member, const State&) {
+                       return member.name == only_primary;
+                     }}};
 };
+
+TEST_F(LeaderWatchTest, the_only_primary_of_a_paused_cluster_leads_after_its_keys_expire) {
+  etcd.put(kOrders + "config", R"({"pause": true})");
+  etcd.put(kOrders + "members/a", test::member_json("a", "master"), 7);
+  play([](LeaderWatchTest& test) -> asio::awaitable<void> {
+    for (int i = 0; i < 400 && test.leader() == "a"; ++i) co_await test.pass(100ms);
+    EXPECT_EQ(test.leader(), "a");
+    test.only_primary = "";  // The operator has promoted a second server.
+    co_await test.pass(5s);
+    EXPECT_EQ(test.leader(), "");
+    test.only_primary = "b";
+    co_await test.pass(2s);
+    EXPECT_EQ(test.leader(), "b");
+    test.etcd.put(kOrders + "config", "{}");
+    co_await test.pass(5s);
+    EXPECT_EQ(test.leader(), "");
+  });
+}
 
 TEST_F(LeaderWatchTest, there_is_no_leader_as_soon_as_the_key_is_gone) {
   play([](LeaderWatchTest& test) -> asio::awaitable<void> {

@@ -23,7 +23,8 @@ struct ServerAddress {
 /// The source is the leader key in etcd or, while etcd is unreachable, the leader's Patroni in
 /// failsafe mode. If neither responds, `leader` becomes null before the last known lease can
 /// expire. A caller that checks before each step therefore never uses a former leader, even after a
-/// long process stall. Use only on the event loop thread.
+/// long process stall. In a paused cluster, the only primary leads. Use only on the event loop
+/// thread.
 class Leadership {
  public:
   virtual ~Leadership() = default;

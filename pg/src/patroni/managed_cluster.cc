@@ -36,6 +36,7 @@ class OpenCluster final : public ManagedCluster {
               std::vector<postgres::Address> logins, std::unique_ptr<etcd::Client> etcd,
               const OnEvent& on_event)
       : world_(world),
+        transport_(transport),
         config_(std::move(config)),
         logins_(std::move(logins)),
         etcd_(std::move(etcd)),
@@ -50,7 +51,8 @@ class OpenCluster final : public ManagedCluster {
                 .members = members_of(logins_, config_.login),
                 .is_fit = [this](const ServerAddress& each) { return servers_.is_fit(each); },
                 .amend = [this](State& state) { servers_.amend(state); },
-                .round_trip = [this] { return servers_.round_trip(); }}) {
+                .round_trip = [this] { return servers_.round_trip(); },
+                .is_only_primary = std::bind_front(&ServerMonitor::is_only_primary, &servers_)}) {
     if (!etcd_) return;
     const Failover::Options options{.prefix = prefix_of(config_.name_space, config_.scope),
                                     .has_fence_command = !config_.fence_command.empty(),
@@ -66,6 +68,7 @@ class OpenCluster final : public ManagedCluster {
     watch_.start();
     servers_.start(watch_.state());
     if (failover_) failover_->start();
+    if (etcd_) etcd_members_.emplace(world_, transport_, config_.etcd, null_log());
     return {};
   }
 
@@ -82,6 +85,7 @@ class OpenCluster final : public ManagedCluster {
       if (!status.is_leader_unresponsive) status.leader = leader->name;
     }
     for (const ServerAddress& each : watch_.standbys()) status.standbys.push_back(each.name);
+    if (etcd_members_) status.etcd_members = etcd_members_->members();
     if (!failover_) return status;
     status.sessions_ended = failover_->counts().sessions_ended;
     status.last_failover = failover_->counts().last_failover;
@@ -96,6 +100,7 @@ class OpenCluster final : public ManagedCluster {
   asio::awaitable<void> close() override {
     if (proxy_) co_await proxy_->close();
     if (failover_) co_await failover_->stop();
+    if (etcd_members_) co_await etcd_members_->stop();
     co_await watch_.stop();
     co_await servers_.stop();
     co_await hosts_.close();
@@ -103,6 +108,7 @@ class OpenCluster final : public ManagedCluster {
 
  private:
   World& world_;
+  http::Transport& transport_;
   const ClusterConfig config_;
   const std::vector<postgres::Address> logins_;
   const std::unique_ptr<etcd::Client> etcd_;  ///< null if Patroni does not use etcd
@@ -111,8 +117,9 @@ class OpenCluster final : public ManagedCluster {
   ServerMonitor servers_;
   const MemberApi api_;
   LeaderWatch watch_;
-  std::optional<Failover> failover_;  ///< absent without etcd
-  std::unique_ptr<Proxy> proxy_;      ///< null if no port is configured
+  std::optional<Failover> failover_;                 ///< absent without etcd
+  std::optional<etcd::MemberMonitor> etcd_members_;  ///< absent without etcd
+  std::unique_ptr<Proxy> proxy_;                     ///< null if no port is configured
 };
 
 }  // namespace

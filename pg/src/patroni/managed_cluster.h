@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "coordination/etcd_members.h"
 #include "godwit/events.h"
 #include "godwit/postgres.h"
 #include "patroni/cluster_config.h"
@@ -24,6 +25,7 @@ struct Status {
   ProxyCounts proxy;
   std::uint64_t sessions_ended = 0;         ///< leases revoked from dead leaders
   std::optional<Duration> last_failover{};  ///< time from proof of death to the next leader
+  std::vector<etcd::MemberMonitor::Member> etcd_members = {};
 };
 
 /// Serves one Patroni cluster: tracks its leader, revokes the lease of a dead leader to speed up

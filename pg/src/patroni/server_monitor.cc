@@ -146,6 +146,16 @@ void ServerMonitor::amend(State& state) const {
   for (Member& member : state.members) member.serves_reads = false;
 }
 
+bool ServerMonitor::is_only_primary(const Member& member, const State& state) const {
+  const auto known = servers_.names.find(member.name);
+  // A member that is guessed from the config has the name of its server.
+  const std::string& server = known == servers_.names.end() ? member.name : known->second;
+  const postgres::ClusterStatus observed = status();
+  const bool is_same_cluster =
+      state.system_id.empty() || state.system_id == std::to_string(observed.cluster);
+  return is_same_cluster && observed.primary == server;
+}
+
 bool ServerMonitor::is_unresponsive(const std::string& member) const {
   const auto found = probes_.find(member);
   return found != probes_.end() && found->second.is_unresponsive;

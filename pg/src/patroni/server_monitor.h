@@ -45,6 +45,9 @@ class ServerMonitor {
   [[nodiscard]] postgres::ClusterStatus status() const;
   /// Returns true if the standby may serve reads. A standby of unknown health is assumed to be fit.
   [[nodiscard]] bool is_fit(const ServerAddress& standby) const;
+  /// Returns true if the member's server is the only primary, and belongs to the cluster of
+  /// `state`.
+  [[nodiscard]] bool is_only_primary(const Member& member, const State& state) const;
   /// Returns true if the member neither serves nor refuses new connections.
   [[nodiscard]] bool is_unresponsive(const std::string& member) const;
   /// Records in `state` whether a server has local commits. Removes the leader and the readers from

@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <ranges>
 
+#include "coordination/etcd_health.h"
+#include "patroni/doctor.h"
 #include "patroni/server_monitor.h"
 
 namespace godwit::pg {
@@ -78,6 +80,19 @@ Task<PatroniCluster> fetch_cluster(Session& session, ClusterChoice choice) {
   co_await hosts.close();
   cluster.config.servers = servers.connection_strings;
   co_return cluster;
+}
+
+asio::awaitable<std::vector<postgres::Finding>> examine_etcd(Session& session,
+                                                             const PatroniCluster& cluster) {
+  const etcd::Options& options = cluster.config.etcd;
+  std::vector<postgres::Finding> findings;
+  for (const std::string& endpoint : options.endpoints) {
+    const Result<void> checked =
+        co_await etcd::check_member(session.context(), session.client(), options, endpoint);
+    findings.push_back(patroni::judge_etcd_member(
+        {.endpoint = endpoint, .error = checked ? "" : checked.error().to_string()}));
+  }
+  co_return findings;
 }
 
 }  // namespace godwit::pg

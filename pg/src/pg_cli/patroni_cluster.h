@@ -7,6 +7,7 @@
 #include "patroni/cluster_config.h"
 #include "patroni/state.h"
 #include "pg_cli/session.h"
+#include "postgres/doctor.h"
 
 namespace godwit::pg {
 
@@ -33,5 +34,8 @@ void add_cluster_options(CLI::App& command, ClusterChoice& choice);
 /// Resolves `choice` and reads its state. Adds the members in etcd to the configured servers.
 /// Errors: invalid_argument if `choice` is unknown or ambiguous; those of `patroni::read_state`.
 [[nodiscard]] Task<PatroniCluster> fetch_cluster(Session& session, ClusterChoice choice);
+/// Checks the health of each member of the cluster's etcd. Includes passes.
+[[nodiscard]] asio::awaitable<std::vector<postgres::Finding>> examine_etcd(
+    Session& session, const PatroniCluster& cluster);
 
 }  // namespace godwit::pg

@@ -21,9 +21,11 @@ struct PatroniArguments {
   bool dry_run = false;
 };
 
-/// Prints the candidates for promotion. Fails if `to` is ineligible, or if no standby is eligible.
+/// Prints the candidates for promotion. Fails if `to`, or with an empty `to` every standby, is
+/// ineligible, or if etcd could not record the promotion.
 Task<void> print_plan(Session& session, const patroni::MemberApi& api,
                       const PatroniCluster& cluster, std::string to) {
+  GODWIT_CO_CHECK(co_await patroni::check_election(session.context(), *cluster.etcd));
   GODWIT_CO_TRY(const std::vector<patroni::Candidate> candidates,
                 co_await patroni::query_candidates(session.context(), api, cluster.state));
   GODWIT_CO_CHECK(patroni::check_candidates(cluster.state, candidates, to));

@@ -77,7 +77,16 @@ Task<int> show_servers(Session& session, const PostgresArguments& a) {
   print_text(session, cluster_view(status));
   const std::string loss = found.managed ? patroni::possible_loss(found.managed->state) : "";
   if (!loss.empty()) print_text(session, fmt::format("A failover may lose {}.\n", loss));
-  co_return found.has_etcd_failed ? kDifferences : exit_code_of(status);
+  bool has_etcd_failed = found.has_etcd_failed;
+  if (found.managed) {
+    const std::vector<postgres::Finding> members = co_await examine_etcd(session, *found.managed);
+    for (const postgres::Finding& member : members) {
+      if (member.severity == Severity::ok) continue;
+      has_etcd_failed = true;
+      print_text(session, fmt::format("{}: {}\n", member.about, member.what));
+    }
+  }
+  co_return has_etcd_failed ? kDifferences : exit_code_of(status);
 }
 
 Task<int> show_lag(Session& session, const PostgresArguments& a) {
@@ -101,6 +110,7 @@ Task<int> examine(Session& session, const PostgresArguments& a) {
   if (found.managed) {
     std::ranges::move(patroni::judge(found.managed->state, session.world().wall_now()),
                       std::back_inserter(findings));
+    std::ranges::move(co_await examine_etcd(session, *found.managed), std::back_inserter(findings));
   }
   const ServiceJson report = postgres::to_json(std::move(findings));
   print_result(session, report, doctor_view(report));
@@ -160,8 +170,8 @@ void add_inspection_commands(CLI::App& app, ChosenCommand& chosen) {
                                  "check the servers' configuration for common problems", &examine);
   add_servers(doctor, *a);
   doctor.footer(R"(
-For a cluster in godwit-pg.toml, the command also checks Patroni's configuration and the date of
-the last failover drill.
+For a cluster in godwit-pg.toml, the command also checks Patroni's configuration, the members
+of etcd, and the date of the last failover drill.
 
 Exit codes: 0 no findings or only advice, 1 a problem, 3 a warning.
 

@@ -1,5 +1,7 @@
 #include "pg_daemon/attention.h"
 
+#include "patroni/doctor.h"
+
 #include <algorithm>
 
 namespace godwit::pg {
@@ -36,6 +38,14 @@ std::vector<daemon::Attention> attention_of(const std::string& name,
          .message = status.last_error,
          .todo = has_leader ? "clients are unaffected; a failover takes as long as Patroni's ttl"
                             : ""});
+  }
+  for (const etcd::MemberMonitor::Member& member : status.etcd_members) {
+    if (member.error.empty()) continue;
+    const postgres::Finding finding = patroni::judge_etcd_member(member);
+    problems.push_back({.kind = finding.id,
+                        .target = finding.about,
+                        .message = finding.what,
+                        .todo = finding.todo});
   }
   for (const std::string& alarm : status.servers.alarms) {
     problems.push_back({.kind = "alarm", .message = alarm});

@@ -14,7 +14,8 @@ namespace godwit::pg {
 /// synchronous replication, and nullopt if unknown.
 [[nodiscard]] std::optional<Bytes> wal_at_risk(const patroni::Status& status);
 
-/// Returns the cluster's problems. Kinds: "etcd", "no_leader", "alarm", "failover_paused", "away".
+/// Returns the cluster's problems. Kinds: "etcd", "etcd_member", "no_leader", "alarm",
+/// "failover_paused", "away".
 [[nodiscard]] std::vector<daemon::Attention> attention_of(const std::string& name,
                                                           const patroni::Status& status);
 

@@ -35,6 +35,12 @@ const std::vector<ClusterMetric>& cluster_metrics() {
       {"godwit_postgres_sessions_refused_total", Kind::counter,
        "Sessions refused because no server was available in time, or at max_sessions.",
        [](S s) { return double(s.proxy.refused); }},
+      {"godwit_postgres_etcd_members_failing", Kind::gauge,
+       "Members of the cluster's etcd that are unreachable, leaderless or full.",
+       [](S s) {
+         return double(std::ranges::count_if(
+             s.etcd_members, [](const auto& member) { return !member.error.empty(); }));
+       }},
       {"godwit_postgres_dead_leaders_total", Kind::counter,
        "Leaders that this node has proven dead.", [](S s) { return double(s.sessions_ended); }}};
   return metrics;

@@ -125,3 +125,22 @@ def test_the_tags_noloadbalance_and_nofailover_are_obeyed(lab):
                   f"{lab.directory}/proxy.toml"]
     lab.wait_for("a refusal", lambda: "has the tag nofailover" in subprocess.run(
         switchover, capture_output=True, text=True, check=False).stderr)
+
+
+def test_sessions_continue_while_patroni_is_paused_and_stopped(lab):
+    """Runs last, because it leaves the cluster without Patroni."""
+    lab.start_godwit("proxy")
+    subprocess.run([os.environ["GODWIT"], "pause", "--config", f"{lab.directory}/proxy.toml"],
+                   check=True)
+    lab.wait_for("the pause", lambda: '"failover_paused":true' in lab.api("/api/v1/postgres")[1])
+    with connect(lab, 5000) as session:
+        for name in "abc":
+            lab.machines[name].send(signal.SIGKILL, "patroni")
+        for lease in {key["lease"] for key in lab.range().values() if "lease" in key}:
+            lab.etcd("lease/revoke", ID=lease)  # Saves waiting for the expiry.
+        for _ in range(10):  # Longer than the four seconds for which an old report counts.
+            session.cursor().execute("select 1")
+            time.sleep(0.5)
+    assert lab.sql("proxy", "select inet_server_addr()", 5000) == ADDRESSES["a"]
+    lab.start_godwit("proxy")  # A new daemon has never seen the members.
+    assert lab.sql("proxy", "select inet_server_addr()", 5000) == ADDRESSES["a"]
