@@ -119,6 +119,9 @@ struct ReplicationConfig {
   Duration conflict_retention = std::chrono::days(30);
   /// How long overwritten and deleted versions are kept (godwit/versions.h). 0 keeps none.
   Duration keep_versions{};
+  /// The time between two scrubs, which read all objects of a store and repair the damaged ones. 0:
+  /// never. The default is 30 days for directories and RocksDB, and never for network services.
+  std::optional<Duration> scrub_interval;
   /// A target whose replication lag exceeds this limit serves no reads.
   Duration max_replication_lag = std::chrono::seconds(5);
   AlertLimits alerts;

@@ -15,6 +15,7 @@
 #include "godwit/error.h"
 #include "godwit/events.h"
 #include "godwit/object.h"
+#include "godwit/object_lock.h"
 #include "godwit/review.h"
 #include "godwit/status.h"
 #include "godwit/types.h"
@@ -48,8 +49,9 @@ struct WriteOptions {
   Receipt* receipt = nullptr;
   /// A caller-chosen ID that appears in the log lines of slow store calls.
   std::string request_id = {};
-  /// Reserved for the S3 gateway, which passes version IDs and object locks here. Leave it empty.
-  std::string history = {};
+  /// The lock of the version that a put creates. The default retention is that of the bucket.
+  /// Errors: invalid_argument if a lock is given, and the bucket has no object lock.
+  ObjectLock lock = {};
   /// Becomes ObjectInfo::attributes. Leave empty, or copy from an object with the same data.
   std::string attributes = {};
 };

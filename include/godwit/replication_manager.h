@@ -120,11 +120,11 @@ class ReplicationManager {
   [[nodiscard]] Result<VerifyReport> verify(std::string_view target,
                                             const VerifyOptions& options = {},
                                             const FindingSink& sink = {});
-  /// Verifies a target and recopies the objects that differ, treating the primary as correct. If a
-  /// differing object has the same version as the primary's, either copy could be the damaged one,
-  /// so the target's copy is first saved in its conflict archive (godwit/review.h).
-  /// Errors: as for `verify`; precondition_failed if the target is paused; unavailable if it is
-  /// unreachable. An error that aborts a running repair is returned in the report.
+  /// Verifies a target and recopies the objects that differ. A copy that contradicts its checksum
+  /// is replaced; without checksums, the primary is treated as correct. The replaced copy is first
+  /// saved in its store's conflict archive (godwit/review.h). Errors: as for `verify`;
+  /// precondition_failed if the target is paused; unavailable if it is unreachable. An error that
+  /// aborts a running repair is returned in the report.
   [[nodiscard]] Result<RepairReport> repair(std::string_view target,
                                             const RepairOptions& options = {},
                                             const FindingSink& sink = {});

@@ -60,6 +60,19 @@ struct LastComparison {
   bool operator==(const LastComparison&) const = default;
 };
 
+/// The result of reading the objects of one store, including older versions and system records.
+struct ScrubStatus {
+  std::string store;
+  std::optional<WallTime> finished;  ///< the end of the last complete scrub; absent: none yet
+  std::uint64_t objects = 0;         ///< read by that scrub
+  Bytes bytes = 0;
+  /// Damaged objects that were replaced since the end of the scrub before that one.
+  std::uint64_t repaired = 0;
+  std::uint64_t damaged = 0;  ///< objects that are still damaged; counts up to 1000
+
+  bool operator==(const ScrubStatus&) const = default;
+};
+
 /// The status of one target.
 struct TargetStatus {
   std::string name;
@@ -181,6 +194,8 @@ struct GroupStatus {
   /// Present while the primary itself lacks objects: it was promoted too early, or was emptied.
   std::optional<SyncProgress> primary_sync;
   std::vector<TargetStatus> targets;
+  /// The stores, including the primary, that have been scrubbed or have had a damaged object.
+  std::vector<ScrubStatus> scrubs;
   /// Persistent failures of background work on this node. Omits stores that are not healthy.
   std::vector<BackgroundFailure> background_failures;
   std::uint64_t background_errors = 0;  ///< all failures of background work, even transient ones

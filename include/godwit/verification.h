@@ -63,9 +63,9 @@ struct VerifyOptions {
 /// The result of comparing a target with the primary. Each key is in exactly one category.
 struct VerifyReport {
   std::string target;
-  std::uint64_t primary_count = 0;  ///< objects in the primary's listing
+  std::uint64_t primary_count = 0;  ///< user objects in the primary's listing
   std::uint64_t target_count = 0;
-  std::uint64_t total = 0;      ///< keys present in either store
+  std::uint64_t total = 0;      ///< keys in either store, including older versions and records
   std::uint64_t same = 0;       ///< verified equal at the requested level
   std::uint64_t unproven = 0;   ///< equal in size; content not comparable at this VerifyLevel
   std::uint64_t in_flight = 0;  ///< differed, but being written or awaiting replication

@@ -43,6 +43,13 @@ groups:
         annotations:
           summary: "{{ $labels.group }}: an etcd member fails"
           action: "`godwit status` names the member. The runbook explains how to replace it."
+      - alert: GodwitDamagedObjects
+        expr: godwit_damaged_objects > 0
+        for: 10m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.group }}: objects are damaged, and no store has a good copy"
+          action: "`godwit status` names the store, and the log names the objects."
       - alert: GodwitBackgroundWorkFailing
         expr: godwit_background_failing > 0
         for: 10m

@@ -8,7 +8,8 @@ namespace godwit {
 
 namespace catalog {
 BOOST_DESCRIBE_STRUCT(Dot, (), (replica, counter))
-BOOST_DESCRIBE_STRUCT(Content, (), (etag, is_rebuilt, attributes, value, region, replaced))
+BOOST_DESCRIBE_STRUCT(Content, (),
+                      (etag, is_rebuilt, attributes, value, region, replaced, label, crc))
 }  // namespace catalog
 
 template <>
@@ -26,21 +27,15 @@ struct Packed<catalog::VersionVector> {
 
 template <>
 struct Packed<catalog::SharedContent> {
-  static constexpr std::uint64_t kAbsent = 0;
-  static constexpr std::uint64_t kPlain = 1;
-  static constexpr std::uint64_t kLabelled = 2;
-
   static void add(Packer& packer, const catalog::SharedContent& content) {
-    if (!content) return pack_into(packer, kAbsent);
-    if (content->label.empty()) return pack_into(packer, kPlain, *content);
-    pack_into(packer, kLabelled, *content, content->label);
+    pack_into(packer, content != nullptr);
+    if (content) pack_into(packer, *content);
   }
   [[nodiscard]] static bool read(Unpacker& packed, catalog::SharedContent& content) {
-    const std::uint64_t kind = packed.number();
-    if (kind == kAbsent) return true;
+    if (packed.number() == 0) return true;
     const auto fields = std::make_shared<catalog::Content>();
     content = fields;
-    return unpack_from(packed, *fields) && (kind == kPlain || unpack_from(packed, fields->label));
+    return unpack_from(packed, *fields);
   }
 };
 

@@ -80,12 +80,13 @@ bool has_details(const Record& record) {
   return !record.hidden.empty() || std::ranges::any_of(record.versions, has_content);
 }
 
-/// Returns false for the usual row, which has one version whose content is just the store's ETag.
+/// Returns false for the usual row, which has one version whose content is only the store's ETag
+/// and a CRC.
 bool has_details(const Entry& entry) {
   const Record& record = entry.record;
   if (record.versions.size() != 1 || !record.hidden.empty()) return has_details(record);
   const SharedContent& content = record.versions.front().content;
-  return !content || *content != Content{.etag = entry.stored.etag};
+  return !content || *content != Content{.etag = entry.stored.etag, .crc = content->crc};
 }
 
 template <class T>
@@ -114,14 +115,17 @@ std::string encode(const Entry& entry) {
   add_versions(packer, record.versions);
   pack_into(packer, beyond, entry.position, entry.stored.size, entry.stored.etag);
   const bool is_detailed = has_details(entry);
-  const bool has_tail = !entry.stored.part_sizes.empty() || is_detailed;
+  const auto crc = is_detailed || record.versions.size() != 1
+                       ? std::nullopt
+                       : record.versions.front().content->crc;
+  const bool has_tail = !entry.stored.part_sizes.empty() || is_detailed || crc;
   const bool is_plain = entry.stored.gap == Gap::none && !has_tail;
   const bool is_new = entry.exists_since == entry.position;
   if (is_plain && !has_epochs(record.versions) && is_new) return packer.take();
   pack_into(packer, entry.stored.gap);
   add_epochs(packer, record.versions);
   pack_into(packer, entry.exists_since);
-  if (has_tail) pack_into(packer, entry.stored.part_sizes);
+  if (has_tail) pack_into(packer, entry.stored.part_sizes, crc);
   if (is_detailed) add_details(packer, record);
   return packer.take();
 }
@@ -170,10 +174,12 @@ Result<Entry> decode_entry(std::string_view text) {
   if (has_more(row)) entry.stored.gap = static_cast<Gap>(row.number());
   read_epochs(row, record.versions);
   entry.exists_since = has_more(row) ? row.number() : entry.position;
-  bool has_rest = !has_more(row) || unpack_from(row, entry.stored.part_sizes);
+  std::optional<std::uint32_t> crc;
+  bool has_rest = !has_more(row) || unpack_from(row, entry.stored.part_sizes, crc);
   read_hidden(row, record);
   if (!has_more(row) && record.versions.size() == 1) {
-    record.versions.front().content = std::make_shared<const Content>(Content{entry.stored.etag});
+    record.versions.front().content =
+        std::make_shared<const Content>(Content{.etag = entry.stored.etag, .crc = crc});
   }
   has_rest = has_rest && read_contents(row, record);
   return if_valid(is_read && has_rest && row.is_complete(), std::move(entry));
@@ -209,12 +215,12 @@ Result<Usage> decode_usage(const std::optional<std::string>& row) {
 
 Usage usage_of(std::string_view key, const Entry& entry) {
   const bool exists = !entry.record.versions.empty() && !entry.stored.is_removed();
-  if (key.starts_with(kVersionKeys) && labelled(entry.record) != nullptr) {
+  if (kind_of(key).is_in_history && labelled(entry.record) != nullptr) {
     return {.objects = 0, .bytes = entry.stored.size};
   }
   // The empty object "NAME/" stands for the bucket NAME itself.
   if (key == first_segment(key) && entry.stored.size == 0) return {};
-  return exists && !key.starts_with(kInternalKeys) ? Usage{1, entry.stored.size} : Usage();
+  return exists && kind_of(key).is_user_data ? Usage{1, entry.stored.size} : Usage();
 }
 
 std::string usage_key(std::string_view segment) { return std::string("u").append(segment); }

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "catalog/key_kind.h"
 #include "catalog/rules.h"
 #include "godwit/status.h"
 #include "kv/database.h"
@@ -21,6 +22,7 @@
 ///   h KEY          since when an external delete has awaited review: Gap::held
 ///   u SEGMENT/     the user objects whose keys have this first segment: Usage
 ///   c              the result of the store's last comparison: LastComparison
+///   p              the progress and the result of the scrub: replica/scrubber.h
 ///   e KEY          abandoned writes that can still change the key: replica/exposed_keys.h
 ///   v NAME         a copy of the Entry of an older version that has a label: `history_name`
 namespace godwit::catalog {
@@ -28,14 +30,6 @@ namespace godwit::catalog {
 /// The schema version. If this release and the previous one would misread each other's rows,
 /// increment the version and add a step to migrations.cc.
 inline constexpr std::uint32_t kFormat = 5;
-
-/// The prefix of the keys that are not user objects, and the prefix of the system records among
-/// them.
-inline constexpr std::string_view kInternalKeys = ".godwit/";
-inline constexpr std::string_view kSystemKeys = ".godwit/system/";
-/// An older version has the key kVersionKeys + KEY + kBeforeVersionId + ID.
-inline constexpr std::string_view kVersionKeys = ".godwit/versions/";
-inline constexpr std::string_view kBeforeVersionId = "/~";
 
 /// The number and total size of user objects.
 struct Usage {
@@ -155,6 +149,7 @@ struct Intent {
 
 inline const std::string kSelfKey = "s";
 inline const std::string kComparisonKey = "c";
+inline const std::string kScrubKey = "p";
 [[nodiscard]] std::string record_key(std::string_view key);
 [[nodiscard]] std::string exposure_key(std::string_view key);
 /// Returns a name that sorts by `key`, and then from the newest version to the oldest: the key, a

@@ -32,7 +32,7 @@ void subtract_from_totals(ReplicaState& self, const Entry& entry) {
 
 /// Returns the key of the object that `key` is an older version of, or else `key` itself.
 std::string_view client_key_of(std::string_view key) {
-  if (!key.starts_with(kVersionKeys)) return key;
+  if (!kind_of(key).is_in_history) return key;
   key.remove_prefix(kVersionKeys.size());
   return key.substr(0, key.rfind(kBeforeVersionId));
 }
@@ -110,12 +110,13 @@ const Intent& CatalogTables::open(RowBatch& changes, const std::string& key, Int
   return intents_[key] = std::move(intent);
 }
 
-void CatalogTables::amend(const std::string& key, std::string attributes) {
+void CatalogTables::amend(const std::string& key, std::string attributes, std::uint32_t crc) {
   const auto intent = intents_.find(key);
   if (intent == intents_.end() || intent->second.change.versions.empty()) return;
   SharedContent& shared = intent->second.change.versions.front().content;
   Content content = shared ? *shared : Content();
   content.attributes = std::move(attributes);
+  content.crc = crc;
   shared = std::make_shared<const Content>(std::move(content));
   pending_.push_back(pending_of(intent->second));
 }
@@ -155,7 +156,7 @@ Result<void> CatalogTables::finish_applied(RowBatch& changes, const Intent& inte
   if (written != next.versions.end()) {
     Content content = versions.front().content ? *versions.front().content : Content();
     content.etag = stored.etag;
-    if (intent.key.starts_with(kSystemKeys)) content.replaced = intent.change.context;
+    if (kind_of(intent.key).has_value_in_catalog) content.replaced = intent.change.context;
     written->content = std::make_shared<const Content>(std::move(content));
   }
   return replace(changes, intent.key, old, std::move(next), stored);
@@ -340,12 +341,13 @@ Result<void> CatalogTables::replace(RowBatch& changes, const std::string& key, c
 Result<void> CatalogTables::put_entry(RowBatch& changes, const std::string& key, const Entry& old,
                                       const Entry& entry) {
   changes.put(record_key(key), encode(entry));
-  if (key.starts_with(kSystemKeys)) {
+  const KeyKind& kind = kind_of(key);
+  if (kind.has_value_in_catalog) {
     const std::string_view name = std::string_view(key).substr(kSystemKeys.size());
     changed_folders_.emplace(name.substr(0, name.find('/')));
     return {};
   }
-  if (key.starts_with(kVersionKeys)) {
+  if (kind.is_in_history) {
     if (labelled(old.record) != nullptr) changes.erase(history_key(key));
     if (labelled(entry.record) != nullptr) changes.put(history_key(key), encode(entry));
   }

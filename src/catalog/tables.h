@@ -58,8 +58,8 @@ class CatalogTables {
                                      const SharedContent& content = {});
   /// Logs the intent to copy version `stored_dot` of a peer's change `offer` to the store.
   void begin_copy(RowBatch& changes, const std::string& key, Record offer, const Dot& stored_dot);
-  /// Replaces Content::attributes of the key's pending local put. Only `finish` stores the change.
-  void amend(const std::string& key, std::string attributes);
+  /// Sets the checksums in the Content of the key's pending local put. Only `finish` stores them.
+  void amend(const std::string& key, std::string attributes, std::uint32_t crc);
   /// Ends the key's pending write (intent). `stored` describes the object that the store now holds,
   /// or is absent if the write was not applied and never will be.
   [[nodiscard]] Result<void> finish(RowBatch& changes, const std::string& key,

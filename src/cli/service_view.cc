@@ -49,6 +49,21 @@ std::string failover_text(const ServiceJson& group) {
   return text + "\n";
 }
 
+/// Describes the last scrub of each store that has had one.
+std::string scrubs_text(const ServiceJson& group) {
+  std::string text;
+  for (const ServiceJson& scrub : list_of(group, "scrubs")) {
+    const std::string finished = text_of(scrub, "finished");
+    const std::string pass =
+        finished.empty()
+            ? "not finished yet"
+            : fmt::format("read {} at {}", counted(count_of(scrub, "objects"), "object"), finished);
+    text += fmt::format("  scrub of {}: {}; {} repaired, {} damaged\n", text_of(scrub, "store"),
+                        pass, count_of(scrub, "repaired"), count_of(scrub, "damaged"));
+  }
+  return text;
+}
+
 /// Lists the release of each node. Returns "" for a group with one node.
 std::string node_versions_text(const ServiceJson& group) {
   std::vector<std::string> nodes;
@@ -119,7 +134,7 @@ std::string group_view(const ServiceJson& group) {
   std::string text = fmt::format("{}: primary {} ({}), epoch {}\n", name, text_of(group, "primary"),
                                  text_of(group, "primary_health"), count_of(group, "epoch"));
   if (has_no_primary) text = fmt::format("{}: {}\n", name, quorums_of(group));
-  text += failover_text(group) + node_versions_text(group);
+  text += failover_text(group) + node_versions_text(group) + scrubs_text(group);
   if (const auto in_doubt = count_of(group, "in_doubt"); in_doubt > 0) {
     text += fmt::format("  {} in-doubt writes are being resolved\n", in_doubt);
   }

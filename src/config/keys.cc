@@ -194,6 +194,15 @@ Keys<GroupDraft> make_limit_keys() {
     return read_value(given, into.config.alerts.lag.emplace());
   };
   keys.push_back(std::move(lag));
+  Key<T> scrub{.info = {.name = "scrub_interval",
+                        .values = "duration",
+                        .help = "time between two scrubs, which read all objects of a store and "
+                                "repair the damaged ones; 0: never (default: `30d` for directories "
+                                "and RocksDB, and never for services, which may bill reads)"}};
+  scrub.parse = [](T& into, const Value& given) {
+    return read_value(given, into.config.scrub_interval.emplace());
+  };
+  keys.push_back(std::move(scrub));
   return keys;
 }
 

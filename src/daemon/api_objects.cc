@@ -13,7 +13,7 @@
 #include "node/objects.h"
 #include "objects/acl.h"
 #include "objects/registry.h"
-#include "repair/versions.h"
+#include "objects/restore.h"
 #include "store/objects.h"
 
 namespace godwit::daemon {
@@ -197,7 +197,7 @@ Task<FoundObject> find_object(node::Session& session, const Call& call, const Re
                               std::stop_token stop) {
   GODWIT_CO_TRY(objects::Object source, object_to_read(session, call.path.at("key"), options));
   if (const std::string id = call.argument("version"); !id.empty()) {
-    GODWIT_CO_TRY(source.key, repair::older_version_key(source.key, id));
+    GODWIT_CO_TRY(source.key, objects::older_version_key(source.key, id));
   }
   const Context context = session.streaming_context(options.timeout, options.request_id);
   std::unique_ptr<node::OpenObject::Stream> stream(

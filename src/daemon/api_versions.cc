@@ -6,8 +6,8 @@
 #include "daemon/service.h"
 #include "daemon/shapes.h"
 #include "node/admin.h"
+#include "objects/restore.h"
 #include "repair/locations.h"
-#include "repair/versions.h"
 
 namespace godwit::daemon {
 namespace {
@@ -62,13 +62,13 @@ Task<Reply> locations_reply(node::Session& session, const Call& call) {
 Task<Reply> list_locations(Call& call) { return call_group(call, locations_reply, call); }
 
 Task<Reply> deleted_keys_reply(node::Session& session, const Call& call) {
-  const repair::DeletedQuery query{
+  const objects::DeletedQuery query{
       .prefix = call.argument("prefix"),
       .depth = call.argument("recursive") == "true" ? Depth::all : Depth::level,
       .start_after = call.argument("start_after"),
       .limit = std::clamp<std::uint64_t>(count_argument(call, "limit", 100), 1, kMaxSteps)};
   const Context context = session.context({}, call.id);
-  GODWIT_CO_TRY(const auto page, co_await repair::list_deleted(context, session.stores(), query));
+  GODWIT_CO_TRY(const auto page, co_await objects::list_deleted(context, session.stores(), query));
   co_return Reply{.body = JsonValue(page).json};
 }
 
@@ -77,7 +77,7 @@ Task<Reply> list_deleted_keys(Call& call) { return call_group(call, deleted_keys
 Task<RestoreReport> run_undelete(node::Session& session, const RestoreOptions& options,
                                  const std::string& request_id) {
   const Context context = session.streaming_context({}, request_id);
-  co_return co_await repair::undelete(context, session.group(), session.stores(), options);
+  co_return co_await objects::undelete(context, session.group(), session.stores(), options);
 }
 
 Task<Reply> undelete_keys(Call& call) {

@@ -210,7 +210,8 @@ std::vector<Attention> review_problems(const GroupStatus& status, const Replicat
   return problems;
 }
 
-/// Reports etcd members that fail while etcd as a whole works, and failing background work.
+/// Reports etcd members that fail while etcd as a whole works, damaged objects, and failing
+/// background work.
 std::vector<Attention> latent_problems(const GroupStatus& status) {
   std::vector<Attention> problems;
   for (const EtcdMember& member : status.etcd_members) {
@@ -220,6 +221,15 @@ std::vector<Attention> latent_problems(const GroupStatus& status) {
          .message = fmt::format("etcd member {} fails: {}", member.endpoint, member.error),
          .todo = "restart or replace the member (see the runbook); failover needs a majority of "
                  "the members"});
+  }
+  for (const ScrubStatus& scrub : status.scrubs) {
+    if (scrub.damaged == 0) continue;
+    problems.push_back(
+        {.kind = "damaged",
+         .message = fmt::format("{} damaged at {}, and not repaired yet",
+                                count_of(scrub.damaged, "object is", "objects are"), scrub.store),
+         .todo = "check the store's disks; if no store has a good copy, write the objects again "
+                 "(the log names them)"});
   }
   for (const BackgroundFailure& failure : status.background_failures) {
     const std::string place = failure.store.empty() ? "" : " at " + failure.store;

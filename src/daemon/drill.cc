@@ -224,9 +224,12 @@ class Drill {
   asio::awaitable<bool> check_arrival(StoreDrill& store) {
     const auto found = co_await node::get_object(session_, report_.key,
                                                  {.from = store.store, .timeout = kReadTimeout});
-    if (found) {
+    // The replica repairs a damaged object, so another attempt would hide the damage.
+    const bool is_damaged =
+        !found && found.error().code() == Code::corrupted && found.error().retry() == Retry::never;
+    if (found || is_damaged) {
       if (!store.takes_write) store.written = delay_of(store);
-      read_back(store, found->body);
+      read_back(store, found ? found->body : "");
       co_return true;
     }
     if (store.takes_write) {

@@ -88,6 +88,13 @@ const std::vector<GroupMetric>& group_metrics() {
        [](G g) { return double(g.status.background_errors); }},
       {"godwit_background_failing", Kind::gauge, "Kinds of background work that keep failing.",
        [](G g) { return double(g.status.background_failures.size()); }},
+      {"godwit_damaged_objects", Kind::gauge,
+       "Objects that contradict their checksums and have not been repaired.",
+       [](G g) {
+         double damaged = 0;
+         for (const ScrubStatus& scrub : g.status.scrubs) damaged += double(scrub.damaged);
+         return damaged;
+       }},
       {"godwit_scan_in_trouble", Kind::gauge,
        "1 if scans of the primary fail, so that external changes may be missed.",
        [](G g) { return double(g.scan_failing); }},

@@ -8,8 +8,8 @@
 #include "daemon/jobs.h"
 #include "daemon/shapes.h"
 #include "objects/registry.h"
+#include "objects/restore.h"
 #include "repair/locations.h"
-#include "repair/versions.h"
 
 namespace godwit::daemon {
 namespace {
@@ -56,6 +56,7 @@ std::vector<Schema> group_schemas() {
       derive(NodeVersion()),
       derive(Attention()),
       derive(LastComparison()),
+      derive(ScrubStatus()),
       derive(SyncProgress()),
       derive(TargetStatus(), GroupStatus()),
       {"History",
@@ -111,7 +112,7 @@ std::vector<Schema> object_schemas() {
           {"Link", {{"url", "string"}}},
           {"Locations", {{"locations", "[Location]"}}},
           derive(repair::ObjectLocation()),
-          derive(repair::DeletedPage()),
+          derive(objects::DeletedPage()),
           {"Buckets", {{"buckets", "[Bucket]"}}},
           derive(objects::BucketInfo()),
           derive(objects::BucketSettings(), replica::VersioningPolicy()),

@@ -8,17 +8,10 @@
 #include "base/duration.h"
 #include "base/integer.h"
 #include "objects/registry.h"
+#include "objects/restore.h"
 #include "repair/locations.h"
-#include "repair/versions.h"
 
 namespace godwit::repair {
-
-Shape shape_of(const DeletedPage& page) {
-  return {"Deleted",
-          {{"objects", page.objects, "the last version of each deleted key"},
-           {"folders", page.folders, "subfolders that have deleted keys"},
-           {"next", page.next, "empty on the last page; otherwise pass as `start_after`"}}};
-}
 
 Shape shape_of(const ObjectLocation& location) {
   return {"Location",
@@ -30,6 +23,13 @@ Shape shape_of(const ObjectLocation& location) {
 }  // namespace godwit::repair
 
 namespace godwit::objects {
+
+Shape shape_of(const DeletedPage& page) {
+  return {"Deleted",
+          {{"objects", page.objects, "the last version of each deleted key"},
+           {"folders", page.folders, "subfolders that have deleted keys"},
+           {"next", page.next, "empty on the last page; otherwise pass as `start_after`"}}};
+}
 
 Shape shape_of(const BucketSettings& settings, const replica::VersioningPolicy& versioning) {
   constexpr std::array kStates{"off", "enabled", "suspended"};

@@ -14,14 +14,14 @@ struct VersioningPolicy;
 
 namespace godwit::repair {
 
-struct DeletedPage;
 struct ObjectLocation;
-[[nodiscard]] Shape shape_of(const DeletedPage& page);
+
 [[nodiscard]] Shape shape_of(const ObjectLocation& location);
 
 }  // namespace godwit::repair
 
 namespace godwit::objects {
+struct DeletedPage;
 
 struct BucketInfo;
 struct BucketSettings;
@@ -32,6 +32,7 @@ struct KeyInfo;
 /// Omits the key's secret, unless the caller passes the secret as `new_secret`.
 [[nodiscard]] Shape shape_of(const KeyInfo& info, const std::string& new_secret = "");
 
+[[nodiscard]] Shape shape_of(const DeletedPage& page);
 }  // namespace godwit::objects
 
 // The fields of the API's JSON responses (extending json/shape.h), and request argument parsers.

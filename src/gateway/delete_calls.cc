@@ -68,9 +68,7 @@ S3Task<VersionId> remove_object(const Call& call, const Bucket& bucket, const De
   Object object{bucket, std::move(key), deletion.version_id};
   const Context context = bucket.operation_context();
   WriteOptions options;
-  if (co_await bypasses_governance(call, deletion.key)) {
-    options.history = replica::HistoryRequest{.bypasses_governance = true}.to_text();
-  }
+  object.bypasses_governance = co_await bypasses_governance(call, deletion.key);
   if (deletion.etag || deletion.size || deletion.modified) {
     GODWIT_CO_TRY(const bool exists, co_await apply_conditions(context, deletion, object, options));
     if (!exists) co_return VersionId();

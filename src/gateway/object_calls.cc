@@ -210,7 +210,7 @@ Reply get_object(const Call& call) {
 S3Task<WriteOptions> new_object_options(const Call& call, const Object& object) {
   WriteOptions options;
   GODWIT_CO_TRY(options.metadata, metadata_of(call.request));
-  GODWIT_CO_TRY(options.history, co_await requested_lock(call, object));
+  GODWIT_CO_TRY(options.lock, co_await requested_lock(call, object));
   GODWIT_CO_CHECK(co_await apply_requested_acl(call, object, options.metadata));
   co_return options;
 }

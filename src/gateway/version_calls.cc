@@ -9,8 +9,6 @@
 namespace godwit::gateway {
 namespace {
 
-using replica::RetentionMode;
-
 constexpr S3Code kNoLockConfiguration{404, "ObjectLockConfigurationNotFoundError"};
 constexpr S3Code kNoSuchLock{404, "NoSuchObjectLockConfiguration"};
 constexpr std::string_view kLockModeHeader = "x-amz-object-lock-mode";
@@ -33,7 +31,7 @@ S3Task<void> require_object_lock(const Object& object) {
   co_return refuse(kInvalidRequest, "object lock is not enabled for the bucket");
 }
 
-S3Result<void> check_future(const Call& call, const replica::Retention& retention) {
+S3Result<void> check_future(const Call& call, const Retention& retention) {
   if (retention.mode == RetentionMode::none || retention.until > call.world.wall_now()) return {};
   return refuse(kInvalidArgument, "the retain-until date must be in the future");
 }
@@ -159,7 +157,7 @@ Reply put_lock_configuration(const Call& call) {
 Reply get_retention(const Call& call) {
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
   GODWIT_CO_TRY(const auto version, co_await head_lockable(call, object));
-  GODWIT_CO_TRY(const replica::ObjectLock lock, co_await lock_of(object, version));
+  GODWIT_CO_TRY(const ObjectLock lock, co_await lock_of(object, version));
   const auto [mode, until] = lock.retention;
   if (mode == RetentionMode::none) co_return refuse(kNoSuchLock, "the version has no retention");
   XmlWriter xml("Retention");
@@ -171,7 +169,7 @@ Reply put_retention(const Call& call) {
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
   GODWIT_CO_CHECK(co_await head_lockable(call, object));
   GODWIT_CO_TRY(const Document body, co_await read_document(call));
-  replica::HistoryRequest change;
+  replica::SetLock change;
   change.bypasses_governance = co_await bypasses_governance(call, call.request.key);
   GODWIT_CO_TRY(change.retention, parse_retention(body.text));
   GODWIT_CO_CHECK(check_future(call, *change.retention));
@@ -182,7 +180,7 @@ Reply put_retention(const Call& call) {
 Reply get_legal_hold(const Call& call) {
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
   GODWIT_CO_TRY(const auto version, co_await head_lockable(call, object));
-  GODWIT_CO_TRY(const replica::ObjectLock lock, co_await lock_of(object, version));
+  GODWIT_CO_TRY(const ObjectLock lock, co_await lock_of(object, version));
   if (!lock.legal_hold) co_return refuse(kNoSuchLock, "the version has no legal hold");
   XmlWriter xml("LegalHold");
   co_return call.xml_response(xml.add("Status", *lock.legal_hold ? "ON" : "OFF").finish());
@@ -192,7 +190,7 @@ Reply put_legal_hold(const Call& call) {
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
   GODWIT_CO_CHECK(co_await head_lockable(call, object));
   GODWIT_CO_TRY(const Document body, co_await read_document(call));
-  replica::HistoryRequest change;
+  replica::SetLock change;
   GODWIT_CO_TRY(change.legal_hold, parse_legal_hold(body.text));
   GODWIT_CO_CHECK(co_await set_lock(object, change));
   co_return call.response();
@@ -205,8 +203,8 @@ S3Task<void> describe_version(const Call& call, const Object& object,
   const std::string& label = read->object.info.label;
   if (label.empty() && policy.state == Versioning::off) co_return S3Result<void>();
   call.headers.add("x-amz-version-id", version_of(*read).id);
-  if (policy.has_lock || replica::Label::parse(label).lock != replica::ObjectLock()) {
-    GODWIT_CO_TRY(const replica::ObjectLock lock, co_await lock_of(object, *read));
+  if (policy.has_lock || replica::Label::parse(label).lock != ObjectLock()) {
+    GODWIT_CO_TRY(const ObjectLock lock, co_await lock_of(object, *read));
     const auto authorize = [&call](Action action) {
       return call.authorize(action, call.request.bucket, call.request.key);
     };
@@ -235,13 +233,13 @@ Reply reply_with_version(const Call& call, const Object& object, S3Task<std::str
   co_return co_await reply_when_done(call, std::move(work), delay);
 }
 
-S3Task<std::string> requested_lock(const Call& call, const Object& object) {
+S3Task<ObjectLock> requested_lock(const Call& call, const Object& object) {
   const auto mode_text = call.request.headers.find(kLockModeHeader);
   const auto date_text = call.request.headers.find(kLockDateHeader);
   const auto hold = call.request.headers.find(kLegalHoldHeader);
-  if (!mode_text && !date_text && !hold) co_return std::string();
+  if (!mode_text && !date_text && !hold) co_return ObjectLock();
   GODWIT_CO_CHECK(co_await require_object_lock(object));
-  replica::HistoryRequest request;
+  ObjectLock lock;
   const auto authorize = [&call](Action action) {
     return call.authorize(action, call.request.bucket, call.request.key);
   };
@@ -255,14 +253,14 @@ S3Task<std::string> requested_lock(const Call& call, const Object& object) {
                        "x-amz-object-lock-mode must be GOVERNANCE or COMPLIANCE, with an RFC 3339 "
                        "x-amz-object-lock-retain-until-date up to the year 2200");
     }
-    request.retention = replica::Retention{*mode, *until};
-    GODWIT_CO_CHECK(check_future(call, *request.retention));
+    lock.retention = Retention{*mode, *until};
+    GODWIT_CO_CHECK(check_future(call, lock.retention));
   }
   if (hold && *hold != "ON" && *hold != "OFF") {
     co_return refuse(kInvalidArgument, "x-amz-object-lock-legal-hold must be ON or OFF");
   }
-  if (hold) request.legal_hold = *hold == "ON";
-  co_return request.to_text();
+  if (hold) lock.legal_hold = *hold == "ON";
+  co_return lock;
 }
 
 asio::awaitable<bool> bypasses_governance(const Call& call, const std::string& key) {

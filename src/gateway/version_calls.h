@@ -28,9 +28,9 @@ void add_version_header(const Call& call, const Receipt& receipt);
 /// early response for longer, because that response cannot have the version ID.
 [[nodiscard]] Reply reply_with_version(const Call& call, const Object& object,
                                        S3Task<std::string> work);
-/// Converts the `x-amz-object-lock-` headers of a put to a WriteOptions::history.
+/// Parses the `x-amz-object-lock-` headers of a put.
 /// Errors: InvalidArgument; NotImplemented; InvalidRequest if the bucket has no object lock.
-[[nodiscard]] S3Task<std::string> requested_lock(const Call& call, const Object& object);
+[[nodiscard]] S3Task<ObjectLock> requested_lock(const Call& call, const Object& object);
 /// Returns true if the request asks to bypass governance retention for `key`, and may do so.
 [[nodiscard]] asio::awaitable<bool> bypasses_governance(const Call& call, const std::string& key);
 

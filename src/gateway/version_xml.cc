@@ -10,8 +10,6 @@
 namespace godwit::gateway {
 namespace {
 
-using replica::RetentionMode;
-
 std::unexpected<S3Error> bad_element(std::string_view name, std::string_view problem) {
   return refuse(kMalformedXml, fmt::format("<{}> {}", name, problem));
 }
@@ -34,7 +32,7 @@ std::optional<RetentionMode> parse_retention_mode(std::string_view name) {
   return std::nullopt;
 }
 
-std::optional<replica::RetentionDate> parse_retention_date(std::string_view text) {
+std::optional<RetentionDate> parse_retention_date(std::string_view text) {
   const std::optional<WallTime> local = s3::parse_timestamp(text);
   if (!local) return std::nullopt;
   const auto date = std::chrono::ceil<std::chrono::milliseconds>(*local);
@@ -81,14 +79,14 @@ S3Result<replica::DefaultRetention> parse_lock_configuration(std::string_view xm
   return DefaultRetention{mode, has_days ? period : 0, has_days ? 0 : period};
 }
 
-S3Result<replica::Retention> parse_retention(std::string_view xml) {
+S3Result<Retention> parse_retention(std::string_view xml) {
   GODWIT_TRY(const XmlElement root, XmlElement::parse(xml, "Retention"));
-  if (root.children.empty()) return replica::Retention();
+  if (root.children.empty()) return Retention();
   GODWIT_CHECK(root.expect("Mode RetainUntilDate"));
   GODWIT_TRY(const RetentionMode mode, mode_in(root));
   const auto until = parse_retention_date(root.text_of("RetainUntilDate"));
   if (!until) return bad_element("RetainUntilDate", "must be an RFC 3339 date up to the year 2200");
-  return replica::Retention{mode, *until};
+  return Retention{mode, *until};
 }
 
 S3Result<bool> parse_legal_hold(std::string_view xml) {

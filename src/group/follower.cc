@@ -436,7 +436,7 @@ Task<void> Follower::apply(const Context& context, const catalog::FeedEntry& off
   const Context bounded = context.with_timeout(kKeyTimeout + transfer_time);
   const auto applied = co_await member_.replica->applier().apply(bounded, peer_, offer);
   // The statistics omit godwit's internal keys, and keys that another follower has already copied.
-  const bool is_client_key = !offer.key.starts_with(kOwnKeys);
+  const bool is_client_key = catalog::kind_of(offer.key).is_user_data;
   const bool was_tried = !applied || applied->has_changed_store;
   if (is_client_key && was_tried) ++member_.counts.attempts;
   if (!applied) co_return std::unexpected(applied.error());

@@ -18,14 +18,10 @@ class Group final : public GroupInterface {
                                                          GroupOptions options,
                                                          std::vector<ReplicaStore> stores);
 
-  [[nodiscard]] Task<Receipt> put(const Context& context, const std::string& key,
-                                  const transfer::Incoming& body,
-                                  const WriteOptions& options) override {
-    return writes_.put(context, key, body, options);
-  }
-  [[nodiscard]] Task<Receipt> remove(const Context& context, const std::string& key,
-                                     const WriteOptions& options) override {
-    return writes_.remove(context, key, options);
+  [[nodiscard]] Task<Receipt> apply(const Context& context, const std::string& key,
+                                    replica::Operation operation,
+                                    const WriteOptions& options) override {
+    return writes_.apply(context, key, std::move(operation), options);
   }
   [[nodiscard]] Task<Receipt> write_at(const Context& context, const std::string& store,
                                        ClientWrite& write) override;

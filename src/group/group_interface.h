@@ -23,25 +23,7 @@ struct ReadResult {
   std::string from;
 };
 
-/// A client's put or delete, while it is being routed to a store.
-struct ClientWrite {
-  const std::string& key;
-  transfer::PrefetchedBody* body = nullptr;  ///< null for a delete
-  const WriteOptions& options;
-  /// Versions that this write supersedes besides the store's current ones, e.g. earlier attempts.
-  catalog::VersionVector replaced = {};
-  replica::WriteGuard guard = {};
-  bool keeps_replaced = false;  ///< move the object that a put replaces to the conflict archive
-
-  /// Returns true if the body is not buffered, so the write can take long.
-  [[nodiscard]] bool is_large() const { return body != nullptr && !body->is_whole; }
-  /// Returns the upload that this write completes, or null.
-  [[nodiscard]] const transfer::Uploaded* upload() const {
-    return body == nullptr ? nullptr : body->rest.uploaded;
-  }
-  /// Returns true if the body comes from a stream, and so can be sent only once.
-  [[nodiscard]] bool is_streamed() const { return is_large() && upload() == nullptr; }
-};
+using replica::ClientWrite;
 
 /// The operations that clients perform on a group, whatever its topology.
 ///
@@ -54,11 +36,21 @@ class GroupInterface {
  public:
   virtual ~GroupInterface() = default;
 
-  [[nodiscard]] virtual Task<Receipt> put(const Context& context, const std::string& key,
-                                          const transfer::Incoming& body,
-                                          const WriteOptions& options) = 0;
-  [[nodiscard]] virtual Task<Receipt> remove(const Context& context, const std::string& key,
-                                             const WriteOptions& options) = 0;
+  /// Executes `operation` on `key`, and waits for the acknowledgements that the mode requires.
+  [[nodiscard]] virtual Task<Receipt> apply(const Context& context, const std::string& key,
+                                            replica::Operation operation,
+                                            const WriteOptions& options) = 0;
+  /// Buffers the beginning of `body`, and applies a replica::Put.
+  [[nodiscard]] Task<Receipt> put(const Context& context, const std::string& key,
+                                  const transfer::Incoming& body, const WriteOptions& options) {
+    GODWIT_CO_TRY(transfer::PrefetchedBody begun, co_await transfer::prefetch_body(body));
+    co_return co_await apply(context, key, replica::Put{&begun}, options);
+  }
+  /// Applies a replica::Delete.
+  [[nodiscard]] Task<Receipt> remove(const Context& context, const std::string& key,
+                                     const WriteOptions& options) {
+    return apply(context, key, replica::Delete(), options);
+  }
   /// Executes `write` at the primary, on any node. Without a primary, uses the local `store`.
   [[nodiscard]] virtual Task<Receipt> write_at(const Context& context, const std::string& store,
                                                ClientWrite& write) = 0;
@@ -66,6 +58,7 @@ class GroupInterface {
                                              const ReadOptions& options) = 0;
   [[nodiscard]] virtual Task<Head> head(const Context& context, const std::string& key,
                                         const ReadOptions& options) = 0;
+
   /// Creates a listing without performing I/O. The listing must not outlive the group.
   [[nodiscard]] virtual std::unique_ptr<Listing> list(const ListOptions& range,
                                                       const ReadOptions& options) = 0;

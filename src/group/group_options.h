@@ -51,6 +51,7 @@ struct GroupOptions {
   Duration max_replication_lag = std::chrono::seconds(5);  ///< default for `alerts.lag`
   Duration archive_retention = std::chrono::days(30);      ///< keeps conflict losers; 0: forever
   Duration keep_versions{};                                ///< 0: keep no older versions
+  std::optional<Duration> scrub_interval = {};             ///< see ReplicationConfig
   Detection detection = {};
   std::vector<replica::RemoteReplica*> remote = {};  ///< must outlive the group
   std::map<std::string, TargetRole> roles = {};      ///< by store name

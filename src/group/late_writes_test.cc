@@ -18,6 +18,15 @@ struct HeldWrites {
   bool rejects_safety_copies = false;
   bool executes_held_put = false;  ///< the store executes a held put, and later fails one HEAD
   int heads_until_failure = -1;
+  bool has_endless_listing = false;  ///< stands for a very large bucket
+};
+
+class EndlessListing final : public Listing {
+ public:
+  Task<std::vector<ListEntry>> next(const Context& context) override {
+    GODWIT_CO_CHECK(co_await context.sleep(24h));
+    co_return std::vector<ListEntry>();
+  }
 };
 
 class HoldingStore final : public ForwardingStore {
@@ -49,6 +58,12 @@ class HoldingStore final : public ForwardingStore {
     if (!holds(keys.front())) co_return co_await inner().remove(context, keys, options);
     held_.writes.emplace_back();
     co_return no_response();
+  }
+
+  std::unique_ptr<Listing> list(const ListOptions& options) override {
+    if (held_.has_endless_listing && options.prefix.empty())
+      return std::make_unique<EndlessListing>();
+    return inner().list(options);
   }
 
  private:
@@ -117,6 +132,20 @@ TEST_F(LateWritesTest, a_put_is_resent_and_its_late_arrival_does_not_replace_the
   EXPECT_EQ(stored(), "3");
   EXPECT_EQ(count_objects(replica::ExposedKeys::kFolder), 0U);
   EXPECT_EQ(count_objects(".godwit/conflicts/"), 0U);
+}
+
+TEST_F(LateWritesTest, a_late_put_is_undone_while_the_first_scan_of_the_store_runs) {
+  options_.topology = Topology::primary_replica;
+  options_.primary = "sgp1";
+  held_["sgp1"].has_endless_listing = true;
+  open({"sgp1"});
+  held_["sgp1"].to_hold = 1;
+  put("sgp1", "k", "old");
+  put("sgp1", "k", "new");
+  execute_held_writes();
+  ASSERT_EQ(stored(), "old");
+  wait(70s);
+  EXPECT_EQ(stored(), "new");
 }
 
 TEST_F(LateWritesTest, a_listing_does_not_show_a_late_put) {

@@ -47,7 +47,7 @@ Task<CatalogExcerpt> read_excerpt(const Context& context, const catalog::Catalog
 
 Task<std::vector<SystemRecord>> LocalView::records(const Context& context,
                                                    const std::string& prefix) const {
-  if (!replica::is_system_key(prefix)) {
+  if (!catalog::kind_of(prefix).has_value_in_catalog) {
     co_return fail(Code::invalid_argument, "the prefix does not select system records");
   }
   const std::vector<Member*> members = replicas_.members();
@@ -74,10 +74,15 @@ Task<std::vector<SystemRecord>> LocalView::records(const Context& context,
 }
 
 Task<replica::VersioningPolicy> LocalView::versioning(const std::string& key) const {
-  replica::PolicyCache& policies = replicas_.home().replica->version_keeper().policies();
+  replica::PolicyCache& policies = replicas_.home().replica->history().policies();
   if (policies.is_empty()) co_return replica::VersioningPolicy();
   GODWIT_CO_TRY(const auto policy, co_await policies.find(key));
   co_return policy.value_or(replica::VersioningPolicy());
+}
+
+Task<std::vector<ObjectVersion>> LocalView::versions_of(const Context& context,
+                                                        const std::string& key) const {
+  return replicas_.home().replica->history().versions_of(context, key);
 }
 
 Task<Usage> LocalView::usage(const Context& context, const std::string& prefix) const {

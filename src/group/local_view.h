@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "godwit/version.h"
+#include "godwit/versions.h"
 #include "replica/system_record.h"
 #include "replica/versioning.h"
 #include "world/context.h"
@@ -44,6 +45,9 @@ class LocalView {
   /// Returns the versioning policy for `key`. Usually performs no I/O.
   [[nodiscard]] Task<replica::VersioningPolicy> versioning(const std::string& key) const;
 
+  /// Returns the history of `key`. See replica::History::versions_of.
+  [[nodiscard]] Task<std::vector<ObjectVersion>> versions_of(const Context& context,
+                                                             const std::string& key) const;
   /// Returns true if one node orders all writes, so that the group supports conditional writes.
   [[nodiscard]] bool has_single_writer() const;
   /// Returns true if this node has the primary, or if the group has no primary.

@@ -56,8 +56,8 @@ asio::awaitable<void> Maintenance::verify_then_maintain(StartupCheck& startup) {
 asio::awaitable<void> Maintenance::maintain(Member& member) {
   MonoTime next_check = world_.mono_now();
   MonoTime next_scan = next_check + kScanInterval;
-  replica::Replica& replica = *member.replica;
-  const replica::StoreTrust& trust = replica.trust();
+  const replica::StoreTrust& trust = member.replica->trust();
+  TaskGroup scrubs(world_.executor());
   while (context_.check() && !member.is_removed) {
     const bool is_due = world_.mono_now() >= next_check || trust.has_failed().cancelled();
     if (is_due) co_await check_health(member);
@@ -66,13 +66,10 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
     const Duration check_interval = is_healthy ? options_.health_check_interval : Duration();
     if (is_due) next_check = world_.mono_now() + check_interval;
     failures_.record({"forget former peers", ""}, co_await replicas_.forget_former_peers());
-    failures_.record({"check late writes and drop tombstones", member.name()},
-                     co_await replica.run_maintenance(context_));
-    if (is_healthy && (world_.mono_now() >= next_scan || replica.importer().needs_scan())) {
-      const Result<ScanReport> scanned = co_await replica.scanner().scan(context_);
-      failures_.record({"scan the store", member.name()}, scanned);
-      next_scan = world_.mono_now() + (scanned ? kScanInterval : kScanRetryInterval);
-    }
+    co_await check_late_writes(member);
+    // A scrub can take hours, and must not delay the next check for late writes.
+    if (scrubs.running() == 0) scrubs.spawn(scrub(member, next_scan));
+
     // Wake up early if a request to a healthy store fails.
     const Duration pause = std::min(is_healthy ? kHealthyInterval : kUnhealthyInterval,
                                     options_.health_check_interval);
@@ -83,6 +80,41 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
   }
   maintained_.erase(&member);
   failures_.forget(member.name());
+  co_await scrubs.join();
+}
+
+/// Does the scrub's work that is due: compares the store's listing with the catalog, and reads the
+/// contents of the objects. Ends at the first error.
+asio::awaitable<void> Maintenance::scrub(Member& member, MonoTime& next_scan) {
+  replica::Replica& replica = *member.replica;
+  replica::Scrubber& contents = replica.scrubber();
+  const auto may_work = [&] {
+    return context_.check() && !member.is_removed && member.health.health() == Health::healthy;
+  };
+  while (may_work()) {
+    if (world_.mono_now() >= next_scan || replica.importer().needs_scan()) {
+      const Result<ScanReport> scanned = co_await replica.scanner().scan(context_);
+      failures_.record({"scan the store", member.name()}, scanned);
+      next_scan = world_.mono_now() + (scanned ? kScanInterval : kScanRetryInterval);
+    }
+    if (!may_work() || member.is_paused() || !contents.is_due()) break;
+    const Result<void> stepped = co_await contents.step(context_);
+    failures_.record({"scrub the store", member.name()}, stepped);
+    if (!stepped) break;
+  }
+}
+
+asio::awaitable<void> Maintenance::check_late_writes(Member& member) {
+  failures_.record({"check late writes and drop tombstones", member.name()},
+                   co_await member.replica->run_maintenance(context_));
+}
+
+/// Keeps checking while a health check compares the whole store, which can take hours.
+asio::awaitable<void> Maintenance::check_late_writes_until(Member& member, CancelToken verified) {
+  const CancelScope until_verified(context_, verified);
+  while (co_await until_verified.context().sleep(kHealthyInterval)) {
+    if (member.replica->trust().has_checked_marker()) co_await check_late_writes(member);
+  }
 }
 
 asio::awaitable<void> Maintenance::check_health(Member& member) {
@@ -90,7 +122,12 @@ asio::awaitable<void> Maintenance::check_health(Member& member) {
   const catalog::ReplicaId id = member.replica->self().id;
   const bool was_ours = trust.is_known() && !trust.refusal();
   const Health before = member.health.health();
+  CancelSource verified;
+  TaskGroup meanwhile(world_.executor());
+  meanwhile.spawn(check_late_writes_until(member, verified.token()));
   co_await verify_and_probe(context_, member, options_.health_check_timeout);
+  verified.cancel();
+  co_await meanwhile.join();
   // Archived versions also expire, and a mirror tool may delete them, so count them again.
   if (!member.conflicts.empty()) member.conflicts_as_of.reset();
   // An outage explains the failures of all work on the store, and `status` reports the outage.
@@ -171,7 +208,7 @@ asio::awaitable<void> Maintenance::expire_versions() {
     for (Member* const member : members) {
       Result<void> expired;  // the primary's deletes are replicated to the targets
       if (!member->replica->is_target()) {
-        expired = co_await member->replica->version_keeper().expire_versions(context_);
+        expired = co_await member->replica->history().expire_versions(context_);
       }
       failures_.record({"expire older versions", member->name()}, expired);
     }

@@ -7,7 +7,7 @@
 
 namespace godwit::group {
 
-/// A group's periodic work: health checks, tombstone collection, scans, events about the status,
+/// A group's periodic work: health checks, tombstone collection, scrubs, events about the status,
 /// and the expiry of conflict losers and older versions. A step that fails is recorded in the
 /// FailureLog and repeated in the next round. Thread safety: engine executor only.
 class Maintenance {
@@ -30,6 +30,9 @@ class Maintenance {
  private:
   [[nodiscard]] asio::awaitable<void> verify_then_maintain(StartupCheck& startup);
   [[nodiscard]] asio::awaitable<void> maintain(Member& member);
+  [[nodiscard]] asio::awaitable<void> scrub(Member& member, MonoTime& next_scan);
+  [[nodiscard]] asio::awaitable<void> check_late_writes(Member& member);
+  [[nodiscard]] asio::awaitable<void> check_late_writes_until(Member& member, CancelToken verified);
   [[nodiscard]] asio::awaitable<void> check_health(Member& member);
   [[nodiscard]] asio::awaitable<void> probe_if_idle(Member& member);
   [[nodiscard]] asio::awaitable<void> watch_status();

@@ -1,5 +1,6 @@
 #include "group/member.h"
 
+#include <fmt/format.h>
 #include "replica/archive.h"
 
 namespace godwit::group {
@@ -12,6 +13,18 @@ asio::awaitable<void> refresh_conflicts(const Context& context, Member& member, 
   if (!names) co_return;
   member.conflicts = *std::move(names);
   member.conflicts_as_of = archived;
+}
+
+Result<void> check_accepts_copies(const Member& target) {
+  const std::string name = fmt::format("'{}'", target.name());
+  if (target.is_removed) return fail(Code::not_found, name + " is no longer a target");
+  if (target.is_paused()) {
+    return fail(
+        Error(Code::precondition_failed, name + " is paused").with_hint("resume the target first"));
+  }
+  if (target.health.health() != Health::unhealthy) return {};
+  return fail(Code::unavailable,
+              fmt::format("{} is unreachable: {}", name, target.health.last_error()));
 }
 
 }  // namespace godwit::group

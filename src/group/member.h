@@ -46,6 +46,10 @@ struct Member {
   [[nodiscard]] bool is_paused() const { return is_paused_by_group || replica->self().is_paused; }
 };
 
+/// Checks that objects can be copied to `target` now. Errors: not_found if the target was removed;
+/// precondition_failed if it is paused; unavailable if it is unreachable.
+[[nodiscard]] Result<void> check_accepts_copies(const Member& target);
+
 /// Updates `member.conflicts`, listing the archive only if it has changed. If the listing fails or
 /// takes longer than `timeout`, the next call tries again.
 [[nodiscard]] asio::awaitable<void> refresh_conflicts(const Context& context, Member& member,

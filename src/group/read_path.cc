@@ -101,8 +101,9 @@ class FallbackListing final : public Listing {
       }
       const bool is_end = page->empty();
       if (!is_end) range_.start_after = page->back().key;
-      if (replica::is_system_or_part_key(range_.prefix)) co_return page;
-      std::erase_if(*page, [](const ListEntry& entry) { return entry.key.starts_with(kOwnKeys); });
+      std::erase_if(*page, [this](const ListEntry& entry) {
+        return !catalog::is_listed(entry.key, range_.prefix);
+      });
       if (is_end || !page->empty()) co_return page;
     }
   }
@@ -115,7 +116,7 @@ class FallbackListing final : public Listing {
     GODWIT_CO_CHECK(co_await until_listable(context, member));
     replica::Scanner& scanner = replica.scanner();
     const bool is_complete = has_complete_catalog(member);
-    if (is_complete || replica::is_system_key(range_.prefix)) {
+    if (is_complete || catalog::kind_of(range_.prefix).has_value_in_catalog) {
       if (!is_complete && !scanner.has_scanned_system_records()) {
         GODWIT_CO_CHECK(co_await scanner.scan_system_records(context));
       }

@@ -79,6 +79,7 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
       .probe_timeout = options_.health_check_timeout,
       .detection = options_.detection,
       .keep_versions = options_.keep_versions,
+      .scrub_interval = options_.scrub_interval,
       .is_configured_primary = store.name == options_.configured_primary};
   const replica::NodeResources shared{engine_, *markers_, clock_, roles_, failures_};
   auto replica =

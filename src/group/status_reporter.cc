@@ -133,7 +133,8 @@ replica::SelfReport StatusReporter::report_of(const std::string& store) const {
           .is_scanned = is_scanned(replicas_, **found),
           .sync = status.sync,
           .last_comparison = status.last_comparison,
-          .stores = std::move(stores)};
+          .stores = std::move(stores),
+          .scrub = (*found)->replica->scrubber().status()};
 }
 
 /// Returns the status of a remote replica, from its node's report and from how many local changes
@@ -191,6 +192,7 @@ GroupStatus StatusReporter::status() const {
     status.targets.push_back(status_of(*member, status.at));
     status.in_doubt += member->replica->status().unsettled;
     status.being_written += member->replica->status().external.being_written();
+    if (const auto scrub = member->replica->scrubber().status()) status.scrubs.push_back(*scrub);
     status.removals_held += member->replica->self().held;
     conflicts.insert(member->conflicts.begin(), member->conflicts.end());
   }
@@ -204,6 +206,7 @@ GroupStatus StatusReporter::status() const {
   }
   for (const replica::RemoteReplica* const remote : options_.remote) {
     status.targets.push_back(status_of(*remote, status.at));
+    if (remote->report().scrub) status.scrubs.push_back(*remote->report().scrub);
   }
   return status;
 }

@@ -22,7 +22,7 @@ bool may_retry_elsewhere(const Context& context, const Error& error, const Write
 /// Returns the timeout for one store when another store can accept the write instead.
 Duration attempt_timeout(Duration health_check_timeout, const ClientWrite& write) {
   constexpr Bytes kSlowestRate = kMiB;  // bytes per second
-  const Bytes size = write.body == nullptr ? 0 : write.body->rest.size.value_or(0);
+  const Bytes size = write.body() == nullptr ? 0 : write.body()->rest.size.value_or(0);
   return 2 * health_check_timeout + std::chrono::seconds(size / kSlowestRate);
 }
 
@@ -76,8 +76,13 @@ Task<void> fetch_upload(const Context& context, const ReplicaSet& replicas, cons
 
 }  // namespace
 
-Task<Receipt> WritePath::put(const Context& context, const std::string& key,
-                             const transfer::Incoming& body, const WriteOptions& options) {
+Task<Receipt> WritePath::apply(const Context& context, const std::string& key,
+                               replica::Operation operation, const WriteOptions& options) {
+  ClientWrite write{.key = key, .operation = std::move(operation), .options = options};
+  if (options.time && write.body() == nullptr) {
+    co_return fail(Error(Code::unsupported, "a delete cannot have an explicit time")
+                       .with_hint("omit the time"));
+  }
   // A timestamp in the future would win over every write until that time.
   if (options.time && *options.time > world_.wall_now() + options_.max_clock_drift) {
     co_return fail(
@@ -85,19 +90,7 @@ Task<Receipt> WritePath::put(const Context& context, const std::string& key,
             .with_hint("the time is Unix time and may be ahead by at most max_clock_drift"));
   }
   GODWIT_CO_TRY(const std::vector<Member*> order, candidates(options));
-  GODWIT_CO_TRY(transfer::PrefetchedBody begun, co_await transfer::prefetch_body(body));
-  ClientWrite write{.key = key, .body = &begun, .options = options};
-  co_return co_await write_to(context, order, write);
-}
 
-Task<Receipt> WritePath::remove(const Context& context, const std::string& key,
-                                const WriteOptions& options) {
-  if (options.time) {
-    co_return fail(Error(Code::unsupported, "a delete cannot have an explicit time")
-                       .with_hint("omit the time"));
-  }
-  GODWIT_CO_TRY(const std::vector<Member*> order, candidates(options));
-  ClientWrite write{.key = key, .body = nullptr, .options = options};
   co_return co_await write_to(context, order, write);
 }
 
@@ -121,8 +114,8 @@ Result<std::vector<Member*>> WritePath::candidates(const WriteOptions& options) 
 Task<Receipt> WritePath::write_to(const Context& context, const std::vector<Member*>& order,
                                   ClientWrite& write) {
   streamed_.announce(write.key);
-  if (!write.is_streamed() || !write.body->rest.interrupt) return execute(context, order, write);
-  return streamed_.watch(world_, write.key, write.body->rest, execute(context, order, write));
+  if (!write.is_streamed() || !write.body()->rest.interrupt) return execute(context, order, write);
+  return streamed_.watch(world_, write.key, write.body()->rest, execute(context, order, write));
 }
 
 Task<Receipt> WritePath::execute(const Context& context, const std::vector<Member*>& order,
@@ -130,7 +123,7 @@ Task<Receipt> WritePath::execute(const Context& context, const std::vector<Membe
   const MonoTime begun = world_.mono_now();
   const std::string& key = write.key;
   const WriteOptions& options = write.options;
-  const bool is_put = write.body != nullptr;
+  const bool is_put = write.body() != nullptr;
   if (write.upload() != nullptr) {
     auto fetched = co_await fetch_upload(context, replicas_, *order.front(), *write.upload());
     if (!fetched) co_return fail(std::move(fetched).error().with(Outcome::not_applied));
@@ -232,27 +225,22 @@ Task<catalog::VersionVector> WritePath::versions_to_replace(const Context& conte
   co_return versions;
 }
 
-/// Returns the arguments for replica::History. A store in initial sync first copies the versions
-/// that the write depends on.
-Task<replica::HistoryWrite> WritePath::prepare_history(const Context& context, const Member& to,
-                                                       const ClientWrite& write) {
-  replica::HistoryWrite history{.request = replica::HistoryRequest::parse(write.options.history)};
-  if (to.lacks_keys) {
-    GODWIT_CO_TRY(const bool is_versioned,
-                  co_await to.replica->version_keeper().policies().is_versioned(write.key));
-    if (is_versioned) GODWIT_CO_CHECK(co_await fetch_uncopied(context, replicas_, to, write.key));
-    if (history.request.needs_history()) GODWIT_CO_CHECK(co_await until_listable(context, to));
-  }
-  if (history.request.needs_history()) {
-    const auto is_fenced = [this](const auto* peer) { return replicas_.is_fenced(peer->name()); };
-    history.has_former_primary = std::ranges::any_of(replicas_.peers(), is_fenced);
-  }
+/// Describes to the store `to` how its write will be replicated.
+replica::Replication WritePath::replication_of(const Context& context, const Member& to,
+                                               const ClientWrite& write) {
   const Mode mode = write.options.mode.value_or(options_.mode);
-  if (mode == Mode::async) co_return history;
-  history.commit = [this, &context, &to, mode](const std::string& key) {
+  replica::Replication replication{.is_pushed = options_.mode != Mode::async ||
+                                                mode != Mode::async ||
+                                                write.options.priority == Priority::urgent};
+  if (needs_history(write.operation)) {
+    const auto is_fenced = [this](const auto* peer) { return replicas_.is_fenced(peer->name()); };
+    replication.has_former_primary = std::ranges::any_of(replicas_.peers(), is_fenced);
+  }
+  if (mode == Mode::async) return replication;
+  replication.commit = [this, &context, &to, mode](const std::string& key) {
     return commit_step(context, to, key, mode);
   };
-  co_return history;
+  return replication;
 }
 
 /// Waits for the acknowledgements of one step of a write that changes several keys.
@@ -269,34 +257,23 @@ Task<Receipt> WritePath::commit_step(const Context& context, const Member& write
 Task<replica::Written> WritePath::attempt(const Context& context, const Member& to,
                                           const ClientWrite& write) {
   const WriteOptions& options = write.options;
-  GODWIT_CO_TRY(const replica::HistoryWrite history, co_await prepare_history(context, to, write));
+  if (to.lacks_keys) {
+    GODWIT_CO_TRY(const bool is_versioned,
+                  co_await to.replica->history().policies().is_versioned(write.key));
+    if (is_versioned) GODWIT_CO_CHECK(co_await fetch_uncopied(context, replicas_, to, write.key));
+    if (needs_history(write.operation)) GODWIT_CO_CHECK(co_await until_listable(context, to));
+  }
   // A condition, or a delete at a primary, must not take an uncopied object for an absent one.
   if (to.lacks_keys &&
-      (options.expected || (write.body == nullptr && replicas_.roles().has_primary))) {
+      (options.expected || (write.body() == nullptr && replicas_.roles().has_primary))) {
     GODWIT_CO_CHECK(co_await fetch_uncopied(context, replicas_, to, write.key));
   }
   // A primary has every committed write (primary/takeover.h), and must not need its predecessor.
   if (options.expected && !replicas_.roles().has_primary) {
     GODWIT_CO_CHECK(co_await catch_up(context, to, write.key));
   }
-  if (write.body == nullptr) {
-    co_return co_await to.replica->remove(context, write.key, options.expected, write.replaced,
-                                          write.guard, history);
-  }
-  const bool is_pushed = options_.mode != Mode::async || options.priority == Priority::urgent ||
-                         options.mode.value_or(Mode::async) != Mode::async;
-  const replica::PutRequest request{.body = *write.body,
-                                    .metadata = options.metadata,
-                                    .expected = options.expected,
-                                    .time = options.time,
-                                    .replaced = write.replaced,
-                                    .merges = options.merge,
-                                    .keeps_replaced = write.keeps_replaced,
-                                    .guard = write.guard,
-                                    .is_pushed = is_pushed,
-                                    .history = history,
-                                    .attributes = options.attributes};
-  co_return co_await to.replica->put(context, write.key, request);
+  const replica::Replication replication = replication_of(context, to, write);
+  co_return co_await to.replica->apply(context, write, replication);
 }
 
 /// Copies the other local stores' changes of `key` to `to`, before a conditional write there. Waits

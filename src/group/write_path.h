@@ -28,11 +28,9 @@ class WritePath {
         tasks_(tasks),
         background_(background) {}
 
-  // See GroupInterface.
-  [[nodiscard]] Task<Receipt> put(const Context& context, const std::string& key,
-                                  const transfer::Incoming& body, const WriteOptions& options);
-  [[nodiscard]] Task<Receipt> remove(const Context& context, const std::string& key,
-                                     const WriteOptions& options);
+  /// See GroupInterface::apply.
+  [[nodiscard]] Task<Receipt> apply(const Context& context, const std::string& key,
+                                    replica::Operation operation, const WriteOptions& options);
 
   /// Writes to the first store in `order` that accepts the write. After a failure,
   /// `write.replaced` includes any version that this call may have stored, so a retry replaces it.
@@ -53,9 +51,8 @@ class WritePath {
   [[nodiscard]] Task<KeyRwLocks::Held> lock_key(const Context& context, const ClientWrite& write);
   [[nodiscard]] Task<catalog::VersionVector> versions_to_replace(const Context& context,
                                                                  const std::string& key) const;
-  [[nodiscard]] Task<replica::HistoryWrite> prepare_history(const Context& context,
-                                                            const Member& to,
-                                                            const ClientWrite& write);
+  [[nodiscard]] replica::Replication replication_of(const Context& context, const Member& to,
+                                                    const ClientWrite& write);
   [[nodiscard]] Task<Receipt> commit_step(const Context& context, const Member& writer,
                                           const std::string& key, Mode mode);
   [[nodiscard]] Task<replica::Written> attempt(const Context& context, const Member& to,

@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "node/settings.h"
+#include "objects/restore.h"
 #include "objects/uploads_table.h"
 #include "repair/review.h"
-#include "repair/versions.h"
 #include "transfer/gc.h"
 
 namespace godwit::node {
@@ -151,18 +151,18 @@ Task<void> resolve(Session& session, const std::string& id, ReviewAction action)
 }
 
 Task<std::vector<ObjectVersion>> versions(Session& session, const std::string& key) {
-  co_return co_await repair::versions_of(session.context({}, "versions"), session.stores(), key);
+  co_return co_await session.group().local_view().versions_of(session.context({}, "versions"), key);
 }
 
 Task<RestoreReport> restore(Session& session, const RestoreOptions& options) {
   const Context context = session.streaming_context({}, "restore");
-  co_return co_await repair::restore(context, session.group(), session.stores(), options);
+  co_return co_await objects::restore(context, session.group(), session.stores(), options);
 }
 
 Task<PurgeReport> purge(Session& session, const PurgeOptions& options) {
   const Context context = session.streaming_context({}, "purge");
   replica::Replica& home = *session.stores().replicas().home().replica;
-  co_return co_await home.version_keeper().purge(context, options);
+  co_return co_await home.history().purge(context, options);
 }
 
 }  // namespace godwit::node

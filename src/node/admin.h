@@ -47,7 +47,7 @@ namespace godwit::node {
 [[nodiscard]] Task<void> resolve(Session& session, const std::string& id, ReviewAction action);
 [[nodiscard]] Task<std::vector<ObjectVersion>> versions(Session& session, const std::string& key);
 [[nodiscard]] Task<RestoreReport> restore(Session& session, const RestoreOptions& options);
-/// See replica::VersionKeeper::purge.
+/// See replica::History::purge.
 [[nodiscard]] Task<PurgeReport> purge(Session& session, const PurgeOptions& options);
 
 }  // namespace godwit::node

@@ -83,6 +83,17 @@ Shape shape_of(const BackgroundFailure& failure) {
            {"error", failure.error, "the most recent error"}}};
 }
 
+Shape shape_of(const ScrubStatus& scrub) {
+  return {"Scrub",
+          {{"store", scrub.store},
+           {"finished", scrub.finished, "the end of the last complete scrub; absent: none yet"},
+           {"objects", scrub.objects, "read by that scrub, including older versions and records"},
+           {"bytes", scrub.bytes},
+           {"repaired", scrub.repaired,
+            "damaged objects that were replaced during or since that scrub"},
+           {"damaged", scrub.damaged, "objects that are still damaged; counts up to 1000"}}};
+}
+
 Shape shape_of(const EtcdMember& member) {
   return {"EtcdMember",
           {{"endpoint", member.endpoint},
@@ -125,6 +136,7 @@ Shape shape_of(const GroupStatus& status) {
        {"targets", status.targets},
        {"etcd_members", status.etcd_members, "as seen from this node; empty without etcd"},
        {"nodes", status.nodes, "this node, then the other nodes as they last responded"},
+       {"scrubs", status.scrubs, "the stores that have been scrubbed or have had a damaged object"},
        {"background_failures", status.background_failures,
         "background work on this node that keeps failing"},
        {"background_errors", status.background_errors, "all failures of background work"},

@@ -13,6 +13,7 @@ namespace godwit {
 [[nodiscard]] Shape shape_of(const TargetStatus& target);
 [[nodiscard]] Shape shape_of(const Refusal& refusal);
 [[nodiscard]] Shape shape_of(const BackgroundFailure& failure);
+[[nodiscard]] Shape shape_of(const ScrubStatus& scrub);
 [[nodiscard]] Shape shape_of(const EtcdMember& member);
 [[nodiscard]] Shape shape_of(const NodeVersion& node);
 [[nodiscard]] Shape shape_of(const FailoverHold& hold);

@@ -16,7 +16,8 @@ ReadOptions with_default_region(const Session& session, ReadOptions options) {
 
 /// Rejects the keys of system records and upload parts, which a group would serve.
 Result<void> check_readable(const std::string& key) {
-  return replica::is_system_or_part_key(key) ? check_user_key(key) : Result<void>();
+  const catalog::KeyKind& kind = catalog::kind_of(key);
+  return kind.is_addressable && !kind.is_user_data ? check_user_key(key) : Result<void>();
 }
 
 Head take_head(group::ReadResult& read) {

@@ -64,6 +64,8 @@ Result<void> check_numbers(const ReplicationConfig& config) {
   if (config.max_clock_drift < kNone) return invalid_config("max_clock_drift is negative");
   if (config.conflict_retention < kNone) return invalid_config("conflict_retention is negative");
   if (config.keep_versions < kNone) return invalid_config("keep_versions is negative");
+  if (config.scrub_interval.value_or(kNone) < kNone)
+    return invalid_config("scrub_interval is negative");
   if (config.max_replication_lag < kNone) return invalid_config("max_replication_lag is negative");
   if (config.alerts.lag.value_or(kNone) < kNone) return invalid_config("lag_alert is negative");
   if (config.health_check_interval <= kNone)

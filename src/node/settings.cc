@@ -86,6 +86,7 @@ Result<group::GroupOptions> group_options_of(const ReplicationConfig& config, co
                               .max_replication_lag = config.max_replication_lag,
                               .archive_retention = config.conflict_retention,
                               .keep_versions = config.keep_versions,
+                              .scrub_interval = config.scrub_interval,
                               .detection = config.detection,
                               .remote = std::move(remote)};
   for (const ReplicaTarget& target : config.targets) options.roles[target.name] = role_of(target);

@@ -29,11 +29,6 @@ std::unexpected<S3Error> unsupported_grant() {
                 "public-read-write: use a bucket policy for other grants");
 }
 
-std::string acl_record_key(const Object& object, const group::ReadResult& read) {
-  return replica::ChangedTags::record_key(object.key, version_of(read).written) +
-         replica::kAclRecordSuffix;
-}
-
 std::string public_object_mac(const ObjectAcl& acl) {
   return grant_mac(acl.config.cluster_secret, acl.bucket_name, "object", acl.object.key);
 }
@@ -105,24 +100,22 @@ S3Result<std::string> normalize_acl(std::string_view name, const std::string& /*
 }
 
 S3Task<Acl> ObjectAcl::get(const group::ReadResult& read) const {
-  GODWIT_CO_TRY(const auto record,
-                co_await object.bucket.read_record(acl_record_key(object, read)));
-  Fields fields = read.object.info.metadata.user;
-  if (record) {
-    GODWIT_CO_TRY(auto changed, replica::ChangedTags::decode(*record));
-    fields = std::move(changed.tags);
-  }
-  const bool is_public = is_same_secret(fields[kAclMetadata], public_object_mac(*this));
+  const replica::VersionAttributes attributes = attributes_of(object, version_of(read).written);
+  GODWIT_CO_TRY(Metadata latest,
+                co_await attributes.latest(replica::Attribute::acl, read.object.info.metadata));
+  const bool is_public = is_same_secret(latest.user[kAclMetadata], public_object_mac(*this));
   co_return is_public ? Acl::public_read : Acl::owner_only;
 }
 
 S3Task<void> ObjectAcl::set(const group::ReadResult& read, Acl acl) const {
-  replica::ChangedTags changed{object.key, version_of(read).id, {}};
+  const VersionId version = version_of(read);
+  replica::AttributeRecord changed{object.key, version.id, {}};
   if (acl != Acl::owner_only) {
-    GODWIT_CO_TRY(changed.tags[kAclMetadata], co_await grant(acl));
+    GODWIT_CO_TRY(changed.fields[kAclMetadata], co_await grant(acl));
   }
   const UploadTable records(object.bucket);
-  GODWIT_CO_CHECK(co_await records.write(acl_record_key(object, read), changed.encode()));
+  const std::string key = attribute_key(replica::Attribute::acl, object.key, version.written);
+  GODWIT_CO_CHECK(co_await records.write(key, changed.encode()));
   co_return S3Result<void>();
 }
 

@@ -4,7 +4,7 @@
 
 #include "objects/action.h"
 #include "objects/buckets.h"
-#include "replica/changed_tags.h"
+#include "replica/version_attributes.h"
 
 /// Canned ACLs of buckets and objects (docs/decisions/0054-public-access.md).
 namespace godwit::objects {

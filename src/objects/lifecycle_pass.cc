@@ -140,7 +140,7 @@ Task<bool> LifecyclePass::is_locked(const Candidate& candidate) const {
   const Object object{bucket_, bucket_.prefix + candidate.subject.key};
   group::ReadResult listed;
   listed.object.info.label = candidate.entry.object.label;
-  GODWIT_CO_TRY(const replica::ObjectLock lock, co_await lock_of(object, listed));
+  GODWIT_CO_TRY(const ObjectLock lock, co_await lock_of(object, listed));
   co_return !replica::check_removable(lock, {}, bucket_.context.world().wall_now());
 }
 

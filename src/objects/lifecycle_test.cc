@@ -5,7 +5,7 @@
 #include <boost/asio/use_awaitable.hpp>
 
 #include "objects/lifecycle_pass.h"
-#include "replica/changed_tags.h"
+#include "replica/version_attributes.h"
 #include "support/primary_fixture.h"
 
 namespace godwit::objects {
@@ -151,6 +151,15 @@ TEST_F(BucketWithRules, the_sweep_deletes_only_the_old_tag_records_of_deleted_ve
   EXPECT_EQ(tags_at("kept").size(), 1U);
 }
 
+TEST_F(BucketWithRules, the_sweep_keeps_the_tags_of_a_version_that_a_restore_can_bring_back) {
+  keep_versions_ = 1h;
+  reopen();
+  add("k");
+  tag("k", {{"public", "no"}});
+  ASSERT_TRUE(remove("b/k"));
+  EXPECT_EQ(records_after_sweep(WallTime::max()), 1U);
+}
+
 TEST_F(BucketWithRules, expires_by_age_and_by_the_latest_tags) {
   set_rules(lifecycle_with(kExpireCurrent, kTagFilter));
   const WriteOptions tagged{.metadata = {.tags = {{"t", "1"}}}};
@@ -191,7 +200,7 @@ TEST_F(BucketWithRules, counts_newer_noncurrent_versions_across_pages) {
 TEST_F(BucketWithRules, keeps_locked_versions) {
   enable_versioning();
   add("k");
-  ASSERT_TRUE(run(as_task(enable_object_lock(bucket(), {replica::RetentionMode::governance, 1}))));
+  ASSERT_TRUE(run(as_task(enable_object_lock(bucket(), {RetentionMode::governance, 1}))));
   const std::string locked = add("k");
   set_rules(lifecycle_with(std::string(kExpireNoncurrent) + kExpireCurrent));
   for (int day = 0; day < 3; ++day) {

@@ -28,6 +28,7 @@ struct Object {
   /// The version to read or delete (versions.h). Empty: the current version. Reads of a delete
   /// marker fail with not_found.
   std::string version_id = {};
+  bool bypasses_governance = false;  ///< a delete of the version overrides a governance retention
 
   /// Returns the object's attributes, with a null body.
   [[nodiscard]] Task<group::ReadResult> head(const Context& context) const;

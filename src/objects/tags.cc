@@ -7,13 +7,14 @@
 
 #include "base/utf8.h"
 #include "objects/versions.h"
-#include "replica/changed_tags.h"
 #include "replica/replica_core.h"
+#include "replica/version_attributes.h"
 
 namespace godwit::objects {
 namespace {
 
-using replica::ChangedTags;
+using replica::Attribute;
+using replica::AttributeRecord;
 
 constexpr std::ptrdiff_t kMaxTagKeyLength = 128;
 constexpr std::ptrdiff_t kMaxTagValueLength = 256;
@@ -24,8 +25,8 @@ bool is_tag_text(std::string_view text, std::ptrdiff_t max_characters) {
   return is_utf8(text) && std::ranges::count_if(text, starts_character) <= max_characters;
 }
 
-std::string tag_record_key(const Object& object, const group::ReadResult& read) {
-  return ChangedTags::record_key(object.key, version_of(read).written);
+std::string tag_record_key(const Object& object, HybridTime written) {
+  return attribute_key(Attribute::tags, object.key, written);
 }
 
 /// Returns true if the version that the tag record `record_key` describes does not exist. The key
@@ -33,19 +34,24 @@ std::string tag_record_key(const Object& object, const group::ReadResult& read) 
 Task<bool> is_orphaned_tag_record(const Bucket& whole_group, const std::string& record_key) {
   GODWIT_CO_TRY(const auto value, co_await whole_group.read_record(record_key));
   if (!value) co_return false;
-  GODWIT_CO_TRY(const ChangedTags record, ChangedTags::decode(*value));
+  GODWIT_CO_TRY(const AttributeRecord record, AttributeRecord::decode(*value));
   const Object object{whole_group, record.key, record.version_id};
-  GODWIT_CO_TRY(const auto listed, co_await find_version(object));
-  if (listed &&
-      record_key.starts_with(ChangedTags::record_key(object.key, listed->version.written))) {
-    co_return false;
-  }
-  // A listing costs no store request, but can lag after a failover.
+  const auto describes = [&](HybridTime written) {
+    return record_key.starts_with(tag_record_key(object, written));
+  };
+  // The history includes the versions that S3 clients do not see, and that a restore can bring
+  // back.
   const Context context = whole_group.operation_context();
+  GODWIT_CO_TRY(const auto history,
+                co_await whole_group.group->local_view().versions_of(context, record.key));
+  for (const ObjectVersion& version : history) {
+    if (describes(replica::written_of(version.id))) co_return false;
+  }
+  // This node's catalog costs no store request, but can lag after a failover.
   const Result<group::ReadResult> read = co_await object.head(context);
   if (replica::is_not_found(read)) co_return true;
   if (!read) co_return std::unexpected(read.error());
-  co_return !record_key.starts_with(tag_record_key(object, *read));
+  co_return !describes(version_of(*read).written);
 }
 
 }  // namespace
@@ -99,25 +105,26 @@ S3Result<std::string> normalize_bucket_tags(std::string_view xml, const std::str
 }
 
 Task<Tags> tags_of(const Object& object, const group::ReadResult& read) {
-  GODWIT_CO_TRY(const auto value, co_await object.bucket.read_record(tag_record_key(object, read)));
-  if (!value) co_return read.object.info.metadata.tags;
-  GODWIT_CO_TRY(ChangedTags record, ChangedTags::decode(*value));
-  co_return std::move(record.tags);
+  const replica::VersionAttributes attributes = attributes_of(object, version_of(read).written);
+  GODWIT_CO_TRY(Metadata latest,
+                co_await attributes.latest(Attribute::tags, read.object.info.metadata));
+  co_return std::move(latest.tags);
 }
 
 Task<Tags> local_tags_of(const Object& object, const group::ReadResult& read) {
   const Context context = object.bucket.operation_context();
-  const std::string key = tag_record_key(object, read);
+  const std::string key = tag_record_key(object, version_of(read).written);
   const auto records = co_await object.bucket.group->local_view().records(context, key);
   if (!records) co_return co_await tags_of(object, read);
   if (records->empty() || records->front().key != key) co_return read.object.info.metadata.tags;
-  GODWIT_CO_TRY(ChangedTags record, ChangedTags::decode(records->front().value));
-  co_return std::move(record.tags);
+  GODWIT_CO_TRY(AttributeRecord record, AttributeRecord::decode(records->front().value));
+  co_return std::move(record.fields);
 }
 
 Task<void> set_tags(const Object& object, const group::ReadResult& read, Tags tags) {
-  const std::string key = tag_record_key(object, read);
-  const std::string value = ChangedTags{object.key, version_of(read).id, std::move(tags)}.encode();
+  const std::string key = tag_record_key(object, version_of(read).written);
+  const std::string value =
+      AttributeRecord{object.key, version_of(read).id, std::move(tags)}.encode();
   ViewBody bytes(as_bytes(value));
   const transfer::Incoming body{.body = &bytes, .size = value.size(), .s3_etag = true};
   const Context context = object.bucket.operation_context();

@@ -7,7 +7,7 @@
 #include "objects/xml.h"
 
 /// Tags on buckets and on object versions (decision 52). The tags of a write are part of the
-/// object's metadata, and a later change is a system record (replica/changed_tags.h).
+/// object's metadata, and a later change is a system record (replica/version_attributes.h).
 /// Errors of all tasks: those of the group. Thread safety: event loop thread only.
 namespace godwit::objects {
 

@@ -156,7 +156,7 @@ S3Task<CompletedUpload> complete_open(const Bucket& bucket, const std::string& i
                                       const UploadRecord& record, const Completion& request) {
   const UploadTable table(bucket);
   GODWIT_CO_TRY(Uploaded upload, co_await select_parts(table, id, request));
-  WriteOptions options{.metadata = record.metadata, .history = record.history};
+  WriteOptions options{.metadata = record.metadata, .lock = record.lock};
   GODWIT_CO_TRY(Attributes attributes, combine_parts(record, upload.parts, request));
   options.attributes = attributes.encode();
   if (request.precondition) {
@@ -180,7 +180,7 @@ S3Task<std::string> Uploads::create(const Bucket& bucket, const std::string& key
   const UploadRecord record{.key = key,
                             .metadata = options.metadata,
                             .changed = world_.wall_now(),
-                            .history = options.history,
+                            .lock = options.lock,
                             .attributes = options.attributes};
   GODWIT_CO_CHECK(
       co_await table.write(replica::upload_record_key(id), replica::encode_upload(record)));

@@ -171,7 +171,7 @@ Task<group::ReadResult> read_version(const Context& context, const Object& objec
     if (!read) return false;
     const Label label = Label::parse(read->object.info.label);
     if (!label.id.empty()) return label.is_named(id) && !label.is_marker;
-    return id == kNullVersion || Label{.id = id}.written() == read->version.time;
+    return id == kNullVersion || replica::written_of(id) == read->version.time;
   };
   // Try the key first: a version is copied to the history before it is replaced there.
   const Object current{object.bucket, object.key};
@@ -194,13 +194,16 @@ Task<group::ReadResult> read_version(const Context& context, const Object& objec
   co_return read;
 }
 
-S3Task<Receipt> remove_version(const Context& context, const Object& object, WriteOptions options) {
+S3Task<Receipt> remove_version(const Context& context, const Object& object,
+                               const WriteOptions& options) {
   GODWIT_CO_CHECK(check_version_id(object.version_id));
-  auto request = replica::HistoryRequest::parse(options.history);
-  request.version = object.version_id;
-  if (!object.bucket.has_primary && request.version != kNullVersion) co_return Receipt();
-  if (object.bucket.has_primary) options.history = request.to_text();
-  auto removed = co_await object.bucket.group->remove(context, object.key, options);
+  replica::Operation operation =
+      replica::DeleteVersion{object.version_id, object.bypasses_governance};
+  if (!object.bucket.has_primary) {
+    if (object.version_id != kNullVersion) co_return Receipt();
+    operation = replica::Delete();
+  }
+  auto removed = co_await object.bucket.group->apply(context, object.key, operation, options);
   if (options.expected) {
     co_return map_error(std::move(removed), Code::precondition_failed, kPreconditionFailed);
   }
@@ -265,22 +268,26 @@ S3Task<void> reset_versioning(const Bucket& bucket) {
   co_return co_await edit_versioning(bucket, reset);
 }
 
-Task<replica::ObjectLock> lock_of(const Object& object, const group::ReadResult& read) {
-  const std::string key = replica::lock_key(object.key, version_of(read).written);
+replica::VersionAttributes attributes_of(const Object& object, HybridTime written) {
+  return {std::bind_front(&Bucket::read_record, &object.bucket), object.key, written};
+}
+
+Task<ObjectLock> lock_of(const Object& object, const group::ReadResult& read) {
+  const std::string key =
+      attribute_key(replica::Attribute::lock, object.key, version_of(read).written);
   GODWIT_CO_TRY(const StoredValue changed, co_await read_at_primary(object.bucket, key));
-  if (changed.version.version) co_return replica::ObjectLock::parse(changed.value);
+  if (changed.version.version) co_return replica::parse_lock(changed.value);
   co_return Label::parse(read.object.info.label).lock;
 }
 
-S3Task<void> set_lock(const Object& object, replica::HistoryRequest change) {
+S3Task<void> set_lock(const Object& object, replica::SetLock change) {
   GODWIT_CO_CHECK(check_versioning_support(object.bucket));
   if (!object.version_id.empty()) GODWIT_CO_CHECK(check_version_id(object.version_id));
-  change.action = replica::HistoryRequest::Action::set_lock;
+
   change.version = object.version_id;
-  const WriteOptions options{.history = change.to_text()};
+  const WriteOptions options;
   const Context context = object.bucket.operation_context();
-  // A write without a body is routed like a delete.
-  auto changed = co_await object.bucket.group->remove(context, object.key, options);
+  auto changed = co_await object.bucket.group->apply(context, object.key, change, options);
   GODWIT_CO_CHECK(map_error(std::move(changed), Code::precondition_failed, kAccessDenied));
   co_return S3Result<void>();
 }

@@ -6,11 +6,12 @@
 #include <vector>
 
 #include "objects/object.h"
+#include "replica/version_attributes.h"
 #include "replica/versioning.h"
 
-/// S3 versioning and object lock. The primary makes all decisions (replica/history.h), so these
-/// calls do not depend on this node's copy of any setting.
-/// Errors of all calls: those of the group. Thread safety: event loop thread only.
+/// S3 versioning and object lock. The primary makes all decisions (replica/versioned_write.h), so
+/// these calls do not depend on this node's copy of any setting. Errors of all calls: those of the
+/// group. Thread safety: event loop thread only.
 namespace godwit::objects {
 
 using replica::kNullVersion;
@@ -64,7 +65,7 @@ using ReadBody = std::function<Task<group::ReadResult>(const Object& holder)>;
                                                    ReadBody open);
 /// Implements `Object::remove` for an object with a version ID.
 [[nodiscard]] S3Task<Receipt> remove_version(const Context& context, const Object& object,
-                                             WriteOptions options);
+                                             const WriteOptions& options);
 /// Validates a version ID from a client. Errors: InvalidArgument.
 [[nodiscard]] S3Result<void> check_version_id(std::string_view id);
 
@@ -82,11 +83,13 @@ using ReadBody = std::function<Task<group::ReadResult>(const Object& holder)>;
 /// Turns off versioning for a bucket that is being deleted. Errors: also BucketNotEmpty.
 [[nodiscard]] S3Task<void> reset_versioning(const Bucket& bucket);
 
+/// Returns the lookup for the attributes of the version of `object` from the time `written`.
+/// `object` must outlive the result.
+[[nodiscard]] replica::VersionAttributes attributes_of(const Object& object, HybridTime written);
 /// Returns the retention and the legal hold of the version that a read of `object` returned.
-[[nodiscard]] Task<replica::ObjectLock> lock_of(const Object& object,
-                                                const group::ReadResult& read);
+[[nodiscard]] Task<ObjectLock> lock_of(const Object& object, const group::ReadResult& read);
 /// Sets the retention or the legal hold in `change`. Errors: also AccessDenied if the change would
 /// weaken an active retention; InvalidRequest if the bucket has no object lock.
-[[nodiscard]] S3Task<void> set_lock(const Object& object, replica::HistoryRequest change);
+[[nodiscard]] S3Task<void> set_lock(const Object& object, replica::SetLock change);
 
 }  // namespace godwit::objects

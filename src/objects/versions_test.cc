@@ -7,8 +7,6 @@ namespace godwit::objects {
 namespace {
 
 using namespace std::chrono_literals;
-using replica::HistoryRequest;
-using replica::RetentionMode;
 
 class VersionedBucket : public group::PrimaryReplicaTest {
  protected:
@@ -40,8 +38,9 @@ class VersionedBucket : public group::PrimaryReplicaTest {
   }
   std::string add(const std::string& body) { return version_of(put(key_, body).value()).id; }
   std::string add_marker() { return version_of(remove(key_).value()).id; }
-  std::string destroy(const std::string& id, const HistoryRequest& request = {}) {
-    return outcome(object(id).remove(context_.with_timeout(1min), {.history = request.to_text()}));
+  std::string destroy(const std::string& id, bool bypasses_governance = false) {
+    const Object version{bucket(), key_, id, bypasses_governance};
+    return outcome(version.remove(context_.with_timeout(1min), {}));
   }
   std::string body_of(const std::string& id) {
     const auto got = run(object(id).open(context_, std::nullopt));
@@ -74,7 +73,7 @@ class VersionedBucket : public group::PrimaryReplicaTest {
     ASSERT_TRUE(move({.kind = MoveKind::failover, .to = "nyc3"}));
   }
   replica::Replica& first_store() { return *stores().replicas().find("sgp1").value()->replica; }
-  replica::Retention retention(RetentionMode mode, Duration period) {
+  Retention retention(RetentionMode mode, Duration period) {
     return {mode, std::chrono::floor<std::chrono::milliseconds>(world_.wall_now() + period)};
   }
   asio::awaitable<void> add_concurrently(std::string body,
@@ -205,15 +204,15 @@ TEST_F(VersionedBucket, versions_can_be_locked_while_the_former_primary_is_unrea
 
 TEST_F(VersionedBucket, only_governance_can_be_bypassed_and_retention_expires) {
   start_with_lock({RetentionMode::governance, 1});
-  const HistoryRequest bypass{.bypasses_governance = true};
+  const bool bypass = true;
   EXPECT_EQ(destroy(add("0"), bypass), "ok");
   const std::string id = add("1");
   EXPECT_EQ(destroy(id), "AccessDenied");
-  HistoryRequest change{.retention = retention(RetentionMode::compliance, 1min)};
+  replica::SetLock change{.retention = retention(RetentionMode::compliance, 1min)};
   EXPECT_EQ(outcome(set_lock(object(id), change)), "AccessDenied");
   change.bypasses_governance = true;
   EXPECT_EQ(outcome(set_lock(object(id), change)), "ok");
-  change.retention = replica::Retention();
+  change.retention = Retention();
   EXPECT_EQ(outcome(set_lock(object(id), change)), "AccessDenied");
   EXPECT_EQ(destroy(id, bypass), "AccessDenied");
   EXPECT_EQ(outcome(set_versioning(bucket(), Versioning::suspended)), "InvalidBucketState");
@@ -274,16 +273,32 @@ TEST_F(VersionedBucket, does_not_reuse_an_id_after_a_version_from_a_fast_clock) 
   start();
   transfer::PrefetchedBody body;
   body.is_whole = true;
-  const WriteOptions plain;
-  const replica::PutRequest ahead{.body = body,
-                                  .metadata = plain.metadata,
-                                  .expected = plain.expected,
-                                  .time = world_.wall_now() + 24h};
-  ASSERT_TRUE(run(first_store().put(context_, key_, ahead)));
+  const WriteOptions ahead{.time = world_.wall_now() + 24h};
+  ASSERT_TRUE(run(first_store().apply(context_, {key_, replica::Put{&body}, ahead}, {})));
   const std::string deleted = add("1");
   ASSERT_EQ(destroy(deleted), "ok");
   EXPECT_NE(add("2"), deleted);
   EXPECT_EQ(history(), "2*");
+}
+
+TEST_F(VersionedBucket, restore_of_the_group_finds_its_versions_and_deletes_nothing_for_good) {
+  start();
+  add("1");
+  wait(1s);
+  const RestoreOptions options{
+      .key = "", .is_prefix = true, .at = world_.wall_now(), .remove_newer = true};
+  wait(1s);
+  add("2");
+  ASSERT_TRUE(put("unversioned/new", "only copy"));
+  const RestoreReport report = run(restore(context_, *group_, stores(), options)).value();
+  ASSERT_EQ(report.steps.size(), 1U);
+  EXPECT_EQ(report.steps[0].key, "unversioned/new");
+  EXPECT_TRUE(report.steps[0].error);
+  RestoreOptions rest = options;
+  rest.start_after = report.next;
+  ASSERT_TRUE(run(restore(context_, *group_, stores(), rest)));
+  EXPECT_EQ(get(key_), "1");
+  EXPECT_EQ(get("unversioned/new"), "only copy");
 }
 
 TEST_F(VersionedBucket, restore_uses_versions_that_keep_versions_and_purge_leave_alone) {
@@ -299,8 +314,8 @@ TEST_F(VersionedBucket, restore_uses_versions_that_keep_versions_and_purge_leave
   add_marker();
   wait(1min);
   const PurgeOptions all{.prefix = {}, .before = world_.wall_now()};
-  EXPECT_EQ(run(first_store().version_keeper().purge(context_, all)).value().versions, 0U);
-  ASSERT_TRUE(run(repair::restore(context_, *group_, stores(), options)));
+  EXPECT_EQ(run(first_store().history().purge(context_, all)).value().versions, 0U);
+  ASSERT_TRUE(run(objects::restore(context_, *group_, stores(), options)));
   EXPECT_EQ(history(), "1*x1");
 }
 

@@ -30,7 +30,7 @@ GODWIT_MAP(RemoteObjectInfo, RemoteObjectInfo, (info, etag_is_md5));
 
 GODWIT_MAP(catalog::Dot, Dot, (replica, counter));
 GODWIT_MAP(catalog::Content, Content,
-           (etag, is_rebuilt, attributes, value, region, replaced, label));
+           (etag, is_rebuilt, attributes, value, region, replaced, label, crc));
 GODWIT_MAP(catalog::Version, KeyVersion, (dot, time, epoch, content));
 GODWIT_MAP(catalog::Record, Record, (versions, context, hidden));
 GODWIT_MAP(catalog::StoredObject, StoredObject, (size, etag, gap, part_sizes));
@@ -51,9 +51,10 @@ GODWIT_MAP(NodeInfo, NodeInfo, (store, process, settings, release, protocols));
 GODWIT_MAP(SyncProgress, SyncProgress,
            (objects, total_objects, bytes, total_bytes, is_total_known, time_left));
 GODWIT_MAP(LastComparison, LastComparison, (when, by, compared, differ, extra, prefix, level));
+GODWIT_MAP(ScrubStatus, ScrubStatus, (store, finished, objects, bytes, repaired, damaged));
 GODWIT_MAP(replica::SelfReport, SelfReport,
            (health, last_error, caught_up, tasks, lacks_since, in_doubt, dead_letters, replicated,
-            bytes, counted_since, is_scanned, sync, last_comparison, stores));
+            bytes, counted_since, is_scanned, sync, last_comparison, stores, scrub));
 GODWIT_MAP(ReportRequest, ReportRequest, (tag));
 GODWIT_MAP(ReplicaReport, ReplicaReport,
            (tag, id, last, is_paused, is_complete, may_vote, has_synced, is_seed, objects, bytes,
@@ -70,8 +71,11 @@ GODWIT_MAP(primary::Heartbeat, Heartbeat,
 
 GODWIT_MAP(Version, Version, (epoch, time, region));
 GODWIT_MAP(Expected, Expected, (version));
-GODWIT_MAP_PART(WriteOptions, WriteOptions,
-                (metadata, expected, mode, priority, history, attributes),
+GODWIT_MAP(Retention, Retention, (mode, until));
+GODWIT_MAP(ObjectLock, ObjectLock, (retention, legal_hold));
+GODWIT_MAP(replica::DeleteVersion, DeleteVersion, (version, bypasses_governance));
+GODWIT_MAP(replica::SetLock, SetLock, (version, retention, legal_hold, bypasses_governance));
+GODWIT_MAP_PART(WriteOptions, WriteOptions, (metadata, expected, mode, priority, lock, attributes),
                 /*not sent:*/ (region, time, merge, timeout, receipt, request_id));
 GODWIT_MAP_PART(ReadOptions, ReadOptions, (at_least, from, range),
                 /*not sent:*/ (preference, region, max_bytes, timeout, request_id));
@@ -79,7 +83,7 @@ GODWIT_MAP_PART(MoveOptions, MoveOptions, (kind, to, dry_run, patience),
                 /*not sent:*/ (automatic, request_id));
 GODWIT_MAP(Forwarded, Forwarded,
            (state, timeout, key, write, replaced, read, list, move, s3_etag, etag, deadline,
-            keeps_replaced));
+            keeps_replaced, delete_version, set_lock));
 GODWIT_MAP_PART(transfer::UploadedPart, UploadedPart, (number, size, etag, token, modified),
                 /*not sent:*/ (attributes));
 GODWIT_MAP(transfer::Uploaded, Uploaded, (id, token, etag, parts));

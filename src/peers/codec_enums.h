@@ -46,6 +46,15 @@ constexpr int wire_number(Outcome value) {
 template <>
 inline constexpr std::optional<Outcome> kSubstitute<Outcome> = Outcome::unknown;
 
+constexpr int wire_number(RetentionMode value) {
+  switch (value) {
+    case RetentionMode::none: return wire::RETENTION_MODE_NONE;
+    case RetentionMode::governance: return wire::RETENTION_MODE_GOVERNANCE;
+    case RetentionMode::compliance: return wire::RETENTION_MODE_COMPLIANCE;
+  }
+  return kNoNumber;
+}
+
 constexpr int wire_number(Depth value) {
   switch (value) {
     case Depth::all: return wire::DEPTH_ALL;

@@ -45,7 +45,7 @@ Field to_scalar(const T& value) {
     return to_scalar<Field>(*value);
   } else if constexpr (std::is_enum_v<T>) {
     return static_cast<Field>(wire_number(value));
-  } else if constexpr (std::is_same_v<T, WallTime>) {
+  } else if constexpr (requires { value.time_since_epoch(); }) {
     return value.time_since_epoch().count();
   } else if constexpr (std::is_same_v<T, Duration>) {
     return value.count();
@@ -99,8 +99,8 @@ struct Reader {
       read(field, value.emplace());
     } else if constexpr (std::is_enum_v<T>) {
       value = enum_of<T>(field);
-    } else if constexpr (std::is_same_v<T, WallTime>) {
-      value = WallTime(Duration(field));
+    } else if constexpr (requires { value.time_since_epoch(); }) {
+      value = T(typename T::duration(field));
     } else if constexpr (std::is_integral_v<Field>) {
       value = T{field};
     } else if constexpr (Repeated<Field>) {

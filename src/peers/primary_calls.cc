@@ -61,9 +61,12 @@ Task<std::string> serve_write(const Context& context, PrimaryReplica& group,
   WriteResult result;
   call.write.receipt = &result.receipt;
   group::ClientWrite write{.key = call.key,
+                           .operation = replica::Delete(),
                            .options = call.write,
                            .replaced = call.replaced,
                            .keeps_replaced = call.keeps_replaced};
+  if (call.delete_version) write.operation = *call.delete_version;
+  if (call.set_lock) write.operation = *call.set_lock;
   transfer::Uploaded uploaded;
   transfer::ChecksummedBody hashed(context.world(), bytes, awaited_checksum(call.write));
   Result<transfer::PrefetchedBody> body;
@@ -73,7 +76,7 @@ Task<std::string> serve_write(const Context& context, PrimaryReplica& group,
       result.error = body.error();
       co_return encode(result);
     }
-    write.body = &*body;
+    write.operation = replica::Put{&*body};
   }
   const primary::WriteAttempt attempt =
       co_await group.write_forwarded(context, write, call.state.epoch, call.deadline);

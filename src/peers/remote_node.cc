@@ -67,14 +67,18 @@ Task<primary::WriteAttempt> RemoteNode::write(const Context& context, const Grou
                                               primary::ClockReading deadline,
                                               group::ClientWrite& write) {
   // Name every member, so that a new member cannot be forgotten. The primary sets its own guard.
-  const auto& [key, body, options, replaced, guard, keeps_replaced] = write;
-  const Forwarded call{.state = state,
-                       .key = key,
-                       .write = options,
-                       .replaced = replaced,
-                       .deadline = deadline,
-                       .keeps_replaced = keeps_replaced};
-  GODWIT_CO_TRY(const std::string response, co_await send_write(context, calls_, call, body));
+  const auto& [key, operation, options, replaced, guard, keeps_replaced] = write;
+  Forwarded call{.state = state,
+                 .key = key,
+                 .write = options,
+                 .replaced = replaced,
+                 .deadline = deadline,
+                 .keeps_replaced = keeps_replaced};
+  if (const auto* const own = std::get_if<replica::DeleteVersion>(&operation))
+    call.delete_version = *own;
+  if (const auto* const own = std::get_if<replica::SetLock>(&operation)) call.set_lock = *own;
+  GODWIT_CO_TRY(const std::string response,
+                co_await send_write(context, calls_, call, write.body()));
   Result<WriteResult> result = decode<WriteResult>(response);
   if (!result) co_return fail(std::move(result).error().with(Outcome::unknown));
   const bool is_applied = !result->error || result->error->outcome() == Outcome::applied;

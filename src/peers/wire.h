@@ -92,6 +92,9 @@ struct Forwarded {
   std::string etag = {};
   primary::ClockReading deadline = {};  ///< for the start of a write, on the receiver's clock
   bool keeps_replaced = false;          ///< see group::ClientWrite
+  // The call "remove" has at most one of these operations, and without one is a replica::Delete.
+  std::optional<replica::DeleteVersion> delete_version = {};
+  std::optional<replica::SetLock> set_lock = {};
 };
 
 /// The result of a forwarded write. A write with too few acknowledgements sets both fields.

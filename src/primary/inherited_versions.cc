@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "primary/write_fence.h"
-#include "replica/changed_tags.h"
+#include "replica/version_attributes.h"
 #include "store/etag.h"
 
 namespace godwit::primary {
@@ -32,31 +32,13 @@ std::vector<Bytes> parts_to_keep(const ObjectInfo& object, const catalog::Stored
   return std::ranges::all_of(sizes, is_usable) ? sizes : std::vector<Bytes>();
 }
 
-Task<std::optional<replica::ChangedTags>> find_change(const Context& context,
-                                                      replica::Replica& source,
-                                                      std::string record_key) {
+Task<std::optional<std::string>> read_record(const Context& context, replica::Replica& source,
+                                             std::string record_key) {
   const GetOptions whole;
   const auto read = co_await source.get(context, record_key, whole);
   if (replica::is_not_found(read)) co_return std::nullopt;
   if (!read) co_return std::unexpected(read.error());
-  GODWIT_CO_TRY(const auto value,
-                co_await read_all(*read->object.body, replica::kMaxSystemRecordSize));
-  co_return replica::ChangedTags::decode(value);
-}
-
-/// Moves changed tags and a changed ACL into `metadata`, because their records do not apply to a
-/// rewritten object.
-Task<void> inherit_changes(const Context& context, replica::Replica& source, std::string record_key,
-                           Metadata& metadata) {
-  GODWIT_CO_TRY(const auto tags, co_await find_change(context, source, record_key));
-  if (tags) metadata.tags = tags->tags;
-  GODWIT_CO_TRY(auto acl,
-                co_await find_change(context, source, record_key + replica::kAclRecordSuffix));
-  if (acl) {
-    metadata.user.erase(replica::kAclMetadata);
-    metadata.user.merge(acl->tags);
-  }
-  co_return Result<void>();
+  co_return co_await read_all(*read->object.body, replica::kMaxSystemRecordSize);
 }
 
 }  // namespace
@@ -122,28 +104,33 @@ Task<Receipt> InheritedVersions::rewrite(const Context& context, Member& primary
   if (!current && !replica::is_not_found(current)) co_return std::unexpected(current.error());
   WriteOptions options{.expected = Expected()};
   transfer::PrefetchedBody body;
-  group::ClientWrite write{.key = key, .body = nullptr, .options = options};
+  group::ClientWrite write{.key = key, .operation = replica::Delete(), .options = options};
   if (current) options.expected->version = current->version;
   GODWIT_CO_TRY(const bool is_versioned,
-                co_await primary.replica->version_keeper().policies().is_versioned(key));
-  if (is_versioned || replica::is_version_key(key)) {
+                co_await primary.replica->history().policies().is_versioned(key));
+  if (is_versioned || catalog::kind_of(key).is_in_history) {
     // An ordinary write would add a version or a delete marker.
-    using replica::HistoryRequest;
-    options.history = HistoryRequest{.action = HistoryRequest::Action::rewrite}.to_text();
+    write.operation = replica::Rewrite();
     if (current) current->object.body.reset();
   } else if (current) {
     const ObjectInfo& info = current->object.info;
     options.metadata = replica::without_stamp(info.metadata);
     options.attributes = info.attributes;
-    const std::string tags = replica::ChangedTags::record_key(key, current->version.time);
-    GODWIT_CO_CHECK(co_await inherit_changes(context, *primary.replica, tags, options.metadata));
+    // The records of changed attributes do not apply to the rewritten object.
+    const auto read = [&](std::string record) {
+      return read_record(context, *primary.replica, std::move(record));
+    };
+    const replica::VersionAttributes changes{read, key, current->version.time};
+    for (const replica::Attribute attribute : {replica::Attribute::tags, replica::Attribute::acl}) {
+      GODWIT_CO_TRY(options.metadata, co_await changes.latest(attribute, options.metadata));
+    }
     GODWIT_CO_TRY(const catalog::KeyState state, co_await primary.replica->catalog().find(key));
     const transfer::Incoming incoming{.body = current->object.body.get(),
                                       .size = info.size,
                                       .s3_etag = true,
                                       .part_sizes = parts_to_keep(info, state.stored)};
     GODWIT_CO_TRY(body, co_await transfer::prefetch_body(incoming));
-    write.body = &body;
+    write.operation = replica::Put{&body};
   }
   if (node_.role.blocks_writes() || primary.replica->is_target()) co_return fail(primary_changed());
   const WriteFence fence(node_, lease_, write, kNoDeadline);

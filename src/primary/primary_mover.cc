@@ -302,7 +302,7 @@ Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
   GODWIT_CO_TRY(const auto unread, co_await unread_by(context, primary, to, now));
   const Context limited = context.with_deadline(lease_.query_deadline());
   for (const auto& [key, changed] : unread) {
-    if (key.starts_with(kOwnKeys)) continue;
+    if (!catalog::kind_of(key).is_user_data) continue;
     GODWIT_CO_TRY(const auto record, co_await primary.record_of(key, replica::Pending::included));
     bool is_safe = co_await has_applied(limited, to, key, record);
     if (is_safe) continue;

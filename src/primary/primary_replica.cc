@@ -96,17 +96,10 @@ Task<void> PrimaryReplica::close() {
   co_return closed ? released : closed;
 }
 
-Task<Receipt> PrimaryReplica::put(const Context& context, const std::string& key,
-                                  const transfer::Incoming& body, const WriteOptions& options) {
-  GODWIT_CO_TRY(transfer::PrefetchedBody begun, co_await transfer::prefetch_body(body));
-  group::ClientWrite put{.key = key, .body = &begun, .options = options};
-  co_return co_await writes_.write(context, put);
-}
-
-Task<Receipt> PrimaryReplica::remove(const Context& context, const std::string& key,
-                                     const WriteOptions& options) {
-  group::ClientWrite removal{.key = key, .body = nullptr, .options = options};
-  co_return co_await writes_.write(context, removal);
+Task<Receipt> PrimaryReplica::apply(const Context& context, const std::string& key,
+                                    replica::Operation operation, const WriteOptions& options) {
+  group::ClientWrite write{.key = key, .operation = std::move(operation), .options = options};
+  co_return co_await writes_.write(context, write);
 }
 
 Result<void> PrimaryReplica::check_writer(std::uint32_t epoch) const {

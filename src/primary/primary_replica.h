@@ -39,11 +39,9 @@ class PrimaryReplica final : public group::GroupInterface {
       std::unique_ptr<group::Group> stores);
   PrimaryReplica(PrimaryReplica&&) = delete;
 
-  [[nodiscard]] Task<Receipt> put(const Context& context, const std::string& key,
-                                  const transfer::Incoming& body,
-                                  const WriteOptions& options) override;
-  [[nodiscard]] Task<Receipt> remove(const Context& context, const std::string& key,
-                                     const WriteOptions& options) override;
+  [[nodiscard]] Task<Receipt> apply(const Context& context, const std::string& key,
+                                    replica::Operation operation,
+                                    const WriteOptions& options) override;
   [[nodiscard]] Task<Receipt> write_at(const Context& context, const std::string& /*store*/,
                                        group::ClientWrite& write) override {
     return writes_.write(context, write);

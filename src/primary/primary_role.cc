@@ -117,7 +117,7 @@ void PrimaryRole::end_reconfiguration() {
 }
 
 PrimaryRole::WriteInFlight::WriteInFlight(PrimaryRole& role, const group::ClientWrite& write)
-    : role_(role), streamed_(write.is_large() ? &write.body->rest : nullptr) {
+    : role_(role), streamed_(write.is_large() ? &write.body()->rest : nullptr) {
   ++role_.writes_;
   if (streamed_ != nullptr) role_.streamed_.push_back(streamed_);
 }

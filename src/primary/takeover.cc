@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 #include <utility>
+#include "replica/upload_state.h"
 
 namespace godwit::primary {
 namespace {
@@ -146,8 +147,11 @@ Task<std::vector<catalog::Version>> Takeover::fetch(const Context& context, cons
   co_return skipped;
 }
 
+/// Fetches the versioning policies for the key of `write`. If the key has versions, also fetches
+/// those that `write` depends on, which for older versions and locks means waiting for all changes.
 Task<void> Takeover::fetch_history(const Context& context, const Member& primary,
-                                   const std::string& key, replica::HistoryRequest request) {
+                                   const group::ClientWrite& write) {
+  const std::string& key = write.key;
   constexpr std::size_t kMaxRememberedPolicies = 10'000;
   const std::uint32_t epoch = role_.epoch();
   const std::vector<std::string> policies = replica::policy_keys_of(key);
@@ -158,31 +162,41 @@ Task<void> Takeover::fetch_history(const Context& context, const Member& primary
     if (epoch == role_.epoch()) fetched_policies_.insert(policy);
   }
   GODWIT_CO_TRY(const bool is_versioned,
-                co_await primary.replica->version_keeper().policies().is_versioned(key));
-  if (!is_versioned && !request.needs_history()) co_return Result<void>();
+                co_await primary.replica->history().policies().is_versioned(key));
+  if (!is_versioned && !needs_history(write.operation)) co_return Result<void>();
   GODWIT_CO_CHECK(co_await fetch(context, primary, key));
   const auto is_awaited = [this](const Source& source) {
     return is_queried(source) && !source.peer->self().is_paused;
   };
-  while (is_versioned && request.needs_history() && std::ranges::any_of(sources(), is_awaited)) {
+  while (is_versioned && needs_history(write.operation) &&
+         std::ranges::any_of(sources(), is_awaited)) {
     GODWIT_CO_CHECK(co_await advanced_.wait(context, world_.mono_now() + kPollInterval));
   }
   co_return Result<void>();
 }
 
-Task<catalog::VersionVector> Takeover::versions_of(const Context& context, const Member& primary,
-                                                   const std::string& key) {
-  catalog::VersionVector versions;
+Task<void> Takeover::prepare_write(const Context& context, const Member& primary,
+                                   group::ClientWrite& write) {
+  const std::string& key = write.key;
+  if (write.upload() != nullptr) {
+    const std::string record = replica::upload_record_key(write.upload()->id);
+    GODWIT_CO_CHECK(co_await fetch(context, primary, record));
+  }
+  GODWIT_CO_CHECK(co_await fetch_history(context, primary, write));
+  if (write.options.expected) {
+    GODWIT_CO_CHECK(co_await fetch(context, primary, key));
+    co_return Result<void>();
+  }
   const std::deque<Source> snapshot = sources();
   for (const Source& source : snapshot) {
     GODWIT_CO_TRY(const auto entry, co_await query(context, primary, source, key));
     if (!entry) continue;
-    versions.join(entry->record.context);
+    write.replaced.join(entry->record.context);
     for (const catalog::Version& version : entry->record.versions) {
       std::ignore = replicas_.clock().observe(version.time, world_.wall_now());
     }
   }
-  co_return versions;
+  co_return Result<void>();
 }
 
 asio::awaitable<void> Takeover::run(Context context) {

@@ -45,14 +45,10 @@ class Takeover {
   [[nodiscard]] Task<std::vector<catalog::Version>> fetch(
       const Context& context, const Member& primary, const std::string& key,
       Bytes max_size = std::numeric_limits<Bytes>::max());
-  /// Fetches the versioning policies for `key`. If the key has versions, also fetches those that
-  /// `request` depends on, which for older versions and locks means waiting for all changes.
-  [[nodiscard]] Task<void> fetch_history(const Context& context, const Member& primary,
-                                         const std::string& key, replica::HistoryRequest request);
-  /// Returns the versions of `key` in the other stores, for the next write to replace.
-  [[nodiscard]] Task<catalog::VersionVector> versions_of(const Context& context,
-                                                         const Member& primary,
-                                                         const std::string& key);
+  /// Fetches the keys that `write` depends on, and makes `write` replace the versions of its key
+  /// that only other stores hold. Call before the key is locked.
+  [[nodiscard]] Task<void> prepare_write(const Context& context, const Member& primary,
+                                         group::ClientWrite& write);
 
  private:
   /// Another store, whose change feed the primary must apply up to the position `end`.
@@ -67,6 +63,8 @@ class Takeover {
   };
   [[nodiscard]] std::deque<Source>& sources();
   void add_source(replica::Peer* peer);
+  [[nodiscard]] Task<void> fetch_history(const Context& context, const Member& primary,
+                                         const group::ClientWrite& write);
   [[nodiscard]] Task<void> reconcile_if_renewed(const Context& context, const Member& primary,
                                                 const Source& source, const std::string& key) const;
   [[nodiscard]] bool is_removed(const Source& source) const;

@@ -12,7 +12,7 @@ namespace {
 Duration time_to_start(const group::ClientWrite& write, int retries) {
   constexpr Duration kBaseTime = std::chrono::seconds(3);
   constexpr Bytes kSlowestRate = 128 * kKiB;  // bytes per second
-  Bytes buffered = write.body == nullptr ? 0 : write.body->begun.size();
+  Bytes buffered = write.body() == nullptr ? 0 : write.body()->begun.size();
   if (write.is_large()) buffered = transfer::kMaxBufferedBody;
   return (kBaseTime + std::chrono::seconds(buffered / kSlowestRate)) * (1 + retries);
 }

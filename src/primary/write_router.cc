@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "primary/write_fence.h"
-#include "replica/upload_state.h"
 
 namespace godwit::primary {
 namespace {
@@ -113,20 +112,8 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
   const CommitGate::Observation observed{.epoch = role_.epoch()};
   const Mode mode = write.options.mode.value_or(node_.group.options().mode);
   GODWIT_CO_CHECK(co_await gate_.admit_write(context, primary, mode));
-  if (!takeover_.is_done() && write.upload() != nullptr) {
-    const std::string record = replica::upload_record_key(write.upload()->id);
-    GODWIT_CO_CHECK(co_await takeover_.fetch(context, primary, record));
-  }
-  if (!takeover_.is_done()) {
-    const auto request = replica::HistoryRequest::parse(write.options.history);
-    GODWIT_CO_CHECK(co_await takeover_.fetch_history(context, primary, write.key, request));
-  }
-  if (!takeover_.is_done() && write.options.expected) {
-    GODWIT_CO_CHECK(co_await takeover_.fetch(context, primary, write.key));
-  } else if (!takeover_.is_done()) {
-    GODWIT_CO_TRY(const auto versions, co_await takeover_.versions_of(context, primary, write.key));
-    write.replaced.join(versions);
-  }
+  if (!takeover_.is_done())
+    GODWIT_CO_CHECK(co_await takeover_.prepare_write(context, primary, write));
   const std::vector<Member*> order{&primary};
   const bool is_watched = !write.is_large();
   if (is_watched) node_.detector.client_writes().begin();
@@ -134,7 +121,7 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
   if (is_watched) node_.detector.client_writes().end(written);
   node_.detector.record_write(primary, written);
   // A store that refuses parts may still have room for other writes.
-  if (write.body != nullptr && !write.key.starts_with(kPartKeys))
+  if (write.body() != nullptr && !catalog::kind_of(write.key).has_draft)
     monitor_.record_put(primary, written);
   // A failed condition reveals the key's state, like a read.
   if (!written && write.options.expected && written.error().code() == Code::precondition_failed) {

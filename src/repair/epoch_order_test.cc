@@ -1,4 +1,3 @@
-#include "repair/versions.h"
 #include "support/primary_fixture.h"
 
 // A write or delete of a later epoch hides every write of an earlier epoch on its key.
@@ -39,7 +38,7 @@ class EpochOrder : public group::PrimaryReplicaTest {
   /// Restores `k` to the time `at`, and returns its body.
   std::string restored(WallTime at) {
     const RestoreOptions options{.key = "k", .at = at};
-    const auto report = run(restore(context_, *group_, stores(), options));
+    const auto report = run(objects::restore(context_, *group_, stores(), options));
     return report ? get("k") : report.error().message();
   }
 };
@@ -120,13 +119,13 @@ TEST_F(EpochOrder, a_write_is_not_stored_once_its_epoch_has_ended) {
   open();
   ASSERT_TRUE(put("k", "1"));
   const std::string key = "k";
-  const std::optional<Expected> unconditional;
-  const catalog::VersionVector none;
+
   const replica::WriteGuard ended = [](replica::WriteStage stage) -> Result<void> {
     if (stage == replica::WriteStage::locked) return {};
     return fail(Code::unavailable, "over");
   };
-  const auto removed = run(replica_of("sgp1").remove(context_, key, unconditional, none, ended));
+  const auto removed =
+      run(replica_of("sgp1").apply(context_, {key, replica::Delete(), {}, {}, ended}, {}));
   ASSERT_FALSE(removed);
   EXPECT_EQ(removed.error().outcome(), Outcome::not_applied);
   EXPECT_EQ(get("k"), "1");
@@ -144,7 +143,7 @@ TEST_F(EpochOrder, a_hidden_write_is_not_in_the_history_and_is_never_restored) {
   ASSERT_TRUE(put("k", "a mistake"));
   rejoin();
   const std::string key = "k";
-  EXPECT_EQ(run(versions_of(context_, stores(), key))->size(), 2U);
+  EXPECT_EQ(run(group_->local_view().versions_of(context_, key))->size(), 2U);
   EXPECT_EQ(restored(after_failover), "first");
 }
 

@@ -7,7 +7,7 @@
 
 #include "group/ping.h"
 #include "replica/archive.h"
-#include "replica/changed_tags.h"
+#include "replica/version_attributes.h"
 #include "store/objects.h"
 
 namespace godwit::repair {
@@ -144,18 +144,33 @@ Task<void> retry_dead_letter(const Context& context, const ReplicaSet& replicas,
   co_return not_listed(id_of(ReviewKind::dead_letter, member.name() + "/" + key));
 }
 
+Task<std::optional<std::string>> local_record(const Context& context, group::GroupInterface& group,
+                                              std::string key) {
+  GODWIT_CO_TRY(auto records, co_await group.local_view().records(context, key));
+  if (records.empty() || records.front().key != key) co_return std::nullopt;
+  co_return std::move(records.front().value);
+}
+
 /// Writes the archive entry `name` of `keeper` as the newest version of its key, and deletes the
 /// entry. The replaced object is archived in turn. Errors: not_found; the errors of a put.
 Task<void> restore_conflict(const Context& context, group::GroupInterface& group,
                             const Member& keeper, const std::string& name) {
   Store& archive = keeper.replica->store();
-  GODWIT_CO_TRY(const GetResult entry, co_await replica::open_archived(context, archive, name));
+  GODWIT_CO_TRY(const replica::ReadResult archived,
+                co_await replica::open_archived(context, archive, name));
+  const GetResult& entry = archived.object;
   const transfer::Incoming incoming{.body = entry.body.get(), .size = entry.info.size};
   GODWIT_CO_TRY(transfer::PrefetchedBody body, co_await transfer::prefetch_body(incoming));
-  WriteOptions options{.metadata = entry.info.metadata};
-  options.metadata.user.erase(replica::kAclMetadata);  // may have been revoked since
-  group::ClientWrite write{
-      .key = entry.info.key, .body = &body, .options = options, .keeps_replaced = true};
+  const auto read = [&](std::string record) {
+    return local_record(context, group, std::move(record));
+  };
+  const replica::VersionAttributes attributes{read, entry.info.key, archived.version.time};
+  WriteOptions options;
+  GODWIT_CO_TRY(options.metadata, co_await attributes.for_copy(entry.info.metadata));
+  group::ClientWrite write{.key = entry.info.key,
+                           .operation = replica::Put{&body},
+                           .options = options,
+                           .keeps_replaced = true};
   GODWIT_CO_CHECK(check_user_key(write.key));
   GODWIT_CO_CHECK(co_await group.write_at(context, keeper.name(), write));
   co_return co_await replica::drop_archived(context, archive, name);

@@ -5,8 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "repair/verify.h"
-
 namespace godwit::repair {
 namespace {
 

@@ -6,6 +6,7 @@
 #include <array>
 #include <utility>
 
+#include <ranges>
 #include "transfer/checkpoint.h"
 #include "transfer/comparison.h"
 #include "transfer/content_check.h"
@@ -65,10 +66,12 @@ class VerifyRun final : public transfer::Observer {
   Task<void> wait_for_capacity() override;
 
  private:
-  [[nodiscard]] Task<transfer::VerifySummary> compare_stores();
+  [[nodiscard]] Task<void> compare_kind(const catalog::KeyKind& kind);
+  [[nodiscard]] Task<transfer::VerifySummary> compare_stores(const catalog::KeyKind& kind);
   [[nodiscard]] asio::awaitable<void> report_progress(Context until);
   [[nodiscard]] WorkProgress progress() const;
   [[nodiscard]] asio::awaitable<void> examine(Difference& diff);
+  [[nodiscard]] bool will_be_removed(const Difference& diff) const;
   [[nodiscard]] Task<void> recheck_key(Difference& diff);
   [[nodiscard]] asio::awaitable<void> compare(Difference& diff,
                                               const catalog::FeedEntry& source_entry,
@@ -100,16 +103,13 @@ Task<RepairReport> VerifyRun::run() {
   found.target = target_.name();
   remaining_.by = repair_ == nullptr ? ComparedBy::verify : ComparedBy::repair;
   remaining_.prefix = options_.prefix;
-  GODWIT_CO_TRY(const transfer::VerifySummary compared, co_await compare_stores());
-  const Result<void> examined = co_await wait_for_capacity();
-  found.total = remaining_.compared = compared.total;
-  found.primary_count = compared.total - compared.extra;
-  found.target_count = compared.total - compared.missing;
-  found.same += compared.same;
-  found.unproven = compared.unproven;
-  found.bytes_read += compared.bytes_read;
-  found.error = compared.listing_error ? compared.listing_error : compared.interrupted;
-  if (!found.error && !examined) found.error = examined.error();
+  for (const catalog::KeyKind& kind : catalog::kKeyKinds | std::views::reverse) {
+    // A prefix of user keys also selects their older versions, but no system records.
+    const bool is_selected = options_.prefix.empty() || kind.is_user_data || kind.is_in_history;
+    if (kind.is_scrubbed && is_selected && !found.error)
+      GODWIT_CO_CHECK(co_await compare_kind(kind));
+  }
+
   const Result<void> removed = co_await remove_extras();
   if (!removed) report_.error = removed.error();
   (void)co_await extras_.remove();
@@ -121,14 +121,37 @@ Task<RepairReport> VerifyRun::run() {
   co_return std::move(report_);
 }
 
-Task<transfer::VerifySummary> VerifyRun::compare_stores() {
-  transfer::VerifyOptions settings{.level = options_.level, .prefix = options_.prefix};
-  GODWIT_CO_TRY(transfer::Glob internal, transfer::Glob::parse(fmt::format("/{}**", kOwnKeys)));
-  settings.filter.rules.push_back(
-      {.action = transfer::FilterAction::exclude, .glob = std::move(internal)});
+/// Compares the keys of one kind, and adds the result to the report.
+Task<void> VerifyRun::compare_kind(const catalog::KeyKind& kind) {
+  GODWIT_CO_TRY(const transfer::VerifySummary compared, co_await compare_stores(kind));
+  const Result<void> examined = co_await wait_for_capacity();
+  VerifyReport& found = report_.found;
+  if (kind.is_user_data) {
+    remaining_.compared = compared.total;
+    found.primary_count = compared.total - compared.extra;
+    found.target_count = compared.total - compared.missing;
+  }
+  found.total += compared.total;
+  found.same += compared.same;
+  found.unproven += compared.unproven;
+  found.bytes_read += compared.bytes_read;
+  found.error = compared.listing_error ? compared.listing_error : compared.interrupted;
+  if (!found.error && !examined) found.error = examined.error();
+  co_return Result<void>();
+}
+
+Task<transfer::VerifySummary> VerifyRun::compare_stores(const catalog::KeyKind& kind) {
+  transfer::VerifyOptions settings{.level = options_.level,
+                                   .prefix = std::string(kind.prefix) + options_.prefix};
+  if (kind.is_user_data) {
+    GODWIT_CO_TRY(transfer::Glob internal, transfer::Glob::parse(fmt::format("/{}**", kOwnKeys)));
+    settings.filter.rules.push_back(
+        {.action = transfer::FilterAction::exclude, .glob = std::move(internal)});
+  }
   CancelSource listed;
   TaskGroup reports(context_.world().executor());
-  if (options_.progress) reports.spawn(report_progress(context_.with_cancel(listed.token())));
+  if (options_.progress && kind.is_user_data)
+    reports.spawn(report_progress(context_.with_cancel(listed.token())));
   Store& target = target_.replica->store();
   auto compared = co_await transfer::verify(context_, source_.store(), target, settings, *this);
   live_ = nullptr;
@@ -180,13 +203,19 @@ Task<void> VerifyRun::wait_for_capacity() {
 asio::awaitable<void> VerifyRun::examine(Difference& diff) {
   const Result<void> checked = co_await recheck_key(diff);
   if (!checked) diff = {.key = diff.key, .kind = FindingKind::unreadable, .error = checked.error()};
-  const bool will_be_removed =
-      diff.kind == FindingKind::extra && repair_ != nullptr && repair_->extra == Extra::remove;
-  if (repair_ == nullptr || !diff.kind || diff.is_unmanaged || will_be_removed) co_return;
+
+  if (repair_ == nullptr || !diff.kind || diff.is_unmanaged || will_be_removed(diff)) co_return;
   const Result<void> repaired = co_await repair_key(diff);
   Difference after{.key = diff.key};
   const Result<void> rechecked = co_await recheck_key(after);
   diff.is_repaired = repaired && rechecked && !after.kind;
+}
+
+/// Returns true for an extra object that this run deletes. The loss of an older version or of a
+/// record at the primary is always damage, and is repaired instead.
+bool VerifyRun::will_be_removed(const Difference& diff) const {
+  return diff.kind == FindingKind::extra && repair_ != nullptr && repair_->extra == Extra::remove &&
+         (diff.is_unmanaged || catalog::kind_of(diff.key).is_user_data);
 }
 
 /// Compares one key again. A difference counts only if both catalogs agree on the key's versions
@@ -257,6 +286,13 @@ asio::awaitable<void> VerifyRun::compare(Difference& diff, const catalog::FeedEn
 /// Repairs one key, using the catalogs to decide which store is wrong where possible.
 Task<void> VerifyRun::repair_key(const Difference& diff) {
   GODWIT_CO_CHECK(co_await source_.state_of(context_, diff.key));
+  if (catalog::kind_of(diff.key).has_value_in_catalog) {
+    // `state_of` checks every other kind of key at the source's store.
+    const auto source = stores_.replicas().find(source_.name());
+    if (source)
+      GODWIT_CO_CHECK(co_await (*source)->replica->reconciler().reconcile(context_, diff.key));
+    if (!source) source_.recheck(diff.key);
+  }
   GODWIT_CO_CHECK(co_await follower_.replicate_key(context_, diff.key));
   if (diff.is_silent) co_return co_await replace_damaged(diff);
   GODWIT_CO_CHECK(co_await target_.replica->reconciler().reconcile(context_, diff.key));
@@ -264,9 +300,22 @@ Task<void> VerifyRun::repair_key(const Difference& diff) {
   co_return Result<void>();
 }
 
-/// Replaces the target's copy, or the source's copy if a third store agrees with the target.
+/// Replaces the copy that contradicts its checksum. Without checksums, replaces the target's copy,
+/// or the source's copy if a third store agrees with the target.
 Task<void> VerifyRun::replace_damaged(const Difference& diff) {
   replica::Replica& target = *target_.replica;
+  using replica::Integrity;
+  replica::Scrubber& at_target = target.scrubber();
+  GODWIT_CO_TRY(const Integrity integrity, co_await at_target.check(context_, diff.key));
+  if (integrity == Integrity::damaged) co_return co_await at_target.repair(context_, diff.key);
+  if (const auto source = stores_.replicas().find(source_.name())) {
+    replica::Scrubber& at_source = (*source)->replica->scrubber();
+    GODWIT_CO_TRY(const Integrity other, co_await at_source.check(context_, diff.key));
+    if (other == Integrity::damaged) co_return co_await at_source.repair(context_, diff.key);
+  } else if (integrity == Integrity::intact && diff.kind != FindingKind::metadata_only) {
+    co_return fail(Code::corrupted,
+                   "the damaged copy is on another node, and awaits a scrub there");
+  }
   const std::vector<replica::Peer*> peers = stores_.replicas().peers();
   for (replica::Peer* const third : peers) {
     if (third == &source_ || third == &target || diff.kind != FindingKind::different) continue;
@@ -293,12 +342,13 @@ Task<void> VerifyRun::count(Difference diff) {
   const bool is_extra = kind == FindingKind::extra;
   if (repair_ != nullptr) {
     ++(diff.is_repaired ? report_.repaired : is_extra ? report_.unchanged : report_.failed);
-    if (is_extra && repair_->extra == Extra::remove) extras_.add(diff.key);
+    if (will_be_removed(diff)) extras_.add(diff.key);
     GODWIT_CO_CHECK(co_await extras_.spill());
   }
   // An object deleted externally at the primary may be kept at the target by design.
-  const bool is_intended =
-      is_extra && !diff.is_unmanaged && stores_.options().detection.others_write;
+  const bool is_intended = is_extra && !diff.is_unmanaged &&
+                           catalog::kind_of(diff.key).is_user_data &&
+                           stores_.options().detection.others_write;
   if (!diff.is_repaired && !is_intended)
     ++(diff.is_unmanaged ? remaining_.extra : remaining_.differ);
   if (!diff.is_repaired && diff.is_silent) remaining_.level = options_.level;
@@ -365,18 +415,6 @@ Task<ReplicaSet::Pair> pair_to_compare(const Context& context, Group& stores,
 
 }  // namespace
 
-Result<void> check_accepts_copies(const Member& target) {
-  const std::string name = fmt::format("'{}'", target.name());
-  if (target.is_removed) return fail(Code::not_found, name + " is no longer a target");
-  if (target.is_paused()) {
-    return fail(
-        Error(Code::precondition_failed, name + " is paused").with_hint("resume the target first"));
-  }
-  if (target.health.health() != Health::unhealthy) return {};
-  return fail(Code::unavailable,
-              fmt::format("{} is unreachable: {}", name, target.health.last_error()));
-}
-
 Task<RepairReport> verify(const Context& context, Group& stores, std::string target,
                           VerifyOptions options, const FindingSink& sink) {
   GODWIT_CO_TRY(const auto pair, co_await pair_to_compare(context, stores, target));
@@ -393,14 +431,7 @@ Task<RepairReport> repair(const Context& context, Group& stores, std::string tar
         Error(Code::unsupported, "extra objects cannot be identified in a group without a primary")
             .with_hint("repair without --delete; `godwit review` lists held removals"));
   }
-  if (options.prefix.empty() && pair.target.replica->trust().is_open()) {
-    stores.replicas().failures().report(
-        {"repair the system records", target},
-        co_await pair.target.replica->scanner().scan_system_records(context));
-  }
-  if (pair.target.replica->trust().is_open()) {
-    GODWIT_CO_CHECK(co_await pair.target.replica->scanner().scan_history(context, options.prefix));
-  }
+
   const VerifyOptions settings{
       .level = options.level, .prefix = options.prefix, .progress = options.progress};
   VerifyRun run(context, stores, pair, settings, &options, sink);

@@ -22,8 +22,4 @@ using FindingSink = std::function<Task<void>(Finding)>;
                                         std::string target, RepairOptions options,
                                         const FindingSink& sink);
 
-/// Checks that objects can be copied to `target` now. Errors: not_found if the target was removed;
-/// precondition_failed if it is paused; unavailable if it is unreachable.
-[[nodiscard]] Result<void> check_accepts_copies(const group::Member& target);
-
 }  // namespace godwit::repair

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "replica/upload_state.h"
+#include "replica/version_attributes.h"
 
 namespace godwit::replica {
 namespace {
@@ -14,7 +15,7 @@ Task<bool> replaces_locked_null(ReplicaCore& core, const std::string& key,
                                 const catalog::Version& before, const catalog::Version& after) {
   if (core.policies.is_empty() || before.time == after.time) co_return false;
   if (!before.label().empty() || !after.label().empty()) co_return false;
-  const std::string record_key = lock_key(key, before.time);
+  const std::string record_key = attribute_key(Attribute::lock, key, before.time);
   GODWIT_CO_TRY(const catalog::Entry lock, co_await core.catalog.find_latest(record_key));
   co_return !lock.record.versions.empty();
 }
@@ -156,10 +157,7 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const Record& offer
   auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<Effect> {
     GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
     Effect effect = effect_of(offer, old, tables.self().clock);
-    // A retained version that loses to a delete has expired, so it needs no archive entry.
-    if (is_version_key(key) && !effect.after) effect.loser.reset();
-    if (key.starts_with(kPartKeys)) effect.loser.reset();  // a part can only lose to its deletion
-    if (is_system_key(key)) effect.loser.reset();          // the row keeps the value
+    if (!kind_of(key).archives(/*is_deleted=*/!effect.after)) effect.loser.reset();
     if (effect.loser && effect.loser != archived) {
       effect.is_peer_loser = std::ranges::count(peers, effect.loser->dot.replica) > 0;
     } else if (effect.before == effect.after) {
@@ -184,7 +182,7 @@ Task<bool> Applier::adopt_if_equal(const Context& context, const Effect& effect,
   // The exception is another program's object, which Importer records in epoch 0.
   const bool is_foreign =
       effect.before->epoch == 0 && effect.before->label().empty() && !effect.after->label().empty();
-  if (!is_version_key(offer.key) || is_foreign) {
+  if (!kind_of(offer.key).is_in_history || is_foreign) {
     if (offer.stored.etag.empty() || offer.stored.size != effect.stored.size) co_return false;
     GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, offer.key));
     if (!object || object->etag != effect.stored.etag) co_return false;
@@ -203,8 +201,9 @@ Task<bool> Applier::adopt_if_equal(const Context& context, const Effect& effect,
 /// Applies `effect` to the store. REQUIRES: `begin_apply` has logged the write in the catalog.
 Task<StoredObject> Applier::update_store(const Context& context, const Held& held,
                                          const Effect& effect, Peer& peer, const FeedEntry& offer) {
+  const catalog::KeyKind& kind = kind_of(offer.key);
   const bool has_object = effect.before && !effect.stored.is_removed();
-  if (has_object && !offer.key.starts_with(kOwnKeys)) {
+  if (has_object && kind.is_user_data) {
     auto kept = co_await save_replaced(context, held, effect, peer, offer);
     if (!kept) co_return intents_.end_unsent(held, std::move(kept).error());
   }
@@ -212,12 +211,12 @@ Task<StoredObject> Applier::update_store(const Context& context, const Held& hel
   Fetcher::Source source = is_offered ? Fetcher::Source::of(peer, offer) : kAnySource;
   const auto replaced = unchanged(has_object ? std::optional(effect.stored.etag) : std::nullopt);
   Result<Fetcher::Assembly> assembly;
-  if (effect.after && !source.part_sizes.empty() && !offer.key.starts_with(kOwnKeys)) {
+  if (effect.after && !source.part_sizes.empty() && kind.is_user_data) {
     assembly = co_await gather_parts(context, peer, offer.key, effect.after->dot);
     if (assembly) source.assembly = &*assembly;  // otherwise, the object is copied as usual
   }
   auto stored = co_await installer_.install(context, held, effect.after, replaced, source);
-  if (stored && offer.key.starts_with(kPartKeys)) {
+  if (stored && kind.has_draft) {
     co_await fetcher_.assembler().update_draft(context, held);
   }
   co_return stored;
@@ -290,8 +289,8 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
   const bool is_external = is_versioned && effect.after && !has_successor_label;
   if (!was_unseen && !is_external) co_return Result<void>();
   const HybridTime replaced{offer.position};
-  auto kept =
-      co_await version_keeper_.add_to_history(context, held, version, effect.stored.etag, replaced);
+  auto kept = co_await history_.keep(context, held, version, effect.stored.etag, replaced,
+                                     Audience::tenants);
   co_return is_not_found(kept) ? Result<void>() : kept;
 }
 
@@ -323,8 +322,9 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
       co_return Result<void>();
     }
   }
-  if (version_keeper_.has_expired(replaced)) co_return Result<void>();
-  auto kept = co_await version_keeper_.retain(context, held, version, effect.stored.etag, replaced);
+  if (history_.has_expired(replaced)) co_return Result<void>();
+  auto kept = co_await history_.keep(context, held, version, effect.stored.etag, replaced,
+                                     Audience::operators);
   // If the old version is gone or the store rejects its copy, skip the copy: no retry can succeed.
   const bool is_impossible =
       !kept && (is_not_found(kept) || is_rejection(core_.store, kept.error()));

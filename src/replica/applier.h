@@ -1,7 +1,7 @@
 #pragma once
 
+#include "replica/history.h"
 #include "replica/reconciler.h"
-#include "replica/version_keeper.h"
 
 namespace godwit::replica {
 
@@ -9,14 +9,14 @@ namespace godwit::replica {
 class Applier {
  public:
   Applier(ReplicaCore& core, StoreTrust& trust, IntentLog& intents, Fetcher& fetcher,
-          Installer& installer, Reconciler& reconciler, VersionKeeper& version_keeper)
+          Installer& installer, Reconciler& reconciler, History& history)
       : core_(core),
         trust_(trust),
         intents_(intents),
         fetcher_(fetcher),
         installer_(installer),
         reconciler_(reconciler),
-        version_keeper_(version_keeper) {}
+        history_(history) {}
 
   /// Records the peer's changes that affect only the catalog, and returns the rest, for `apply`.
   /// REQUIRES: each `record.context` covers all write IDs that the peer has seen (catalog::seen).
@@ -79,7 +79,7 @@ class Applier {
   Fetcher& fetcher_;
   Installer& installer_;
   Reconciler& reconciler_;
-  VersionKeeper& version_keeper_;
+  History& history_;
 };
 
 }  // namespace godwit::replica

@@ -102,14 +102,14 @@ Task<std::vector<std::string>> archived_names(const Context& context, Store& sto
   co_return names;
 }
 
-Task<GetResult> open_archived(const Context& context, Store& store, const std::string& name) {
+Task<ReadResult> open_archived(const Context& context, Store& store, const std::string& name) {
   GODWIT_CO_TRY(const ObjectInfo object, co_await find_entry(context, store, name));
   const GetOptions whole;
   GODWIT_CO_TRY(GetResult got, co_await store.get(context, object.key, whole));
   got.info.key = original_key(object, kFolder);
   got.info.metadata = without_stamp(std::move(got.info.metadata));
   got.info.metadata.user.erase(kKeyMetadata);
-  co_return got;
+  co_return ReadResult{std::move(got), describe(object).version};
 }
 
 Task<void> drop_archived(const Context& context, Store& store, const std::string& name) {

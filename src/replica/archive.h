@@ -44,8 +44,8 @@ void prepare_archive_copy(const std::string& key, PutOptions& copy);
 [[nodiscard]] Task<std::vector<std::string>> archived_names(const Context& context, Store& store);
 /// Opens the entry `name` for reading. The result has the object's original key, and the metadata
 /// that the user wrote. Errors: not_found.
-[[nodiscard]] Task<GetResult> open_archived(const Context& context, Store& store,
-                                            const std::string& name);
+[[nodiscard]] Task<ReadResult> open_archived(const Context& context, Store& store,
+                                             const std::string& name);
 /// Deletes the entry `name` permanently. Errors: not_found.
 [[nodiscard]] Task<void> drop_archived(const Context& context, Store& store,
                                        const std::string& name);

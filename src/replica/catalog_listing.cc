@@ -10,7 +10,7 @@
 namespace godwit::replica {
 namespace {
 
-static_assert(catalog::kInternalKeys == kOwnKeys);
+static_assert(catalog::kInternalKeys == kOwnKeys && kind_of(kPartKeys).has_draft);
 
 /// Maximum number of rows per walk, so that a long run of tombstones cannot occupy a thread.
 constexpr std::size_t kMaxRowsPerWalk = 10'000;
@@ -28,8 +28,7 @@ struct PageBuilder {
   std::vector<ListEntry> page = {};
 
   kv::WalkStep add(std::string_view key, catalog::Entry& entry) {
-    if (key.starts_with(kOwnKeys) && !is_system_or_part_key(range.prefix))
-      return skip_prefix(kOwnKeys);
+    if (!catalog::is_listed(key, range.prefix)) return skip_prefix(kOwnKeys);
     const std::string_view folder = common_prefix(range, key);
     const std::string_view name = folder.empty() ? key : folder;
     if (!range.end_before.empty() && name >= range.end_before) return {.stops = true};

@@ -75,7 +75,7 @@ class CheckedListing final : public Listing {
 
   /// Returns true if `key` belongs in the page that ends with `last` ("": the end of the range).
   [[nodiscard]] bool is_in_page(const std::string& key, const std::string& last) const {
-    if (key.starts_with(kOwnKeys) && !is_system_or_part_key(range_.prefix)) return false;
+    if (!catalog::is_listed(key, range_.prefix)) return false;
     const std::string name = entry_name(key);
     return key.starts_with(range_.prefix) && name > range_.start_after &&
            (last.empty() || name <= last) &&

@@ -17,7 +17,7 @@ bool is_same(const ListEntry& listed, const catalog::CatalogRow& row) {
 
 Task<void> Differences::fill(const Context& context) {
   const auto is_excluded = [this](const auto& item) {
-    return !options_.prefix.starts_with(kOwnKeys) && item.key.starts_with(kOwnKeys);
+    return &catalog::kind_of(item.key) != &catalog::kind_of(options_.prefix);
   };
   while (listed_.empty() && !is_all_listed_) {
     GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing_->next(context));

@@ -24,7 +24,7 @@ struct Mismatch {
 class Differences {
  public:
   struct Options {
-    std::string prefix;  ///< keys under ".godwit/" are compared only if the prefix is under it too
+    std::string prefix;  ///< only keys of the same catalog::KeyKind are compared
     std::string start_after = {};
     /// Also report external deletes that the catalog has recorded (StoredObject::is_removed).
     bool wants_removed = false;

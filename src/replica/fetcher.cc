@@ -37,8 +37,8 @@ bool may_be_source_change(const Error& error) {
 
 /// Returns true if `request` writes an older version, or makes an older version current again.
 bool is_history_copy(const Fetcher::CopyRequest& request) {
-  return is_version_key(request.target_key) ||
-         (is_version_key(request.key) && !request.target_key.starts_with(kOwnKeys));
+  return kind_of(request.target_key).is_in_history ||
+         (kind_of(request.key).is_in_history && kind_of(request.target_key).is_user_data);
 }
 
 /// Checks a precondition with a HEAD, for stores without conditional writes.
@@ -165,7 +165,7 @@ Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyReques
 
 Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyRequest& request,
                                            const Source& first) {
-  if (is_system_key(request.key) && request.version.content) {
+  if (kind_of(request.key).has_value_in_catalog && request.version.content) {
     const PushedObject record = record_object(core_.options, request);
     auto stored = co_await put_pushed(context, core_.store, request, record);
     if (!is_not_found(stored)) co_return stored;

@@ -1,338 +1,183 @@
 #include "replica/history.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
 namespace godwit::replica {
 namespace {
 
-using Action = HistoryRequest::Action;
-
-/// A version ID ends in 12 hexadecimal digits, which are normally the ID of the replica.
-constexpr std::uint64_t kVersionSuffixMask = 0xffff'ffff'ffff;
-
-/// Converts the error of a step that follows a visible change.
-Result<void> after_change(Result<void> step) {
-  if (step) return step;
-  return fail(std::move(step).error().with(Outcome::applied));
-}
-
-Task<catalog::StoredObject> put_value(const Context& context, const ReplicaCore& core,
-                                      const std::string& key, const std::string& value,
-                                      Stamp stamp) {
-  PutOptions options;
-  put_stamp(options.metadata, core.options.owner_of(key), stamp);
-  ViewBody body(as_bytes(value));
-  const Upload upload{.body = &body, .size = value.size()};
-  GODWIT_CO_TRY(PutResult put, co_await core.store.put(context, key, upload, options));
-  co_return catalog::StoredObject{value.size(), std::move(put.etag)};
+/// Returns true if `entry` holds a version without a label that was replaced at `time` or earlier.
+bool was_replaced_by(const catalog::Entry& entry, WallTime time) {
+  if (labelled(entry.record) != nullptr) return false;
+  const auto* const last = chosen(ConflictPolicy::last_write_wins, entry.record.versions);
+  return last != nullptr && last->time.wall() <= time;
 }
 
 }  // namespace
 
-/// Reads the bucket's policy, and if the write involves versions, the key's current version.
-Task<void> History::load() {
-  if (replica_.trust.is_renewed() && !replica_.trust.is_known()) {
-    // The catalog was lost, and the scan may not have reached the policies.
-    const std::vector<std::string> names = policy_keys_of(key_);
-    for (const std::string& name : names) {
-      GODWIT_CO_CHECK(co_await replica_.reconciler.reconcile(context_, name));
-    }
-  }
-  GODWIT_CO_TRY(const auto policy, co_await core_.policies.find(key_));
-  policy_ = policy.value_or(VersioningPolicy());
-  if ((request_.retention || request_.legal_hold) && !policy_.has_lock) {
-    co_return fail(Code::invalid_argument, "object lock is not enabled for the bucket");
-  }
-  if (!policy && request_ == HistoryRequest()) co_return Result<void>();
-  if (policy && request_.needs_history()) {
-    GODWIT_CO_CHECK(co_await replica_.trust.until_known(context_));
-  }
-  auto resolved = co_await resolve_in_doubt();
-  if (!resolved) co_return fail(std::move(resolved).error().with(Outcome::not_applied));
-  GODWIT_CO_TRY(catalog::Entry entry, co_await core_.catalog.find_latest(context_, key_));
-  if (entry.stored.gap == catalog::Gap::none) current_ = core_.winner(entry.record.versions);
-  current_etag_ = std::move(entry.stored.etag);
-  // A put that raced with the deletion of its bucket keeps its protection.
-  if (policy_.state == Versioning::off && current_ && !current_->label().empty()) {
-    policy_.state = Versioning::enabled;
-  }
-  co_return Result<void>();
+std::optional<ObjectVersion> older_version(const catalog::CatalogRow& row) {
+  auto name = parse_version_key(row.key);
+  // Several stores may have kept the version. The first to do so knows best when it was replaced.
+  const auto* const kept = chosen(ConflictPolicy::first_write_wins, row.entry.record.versions);
+  if (!name || kept == nullptr || Label::of(*kept).is_marker) return std::nullopt;
+  return ObjectVersion{.key = std::move(name->key),
+                       .id = std::move(name->id),
+                       .size = row.entry.stored.size,
+                       .written = name->written.wall(),
+                       .replaced = kept->time.wall()};
 }
 
-/// Makes the catalog agree with the store on the key, and ends in-doubt writes of its versions.
-Task<void> History::resolve_in_doubt() {
-  if (!core_.keeps_versions_of(key_)) {  // otherwise, the Writer has done this
-    GODWIT_CO_CHECK(co_await replica_.intents.until_resolved(context_, held_));
-    GODWIT_CO_CHECK(co_await replica_.reconciler.reconcile(context_, held_));
-  }
-  const std::set<std::string> in_doubt = replica_.intents.in_doubt_keys();
-  for (const std::string& key : in_doubt) {
-    const auto name = parse_version_key(key);
-    if (!name || name->key != key_) continue;
-    GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context_, key));
-    GODWIT_CO_CHECK(co_await replica_.intents.until_resolved(context_, held));
-  }
-  co_return Result<void>();
-}
-
-/// Returns the newest marker or noncurrent version that passes `filter`, which may be null.
-Task<std::optional<Label>> History::newest_older(Filter filter) const {
-  std::optional<Label> found;
-  const catalog::Catalog::EntryVisitor visit = [&](std::string_view, catalog::Entry& entry) {
-    Label label = Label::of(*labelled(entry.record));
-    if (!is_current(label) && (!filter || filter(label))) found = std::move(label);
-    return kv::WalkStep{.stops = found.has_value()};
-  };
-  const std::string prefix = catalog::history_name(key_, "");
-  GODWIT_CO_CHECK(co_await core_.catalog.walk_history(prefix, prefix, visit));
-  co_return found;
-}
-
-/// Returns the version that the request names, by default the current version.
-Task<std::optional<Label>> History::find_requested() const {
-  const std::string& id = request_.version;
-  if (current_ && (id.empty() || Label::of(*current_).is_named(id))) co_return Label::of(*current_);
-  if (id == kNullVersion) co_return co_await newest_older(&Label::is_null);
-  if (!is_version_id(id)) co_return std::nullopt;
-  const std::string older = version_key(key_, id);
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(older));
-  const catalog::Version* const version = labelled(state.record);
-  if (version == nullptr) co_return std::nullopt;
-  co_return Label::of(*version);
-}
-
-/// Returns the lock of `version` if that lock has changed since the version was written.
-Task<std::optional<ObjectLock>> History::find_lock_record(const Label& version) {
-  const std::string key = lock_key(key_, version.written());
-  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context_, key));
-  GODWIT_CO_CHECK(co_await replica_.intents.until_resolved(context_, held));
-  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context_, key));
-  const auto record = core_.winner(entry.record.versions);
-  if (!record || !record->content) co_return std::nullopt;
-  // A change that failed must not release the version now and be lost in a failover later.
-  auto committed = co_await commit(key);
-  if (!committed) co_return fail(std::move(committed).error().with(Outcome::not_applied));
-  co_return ObjectLock::parse(record->content->value);
-}
-
-/// Saves the current version, and returns the label of its successor, dated `time` or later.
-Task<Label> History::begin_version(HybridTime time) {
-  GODWIT_CO_TRY(const auto newest, co_await newest_older(nullptr));
-  // IDs define the order of versions, and a former primary's clock may have been ahead.
-  HybridTime latest = newest ? newest->written() : HybridTime();
-  if (current_) latest = std::max(latest, current_->time);
-  auto suffix = core_.catalog.self().id;
-  if (time <= latest) {
-    // The clock does not make this time unique: a deleted version may have followed `latest` too.
-    time.value = latest.value + 1 + (core_.world.random() & HybridTime::kCounterMask);
-    suffix = core_.world.random() & kVersionSuffixMask;
-  }
-  const Label next{.id = version_id({.dot = {suffix}, .time = time}),
-                   .is_null = policy_.state == Versioning::suspended};
-  if (const std::size_t size = version_key(key_, next.id).size(); size > kLongestKey) {
-    co_return fail(
-        Code::invalid_argument,
-        fmt::format("the key is {} bytes too long to have versions", size - kLongestKey));
-  }
-  if (next.is_null) {
-    GODWIT_CO_TRY(replaced_null_, co_await newest_older(&Label::is_null));
-  }
-  if (!current_) co_return next;
-  const Label replaced = Label::of(*current_);
-  const std::string copy_key = version_key(key_, replaced.id);
-  Result<void> saved;
-  if (next.is_null && replaced.is_null) {
-    // Both branches also replace the copy that a promoted version has left in the history.
-    if (core_.keeps_versions_of(key_)) {
-      saved = co_await replica_.keeper.retain_current(context_, held_, time);
-    } else {
-      saved = co_await remove(copy_key);
-    }
-  } else {
-    saved =
-        co_await replica_.keeper.add_to_history(context_, held_, *current_, current_etag_, time);
-    if (saved) saved = co_await commit(copy_key);
-  }
-  if (saved) co_return next;
-  // Hide not_found, which a client would attribute to its own key.
-  if (is_not_found(saved)) saved = fail(Code::unavailable, saved.error().message());
-  co_return fail(std::move(saved).error().with(Outcome::not_applied));
-}
-
-Task<void> History::begin_put() {
-  GODWIT_CO_CHECK(co_await load());
-  if (policy_.state == Versioning::off) {
-    co_return co_await replica_.keeper.retain_current(context_, held_, *write_.time);
-  }
-  GODWIT_CO_TRY(Label label, co_await begin_version(*write_.time));
-  const Retention by_default = policy_.retention.starting_at(core_.world.wall_now());
-  label.lock = {request_.retention.value_or(by_default), request_.legal_hold};
-  catalog::Content content = write_.content ? *write_.content : catalog::Content();
+catalog::SharedContent content_of_copy(const catalog::Version& version, Label label) {
+  catalog::Content content = version.content ? *version.content : catalog::Content();
+  if (label.etag.empty()) label.etag = content.etag;
   content.label = label.to_text();
-  write_.content = std::make_shared<const catalog::Content>(std::move(content));
-  write_.time = label.written();
+  return std::make_shared<const catalog::Content>(std::move(content));
+}
+
+Task<void> History::keep_current(const Context& context, const Held& held, HybridTime time) {
+  if (!core_.keeps_versions_of(held.key())) co_return Result<void>();
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(held.key()));
+  const auto current = core_.winner(entry.record.versions);
+  if (!current || entry.stored.gap != catalog::Gap::none) co_return Result<void>();
+  auto retained =
+      co_await keep(context, held, *current, entry.stored.etag, time, Audience::operators);
+  if (retained) co_return retained;
+  Error error = std::move(retained).error().with_context("keep_versions");
+  // Saving the old version failed. Hide not_found, which a client would attribute to its own key.
+  if (error.code() == Code::not_found) error = Error(Code::unavailable, error.message());
+  co_return fail(std::move(error).with(Outcome::not_applied));
+}
+
+Task<void> History::keep(const Context& context, const Held& held, const catalog::Version& version,
+                         const std::string& etag, HybridTime replaced, Audience audience) {
+  catalog::SharedContent content;
+  if (audience == Audience::tenants) {
+    GODWIT_CO_TRY(content, co_await labelled_content(held.key(), version));
+  } else if (version.content) {
+    content =
+        std::make_shared<const catalog::Content>(catalog::Content{.crc = version.content->crc});
+  }
+  const std::string copy_key = version_key(held.key(), version_id(version));
+  GODWIT_CO_TRY(const Held copy, co_await core_.locks.acquire(context, copy_key));
+  const LocalWrite write{.time = replaced, .content = std::move(content)};
+  Fetcher::CopyRequest request{held.key(), version, copy_key, {}};
+  const IntentLog::Send send = [&](const catalog::Intent& intent) {
+    request.stamp = intents_.stamp(intent);
+    return fetcher_.copy_own(context, request, etag);
+  };
+  GODWIT_CO_CHECK(
+      co_await intents_.execute(context, copy, write, send, IntentLog::Resend::if_in_doubt));
+  core_.world.mark("what is replaced is kept as an older version");
   co_return Result<void>();
 }
 
-Task<void> History::end_put() {
-  if (!replaced_null_) co_return Result<void>();
-  GODWIT_CO_CHECK(after_change(co_await commit(key_)));
-  co_return after_change(co_await remove(version_key(key_, replaced_null_->id)));
-}
-
-Task<Written> History::execute() {
-  GODWIT_CO_CHECK(co_await load());
-  const HybridTime time = core_.clock.tick(core_.world.wall_now());
-  // Without a write ID, the caller commits the key's current state.
-  Written written{.stamp = {.version = {core_.roles.epoch, time, core_.options.region}}};
-  if (request_.action == Action::rewrite) {
-    if (!current_) co_return co_await remove_key(time);
-    GODWIT_CO_CHECK(co_await copy(held_, held_));
-    co_return written;
+/// Returns the content for the copy of `version` that tenants can see.
+Task<catalog::SharedContent> History::labelled_content(const std::string& key,
+                                                       const catalog::Version& version) const {
+  Label label = Label::of(version);
+  if (label.is_null) {
+    // Every write of another program is a null version, but only one version can have that name.
+    const catalog::Catalog::EntryVisitor visit = [&label](std::string_view, catalog::Entry& entry) {
+      const Label older = Label::of(*labelled(entry.record));
+      label.is_null = !older.is_null || older.id == label.id;
+      return kv::WalkStep{.stops = older.is_null};
+    };
+    const std::string prefix = catalog::history_name(key, "");
+    GODWIT_CO_CHECK(co_await core_.catalog.walk_history(prefix, prefix, visit));
   }
-  std::optional<Label> version;
-  if (request_.needs_history()) {
-    GODWIT_CO_TRY(version, co_await find_requested());
-  }
-  if (request_.action == Action::set_lock) {
-    if (!version || version->is_marker) {
-      co_return fail(Code::invalid_argument, "the version to lock does not exist");
-    }
-    GODWIT_CO_CHECK(co_await set_lock(*version));
-  } else if (policy_.state == Versioning::off &&
-             (request_.version.empty() || (version && is_current(*version)))) {
-    GODWIT_CO_CHECK(co_await replica_.keeper.retain_current(context_, held_, time));
-    co_return co_await remove_key(time);
-  } else if (request_.version.empty()) {
-    co_return co_await add_marker(time);
-  } else if (version) {
-    GODWIT_CO_CHECK(co_await remove_version(*version));
-  } else if (is_version_id(request_.version)) {
-    // An earlier attempt may have deleted the version without a commit.
-    const std::string older = version_key(key_, request_.version);
-    GODWIT_CO_CHECK(co_await commit(older));
-  }
-  if (version) written.stamp.label = version->to_text();
-  co_return written;
+  co_return content_of_copy(version, std::move(label));
 }
 
-Task<Written> History::remove_key(HybridTime time) {
-  GODWIT_CO_TRY(const auto intent, co_await replica_.intents.remove(context_, held_, write_));
-  co_return Written{.stamp = replica_.intents.stamp(intent, time), .etag = {}};
-}
-
-Task<Written> History::add_marker(HybridTime time) {
-  GODWIT_CO_TRY(Label marker, co_await begin_version(time));
-  marker.is_marker = true;
-  const catalog::Content content{.label = marker.to_text()};
-  GODWIT_CO_CHECK(co_await put_record(version_key(key_, marker.id), content, marker.written()));
-  GODWIT_CO_TRY(Written written, co_await remove_key(marker.written()));
-  GODWIT_CO_CHECK(co_await end_put());
-  written.stamp.label = content.label;
-  co_return written;
-}
-
-Task<void> History::remove_version(const Label& version) {
-  GODWIT_CO_TRY(const auto record, co_await find_lock_record(version));
-  GODWIT_CO_CHECK(check_removable(record.value_or(version.lock), request_, core_.world.wall_now()));
-  const Filter is_other = [&version](const Label& label) { return label.id != version.id; };
-  GODWIT_CO_TRY(auto previous, co_await newest_older(is_other));
-  if (previous && previous->is_marker) previous.reset();
-  if (!current_ && previous) GODWIT_CO_CHECK(co_await promote(*previous));
-  // Even if there is no copy, the tombstone defeats a copy that only a former primary holds.
-  GODWIT_CO_CHECK(co_await remove(version_key(key_, version.id)));
-  if (is_current(version) && previous) {
-    GODWIT_CO_CHECK(co_await promote(*previous));
-  } else if (is_current(version)) {
-    GODWIT_CO_CHECK(co_await replica_.intents.remove(context_, held_, write_));
-    GODWIT_CO_CHECK(co_await commit(key_));
-  }
-  if (record) co_return after_change(co_await remove(lock_key(key_, version.written())));
-  co_return Result<void>();
-}
-
-Task<void> History::set_lock(const Label& version) {
-  GODWIT_CO_TRY(const auto record, co_await find_lock_record(version));
-  const WallTime now = core_.world.wall_now();
-  GODWIT_CO_TRY(const ObjectLock lock, changed_lock(record.value_or(version.lock), request_, now));
-  const std::string location = is_current(version) ? key_ : version_key(key_, version.id);
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(location));
-  // A former primary may return with a delete of the version. Only a write in this epoch beats it.
-  if (options_.has_former_primary && predates(state.record, core_.roles.epoch)) {
-    if (is_current(version)) {
-      GODWIT_CO_CHECK(co_await copy(held_, held_));
-    } else {
-      GODWIT_CO_TRY(const Held older, co_await core_.locks.acquire(context_, location));
-      GODWIT_CO_CHECK(co_await copy(older, older));
+Task<std::vector<ObjectVersion>> History::versions_of(const Context& context,
+                                                      const std::string& key) {
+  GODWIT_CO_CHECK(check_user_key(key));
+  GODWIT_CO_CHECK(co_await trust_.until_known(context));
+  GODWIT_CO_TRY(const catalog::Entry now, co_await core_.catalog.find_latest(key));
+  std::vector<ObjectVersion> all;
+  const std::string prefix = version_key(key, "");
+  std::string after;
+  while (true) {
+    GODWIT_CO_TRY(const auto rows, co_await core_.catalog.rows(prefix, after));
+    if (rows.empty()) break;
+    after = rows.back().key;
+    for (const catalog::CatalogRow& row : rows) {
+      auto version = older_version(row);
+      if (version && version->key == key) all.push_back(*std::move(version));
     }
   }
-  const catalog::Content content{.value = lock.to_text(), .region = core_.options.region};
-  const std::string key = lock_key(key_, version.written());
-  GODWIT_CO_CHECK(co_await put_record(key, content, core_.clock.tick(now)));
-  GODWIT_CO_CHECK(co_await core_.catalog.read_key(context_, key));  // readers use the row
-  co_return Result<void>();
-}
-
-/// Makes an older version current. Its copy stays, so that a read by ID cannot miss the version.
-Task<void> History::promote(const Label& version) {
-  const std::string key = version_key(key_, version.id);
-  GODWIT_CO_TRY(const Held older, co_await core_.locks.acquire(context_, key));
-  co_return co_await copy(older, held_);
-}
-
-/// Copies a version with its label, as a new write. `from` and `to` may be the same key.
-Task<void> History::copy(const Held& from, const Held& to) {
-  GODWIT_CO_CHECK(co_await replica_.reconciler.reconcile(context_, from));
-  GODWIT_CO_TRY(const auto entry, co_await core_.catalog.find_latest(context_, from.key()));
-  const auto version = core_.winner(entry.record.versions);
-  if (!version) co_return core_.in_doubt_error(key_);
-  LocalWrite write{.time = version->time, .guard = write_.guard};
-  if (const catalog::Version* const original = labelled(entry.record)) {
-    write.content = content_of_copy(*original, Label::of(*original));
-  } else if (!is_version_key(from.key())) {
-    write.content = content_of_copy(*version, Label::of(*version));
+  if (const auto* const current = chosen(core_.options.policy, now.record.versions)) {
+    const std::string id = version_id(*current);
+    // A failed overwrite may have saved the current version as an older version. List it only once.
+    std::erase_if(all, [&id](const ObjectVersion& version) { return version.id == id; });
+    all.push_back({key, id, now.stored.size, Label::of(*current).written().wall(), std::nullopt});
   }
-  Fetcher::CopyRequest request{from.key(), *version, to.key(), {}};
-  const IntentLog::Send send = [&](const catalog::Intent& intent) {
-    request.stamp = replica_.intents.stamp(intent);
-    return replica_.fetcher.copy_own(context_, request, entry.stored.etag);
-  };
-  const auto copied =
-      co_await replica_.intents.execute(context_, to, write, send, IntentLog::Resend::if_in_doubt);
-  if (is_not_found(copied)) co_return core_.in_doubt_error(key_);
-  GODWIT_CO_CHECK(copied);
-  co_return co_await commit(to.key());
+  // Sort by when each version was current. A write's own time can mislead after a failover.
+  std::ranges::reverse(all);
+  std::ranges::stable_sort(all, std::ranges::greater(), [](const ObjectVersion& version) {
+    return version.replaced.value_or(WallTime::max());
+  });
+  co_return all;
 }
 
-/// Writes a delete marker or a lock record, whose body is `content.value`.
-Task<void> History::put_record(std::string key, catalog::Content content, HybridTime time) {
-  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context_, key));
-  const LocalWrite write{.time = time,
-                         .guard = write_.guard,
-                         .content = std::make_shared<const catalog::Content>(std::move(content))};
-  const IntentLog::Send send = [&](const catalog::Intent& intent) {
-    return put_value(context_, core_, key, write.content->value, replica_.intents.stamp(intent));
-  };
-  GODWIT_CO_CHECK(co_await replica_.intents.execute(context_, held, write, send,
-                                                    IntentLog::Resend::if_in_doubt));
-  co_return co_await commit(key);
+Task<std::optional<WallTime>> History::horizon(const std::string& key, bool is_prefix) {
+  auto asking =
+      is_prefix ? core_.policies.has_versioned_below(key) : core_.policies.is_versioned(key);
+  GODWIT_CO_TRY(const bool is_versioned, co_await std::move(asking));
+  if (is_versioned) co_return WallTime();
+  if (core_.options.keep_versions == Duration::zero()) co_return std::nullopt;
+  co_return core_.world.wall_now() - core_.options.keep_versions;
 }
 
-Task<void> History::remove(std::string key) {
-  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context_, key));
-  const LocalWrite removal{.guard = write_.guard};
-  GODWIT_CO_CHECK(co_await replica_.intents.remove(context_, held, removal));
-  co_return co_await commit(key);
+Task<void> History::expire_versions(const Context& context) {
+  PurgeOptions options{.prefix = {},
+                       .before = core_.world.wall_now() - core_.options.keep_versions};
+  Result<void> result;  // the first error that concerns a single version
+  while (!core_.is_target()) {
+    GODWIT_CO_TRY(PurgeReport report, co_await purge(context, options));
+    if (result && report.error) result = std::unexpected(*report.error);
+    if (report.next.empty()) break;
+    options.start_after = std::move(report.next);
+  }
+  co_return result;
 }
 
-Task<void> History::commit(const std::string& key) const {
-  if (!options_.commit) co_return Result<void>();
-  auto committed = co_await options_.commit(key);
-  if (!committed) co_return fail(std::move(committed).error().with(Outcome::unknown));
-  co_return Result<void>();
+Task<PurgeReport> History::purge(const Context& context, const PurgeOptions& options) {
+  GODWIT_CO_CHECK(co_await trust_.until_known(context));
+  const std::string prefix = std::string(kVersionKeys) + options.prefix;
+  GODWIT_CO_TRY(const auto rows, co_await core_.catalog.rows(prefix, options.start_after));
+  if (core_.is_target()) {
+    co_return fail(Code::precondition_failed, "only the primary deletes older versions");
+  }
+  PurgeReport report{.error = {}, .next = rows.empty() ? "" : rows.back().key};
+  for (const catalog::CatalogRow& row : rows) {
+    // The prefix "a/" also matches the names of the versions of the key "a".
+    const auto name = parse_version_key(row.key);
+    if (!name || !name->key.starts_with(options.prefix)) continue;
+    if (!was_replaced_by(row.entry, options.before)) continue;
+    Result<bool> removed = true;
+    if (!options.dry_run)
+      removed = co_await remove_if_replaced_by(context, row.key, options.before);
+    if (!removed) {
+      if (!affects_only_one_key(removed.error().code())) co_return std::unexpected(removed.error());
+      ++report.failed;
+      if (!report.error) report.error = removed.error();
+    } else if (*removed) {
+      ++report.versions;
+      report.bytes += row.entry.stored.size;
+    }
+  }
+  co_return report;
+}
+
+/// Deletes the retained version `key`. Returns false if the version is gone or was retained again.
+Task<bool> History::remove_if_replaced_by(const Context& context, const std::string& key,
+                                          WallTime time) {
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+  GODWIT_CO_TRY(const catalog::Entry latest, co_await core_.catalog.find_latest(key));
+  if (!was_replaced_by(latest, time)) co_return false;
+  const LocalWrite removal;
+  GODWIT_CO_CHECK(co_await intents_.remove(context, held, removal));
+  co_return true;
 }
 
 }  // namespace godwit::replica

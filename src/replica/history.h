@@ -1,90 +1,73 @@
 #pragma once
 
-#include "replica/reconciler.h"
-#include "replica/version_keeper.h"
+#include "godwit/versions.h"
+#include "replica/fetcher.h"
+#include "replica/intent_log.h"
 
 namespace godwit::replica {
 
-/// Executes one client write of a key in a bucket with S3 versioning. No other code deletes a
-/// version that has a Label, so this class alone enforces object locks.
-///
-/// The current version is the object at the key. Older versions and delete markers are objects at
-/// `version_key`. Each step is committed before the next step begins, so a crash or a failover
-/// leaves a prefix of the steps, and no prefix loses a version:
-///
-///   put                 copy the current version to the history; write the key
-///   delete              copy the current version; write the marker; delete the key
-///   delete the current  delete its copy, if any; copy the previous version to the key
-///   delete the marker   copy the previous version to the key; delete the marker
-///
-/// The current version may therefore also have a copy in the history, which listings skip.
-/// Errors of all calls: those of the store, the catalog and `HistoryWrite::commit`.
-/// Thread safety: engine executor only.
+/// Returns the content for a copy of `version` that has `label` and keeps the version's ETag.
+[[nodiscard]] catalog::SharedContent content_of_copy(const catalog::Version& version, Label label);
+
+/// Who can see an older version.
+enum class Audience : std::uint8_t {
+  tenants,   ///< S3 clients; the version has a Label, and stays until a client or a rule deletes it
+  operators  ///< only `godwit versions` and `restore`; the version expires after `keep_versions`
+};
+
+/// Returns the older version in `row`, or nullopt for a delete marker, a deleted version or a row
+/// of another kind.
+[[nodiscard]] std::optional<ObjectVersion> older_version(const catalog::CatalogRow& row);
+
+/// The older versions of a replica's keys (version_key.h). Each key has one history, whether S3
+/// versioning or `keep_versions` has kept a version. This class adds, lists and expires versions.
+/// Only VersionedWrite deletes those that tenants can see.
+/// Errors of all calls: those of the store and the catalog. Thread safety: engine executor only.
 class History {
  public:
-  struct Components {
-    ReplicaCore& core;
-    StoreTrust& trust;
-    IntentLog& intents;
-    Fetcher& fetcher;
-    Reconciler& reconciler;
-    VersionKeeper& keeper;
-  };
+  History(ReplicaCore& core, StoreTrust& trust, IntentLog& intents, Fetcher& fetcher)
+      : core_(core), trust_(trust), intents_(intents), fetcher_(fetcher) {}
 
-  /// All arguments must outlive this object. `write` is the pending change of the key itself.
-  History(const Components& replica, const Context& context, const Held& held,
-          const HistoryWrite& options, LocalWrite& write)
-      : replica_(replica), context_(context), held_(held), options_(options), write_(write) {}
+  /// Returns the settings of the buckets with S3 versioning.
+  [[nodiscard]] PolicyCache& policies() { return core_.policies; }
+  /// Adds `version`, whose object has `etag`, to the history. The copy gets the timestamp
+  /// `replaced`.
+  [[nodiscard]] Task<void> keep(const Context& context, const Held& held,
+                                const catalog::Version& version, const std::string& etag,
+                                HybridTime replaced, Audience audience);
+  /// With `keep_versions`, keeps the key's current version before a write at `time` replaces it.
+  [[nodiscard]] Task<void> keep_current(const Context& context, const Held& held, HybridTime time);
 
-  /// Saves the version that a put replaces, as S3 versioning or `keep_versions` requires, and adds
-  /// the new version's label to `write`. Errors: also invalid_argument for a lock in a bucket
-  /// without object lock, or for a key that is too long to have versions.
-  [[nodiscard]] Task<void> begin_put();
-  /// Deletes the older null version, if the put has created a null version.
-  [[nodiscard]] Task<void> end_put();
-  /// Executes a write that has no body; see HistoryRequest::Action.
-  /// Errors: also precondition_failed if a lock forbids the write; those of `begin_put`.
-  [[nodiscard]] Task<Written> execute();
+  /// Returns the current and the older versions of `key`, newest first, without delete markers.
+  /// Errors: also invalid_argument for an invalid key; those of StoreTrust::until_known.
+  [[nodiscard]] Task<std::vector<ObjectVersion>> versions_of(const Context& context,
+                                                             const std::string& key);
+  /// Returns the earliest time from which the replaced versions of `key` are still kept, or nullopt
+  /// if none are kept. With `is_prefix`, returns the earliest such time of any key below `key`.
+  [[nodiscard]] Task<std::optional<WallTime>> horizon(const std::string& key, bool is_prefix);
+
+  /// Returns true if a version overwritten at the time `replaced` is older than `keep_versions`.
+  [[nodiscard]] bool has_expired(HybridTime replaced) const {
+    return replaced.wall() + core_.options.keep_versions <= core_.world.wall_now();
+  }
+  /// Deletes retained versions that have expired. Does nothing at a target, which replicates the
+  /// primary's deletes instead. A version that cannot be deleted does not keep the others from
+  /// expiring, but its error is returned. Cost: a catalog scan of the retained versions.
+  [[nodiscard]] Task<void> expire_versions(const Context& context);
+  /// Deletes the selected versions among the next 1000, even if `keep_versions` is now off.
+  /// Errors: also precondition_failed at a target.
+  [[nodiscard]] Task<PurgeReport> purge(const Context& context, const PurgeOptions& options);
 
  private:
-  using Filter = std::function<bool(const Label&)>;
+  [[nodiscard]] Task<catalog::SharedContent> labelled_content(
+      const std::string& key, const catalog::Version& version) const;
+  [[nodiscard]] Task<bool> remove_if_replaced_by(const Context& context, const std::string& key,
+                                                 WallTime time);
 
-  [[nodiscard]] Task<void> load();
-  [[nodiscard]] Task<void> resolve_in_doubt();
-  [[nodiscard]] Task<std::optional<Label>> newest_older(Filter filter) const;
-  [[nodiscard]] Task<std::optional<Label>> find_requested() const;
-  [[nodiscard]] Task<std::optional<ObjectLock>> find_lock_record(const Label& version);
-  [[nodiscard]] Task<Label> begin_version(HybridTime time);
-
-  [[nodiscard]] Task<Written> remove_key(HybridTime time);
-  [[nodiscard]] Task<Written> add_marker(HybridTime time);
-  [[nodiscard]] Task<void> remove_version(const Label& version);
-  [[nodiscard]] Task<void> set_lock(const Label& version);
-
-  // Single steps, each of which waits for its commit.
-  [[nodiscard]] Task<void> promote(const Label& version);
-  [[nodiscard]] Task<void> copy(const Held& from, const Held& to);
-  [[nodiscard]] Task<void> put_record(std::string key, catalog::Content content, HybridTime time);
-  [[nodiscard]] Task<void> remove(std::string key);
-  [[nodiscard]] Task<void> commit(const std::string& key) const;
-
-  [[nodiscard]] bool is_current(const Label& version) const {
-    return current_ && version_id(*current_) == version.id;
-  }
-
-  const Components replica_;
-  const Context& context_;
-  const Held& held_;
-  const HistoryWrite& options_;
-  LocalWrite& write_;
-  ReplicaCore& core_ = replica_.core;
-  const HistoryRequest& request_ = options_.request;
-  const std::string& key_ = held_.key();
-
-  VersioningPolicy policy_;
-  std::optional<catalog::Version> current_;  ///< as of `load`
-  std::string current_etag_;                 ///< in this store
-  std::optional<Label> replaced_null_;       ///< an older null version that this write replaces
+  ReplicaCore& core_;
+  StoreTrust& trust_;
+  IntentLog& intents_;
+  Fetcher& fetcher_;
 };
 
 }  // namespace godwit::replica

@@ -48,7 +48,7 @@ Task<std::vector<ListEntry>> list_history(const ReplicaCore& core, ListOptions r
   // Read the current versions first. A version that is replaced meanwhile is then in the history.
   const catalog::Catalog::EntryVisitor add_current = [&](std::string_view key,
                                                          catalog::Entry& row) {
-    if (key.starts_with(kOwnKeys)) return kv::WalkStep{.skip_to = std::string(kOwnKeys) + '\xff'};
+    if (!kind_of(key).is_user_data) return kv::WalkStep{.skip_to = std::string(kOwnKeys) + '\xff'};
     if (range.prefix.contains('\0') && key != key_in(range.prefix)) {
       return kv::WalkStep{.stops = true};
     }

@@ -20,7 +20,7 @@ Task<void> Importer::import_write(const Held& held, const ObjectInfo& object, Hy
   core_.world.mark("what others have written is taken in");
   const StoredObject stored{object.size, object.etag};
   // A rebuilt catalog may not know the S3 version yet that the object has overwritten.
-  const bool must_lose = is_version_key(held.key()) && !core_.policies.is_empty();
+  const bool must_lose = kind_of(held.key()).is_in_history && !core_.policies.is_empty();
   GODWIT_CO_CHECK(co_await intents_.record_applied(held, time, must_lose ? 0 : epoch(), stored));
   throttle_.forget(held.key());
   co_return Result<void>();
@@ -65,7 +65,7 @@ Task<bool> Importer::take_version(const Context& context, const Held& held,
                                   const ObjectInfo& object, const Stamp& stamp, IfLosing action) {
   const std::string& key = held.key();
   catalog::Content content{.etag = object.etag, .is_rebuilt = true, .label = stamp.label};
-  if (is_system_key(key)) {
+  if (kind_of(key).has_value_in_catalog) {
     const GetOptions whole;
     GODWIT_CO_TRY(const GetResult got, co_await core_.store.get(context, object.key, whole));
     if (core_.stamp(got.info, key) != stamp) co_return core_.in_doubt_error(key);
@@ -97,7 +97,7 @@ Task<void> Importer::import_version(const Context& context, const Held& held,
   if (wins) co_return Result<void>();
   // The version loses a conflict and will be overwritten, so archive it first.
   const std::string archived = archive_key(stamp.dot, held.key());
-  if (!is_system_key(held.key())) {
+  if (!kind_of(held.key()).has_value_in_catalog) {
     GODWIT_CO_CHECK(co_await fetcher_.archive_object(context, object, archived));
   }
   GODWIT_CO_CHECK(co_await take_version(context, held, object, stamp, IfLosing::record));

@@ -35,6 +35,8 @@ struct SelfReport {
   std::optional<LastComparison> last_comparison = {};
   /// The stores that the replica's node would consult in a failover.
   std::set<std::string> stores = {};
+  std::optional<ScrubStatus> scrub = {};
+
   bool operator==(const SelfReport&) const = default;
 };
 

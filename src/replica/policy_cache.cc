@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 namespace godwit::replica {
@@ -44,6 +45,16 @@ Task<std::optional<VersioningPolicy>> PolicyCache::find(const std::string& key) 
 Task<bool> PolicyCache::is_versioned(const std::string& key) {
   GODWIT_CO_TRY(const std::optional<VersioningPolicy> policy, co_await find(key));
   co_return policy.value_or(VersioningPolicy()).state != Versioning::off;
+}
+
+Task<bool> PolicyCache::has_versioned_below(const std::string& prefix) {
+  GODWIT_CO_TRY(const bool is_inside, co_await is_versioned(prefix + "*"));
+  if (is_inside || prefix.contains('/')) co_return is_inside;
+  // The buckets whose names start with `prefix`.
+  const std::string first = policy_key(prefix + "/");
+  co_return std::ranges::any_of(policies_, [&first](const auto& bucket) {
+    return bucket.first.starts_with(first) && bucket.second.state != Versioning::off;
+  });
 }
 
 }  // namespace godwit::replica

@@ -26,6 +26,9 @@ class PolicyCache {
   /// Returns true if versioning is enabled or suspended for `key`.
   [[nodiscard]] Task<bool> is_versioned(const std::string& key);
 
+  /// Returns true if `is_versioned` holds for some key that starts with `prefix`.
+  [[nodiscard]] Task<bool> has_versioned_below(const std::string& prefix);
+
  private:
   const catalog::Catalog& catalog_;
   std::optional<std::uint64_t> generation_;

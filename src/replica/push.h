@@ -35,7 +35,7 @@ struct Push {
 
   /// Returns true if the receiver can apply the push without downloading anything.
   [[nodiscard]] bool is_self_contained() const {
-    return object || entry.record.versions.empty() || is_system_key(entry.key);
+    return object || entry.record.versions.empty() || kind_of(entry.key).has_value_in_catalog;
   }
 };
 

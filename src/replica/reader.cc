@@ -12,7 +12,8 @@ constexpr Duration kMergeRetryDelay = std::chrono::milliseconds(5);
 Task<ReadResult> Reader::get(const Context& context, const std::string& key,
                              const GetOptions& options) {
   if (!trust_.is_open()) GODWIT_CO_CHECK(co_await trust_.until_open(context));
-  if (is_system_key(key)) co_return co_await get_system_record(context, key, options);
+  if (kind_of(key).has_value_in_catalog)
+    co_return co_await get_system_record(context, key, options);
   GODWIT_CO_TRY(const bool merges, co_await needs_merge(key));
   const GetOptions without_range{.range = {}, .if_match = options.if_match};
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
@@ -25,13 +26,21 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
     }
     ObjectInfo* const object = response ? &response->info : nullptr;
     GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
-    std::optional<Version> version = identify(key, object, state);
+    Checksum checksum;
+    std::optional<Version> version = identify(key, object, state, &checksum);
     if (!version) {
       if (response) response->body.reset();  // releases the connection
       GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_read(context, key, object));
       continue;
     }
     if (!response) co_return std::unexpected(response.error());
+    const auto& range = options.range;
+    if (merges || !range || (range->offset == 0 && range->size >= object->size)) {
+      verify_on_read(core_.world, *response, std::move(checksum), [this, key] {
+        core_.report_damage(key);
+        trust_.report_failure();  // wakes the maintenance task, which starts the repair
+      });
+    }
     ReadResult current{*std::move(response), *std::move(version)};
     if (!merges) co_return current;
     current.object.info.attributes.clear();  // they describe only one of the merged versions
@@ -54,7 +63,7 @@ Task<Head> Reader::head(const Context& context, const std::string& key) {
 }
 
 Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
-  if (is_system_key(key)) {
+  if (kind_of(key).has_value_in_catalog) {
     GODWIT_CO_TRY(ReadResult record, co_await get_system_record(context, key, GetOptions()));
     co_return Head{std::move(record.object.info), std::move(record.version), core_.options.name};
   }
@@ -71,9 +80,10 @@ Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
   co_return core_.in_doubt_error(key);
 }
 
-/// Like Reconciler::match, and gives a matching `object` the attributes that clients see.
+/// Like Reconciler::match, and gives a matching `object` the attributes that clients see. Also
+/// sets `checksum`, unless it is null.
 std::optional<Version> Reader::identify(const std::string& key, ObjectInfo* object,
-                                        const catalog::KeyState& state) const {
+                                        const catalog::KeyState& state, Checksum* checksum) const {
   std::optional<Version> matched = reconciler_.match(key, object, state);
   if (!matched || object == nullptr) return matched;
   const catalog::Version* version = chosen(core_.options.policy, state.record.versions);
@@ -84,7 +94,10 @@ std::optional<Version> Reader::identify(const std::string& key, ObjectInfo* obje
       if (written != record->versions.end()) version = &*written;
     }
   }
-  if (is_version_key(key) && version != nullptr && version->label().empty()) {
+  if (checksum != nullptr && version != nullptr && version->time == matched->time) {
+    *checksum = recorded_checksum(core_.store, core_.options.owner_of(key), *version, *object);
+  }
+  if (kind_of(key).is_in_history && version != nullptr && version->label().empty()) {
     version = labelled(state.record);
   }
   if (version != nullptr) set_public_attributes(*object, *version);

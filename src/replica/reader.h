@@ -1,6 +1,7 @@
 #pragma once
 
 #include "replica/applier.h"
+#include "replica/integrity.h"
 #include "replica/version_merger.h"
 
 namespace godwit::replica {
@@ -18,7 +19,8 @@ class Reader {
         reconciler_(reconciler),
         applier_(applier) {}
 
-  /// Reads the version that the conflict policy selects. Errors: also not_found.
+  /// Reads the version that the conflict policy selects. Errors: also not_found. Without
+  /// a range, the body verifies the object's checksum (integrity.h).
   [[nodiscard]] Task<ReadResult> get(const Context& context, const std::string& key,
                                      const GetOptions& options);
   /// Like `get`, without the body.
@@ -44,7 +46,8 @@ class Reader {
   [[nodiscard]] Task<ReadResult> get_system_record(const Context& context, const std::string& key,
                                                    GetOptions options);
   [[nodiscard]] std::optional<Version> identify(const std::string& key, ObjectInfo* object,
-                                                const catalog::KeyState& state) const;
+                                                const catalog::KeyState& state,
+                                                Checksum* checksum = nullptr) const;
   [[nodiscard]] Task<bool> needs_merge(const std::string& key);
 
   ReplicaCore& core_;

@@ -27,11 +27,6 @@ std::unexpected<Error> awaits_survey(const Store& store, const std::string& key)
                   .at(location_of(store, "head", key)));
 }
 
-/// Returns true for retained versions and the parts of uploads, which are never overwritten.
-bool is_immutable(std::string_view key) {
-  return is_version_key(key) || key.starts_with(kPartKeys);
-}
-
 /// Returns true if the store may hold writes of the group that its catalog has not logged.
 bool is_being_rebuilt(const catalog::Catalog& catalog, const StoreTrust& trust) {
   return trust.is_renewed() || !catalog.self().is_complete || !catalog.self().may_vote;
@@ -80,10 +75,10 @@ Task<KeyRecord> Reconciler::key_record(const std::string& key) const {
   GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
   const auto expected = core_.winner(state.record.versions);
   GODWIT_CO_TRY(const auto policy, co_await core_.policies.find(key));
-  const bool is_fixed = is_immutable(key) || (policy && policy->has_lock);
+  const bool is_fixed = kind_of(key).is_immutable || (policy && policy->has_lock);
   // Treat a change of an immutable or lockable object as damage, not as a new write.
   const bool is_at_target = !importer_.accepts_writes() || (expected && is_fixed);
-  const bool may_be_external = !is_immutable(key) && !intents_.was_abandoned(key);
+  const bool may_be_external = !kind_of(key).is_immutable && !intents_.was_abandoned(key);
   co_return KeyRecord{
       .expected = expected,
       .stored = state.stored,
@@ -108,7 +103,7 @@ Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& h
   Result<ExternalChange> change;
   if (stamp && core_.exposed.is_abandoned(key, stamp->dot)) {
     change = co_await undo_late_write(context, held, record, object ? &*object : nullptr);
-  } else if (is_system_key(key)) {
+  } else if (kind_of(key).has_value_in_catalog) {
     change = co_await reconcile_system_record(context, held, record, object ? &*object : nullptr);
   } else if (object) {
     change = co_await reconcile_object(context, held, *object, record, options);
@@ -158,7 +153,7 @@ Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const
   const Detection& detection = core_.options.detection;
   // Only a delete by ID removes a version of a bucket with S3 versioning.
   GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(held.key()));
-  const bool is_user_key = !is_immutable(held.key()) && !is_versioned;
+  const bool is_user_key = !kind_of(held.key()).is_immutable && !is_versioned;
   if (options.absence == Absence::ignore && is_user_key) co_return ExternalChange::kept;
   const bool may_predate_promotion =
       core_.is_unscanned_source() && record.expected && record.expected->epoch < core_.roles.epoch;
@@ -298,7 +293,7 @@ Task<ExternalChange> Reconciler::reconcile_object(const Context& context, const 
   // The object appears to be an overwritten version, so replace it. If in doubt, archive the object
   // first, because someone may have written the old content deliberately.
   const bool is_replaced = finding == Finding::replaced_write;
-  if (!is_replaced || !(trust_.copy() || is_immutable(key))) {
+  if (!is_replaced || !(trust_.copy() || kind_of(key).is_immutable)) {
     const Dot dot = is_replaced ? stamp->dot : dot_of_external(core_.catalog, object);
     GODWIT_CO_CHECK(co_await fetcher_.archive_object(context, object, archive_key(dot, key)));
   }
@@ -399,12 +394,15 @@ Task<void> Reconciler::repair_object(const Context& context, const std::string& 
     GODWIT_CO_CHECK(co_await reconcile(context, held));
     co_return Result<void>();
   }
+  // A newer write may exist only here, so the search for another copy could end with its loss.
+  if (record.expected && core_.winner(offer.record.versions) != record.expected) {
+    co_return fail(Code::unavailable, fmt::format("'{}' has changed during its repair", key));
+  }
   const Dot dot = dot_of_external(core_.catalog, *object);
   const auto archived = co_await fetcher_.archive_object(context, *object, resolved_key(dot, key));
   // An unreadable object is not worth archiving, so continue with the repair.
   if (!archived && archived.error().code() != Code::corrupted) co_return archived;
-  const bool source_holds_it = core_.winner(offer.record.versions) == record.expected;
-  const Fetcher::Source first = source_holds_it ? Fetcher::Source::of(source, offer) : kAnySource;
+  const Fetcher::Source first = Fetcher::Source::of(source, offer);
   co_return co_await installer_.restore(context, held, record.expected, &*object, first);
 }
 

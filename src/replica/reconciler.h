@@ -63,7 +63,7 @@ class Reconciler {
   /// Errors: also precondition_failed if the object exists or the store may have lost it.
   [[nodiscard]] Task<void> accept_removal(const Context& context, const std::string& key);
   /// Archives a damaged or unexpected object, and restores the state that the catalog expects,
-  /// copying from `source` if possible.
+  /// copying from `source`. Errors: also unavailable if `source` has another version.
   [[nodiscard]] Task<void> repair_object(const Context& context, const std::string& key,
                                          Peer& source);
 

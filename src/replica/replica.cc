@@ -33,6 +33,7 @@ Task<std::unique_ptr<Replica>> Replica::open(World& world, const NodeResources& 
       new Replica(world, shared, std::move(store), std::move(options), std::move(catalog)));
   auto loaded = co_await replica->trust_.load();
   if (loaded) loaded = co_await replica->intents_.load();
+  if (loaded) loaded = co_await replica->scrubber_.load();
   if (loaded) loaded = co_await replica->core_.policies.refresh();
   if (!loaded) {
     replica->core_.report("close the replica", co_await replica->close());

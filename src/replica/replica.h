@@ -7,6 +7,7 @@
 
 #include "replica/reader.h"
 #include "replica/scanner.h"
+#include "replica/scrubber.h"
 #include "replica/tombstone_collector.h"
 #include "replica/writer.h"
 
@@ -48,16 +49,9 @@ class Replica final : public Peer {
 
   // Client operations, documented in Writer and Reader.
 
-  [[nodiscard]] Task<Written> put(const Context& context, const std::string& key,
-                                  const PutRequest& request) {
-    return writer_.put(context, key, request);
-  }
-  [[nodiscard]] Task<Written> remove(const Context& context, const std::string& key,
-                                     const std::optional<Expected>& expected,
-                                     const catalog::VersionVector& replaced = {},
-                                     const WriteGuard& guard = {},
-                                     const HistoryWrite& history = {}) {
-    return writer_.remove(context, key, expected, replaced, guard, history);
+  [[nodiscard]] Task<Written> apply(const Context& context, const ClientWrite& write,
+                                    const Replication& replication) {
+    return writer_.apply(context, write, replication);
   }
   [[nodiscard]] Task<ReadResult> get(const Context& context, const std::string& key,
                                      const GetOptions& options) {
@@ -83,7 +77,8 @@ class Replica final : public Peer {
   [[nodiscard]] Importer& importer() { return importer_; }
   [[nodiscard]] Reconciler& reconciler() { return reconciler_; }
   [[nodiscard]] Scanner& scanner() { return scanner_; }
-  [[nodiscard]] VersionKeeper& version_keeper() { return version_keeper_; }
+  [[nodiscard]] Scrubber& scrubber() { return scrubber_; }
+  [[nodiscard]] History& history() { return history_; }
 
   /// Durably pauses or resumes replication with all peers.
   [[nodiscard]] Task<void> set_paused(bool is_paused) {
@@ -142,11 +137,12 @@ class Replica final : public Peer {
   Importer importer_{core_, intents_, fetcher_};
   Installer installer_{core_, intents_, fetcher_, importer_};
   Reconciler reconciler_{core_, trust_, intents_, fetcher_, importer_, installer_};
-  VersionKeeper version_keeper_{core_, trust_, intents_, fetcher_};
-  Applier applier_{core_, trust_, intents_, fetcher_, installer_, reconciler_, version_keeper_};
+  History history_{core_, trust_, intents_, fetcher_};
+  Applier applier_{core_, trust_, intents_, fetcher_, installer_, reconciler_, history_};
   Reader reader_{core_, trust_, intents_, merger_, reconciler_, applier_};
-  Writer writer_{core_, trust_, intents_, fetcher_, merger_, reconciler_, version_keeper_};
+  Writer writer_{core_, trust_, intents_, fetcher_, merger_, reconciler_, history_};
   Scanner scanner_{core_, trust_, merger_, importer_, installer_, reconciler_, reader_};
+  Scrubber scrubber_{core_, *this, reconciler_};
   TombstoneCollector tombstones_{core_};
 };
 

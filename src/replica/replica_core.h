@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include <set>
 #include "catalog/catalog.h"
 #include "replica/exposed_keys.h"
 #include "replica/peer.h"
@@ -43,6 +44,8 @@ struct ReplicaCore {
   /// held the version. Being a version vector, it also covers all earlier write IDs.
   catalog::VersionVector lost = {};
   PolicyCache policies{catalog};
+  /// The keys whose objects contradict their checksums, until Scrubber has repaired them.
+  std::set<std::string> damaged = {};
 
   [[nodiscard]] bool is_target() const {
     return roles.has_primary && roles.primary != options.name;
@@ -74,7 +77,7 @@ struct ReplicaCore {
   }
   /// Returns true if versions of `key` are retained when they are replaced.
   [[nodiscard]] bool keeps_versions_of(const std::string& key) const {
-    return options.keep_versions > Duration::zero() && !key.starts_with(kOwnKeys);
+    return options.keep_versions > Duration::zero() && kind_of(key).is_user_data;
   }
   /// Returns the version that the conflict policy selects, or nullopt if `versions` is empty.
   [[nodiscard]] std::optional<catalog::Version> winner(
@@ -85,6 +88,11 @@ struct ReplicaCore {
   /// Parses the write ID in `object`'s metadata. Returns nullopt if none is valid for `key`.
   [[nodiscard]] std::optional<Stamp> stamp(const ObjectInfo& object, const std::string& key) const {
     return stamp_of(object.metadata, options.owner_of(key));
+  }
+  /// Adds `key` to `damaged`. If that set is full, the next pass of the scrub finds the key again.
+  void report_damage(const std::string& key) {
+    constexpr std::size_t kMaxDamagedKeys = 1000;
+    if (damaged.size() < kMaxDamagedKeys) damaged.insert(key);
   }
   /// Returns the peers' replica IDs, with 0 for each peer that has not reported yet.
   [[nodiscard]] std::vector<catalog::ReplicaId> peer_ids() const {

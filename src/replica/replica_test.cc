@@ -143,11 +143,10 @@ class ReplicaTest : public testing::Test {
     MemoryBody body(text);
     const transfer::Incoming incoming{.body = &body, .size = text.size()};
     transfer::PrefetchedBody begun = run(transfer::prefetch_body(incoming)).value();
-    const PutRequest request{.body = begun};
-    EXPECT_TRUE(run(region.replica->put(context_, key, request)));
+    EXPECT_TRUE(run(region.replica->apply(context_, {key, Put{&begun}, {}}, {})));
   }
   void remove(Region& region, const std::string& key) {
-    EXPECT_TRUE(run(region.replica->remove(context_, key, std::nullopt)));
+    EXPECT_TRUE(run(region.replica->apply(context_, {key, Delete(), {}}, {})));
   }
   /// Replicates the current state of `key` from `source` to `region`.
   void follow(Region& region, Region& source, const std::string& key) {

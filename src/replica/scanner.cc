@@ -101,15 +101,6 @@ Task<void> Scanner::scan_system_records(const Context& context, Scan& scan) {
   co_return Result<void>();
 }
 
-Task<void> Scanner::scan_history(const Context& context, const std::string& prefix) {
-  if (core_.policies.is_empty()) co_return Result<void>();
-  Scan scan;
-  const std::string version_keys = std::string(kVersionKeys) + prefix;
-  GODWIT_CO_CHECK(co_await scan_prefix(context, version_keys, scan));
-  if (scan.result.missing_reason.empty()) co_return Result<void>();
-  co_return fail(Code::unavailable, scan.result.missing_reason);
-}
-
 Task<void> Scanner::scan_prefix(const Context& context, const std::string& prefix, Scan& scan) {
   ScanReport& report = scan.result.report;
   const bool wants_removed = !core_.is_source() || trust_.copy().has_value();

@@ -31,8 +31,7 @@ class Scanner {
                                                  const std::string& after);
   /// Makes store and catalog agree on all system records. Every scan begins with this step.
   [[nodiscard]] Task<void> scan_system_records(const Context& context);
-  /// Restores the missing older versions of the keys below `prefix`, if S3 versioning is in use.
-  [[nodiscard]] Task<void> scan_history(const Context& context, const std::string& prefix);
+
   /// Returns true if this process has scanned the system records under the catalog's current ID.
   [[nodiscard]] bool has_scanned_system_records() const {
     return records_scanned_by_ == core_.catalog.self().id;

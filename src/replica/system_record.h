@@ -16,18 +16,10 @@
 /// Front ends must keep clients away from these keys. See docs/decisions/0045-catalog-listings.md.
 namespace godwit::replica {
 
+using catalog::kind_of;
 using catalog::kSystemKeys;
 
 /// Maximum size of a record's value. A larger put fails with limit_exceeded.
 inline constexpr Bytes kMaxSystemRecordSize = 64 * kKiB;
-
-[[nodiscard]] inline bool is_system_key(std::string_view key) {
-  return key.starts_with(kSystemKeys);
-}
-
-/// Returns true for the internal keys that a group writes and lists on behalf of the object layer.
-[[nodiscard]] inline bool is_system_or_part_key(std::string_view key) {
-  return is_system_key(key) || key.starts_with(kPartKeys);
-}
 
 }  // namespace godwit::replica

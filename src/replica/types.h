@@ -35,7 +35,8 @@ struct ReplicaOptions {
   Duration max_clock_drift = std::chrono::minutes(1);
   Duration probe_timeout = std::chrono::seconds(5);  ///< timeout of a store health check
   Detection detection = {};
-  Duration keep_versions{};            ///< retention of replaced versions; 0: none are kept
+  Duration keep_versions{};  ///< retention of replaced versions; 0: none are kept
+  std::optional<Duration> scrub_interval = {};  ///< see ReplicationConfig
   bool is_configured_primary = false;  ///< the configuration names this store as the primary
 
   [[nodiscard]] Owner owner_of(const std::string& key) const { return {group, key}; }
@@ -66,7 +67,7 @@ struct Written {
   std::string etag;  ///< empty for a delete
   /// Nothing was written, because the key has a version with the same or a later time.
   bool is_superseded = false;
-  /// The object, if it is small and PutRequest::is_pushed was set. Otherwise null.
+  /// The object, if it is small and Replication::is_pushed was set. Otherwise null.
   std::shared_ptr<const PushedObject> object = {};
 };
 
@@ -94,27 +95,38 @@ enum class WriteStage : std::uint8_t {
 /// Stops a write by returning an error, before the store is touched. May be null.
 using WriteGuard = std::function<Result<void>(WriteStage)>;
 
-/// The arguments of a write that matter only in a bucket with S3 versioning. See History.
-struct HistoryWrite {
-  HistoryRequest request = {};
-  /// Waits until as many stores as the write's mode requires hold the state of a key. May be null.
-  std::function<Task<Receipt>(const std::string& key)> commit = {};
-  bool has_former_primary = false;  ///< a former primary may hold writes that this store lacks
+/// A client's write, while it is being routed to a store.
+struct ClientWrite {
+  const std::string& key;
+  Operation operation;
+  const WriteOptions& options;
+  /// Versions that this write supersedes besides the store's current ones, e.g. earlier attempts.
+  catalog::VersionVector replaced = {};
+  WriteGuard guard = {};
+  bool keeps_replaced = false;  ///< move the object that a put replaces to the conflict archive
+
+  /// Returns the body of a put, and null for other operations.
+  [[nodiscard]] transfer::PrefetchedBody* body() const {
+    const Put* const put = std::get_if<Put>(&operation);
+    return put == nullptr ? nullptr : put->body;
+  }
+  /// Returns true if the body is not buffered, so the write can take long.
+  [[nodiscard]] bool is_large() const { return body() != nullptr && !body()->is_whole; }
+  /// Returns the upload that this write completes, or null.
+  [[nodiscard]] const transfer::Uploaded* upload() const {
+    return body() == nullptr ? nullptr : body()->rest.uploaded;
+  }
+  /// Returns true if the body comes from a stream, and so can be sent only once.
+  [[nodiscard]] bool is_streamed() const { return is_large() && upload() == nullptr; }
 };
 
-/// The arguments of `Writer::put`.
-struct PutRequest {
-  transfer::PrefetchedBody& body;
-  Metadata metadata;
-  std::optional<Expected> expected;      ///< the compare-and-set precondition
-  std::optional<WallTime> time = {};     ///< the write's timestamp; default: now
-  catalog::VersionVector replaced = {};  ///< also replace these versions, even if not seen here
-  bool merges = false;                   ///< merge with the stored object; see WriteOptions::merge
-  bool keeps_replaced = false;           ///< archive the stored object before replacing it
-  WriteGuard guard = {};
+/// How the group replicates a write.
+struct Replication {
   bool is_pushed = false;  ///< the write will be pushed; see Written::object
-  HistoryWrite history = {};
-  std::string attributes = {};  ///< see WriteOptions::attributes
+  /// Waits until as many stores as the write's mode requires hold the state of a key. A write of
+  /// several keys calls this after each step (VersionedWrite). May be null.
+  std::function<Task<Receipt>(const std::string& key)> commit = {};
+  bool has_former_primary = false;  ///< a former primary may hold writes that this store lacks
 };
 
 /// How far a replica has applied a peer's change feed.

@@ -5,6 +5,7 @@
 #include <charconv>
 
 #include "base/described.h"
+#include "replica/versioning.h"
 #include "store/packed_metadata.h"
 
 namespace godwit::transfer {
@@ -53,7 +54,7 @@ std::string encode_upload(const UploadRecord& record) {
   Packer packer;
   pack(packer, record.metadata);
   pack_into(packer, record.key, record.changed, record.etag, record.parts_etag);
-  pack_into(packer, record.history, record.label, record.attributes);
+  pack_into(packer, lock_text(record.lock), record.label, record.attributes);
   return packer.take();
 }
 
@@ -64,10 +65,12 @@ std::string encode_part_list(const transfer::Uploaded& upload) { return pack(upl
 Result<UploadRecord> decode_upload(std::string_view text) {
   Unpacker packed(text);
   UploadRecord record{.key = {}, .metadata = unpack_metadata(packed)};
-  if (!unpack_from(packed, record.key, record.changed, record.etag, record.parts_etag,
-                   record.history, record.label, record.attributes)) {
+  if (!unpack_from(packed, record.key, record.changed, record.etag, record.parts_etag)) {
     return damaged_upload();
   }
+  std::string lock;
+  if (!unpack_from(packed, lock, record.label, record.attributes)) return damaged_upload();
+  record.lock = parse_lock(lock);
   return record;
 }
 

@@ -25,7 +25,7 @@ std::string version_key(std::string_view key, std::string_view id) {
 }
 
 std::optional<VersionName> parse_version_key(std::string_view key) {
-  if (!is_version_key(key)) return std::nullopt;
+  if (!kind_of(key).is_in_history) return std::nullopt;
   key.remove_prefix(kVersionKeys.size());
   const std::size_t end = key.rfind(kBeforeVersionId);
   if (end == std::string_view::npos || end == 0) return std::nullopt;

@@ -17,11 +17,9 @@
 ///   30 days later, the primary deletes the retained version, and the targets follow.
 namespace godwit::replica {
 
+using catalog::kind_of;
 using catalog::kVersionKeys;
 
-[[nodiscard]] inline bool is_version_key(std::string_view key) {
-  return key.starts_with(kVersionKeys);
-}
 /// Returns TIME-REPLICA in hexadecimal. IDs are identical in every region and sort by time. A
 /// version with a Label keeps the ID of its first write.
 [[nodiscard]] std::string version_id(const catalog::Version& version);

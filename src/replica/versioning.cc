@@ -4,7 +4,6 @@
 
 #include <utility>
 
-#include "base/checksum.h"
 #include "base/integer.h"
 #include "base/text.h"
 #include "catalog/rows.h"
@@ -41,9 +40,9 @@ T number_in(std::string_view text, std::string_view name, T max) {
 
 bool flag_in(std::string_view text, std::string_view name) { return field_in(text, name) == "1"; }
 
-bool is_binding(const Retention& retention, const HistoryRequest& request, WallTime now) {
+bool is_binding(const Retention& retention, bool bypasses_governance, WallTime now) {
   if (retention.mode == RetentionMode::none) return false;
-  if (retention.mode == RetentionMode::governance && request.bypasses_governance) return false;
+  if (retention.mode == RetentionMode::governance && bypasses_governance) return false;
   return std::chrono::floor<std::chrono::milliseconds>(now) < retention.until;
 }
 
@@ -56,28 +55,29 @@ std::unexpected<Error> retention_error(const Retention& retention) {
 
 }  // namespace
 
-std::string ObjectLock::to_text() const {
+std::string lock_text(const ObjectLock& lock) {
   std::string text;
-  add_number(text, "mode", retention.mode);
-  add_number(text, "until", retention.until.time_since_epoch().count());
-  if (legal_hold) add_field(text, "hold", *legal_hold ? "1" : "0");
+  add_number(text, "mode", lock.retention.mode);
+  add_number(text, "until", lock.retention.until.time_since_epoch().count());
+  if (lock.legal_hold) add_field(text, "hold", *lock.legal_hold ? "1" : "0");
   return text;
 }
 
-ObjectLock ObjectLock::parse(std::string_view text) {
+ObjectLock parse_lock(std::string_view text) {
   const std::chrono::milliseconds until(number_in(text, "until", INT64_MAX));
   ObjectLock lock{{number_in(text, "mode", RetentionMode::compliance), RetentionDate(until)}};
   if (!field_in(text, "hold").empty()) lock.legal_hold = flag_in(text, "hold");
   return lock;
 }
 
-HybridTime Label::written() const {
-  std::string_view rest = id;
-  return {parse_integer<std::uint64_t>(take_until(rest, '-'), 16).value_or(0)};
+HybridTime written_of(std::string_view id) {
+  return {parse_integer<std::uint64_t>(take_until(id, '-'), 16).value_or(0)};
 }
 
+HybridTime Label::written() const { return written_of(id); }
+
 std::string Label::to_text() const {
-  std::string text = lock.to_text();
+  std::string text = lock_text(lock);
   add_field(text, "id", id);
   add_number(text, "null", is_null);
   add_number(text, "marker", is_marker);
@@ -94,7 +94,7 @@ Label Label::parse(std::string_view text) {
           .is_marker = flag_in(text, "marker"),
           .is_latest = flag_in(text, "latest"),
           .etag = std::string(field_in(text, "etag")),
-          .lock = ObjectLock::parse(text)};
+          .lock = parse_lock(text)};
 }
 
 Label Label::of(const catalog::Version& version) {
@@ -136,36 +136,19 @@ VersioningPolicy VersioningPolicy::parse(std::string_view text) {
                         .years = number_in(text, "years", DefaultRetention::kMaxYears)}};
 }
 
-std::string HistoryRequest::to_text() const {
-  std::string text = ObjectLock{retention.value_or(Retention()), legal_hold}.to_text();
-  add_number(text, "retention", retention.has_value());
-  add_number(text, "action", action);
-  add_number(text, "bypass", bypasses_governance);
-  add_field(text, "version", version);
-  return text;
-}
-
-HistoryRequest HistoryRequest::parse(std::string_view text) {
-  const ObjectLock lock = ObjectLock::parse(text);
-  return {.action = number_in(text, "action", Action::rewrite),
-          .version = std::string(field_in(text, "version")),
-          .retention = flag_in(text, "retention") ? std::optional(lock.retention) : std::nullopt,
-          .legal_hold = lock.legal_hold,
-          .bypasses_governance = flag_in(text, "bypass")};
-}
-
-Result<void> check_removable(const ObjectLock& lock, const HistoryRequest& request, WallTime now) {
+Result<void> check_removable(const ObjectLock& lock, const DeleteVersion& request, WallTime now) {
   if (lock.legal_hold.value_or(false)) {
     return fail(Code::precondition_failed, "the version is locked: it is under a legal hold");
   }
-  if (is_binding(lock.retention, request, now)) return retention_error(lock.retention);
+  if (is_binding(lock.retention, request.bypasses_governance, now))
+    return retention_error(lock.retention);
   return {};
 }
 
-Result<ObjectLock> changed_lock(ObjectLock lock, const HistoryRequest& request, WallTime now) {
+Result<ObjectLock> changed_lock(ObjectLock lock, const SetLock& request, WallTime now) {
   const Retention next = request.retention.value_or(lock.retention);
   const bool is_extension = next.mode == lock.retention.mode && next.until >= lock.retention.until;
-  if (!is_extension && is_binding(lock.retention, request, now)) {
+  if (!is_extension && is_binding(lock.retention, request.bypasses_governance, now)) {
     return retention_error(lock.retention);
   }
   return ObjectLock{next, request.legal_hold ? request.legal_hold : lock.legal_hold};
@@ -178,18 +161,13 @@ std::string policy_key(std::string_view prefix) {
 }
 
 std::vector<std::string> policy_keys_of(std::string_view key) {
-  if (key.starts_with(catalog::kInternalKeys)) return {};
+  if (!kind_of(key).is_user_data) return {};
   std::vector<std::string> keys{policy_key("")};
   const std::string_view segment = catalog::first_segment(key);
   // The object "NAME/" stands for the bucket itself, and has no versions.
   const bool is_in_bucket = !segment.empty() && segment != key;
   if (is_in_bucket && segment.size() <= kMaxPolicyPrefix) keys.push_back(policy_key(segment));
   return keys;
-}
-
-std::string lock_key(std::string_view key, HybridTime written) {
-  const Sha256Digest hash = sha256(as_bytes(key));
-  return fmt::format("{}locks/{}-{:016x}", catalog::kSystemKeys, to_hex(hash), written.value);
 }
 
 }  // namespace godwit::replica

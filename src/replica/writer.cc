@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include <array>
 #include "replica/archive.h"
+#include "replica/integrity.h"
 #include "store/errors.h"
 #include "store/etag.h"
 #include "transfer/attributes.h"
@@ -14,8 +16,12 @@ namespace {
 
 using catalog::StoredObject;
 
-Result<void> check_writable_key(const std::string& key) {
-  return is_system_or_part_key(key) ? check_key(key) : check_user_key(key);
+Result<void> check_writable_key(const ClientWrite& request) {
+  const catalog::KeyKind& kind = kind_of(request.key);
+  // A rewrite changes nothing that a client can see, so it may also address an older version.
+  if (kind.is_in_history && std::holds_alternative<Rewrite>(request.operation)) return {};
+  return kind.is_addressable && !kind.is_user_data ? check_key(request.key)
+                                                   : check_user_key(request.key);
 }
 
 /// Converts `time` to a hybrid timestamp. The logical counter holds the fraction of a millisecond,
@@ -27,37 +33,70 @@ HybridTime exact_time(WallTime time) {
   return {rounded.value + (rest << HybridTime::kCounterBits) / kNanoseconds};
 }
 
-/// Returns the content that is known before the object is written, or null if there is none.
-catalog::SharedContent object_content(const PutRequest& request) {
-  if (request.attributes.empty() || request.merges) return nullptr;
-  return std::make_shared<const catalog::Content>(catalog::Content{
-      .attributes = request.body.is_whole
-                        ? transfer::with_digest(request.attributes, request.body.rest)
-                        : request.attributes});
+/// Returns the CRC-32C of the object that `upload` forms, or nullopt if a part has no CRC.
+Task<std::optional<std::uint32_t>> crc_of_parts(const ReplicaCore& core,
+                                                const transfer::Uploaded& upload) {
+  std::vector<PartCrc> parts;
+  for (const transfer::UploadedPart& part : upload.parts) {
+    const std::string key = part_key(upload.id, part);
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await core.catalog.find(key));
+    const auto version = core.winner(state.record.versions);
+    if (!version || !version->content || !version->content->crc) co_return std::nullopt;
+    parts.push_back({part.size, *version->content->crc});
+  }
+  co_return concatenated_crc(parts);
 }
 
-/// Adds the checksum that followed a streamed body to the key's intent. The store has applied the
-/// write, so a failure only leaves the object without a checksum.
-asio::awaitable<void> record_trailer(const Context& context, ReplicaCore& core,
-                                     const std::string& key, const PutRequest& request) {
-  const std::string attributes = transfer::with_digest(request.attributes, request.body.rest);
-  if (attributes == request.attributes) co_return;
-  auto step = [key, attributes](catalog::CatalogTables& tables, catalog::RowBatch& /*changes*/) {
-    tables.amend(key, attributes);
+/// Returns the content that is known before the object of the put `request` is written.
+Task<catalog::SharedContent> content_of(const ReplicaCore& core, const ClientWrite& request) {
+  const transfer::PrefetchedBody& body = *request.body();
+  catalog::Content content;
+  if (kind_of(request.key).has_value_in_catalog)
+    content = {.value = body.begun, .region = core.options.region};
+  if (!request.options.merge) content.attributes = request.options.attributes;
+  if (body.is_whole) {
+    if (!content.attributes.empty())
+      content.attributes = transfer::with_digest(content.attributes, body.rest);
+    content.crc = co_await crc_of(core.world, body.begun);
+  } else if (request.upload() != nullptr) {
+    GODWIT_CO_TRY(content.crc, co_await crc_of_parts(core, *request.upload()));
+  }
+  co_return std::make_shared<const catalog::Content>(std::move(content));
+}
+
+/// Writes a streamed body to the store, and then adds its checksums to the key's intent. The store
+/// has applied the write by then, so a failure of the catalog only leaves the object without them.
+Task<PutResult> stream_body(const Context& context, ReplicaCore& core, const ClientWrite& request,
+                            const PutOptions& options) {
+  transfer::PrefetchedBody& body = *request.body();
+  const PartCrc begun{body.begun.size(), co_await crc_of(core.world, body.begun)};
+  CrcBody rest(core.world, *body.rest.body);
+  Body* const source = std::exchange(body.rest.body, &rest);
+  Result<PutResult> put =
+      co_await transfer::put_body(context, core.store, request.key, body, options);
+  body.rest.body = source;
+  if (!put) co_return put;
+  const std::array parts{begun, rest.result()};
+  auto step = [key = request.key,
+               attributes = transfer::with_digest(request.options.attributes, body.rest),
+               crc = concatenated_crc(parts)](catalog::CatalogTables& tables,
+                                              catalog::RowBatch& /*changes*/) {
+    tables.amend(key, attributes, crc);
     return Result<void>();
   };
   core.report("record a checksum",
               co_await core.catalog.write(context, std::move(step), kv::Durability::later));
+  co_return put;
 }
 
 /// Writes the request's body to the store, and describes the stored object for the catalog.
-Task<StoredObject> store_body(const Context& context, ReplicaCore& core, const std::string& key,
-                              const PutRequest& request, const PutOptions& options) {
-  transfer::PrefetchedBody& body = request.body;
+Task<StoredObject> store_body(const Context& context, ReplicaCore& core, const ClientWrite& request,
+                              const PutOptions& options) {
+  transfer::PrefetchedBody& body = *request.body();
   std::vector<Bytes> part_sizes = transfer::part_sizes_of(body);
-  GODWIT_CO_TRY(PutResult put,
-                co_await transfer::put_body(context, core.store, key, body, options));
-  if (!body.is_whole) co_await record_trailer(context, core, key, request);
+  auto storing = body.is_whole ? transfer::put_body(context, core.store, request.key, body, options)
+                               : stream_body(context, core, request, options);
+  GODWIT_CO_TRY(PutResult put, co_await std::move(storing));
   co_return StoredObject{.size = body.is_whole ? body.begun.size() : body.rest.size.value_or(0),
                          .etag = std::move(put.etag),
                          .part_sizes = std::move(part_sizes)};
@@ -94,29 +133,18 @@ bool is_result_of(const ObjectInfo& object, const transfer::Uploaded& upload) {
          object.etag == upload.etag;
 }
 
-/// Returns the content of the system record that `request` writes.
-Result<catalog::SharedContent> record_content(const ReplicaCore& core, const PutRequest& request) {
-  if (request.merges) return fail(Code::unsupported, "system records cannot be merged");
-  if (!request.body.is_whole || request.body.begun.size() > kMaxSystemRecordSize) {
-    return fail(Code::limit_exceeded, "a system record holds at most 64 KiB");
-  }
-  return std::make_shared<const catalog::Content>(
-      catalog::Content{.value = request.body.begun, .region = core.options.region});
+/// Checks that the put `request` is valid for a system record.
+Result<void> check_record(const ClientWrite& request) {
+  if (request.options.merge) return fail(Code::unsupported, "system records cannot be merged");
+  if (!request.is_large() && request.body()->begun.size() <= kMaxSystemRecordSize) return {};
+  return fail(Code::limit_exceeded, "a system record holds at most 64 KiB");
 }
 
-/// Waits until the catalog has durably recorded a write that the store has applied.
-Task<void> sync_catalog(const Context& context, catalog::Catalog& catalog, const std::string& key) {
-  auto recorded = co_await catalog.read_key(context, key);
-  if (!recorded) co_return fail(std::move(recorded).error().with(Outcome::applied));
-  co_return Result<void>();
-}
-
-/// Returns the object that `request` has just stored as `written`, or null if it is not pushed.
+/// Returns the object that was just stored as `written`, or null if it is too large for a push.
 std::shared_ptr<const PushedObject> object_to_push(const ReplicaCore& core,
-                                                   const PutRequest& request, Metadata metadata,
-                                                   const Written& written) {
-  const transfer::PrefetchedBody& body = request.body;
-  if (!request.is_pushed || !body.is_whole || body.begun.size() > kMaxPushedSize) return nullptr;
+                                                   const transfer::PrefetchedBody& body,
+                                                   Metadata metadata, const Written& written) {
+  if (!body.is_whole || body.begun.size() > kMaxPushedSize) return nullptr;
   const auto etag = ContentEtag::parse(written.etag);
   const bool is_md5 = core.store.capabilities().etag_is_md5 && etag && etag->parts == 0;
   ObjectInfo info{.modified = core.world.wall_now(), .metadata = std::move(metadata)};
@@ -130,38 +158,35 @@ std::shared_ptr<const PushedObject> object_to_push(const ReplicaCore& core,
 
 }  // namespace
 
-Task<Written> Writer::put(const Context& context, const std::string& key,
-                          const PutRequest& request) {
-  GODWIT_CO_CHECK(check_writable_key(key));
-  const transfer::Uploaded* const upload = request.body.rest.uploaded;
-  GODWIT_CO_TRY(const Held held,
-                co_await prepare(context, key, request.expected, request.guard, upload));
+Task<Written> Writer::put(const Context& context, const ClientWrite& request,
+                          const Replication& replication) {
+  const std::string& key = request.key;
+  const bool is_record = kind_of(key).has_value_in_catalog;
+  if (is_record) GODWIT_CO_CHECK(check_record(request));
+  GODWIT_CO_TRY(const Held held, co_await prepare(context, request));
   if (request.keeps_replaced) GODWIT_CO_CHECK(co_await archive_current(context, held));
-  transfer::PrefetchedBody& body = request.body;
-  PutOptions options{.metadata = request.metadata};
+  transfer::PrefetchedBody& body = *request.body();
+  const transfer::Uploaded* const upload = request.upload();
+  PutOptions options{.metadata = is_record ? Metadata() : request.options.metadata};
   LocalWrite write{.replaced = request.replaced, .guard = request.guard};
-  write.content = object_content(request);
-  if (is_system_key(key)) {
-    GODWIT_CO_TRY(write.content, record_content(core_, request));
-    options.metadata = {};
-  }
-  if (request.merges) {
+  if (request.options.merge) {
     GODWIT_CO_TRY(write.merged, co_await merge_stored(context, held, body, options.metadata));
   }
+  GODWIT_CO_TRY(write.content, co_await content_of(core_, request));
   write.time = core_.clock.tick(core_.world.wall_now());
-  if (request.time) {
-    write.time = exact_time(*request.time);
+  if (request.options.time) {
+    write.time = exact_time(*request.options.time);
     GODWIT_CO_TRY(const bool is_late, co_await is_superseded(context, held, *write.time));
     const Version version{.epoch = 1, .time = *write.time, .region = core_.options.region};
     if (is_late) co_return Written{.stamp = {.version = version}, .is_superseded = true};
   }
-  History history(history_, context, held, request.history, write);
-  GODWIT_CO_CHECK(co_await history.begin_put());
+  VersionedWrite versions(components_, context, held, request, replication, write);
+  GODWIT_CO_CHECK(co_await versions.begin_put());
   write.expected_object.part_sizes = transfer::part_sizes_of(body);
   const IntentLog::Send send = [&](const catalog::Intent& intent) {
     put_stamp(options.metadata, core_.options.owner_of(key), intents_.stamp(intent));
     if (upload != nullptr) return store_upload(context, fetcher_.assembler(), key, body, options);
-    return store_body(context, core_, key, request, options);
+    return store_body(context, core_, request, options);
   };
   const auto resend = body.is_whole ? IntentLog::Resend::if_in_doubt : IntentLog::Resend::never;
   auto executed = co_await intents_.execute(context, held, write, send, resend);
@@ -175,40 +200,44 @@ Task<Written> Writer::put(const Context& context, const std::string& key,
   }
   GODWIT_CO_TRY(auto done, std::move(executed));
   Written written{.stamp = intents_.stamp(done.intent), .etag = std::move(done.stored.etag)};
-  if (is_system_key(key)) {
-    GODWIT_CO_CHECK(co_await sync_catalog(context, core_.catalog, key));  // readers use the row
-    co_return written;
-  }
-  GODWIT_CO_CHECK(co_await history.end_put());
-  written.object = object_to_push(core_, request, std::move(options.metadata), written);
-  if (key.starts_with(kPartKeys)) co_await fetcher_.assembler().update_draft(context, held);
+  GODWIT_CO_CHECK(co_await versions.end_put());
+  if (replication.is_pushed && !is_record)
+    written.object = object_to_push(core_, body, std::move(options.metadata), written);
+  if (!kind_of(key).is_user_data) GODWIT_CO_CHECK(co_await publish(context, held));
   co_return written;
 }
 
-Task<Written> Writer::remove(const Context& context, const std::string& key,
-                             const std::optional<Expected>& expected,
-                             const catalog::VersionVector& replaced, WriteGuard guard,
-                             HistoryWrite options) {
-  // A rewrite changes nothing that a client can see, so it may also address an older version.
-  const bool is_rewrite = options.request.action == HistoryRequest::Action::rewrite;
-  if (!is_rewrite || !is_version_key(key)) GODWIT_CO_CHECK(check_writable_key(key));
-  GODWIT_CO_TRY(const Held held, co_await prepare(context, key, expected, guard));
-  LocalWrite removal{.replaced = replaced, .guard = std::move(guard)};
-  History history(history_, context, held, options, removal);
-  GODWIT_CO_TRY(Written written, co_await history.execute());
-  if (is_system_key(key)) GODWIT_CO_CHECK(co_await sync_catalog(context, core_.catalog, key));
-  if (key.starts_with(kPartKeys)) co_await fetcher_.assembler().update_draft(context, held);
+/// Executes an operation that has no body.
+Task<Written> Writer::change(const Context& context, const ClientWrite& request,
+                             const Replication& replication) {
+  GODWIT_CO_TRY(const Held held, co_await prepare(context, request));
+  LocalWrite write{.replaced = request.replaced, .guard = request.guard};
+  VersionedWrite versions(components_, context, held, request, replication, write);
+  GODWIT_CO_TRY(Written written, co_await versions.execute());
+  GODWIT_CO_CHECK(co_await publish(context, held));
   co_return written;
 }
 
-/// Locks the key and checks the precondition `expected`. If the write depends on the current
-/// version, first makes the catalog agree with the store. `upload` is set for a completion.
-Task<Held> Writer::prepare(const Context& context, const std::string& key,
-                           const std::optional<Expected>& expected, const WriteGuard& guard,
-                           const transfer::Uploaded* upload) {
+/// Makes a write that the store has applied visible to the readers that do not ask the store.
+Task<void> Writer::publish(const Context& context, const Held& held) {
+  const catalog::KeyKind& kind = kind_of(held.key());
+  if (kind.has_draft) co_await fetcher_.assembler().update_draft(context, held);
+  if (!kind.has_value_in_catalog) co_return Result<void>();
+  auto recorded = co_await core_.catalog.read_key(context, held.key());  // fsyncs the catalog
+  if (!recorded) co_return fail(std::move(recorded).error().with(Outcome::applied));
+  co_return Result<void>();
+}
+
+/// Locks the key and checks the request's precondition. If the write depends on the current
+/// version, first makes the catalog agree with the store.
+Task<Held> Writer::prepare(const Context& context, const ClientWrite& request) {
+  GODWIT_CO_CHECK(check_writable_key(request));
+  const std::string& key = request.key;
+  const std::optional<Expected>& expected = request.options.expected;
+  const transfer::Uploaded* const upload = request.upload();
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
   GODWIT_CO_TRY(Held held, co_await core_.locks.acquire(context, key));
-  if (guard) GODWIT_CO_CHECK(guard(WriteStage::locked));
+  if (request.guard) GODWIT_CO_CHECK(request.guard(WriteStage::locked));
   if (upload != nullptr) {
     // Another completion may have responded already, and later writes must prevail over this one.
     GODWIT_CO_TRY(const UploadRecord record, co_await fetcher_.assembler().find_upload(upload->id));

@@ -1,40 +1,41 @@
 #pragma once
 
-#include "replica/history.h"
 #include "replica/version_merger.h"
+#include "replica/versioned_write.h"
 
 namespace godwit::replica {
 
-/// Executes the puts and deletes of clients: lock the key, check the precondition, save the old
+/// Executes the operations of clients: lock the key, check the precondition, save the old
 /// version, log the write in the catalog, send the write to the store, and log the result.
 class Writer {
  public:
   Writer(ReplicaCore& core, StoreTrust& trust, IntentLog& intents, Fetcher& fetcher,
-         VersionMerger& merger, Reconciler& reconciler, VersionKeeper& version_keeper)
+         VersionMerger& merger, Reconciler& reconciler, History& history)
       : core_(core),
         trust_(trust),
         intents_(intents),
         fetcher_(fetcher),
         merger_(merger),
         reconciler_(reconciler),
-        history_{core, trust, intents, fetcher, reconciler, version_keeper} {}
+        components_{core, trust, intents, fetcher, reconciler, history} {}
 
-  /// Writes an object durably. Errors: also those of `transfer::put_body`; precondition_failed.
-  /// After an error, a fully buffered body can be reused for a put to another replica.
-  [[nodiscard]] Task<Written> put(const Context& context, const std::string& key,
-                                  const PutRequest& request);
-  /// Deletes an object, and succeeds if the key is absent. The delete replaces all locally known
-  /// versions and the versions that `replaced` covers. In a bucket with S3 versioning, see
-  /// History::execute. Errors: also precondition_failed.
-  [[nodiscard]] Task<Written> remove(const Context& context, const std::string& key,
-                                     const std::optional<Expected>& expected,
-                                     const catalog::VersionVector& replaced, WriteGuard guard,
-                                     HistoryWrite options);
+  /// Executes `request` durably. The write replaces all locally known versions of its key, and
+  /// those that `request.replaced` covers. After an error, a fully buffered body can be reused for
+  /// a put to another replica. Errors: also those of the operation and of `transfer::put_body`;
+  /// precondition_failed.
+  [[nodiscard]] Task<Written> apply(const Context& context, const ClientWrite& request,
+                                    const Replication& replication) {
+    return request.body() != nullptr ? put(context, request, replication)
+                                     : change(context, request, replication);
+  }
 
  private:
-  [[nodiscard]] Task<Held> prepare(const Context& context, const std::string& key,
-                                   const std::optional<Expected>& expected, const WriteGuard& guard,
-                                   const transfer::Uploaded* upload = nullptr);
+  [[nodiscard]] Task<Written> put(const Context& context, const ClientWrite& request,
+                                  const Replication& replication);
+  [[nodiscard]] Task<Written> change(const Context& context, const ClientWrite& request,
+                                     const Replication& replication);
+  [[nodiscard]] Task<Held> prepare(const Context& context, const ClientWrite& request);
+  [[nodiscard]] Task<void> publish(const Context& context, const Held& held);
   [[nodiscard]] Task<void> archive_current(const Context& context, const Held& held);
   [[nodiscard]] Task<catalog::VersionVector> merge_stored(const Context& context, const Held& held,
                                                           transfer::PrefetchedBody& body,
@@ -47,7 +48,7 @@ class Writer {
   Fetcher& fetcher_;
   VersionMerger& merger_;
   Reconciler& reconciler_;
-  const History::Components history_;
+  const VersionedWrite::Components components_;
 };
 
 }  // namespace godwit::replica

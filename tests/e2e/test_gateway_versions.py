@@ -202,3 +202,14 @@ def test_mc_manages_retention_and_legal_holds(gateway, tool):
     mc("rb", "s3/bucket")
     mc("mb", "s3/bucket")
     assert "VersionId" not in gateway.put("k")
+
+
+def test_a_restored_object_has_the_latest_tags_of_its_version(gateway):
+    gateway.start(group='mode = "sync"\nkeep_versions = "30d"\n')
+    gateway.put("k", b"salaries", Tagging="public=yes")
+    gateway.s3.delete_object_tagging(**K)
+    gateway.s3.delete_object(**K)
+    [version] = gateway.daemon.get_json(f"{GROUP}/versions?key=k")["versions"]
+    gateway.daemon.cli("restore", "k", "--version", version["id"])
+    assert gateway.get("k") == b"salaries"
+    assert gateway.s3.get_object_tagging(**K)["TagSet"] == []

@@ -185,6 +185,7 @@ group::GroupOptions Cluster::group_options(const Node& node) const {
                               .late_write_window = options_.timeouts.late_write_window,
                               .health_check_interval = options_.timeouts.health_check_interval,
                               .keep_versions = options_.keep_versions,
+                              .scrub_interval = options_.scrub_interval,
                               .detection = options_.detection,
                               .remote = node.links->peers(),
                               .log = &options_.log(node.name)};

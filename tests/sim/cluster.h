@@ -48,6 +48,7 @@ class Cluster {
     Mode mode = Mode::semi_sync;
     double late = 0;  ///< fraction of store writes that get no response but take effect later
     Duration keep_versions{};
+    Duration scrub_interval{};
     Detection detection = {};
     /// If present, each node runs the S3 gateway. The cluster adds a key with all rights.
     std::optional<objects::Config> s3 = {};

@@ -82,7 +82,8 @@ class FencingTest : public testing::Test {
   Task<WriteAttempt> deliver(ClockReading deadline, std::optional<Duration> upload = {}) {
     DelayedBody bytes(context_, upload.value_or(0s));
     transfer::PrefetchedBody body{.rest = {.body = &bytes, .size = 1, .s3_etag = true}};
-    group::ClientWrite write{.key = key_, .body = upload ? &body : nullptr, .options = options_};
+    group::ClientWrite write{.key = key_, .operation = replica::Delete(), .options = options_};
+    if (upload) write.operation = replica::Put{&body};
     co_return co_await node("a").write_forwarded(context_, write, 1, deadline);
   }
   static bool is_rejected(const Result<WriteAttempt>& attempt) {

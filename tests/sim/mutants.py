@@ -26,7 +26,7 @@ RECONCILE, CLASSIFY = "src/replica/reconciler.cc", "src/replica/classify.cc"
 APPLIER, INSTALLER = "src/replica/applier.cc", "src/replica/installer.cc"
 IDENTITY, FETCHER = "src/replica/identity.cc", "src/replica/fetcher.cc"
 STARTUP, WRITES = "src/group/startup_check.cc", "src/group/write_path.cc"
-VERSIONS = "src/replica/version_keeper.cc"
+VERSIONS = "src/replica/history.cc"
 QUORUM, VERIFIER = "src/group/quorum.cc", "src/replica/store_trust.cc"
 LEASE, TAKEOVER, ROLE, LOCATOR, WRITE_ROUTER, READS, MOVES = OF_PRIMARY = [f"src/primary/{name}.cc" for name in (
     "multi_node_lease", "takeover", "primary_role", "primary_locator", "write_router", "read_router", "primary_mover")]
@@ -152,8 +152,8 @@ MUTANTS = [
     ("revoked_lease_trusted", LEASE, "return time <= confirmed_ ||", "return BUG || time <= confirmed_ ||"),
     ("writes_pass_the_gate", LOCATOR, "if (!role_.blocks_writes()) {",
      "if (BUG || !role_.blocks_writes()) {"),
-    ("new_primary_replaces_too_little", WRITE_ROUTER, "write.replaced.join(versions);",
-     "if (!BUG) write.replaced.join(versions);"),
+    ("new_primary_replaces_too_little", TAKEOVER, "write.replaced.join(entry->record.context);",
+     "if (!BUG) write.replaced.join(entry->record.context);"),
     ("at_risk_not_named", MOVES, "report.at_risk.push_back(",
      "if (!BUG) report.at_risk.push_back("),
     ("incomplete_target_promoted", MOVES, 'if (!is_complete) return "is still syncing";',
@@ -250,7 +250,7 @@ MUTANTS = [
 ]
 # The swarm simulation must find these mutants, with features that break no rule without a mutant.
 SWARM_FEATURES = "versions,locks,tags,conditions,lifecycle,access_keys,policies,multipart"
-HISTORY, LOCKS = "src/replica/history.cc", "src/replica/versioning.cc"
+HISTORY, LOCKS = "src/replica/versioned_write.cc", "src/replica/versioning.cc"
 SWARM_MUTANTS = [
     ("legal_hold_ignored", LOCKS, "if (lock.legal_hold.value_or(false)) {", "if (!BUG && lock.legal_hold.value_or(false)) {"),
     ("lock_change_forgets_hold", LOCKS, "request.legal_hold ? request.legal_hold", "BUG || request.legal_hold ? request.legal_hold"),
@@ -260,8 +260,8 @@ SWARM_MUTANTS = [
      "if (!BUG && !rule.filter.matches(subject)) continue;"),
     ("lifecycle_expires_early", "src/objects/lifecycle.cc", "const Duration period = day * static_cast<std::int64_t>(days.value_or(0));",
      "const Duration period = BUG ? day / 4 : day * static_cast<std::int64_t>(days.value_or(0));"),
-    ("changed_tags_unread", "src/objects/tags.cc", "if (!value) co_return read.object.info.metadata.tags;",
-     "if (BUG || !value) co_return read.object.info.metadata.tags;"),
+    ("changed_tags_unread", "src/replica/version_attributes.cc", "if (!value) co_return stored;",
+     "if (BUG || !value) co_return stored;"),
     ("settings_never_refreshed", "src/objects/record_folder.cc", "if (listed != values_) {", "if (!BUG && listed != values_) {"),
 ]
 MUTANTS += SWARM_MUTANTS

@@ -592,17 +592,22 @@ class PrimariesRun {
     MemoryBody body(text);
     const transfer::Incoming incoming{.body = &body, .size = text.size()};
     auto begun = co_await transfer::prefetch_body(incoming);
-    const replica::PutRequest request{.body = *begun};
+    const WriteOptions options;
+    const replica::ClientWrite request{key, replica::Put{&*begun}, options};
+    const replica::Replication alone;
     const Context patient = context_.with_timeout(kTimeout);
     const MonoTime asked = world_.mono_now();
-    auto written = co_await region.replica().put(patient, key, request);
+    auto written = co_await region.replica().apply(patient, request, alone);
     if (written && !region.node->process.dead) versions_.note(key, text, asked);
     note(key, written, to_hex(md5(as_bytes(text))));
   }
 
   asio::awaitable<void> remove(const Region& region, const std::string& key) {
     const Context patient = context_.with_timeout(kTimeout);
-    auto written = co_await region.replica().remove(patient, key, std::nullopt);
+    const WriteOptions options;
+    const replica::ClientWrite request{key, replica::Delete(), options};
+    const replica::Replication alone;
+    auto written = co_await region.replica().apply(patient, request, alone);
     note(key, written, "");
     const bool may_be = !written && written.error().outcome() == godwit::Outcome::unknown;
     if (!may_be) co_return;

@@ -5,9 +5,9 @@
 
 #include "coordination/local_coordinator.h"
 #include "kv/sim_engine.h"
+#include "objects/restore.h"
 #include "primary/primary_replica.h"
 #include "repair/review.h"
-#include "repair/versions.h"
 #include "store/layers/forwarding.h"
 #include "store/memory/memory_store.h"
 #include "support/run_task.h"

@@ -234,6 +234,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'godwit_etcd_members_failing{group="g"}', values: '0 1x20'}
+      - {series: 'godwit_damaged_objects{group="g"}', values: '0 1x20'}
       - {series: 'godwit_background_failing{group="g"}', values: '0 2x20'}
     alert_rule_test:
       - {eval_time: 5m, alertname: GodwitEtcdMemberFailing, exp_alerts: []}
@@ -245,6 +246,13 @@ tests:
             exp_annotations:
               summary: "g: an etcd member fails"
               action: "`godwit status` names the member. The runbook explains how to replace it."
+      - eval_time: 15m
+        alertname: GodwitDamagedObjects
+        exp_alerts:
+          - exp_labels: {severity: page, group: g}
+            exp_annotations:
+              summary: "g: objects are damaged, and no store has a good copy"
+              action: "`godwit status` names the store, and the log names the objects."
       - eval_time: 15m
         alertname: GodwitBackgroundWorkFailing
         exp_alerts:

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "http/url.h"
-#include "repair/versions.h"
+#include "objects/restore.h"
 
 namespace godwit::swarm {
 namespace {
@@ -233,7 +233,7 @@ asio::awaitable<Response> Client::restore(Node& node, const Request& request) {
                               .with_cancel(node.ended.token());
   const RestoreOptions options{.key = request.bucket + "/" + request.key,
                                .version = request.version};
-  const auto report = co_await repair::restore(context, node.replicas(), node.stores(), options);
+  const auto report = co_await objects::restore(context, node.replicas(), node.stores(), options);
   if (!report || report->steps.empty()) co_return Response{Status::declined, "nothing to restore"};
   const RestoreStep& step = report->steps.front();
   if (step.error) co_return outcome_of(*step.error);

@@ -44,6 +44,7 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"access_keys", 25, kPrimary},
     {"restore", 20, kPrimary},
     {"keep_versions", 15},
+    {"scrub", 15},
     {"joining", 12, kChangingMembers},
     {"leaving", 12, kChangingMembers | kThreeStores},
     {"switchover", 20, kPrimary},

@@ -30,6 +30,7 @@ enum class Ingredient : std::uint8_t {
   access_keys,
   restore,  ///< an older version is written again, by CopyObject or `godwit restore`
   keep_versions,
+  scrub,  ///< every store reads all its objects every few seconds
   joining,
   leaving,
   // Faults that last for an episode.

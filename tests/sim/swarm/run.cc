@@ -30,6 +30,7 @@ Cluster::Options options_of(const Plan& plan, Story& story) {
   if (!plan.has(Ingredient::short_timeouts)) options.timeouts = Cluster::default_timeouts();
   if (plan.has(Ingredient::joining)) options.spares = {MemberChange::kJoiningStore};
   if (plan.has(Ingredient::keep_versions)) options.keep_versions = 24h;
+  if (plan.has(Ingredient::scrub)) options.scrub_interval = 5s;
   if (plan.has(Ingredient::distance)) options.round_trip = 100ms;
   if (plan.has(Ingredient::clock_skew)) options.clock_skew = 20s;
   if (plan.has(Ingredient::lifecycle))
@@ -54,6 +55,10 @@ std::string problem_in(const GroupStatus& status, const std::string& primary) {
     }
   }
   if (status.in_doubt > 0) return "writes in doubt";
+  for (const ScrubStatus& scrub : status.scrubs) {
+    // The simulated stores never damage an object.
+    if (scrub.damaged + scrub.repaired > 0) return "damage that did not happen: " + scrub.store;
+  }
   if (status.background_failures.empty()) return "";
   const BackgroundFailure& failure = status.background_failures.front();
   return fmt::format("failing work: cannot {}: {}", failure.work, failure.error);

@@ -6,13 +6,10 @@
 #include "godwit/versions.h"
 #include "group/group.h"
 
-/// Lists and restores retained versions (replica/version_key.h). See ReplicatedStore::versions and
-/// `restore`. Thread safety: engine executor only.
-namespace godwit::repair {
+/// Restore and undelete: copies of older versions (replica/history.h) to their keys. See
+/// ReplicatedStore::restore. Thread safety: event loop thread only.
+namespace godwit::objects {
 
-[[nodiscard]] Task<std::vector<ObjectVersion>> versions_of(const Context& context,
-                                                           const group::Group& stores,
-                                                           const std::string& key);
 /// Returns the element of `versions` that was current at `time`, or null if none was. No I/O.
 [[nodiscard]] const ObjectVersion* version_at(const std::vector<ObjectVersion>& versions,
                                               WallTime time);
@@ -45,4 +42,4 @@ struct DeletedPage {
 [[nodiscard]] Task<RestoreReport> undelete(const Context& context, group::GroupInterface& group,
                                            group::Group& stores, const RestoreOptions& options);
 
-}  // namespace godwit::repair
+}  // namespace godwit::objects

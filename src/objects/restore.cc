@@ -1,4 +1,4 @@
-#include "repair/versions.h"
+#include "objects/restore.h"
 
 #include <fmt/format.h>
 
@@ -8,16 +8,15 @@
 
 #include "base/duration.h"
 #include "base/timestamp.h"
-#include "repair/verify.h"
-#include "replica/changed_tags.h"
+#include "objects/versions.h"
+#include "replica/version_attributes.h"
 #include "replica/version_key.h"
 #include "store/etag.h"
 #include "transfer/content_check.h"
 
-namespace godwit::repair {
+namespace godwit::objects {
 namespace {
 
-using group::Group;
 using group::GroupInterface;
 using group::Member;
 
@@ -26,24 +25,12 @@ constexpr std::size_t kRestorers = 8;
 /// Maximum number of catalog rows that a restore call reads for each key that it may restore.
 constexpr std::size_t kRowsPerStep = 100;
 
-/// Returns the retained version in `row`, or nullopt if there is none or it has expired.
-std::optional<ObjectVersion> older_version(const catalog::CatalogRow& row) {
-  auto name = replica::parse_version_key(row.key);
-  // Several stores may have kept the version. The first to do so knows best when it was replaced.
-  const auto* const kept = chosen(ConflictPolicy::first_write_wins, row.entry.record.versions);
-  if (!name || kept == nullptr || replica::Label::of(*kept).is_marker) return std::nullopt;
-  return ObjectVersion{.key = std::move(name->key),
-                       .id = std::move(name->id),
-                       .size = row.entry.stored.size,
-                       .written = name->written.wall(),
-                       .replaced = kept->time.wall()};
-}
-
-Result<void> check_restore(const RestoreOptions& options, Duration keep, WallTime now) {
+Result<void> check_restore(const RestoreOptions& options, std::optional<WallTime> horizon,
+                           WallTime now) {
   const auto invalid = [](const std::string& message) {
     return fail(Code::invalid_argument, message);
   };
-  if (keep == Duration::zero()) {
+  if (!horizon) {
     return fail(
         Error(Code::unsupported, "the group keeps no older versions")
             .with_hint("set keep_versions = \"30d\"; only versions replaced after that are kept"));
@@ -59,15 +46,16 @@ Result<void> check_restore(const RestoreOptions& options, Duration keep, WallTim
   if (options.most == 0) return invalid("most must be at least 1");
   if (!options.at) return {};
   if (*options.at > now) return invalid(timestamp(*options.at) + " is in the future");
-  if (!(options.remove_newer || options.is_prefix) || *options.at >= now - keep) return {};
+  if (!(options.remove_newer || options.is_prefix) || *options.at >= *horizon) return {};
   return invalid(fmt::format(
       "versions are kept for {}: the group has no record of which keys existed before {}",
-      format_duration(keep), timestamp(now - keep)));
+      format_duration(std::chrono::round<std::chrono::milliseconds>(now - *horizon)),
+      timestamp(*horizon)));
 }
 
 /// Waits until `peer` and the local store (ReplicaSet::home) have read each other's changes. If
 /// another program overwrote a version in the local store, only a peer can have retained it.
-Task<void> until_exchanged(const Context& context, Group& stores, replica::Peer& peer) {
+Task<void> until_exchanged(const Context& context, group::Group& stores, replica::Peer& peer) {
   const Member& home = stores.replicas().home();
   const catalog::FeedPosition own_end = home.replica->self().last;
   while (catalog::position_of(home.replica->self().read_by, peer.self().id) < own_end) {
@@ -84,10 +72,12 @@ Task<void> until_exchanged(const Context& context, Group& stores, replica::Peer&
 class DeletedScan {
  public:
   /// All arguments must outlive this object.
-  DeletedScan(const Context& context, const Group& stores, const DeletedQuery& query)
-      : context_(context), stores_(stores), query_(query) {}
+  DeletedScan(const Context& context, replica::Replica& home, const DeletedQuery& query)
+      : context_(context), catalog_(home.catalog()), history_(home.history()), query_(query) {}
 
   Task<DeletedPage> run() {
+    // The lookup waits until the catalog has committed the deletes that were already acknowledged.
+    GODWIT_CO_CHECK(co_await catalog_.find_latest(context_, query_.prefix));
     const std::string prefix = std::string(replica::kVersionKeys) + query_.prefix;
     // A cursor that ends with '/' names a folder that has been reported.
     std::string& cursor = page_.next = query_.start_after;
@@ -97,7 +87,7 @@ class DeletedScan {
     for (std::size_t examined = 0;;) {
       GODWIT_CO_CHECK(context_.check());
       const std::string after = position();
-      GODWIT_CO_TRY(const auto rows, co_await home().catalog().rows(prefix, after));
+      GODWIT_CO_TRY(const auto rows, co_await catalog_.rows(prefix, after));
       if (rows.empty()) break;
       for (const catalog::CatalogRow& row : rows) {
         if (row.key <= position()) continue;
@@ -112,10 +102,8 @@ class DeletedScan {
   }
 
  private:
-  [[nodiscard]] replica::Replica& home() const { return *stores_.replicas().home().replica; }
-
   Task<void> examine(const catalog::CatalogRow& row) {
-    const auto version = older_version(row);
+    const auto version = replica::older_version(row);
     if (!version || !version->key.starts_with(query_.prefix)) co_return Result<void>();
     GODWIT_CO_CHECK(co_await load(version->key));
     if (!deleted_ || deleted_->id != version->id) co_return Result<void>();
@@ -139,15 +127,16 @@ class DeletedScan {
     key_ = std::move(key);
     deleted_.reset();
     if (!check_user_key(key_)) co_return Result<void>();
-    GODWIT_CO_TRY(const catalog::KeyState state, co_await home().catalog().find(key_));
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await catalog_.find(key_));
     if (!state.record.versions.empty()) co_return Result<void>();
-    GODWIT_CO_TRY(const auto all, co_await versions_of(context_, stores_, key_));
+    GODWIT_CO_TRY(const auto all, co_await history_.versions_of(context_, key_));
     if (!all.empty() && all.front().replaced) deleted_ = all.front();
     co_return Result<void>();
   }
 
   const Context& context_;
-  const Group& stores_;
+  catalog::Catalog& catalog_;
+  replica::History& history_;
   const DeletedQuery& query_;
   DeletedPage page_;
   std::string key_;
@@ -158,7 +147,7 @@ class DeletedScan {
 class Restore {
  public:
   /// All arguments must outlive this object.
-  Restore(const Context& context, GroupInterface& group, Group& stores,
+  Restore(const Context& context, GroupInterface& group, group::Group& stores,
           const RestoreOptions& options)
       : context_(context),
         group_(group),
@@ -201,19 +190,16 @@ class Restore {
     const std::string& key = options_.key;
     if (!home_.is_target()) GODWIT_CO_CHECK(co_await home_.reconciler().reconcile(context_, key));
     co_await exchange_feeds();
-    GODWIT_CO_TRY(const auto all, co_await versions_of(context_, stores_, key));
+    GODWIT_CO_TRY(const auto all, co_await history_.versions_of(context_, key));
     const auto named = std::ranges::find(all, options_.version, &ObjectVersion::id);
     const ObjectVersion* wanted = named == all.end() ? nullptr : &*named;
     if (options_.at) wanted = version_at(all, *options_.at);
-    GODWIT_CO_TRY(const catalog::Entry entry, co_await home_.catalog().find_latest(key));
+    GODWIT_CO_TRY(const catalog::Entry entry, co_await catalog_.find_latest(key));
     if (wanted != nullptr && !wanted->replaced && entry.stored.is_removed()) {
       report_.steps.push_back({key, *wanted});
     }
     if (wanted != nullptr) co_return co_await plan_step(*wanted, all.front());
-    if (options_.at && options_.remove_newer) {
-      plan_unknown(key, entry);
-      co_return Result<void>();
-    }
+    if (options_.at && options_.remove_newer) co_return co_await plan_unknown(key, entry);
     const std::string which = options_.at ? "of " + timestamp(*options_.at) : options_.version;
     co_return fail(Error(Code::not_found, fmt::format("'{}' has no version {}", key, which))
                        .with_hint("`godwit versions` lists the retained versions"));
@@ -223,7 +209,7 @@ class Restore {
   asio::awaitable<void> exchange_feeds() {
     const Context bounded = context_.with_timeout(stores_.options().health_check_timeout);
     // The result is unused: the lookup only waits until earlier imports are committed.
-    (void)co_await home_.catalog().find_latest(options_.key);
+    (void)co_await catalog_.find_latest(options_.key);
     const std::vector<replica::Peer*> peers = stores_.replicas().peers();
     for (replica::Peer* const peer : peers) {
       if (peer == &home_ || stores_.replicas().is_unavailable(*peer)) continue;
@@ -259,7 +245,7 @@ class Restore {
         std::string(phase == kKeys ? "" : replica::kVersionKeys) + options_.key;
     std::string after = report_.next.substr(1);
     while (true) {
-      GODWIT_CO_TRY(const auto rows, co_await home_.catalog().rows(prefix, after));
+      GODWIT_CO_TRY(const auto rows, co_await catalog_.rows(prefix, after));
       if (rows.empty()) break;
       for (const catalog::CatalogRow& row : rows) {
         if (report_.steps.size() >= options_.most || ++rows_ > kRowsPerStep * options_.most) {
@@ -279,39 +265,43 @@ class Restore {
   Task<void> plan_current(const catalog::CatalogRow& row) {
     const catalog::Entry& entry = row.entry;
     const auto* const current = chosen(stores_.options().policy, entry.record.versions);
-    if (current == nullptr || row.key.starts_with(kOwnKeys)) co_return Result<void>();
+    if (current == nullptr || !catalog::kind_of(row.key).is_user_data) co_return Result<void>();
     const bool may_be_newer = current->time.wall() > *options_.at;
     if (!may_be_newer && !entry.stored.is_removed()) co_return Result<void>();
-    GODWIT_CO_TRY(const auto all, co_await versions_of(context_, stores_, row.key));
+    GODWIT_CO_TRY(const auto all, co_await history_.versions_of(context_, row.key));
     const ObjectVersion* const wanted = version_at(all, *options_.at);
-    if (wanted == nullptr) plan_unknown(row.key, entry);
-    const bool is_missing = wanted != nullptr && !wanted->replaced && entry.stored.is_removed();
+    if (wanted == nullptr) co_return co_await plan_unknown(row.key, entry);
+    const bool is_missing = !wanted->replaced && entry.stored.is_removed();
     if (is_missing) report_.steps.push_back({row.key, *wanted});
     co_return Result<void>();
   }
 
   /// For a key with no known version at the restore time, plans an error, or a delete if it is new.
-  void plan_unknown(const std::string& key, const catalog::Entry& entry) {
+  Task<void> plan_unknown(const std::string& key, const catalog::Entry& entry) {
     const auto is_since = [this](catalog::FeedPosition position) {
       return HybridTime{position}.wall() > *options_.at;
     };
     // Use the time in the change feed position as the write time: a file's mtime can be wrong.
-    if (entry.record.versions.empty() || !is_since(entry.position)) return;
-    if (!is_since(entry.exists_since)) {
+    if (entry.record.versions.empty() || !is_since(entry.position)) co_return Result<void>();
+    // A prefix can span buckets that keep no versions. A delete there could not be undone.
+    GODWIT_CO_TRY(const auto horizon, co_await history_.horizon(key, /*is_prefix=*/false));
+    const bool has_history = horizon && *horizon <= *options_.at;
+    if (!is_since(entry.exists_since) || (options_.remove_newer && !has_history)) {
       report_.steps.push_back({key, ObjectVersion{.key = key},
                                Error(Code::not_found, "the version from that time was not kept")});
     } else if (options_.remove_newer) {
       report_.steps.push_back({key, std::nullopt});
     }
+    co_return Result<void>();
   }
 
   Task<void> plan_older(const catalog::CatalogRow& row) {
     const WallTime at = *options_.at;
-    const auto version = older_version(row);
+    const auto version = replica::older_version(row);
     const bool was_current = version && version->key.starts_with(options_.key) &&
                              version->written <= at && at < *version->replaced;
     if (!was_current) co_return Result<void>();
-    GODWIT_CO_TRY(const auto all, co_await versions_of(context_, stores_, version->key));
+    GODWIT_CO_TRY(const auto all, co_await history_.versions_of(context_, version->key));
     const ObjectVersion* const wanted = version_at(all, at);
     if (wanted == nullptr || wanted->id != version->id) co_return Result<void>();
     co_return co_await plan_step(*wanted, all.front());
@@ -321,26 +311,29 @@ class Restore {
   Task<void> plan_step(const ObjectVersion& wanted, const ObjectVersion& newest) {
     if (!wanted.replaced) co_return Result<void>();
     Result<bool> is_same = false;
-    if (!newest.replaced && newest.size == wanted.size) is_same = co_await equals_current(wanted);
+    if (!newest.replaced && newest.size == wanted.size)
+      is_same = co_await equals_current(wanted, newest);
     if (!is_same.value_or(false)) report_.steps.push_back({wanted.key, wanted});
     co_return context_.check();
   }
 
-  Task<bool> equals_current(const ObjectVersion& version) {
+  Task<bool> equals_current(const ObjectVersion& version, const ObjectVersion& newest) {
     // The local store is a target and may lag, so its object may not be the current version.
     if (home_.is_target()) co_return false;
     const std::string name = replica::version_key(version.key, version.id);
     GODWIT_CO_TRY(const Head kept, co_await home_.head(context_, name));
     GODWIT_CO_TRY(const Head current, co_await home_.head(context_, version.key));
-    const auto restorable = [](const Head& head) {
-      Metadata metadata = replica::without_stamp(head.info.metadata);
-      metadata.user.erase(replica::kAclMetadata);
-      return metadata;
-    };
-    const bool may_be_equal =
-        kept.info.size == current.info.size && restorable(kept) == restorable(current);
-    if (!may_be_equal) co_return false;
+    GODWIT_CO_TRY(const Metadata wanted, co_await metadata_for_copy(version, kept.info));
+    GODWIT_CO_TRY(const Metadata actual, co_await metadata_for_copy(newest, current.info));
+    if (kept.info.size != current.info.size || wanted != actual) co_return false;
     co_return co_await transfer::same_content(context_, home_.store(), kept.info, current.info);
+  }
+
+  Task<Metadata> metadata_for_copy(const ObjectVersion& version, const ObjectInfo& stored) const {
+    const Object object{whole_group_, version.key};
+    const replica::VersionAttributes attributes =
+        attributes_of(object, replica::written_of(version.id));
+    co_return co_await attributes.for_copy(stored.metadata);
   }
 
   Task<RestoreReport> execute() {
@@ -369,16 +362,18 @@ class Restore {
     }
     if (!step.version->replaced) {
       // Another program deleted the object from the local store. Copy it back from another store.
-      GODWIT_CO_TRY(const catalog::Entry entry, co_await home_.catalog().find_latest(step.key));
+      GODWIT_CO_TRY(const catalog::Entry entry, co_await catalog_.find_latest(step.key));
       if (!entry.stored.is_removed()) co_return Result<void>();
       co_return co_await home_.reconciler().undo_removal(context_, step.key);
     }
     const std::string kept = replica::version_key(step.key, step.version->id);
-    const ReadOptions from_primary{.preference = ReadPreference::primary};
-    GODWIT_CO_TRY(const group::ReadResult got, co_await group_.get(context_, kept, from_primary));
-    write_options.metadata = got.object.info.metadata;
+
+    GODWIT_CO_TRY(const group::ReadResult got,
+                  co_await group_.get(context_, kept, whole_group_.reads));
+    GODWIT_CO_TRY(write_options.metadata,
+                  co_await metadata_for_copy(*step.version, got.object.info));
     write_options.attributes = got.object.info.attributes;
-    write_options.metadata.user.erase(replica::kAclMetadata);  // may have been revoked since
+
     // Keep an MD5 ETag, because S3 clients use it to verify downloads.
     const bool had_md5 = ContentEtag::parse(got.object.info.etag).has_value();
     const transfer::Incoming body{got.object.body.get(), got.object.info.size, had_md5};
@@ -388,8 +383,14 @@ class Restore {
 
   const Context& context_;
   GroupInterface& group_;
-  Group& stores_;
+  group::Group& stores_;
   replica::Replica& home_;
+  catalog::Catalog& catalog_ = home_.catalog();
+  replica::History& history_ = home_.history();
+  const Bucket whole_group_{.group = &group_,
+                            .context = context_,
+                            .reads = {.preference = ReadPreference::primary},
+                            .has_primary = stores_.replicas().roles().has_primary};
   const RestoreOptions& options_;
   RestoreReport report_;
   std::optional<Expected> precondition_;  ///< of every write
@@ -398,39 +399,6 @@ class Restore {
 };
 
 }  // namespace
-
-Task<std::vector<ObjectVersion>> versions_of(const Context& context, const Group& stores,
-                                             const std::string& key) {
-  GODWIT_CO_CHECK(check_user_key(key));
-  replica::Replica& replica = *stores.replicas().home().replica;
-  GODWIT_CO_CHECK(co_await replica.trust().until_known(context));
-  GODWIT_CO_TRY(const catalog::Entry now, co_await replica.catalog().find_latest(key));
-  std::vector<ObjectVersion> all;
-  const std::string prefix = replica::version_key(key, "");
-  std::string after;
-  while (true) {
-    GODWIT_CO_TRY(const auto rows, co_await replica.catalog().rows(prefix, after));
-    if (rows.empty()) break;
-    after = rows.back().key;
-    for (const catalog::CatalogRow& row : rows) {
-      auto version = older_version(row);
-      if (version && version->key == key) all.push_back(*std::move(version));
-    }
-  }
-  if (const auto* const current = chosen(stores.options().policy, now.record.versions)) {
-    const std::string id = replica::version_id(*current);
-    // A failed overwrite may have saved the current version as an older version. List it only once.
-    std::erase_if(all, [&id](const ObjectVersion& version) { return version.id == id; });
-    all.push_back(
-        {key, id, now.stored.size, replica::Label::of(*current).written().wall(), std::nullopt});
-  }
-  // Sort by when each version was current. A write's own time can mislead after a failover.
-  std::ranges::reverse(all);
-  std::ranges::stable_sort(all, std::ranges::greater(), [](const ObjectVersion& version) {
-    return version.replaced.value_or(WallTime::max());
-  });
-  co_return all;
-}
 
 /// Breaks ties by when a version was replaced, because external writers can set any write time.
 const ObjectVersion* version_at(const std::vector<ObjectVersion>& versions, WallTime time) {
@@ -445,17 +413,14 @@ const ObjectVersion* version_at(const std::vector<ObjectVersion>& versions, Wall
   return first;
 }
 
-Task<RestoreReport> restore(const Context& context, GroupInterface& group, Group& stores,
+Task<RestoreReport> restore(const Context& context, GroupInterface& group, group::Group& stores,
                             const RestoreOptions& options) {
-  const WallTime now = context.world().wall_now();
-  replica::PolicyCache& policies = stores.replicas().home().replica->version_keeper().policies();
-  const std::string example = options.is_prefix ? options.key + "*" : options.key;
-  GODWIT_CO_TRY(const bool is_versioned, co_await policies.is_versioned(example));
-  // S3 versioning keeps versions without a time limit.
-  const Duration keep = is_versioned ? now.time_since_epoch() : stores.options().keep_versions;
-  GODWIT_CO_CHECK(check_restore(options, keep, now));
-  GODWIT_CO_CHECK(check_accepts_copies(stores.replicas().home()));
-  GODWIT_CO_CHECK(co_await stores.replicas().home().replica->trust().until_known(context));
+  const Member& home = stores.replicas().home();
+  GODWIT_CO_TRY(const auto horizon,
+                co_await home.replica->history().horizon(options.key, options.is_prefix));
+  GODWIT_CO_CHECK(check_restore(options, horizon, context.world().wall_now()));
+  GODWIT_CO_CHECK(check_accepts_copies(home));
+  GODWIT_CO_CHECK(co_await home.replica->trust().until_known(context));
   Restore restore(context, group, stores, options);
   co_return co_await restore.run();
 }
@@ -466,21 +431,19 @@ Result<std::string> older_version_key(const std::string& key, const std::string&
   return replica::version_key(key, id);
 }
 
-Task<DeletedPage> list_deleted(const Context& context, const Group& stores,
+Task<DeletedPage> list_deleted(const Context& context, const group::Group& stores,
                                const DeletedQuery& query) {
   replica::Replica& home = *stores.replicas().home().replica;
   GODWIT_CO_CHECK(co_await home.trust().until_known(context));
-  // The lookup waits until the catalog has committed the deletes that were already acknowledged.
-  GODWIT_CO_CHECK(co_await home.catalog().find_latest(context, query.prefix));
-  DeletedScan scan(context, stores, query);
+  DeletedScan scan(context, home, query);
   co_return co_await scan.run();
 }
 
-Task<RestoreReport> undelete(const Context& context, GroupInterface& group, Group& stores,
+Task<RestoreReport> undelete(const Context& context, GroupInterface& group, group::Group& stores,
                              const RestoreOptions& options) {
   GODWIT_CO_CHECK(check_accepts_copies(stores.replicas().home()));
   Restore restore(context, group, stores, options);
   co_return co_await restore.undelete();
 }
 
-}  // namespace godwit::repair
+}  // namespace godwit::objects

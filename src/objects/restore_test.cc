@@ -1,9 +1,9 @@
-#include "repair/versions.h"
+#include "objects/restore.h"
 
 #include "replica/version_key.h"
 #include "support/primary_fixture.h"
 
-namespace godwit::repair {
+namespace godwit::objects {
 namespace {
 
 using namespace std::chrono_literals;
@@ -17,7 +17,7 @@ class OlderVersions : public PrimaryReplicaTest {
  protected:
   OlderVersions() { keep_versions_ = 1h; }
   std::vector<ObjectVersion> versions(const std::string& key) {
-    return run(versions_of(context_, stores(), key)).value();
+    return run(group_->local_view().versions_of(context_, key)).value();
   }
   /// Returns what the three stores hold for each older version of `key`, newest first.
   std::vector<std::string> kept(const std::string& key) {
@@ -257,4 +257,4 @@ TEST(VersionKey, parses_a_key_that_itself_resembles_a_version_key) {
 }
 
 }  // namespace
-}  // namespace godwit::repair
+}  // namespace godwit::objects

@@ -1,0 +1,75 @@
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <string_view>
+
+/// The kinds of keys in a group, and how each kind is treated. Code asks for a property of
+/// `kind_of(key)` and never tests a prefix, so a new kind only needs a row in the table.
+namespace godwit::catalog {
+
+/// The prefix of all keys that are not user objects.
+inline constexpr std::string_view kInternalKeys = ".godwit/";
+/// The prefix of system records (replica/system_record.h).
+inline constexpr std::string_view kSystemKeys = ".godwit/system/";
+/// An older version has the key kVersionKeys + KEY + kBeforeVersionId + ID.
+inline constexpr std::string_view kVersionKeys = ".godwit/versions/";
+inline constexpr std::string_view kBeforeVersionId = "/~";
+
+/// When a version that loses a conflict goes to the conflict archive.
+enum class Archival : std::uint8_t { always, unless_deleted, never };
+
+struct KeyKind {
+  std::string_view prefix;
+  /// Clients own the object: it counts in usage and statistics, and can have older versions.
+  bool is_user_data;
+  /// The group accepts writes of such keys, and lists them if the listing's prefix has this kind.
+  bool is_addressable;
+  /// The object is never overwritten, so a change by another program is damage.
+  bool is_immutable;
+  /// The version holds the value, so reads, copies and repairs need no store as their source.
+  bool has_value_in_catalog;
+  /// The object is a copy of another key's version, which the same store may still hold.
+  bool is_in_history;
+  /// A change of the object also changes the draft of its upload (replica/assembler.h).
+  bool has_draft;
+  /// Verify, repair and the scheduled scrub cover the object.
+  bool is_scrubbed;
+  Archival archival;
+
+  /// Returns true if a losing version is archived. `is_deleted`: the winner is a delete.
+  [[nodiscard]] constexpr bool archives(bool is_deleted) const {
+    return archival == Archival::always || (archival == Archival::unless_deleted && !is_deleted);
+  }
+};
+
+/// The first row whose prefix matches describes a key. The rows are older versions, system records,
+/// the parts of uploads, the objects that are private to one store (such as its marker), and user
+/// objects. An older version that loses to a delete has expired, and a part can only lose to its
+/// deletion.
+// clang-format off
+inline constexpr std::array<KeyKind, 5> kKeyKinds{{
+    // prefix          user   addr.  immut. value  hist.  draft  scrub  archival
+    {kVersionKeys,     false, false, true,  false, true,  false, true,  Archival::unless_deleted},
+    {kSystemKeys,      false, true,  false, true,  false, false, true,  Archival::never},
+    {".godwit/parts/", false, true,  true,  false, false, true,  false, Archival::never},
+    {kInternalKeys,    false, false, false, false, false, false, false, Archival::always},
+    {"",               true,  true,  false, false, false, false, true,  Archival::always},
+}};
+// clang-format on
+
+/// Returns the kind of `key`, which may also be a prefix.
+[[nodiscard]] constexpr const KeyKind& kind_of(std::string_view key) {
+  if (!key.starts_with(kInternalKeys)) return kKeyKinds.back();
+  const KeyKind* kind = kKeyKinds.data();
+  while (!key.starts_with(kind->prefix)) ++kind;
+  return *kind;
+}
+
+/// Returns true if a listing of `prefix` includes `key`. REQUIRES: `key` starts with `prefix`.
+[[nodiscard]] constexpr bool is_listed(std::string_view key, std::string_view prefix) {
+  const KeyKind& kind = kind_of(key);
+  return kind.is_addressable && &kind == &kind_of(prefix);
+}
+
+}  // namespace godwit::catalog

@@ -1,0 +1,358 @@
+#include "replica/versioned_write.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+#include "replica/version_attributes.h"
+
+namespace godwit::replica {
+namespace {
+
+/// A version ID ends in 12 hexadecimal digits, which are normally the ID of the replica.
+constexpr std::uint64_t kVersionSuffixMask = 0xffff'ffff'ffff;
+
+/// Converts the error of a step that follows a visible change.
+Result<void> after_change(Result<void> step) {
+  if (step) return step;
+  return fail(std::move(step).error().with(Outcome::applied));
+}
+
+Task<catalog::StoredObject> put_value(const Context& context, const ReplicaCore& core,
+                                      const std::string& key, const std::string& value,
+                                      Stamp stamp) {
+  PutOptions options;
+  put_stamp(options.metadata, core.options.owner_of(key), stamp);
+  ViewBody body(as_bytes(value));
+  const Upload upload{.body = &body, .size = value.size()};
+  GODWIT_CO_TRY(PutResult put, co_await core.store.put(context, key, upload, options));
+  co_return catalog::StoredObject{value.size(), std::move(put.etag)};
+}
+
+}  // namespace
+
+/// Reads the bucket's policy, and if the write involves versions, the key's current version.
+Task<void> VersionedWrite::load() {
+  if (replica_.trust.is_renewed() && !replica_.trust.is_known()) {
+    // The catalog was lost, and the scan may not have reached the policies.
+    const std::vector<std::string> names = policy_keys_of(key_);
+    for (const std::string& name : names) {
+      GODWIT_CO_CHECK(co_await replica_.reconciler.reconcile(context_, name));
+    }
+  }
+  GODWIT_CO_TRY(const auto policy, co_await core_.policies.find(key_));
+  policy_ = policy.value_or(VersioningPolicy());
+  const bool sets_lock =
+      request_.options.lock != ObjectLock() || std::holds_alternative<SetLock>(request_.operation);
+  if (sets_lock && !policy_.has_lock) {
+    co_return fail(Code::invalid_argument, "object lock is not enabled for the bucket");
+  }
+  const bool is_plain =
+      request_.body() != nullptr || std::holds_alternative<Delete>(request_.operation);
+  if (!policy && is_plain) co_return Result<void>();
+  if (policy && needs_history(request_.operation)) {
+    GODWIT_CO_CHECK(co_await replica_.trust.until_known(context_));
+  }
+  auto resolved = co_await resolve_in_doubt();
+  if (!resolved) co_return fail(std::move(resolved).error().with(Outcome::not_applied));
+  GODWIT_CO_TRY(catalog::Entry entry, co_await core_.catalog.find_latest(context_, key_));
+  if (entry.stored.gap == catalog::Gap::none) current_ = core_.winner(entry.record.versions);
+  current_etag_ = std::move(entry.stored.etag);
+  // A put that raced with the deletion of its bucket keeps its protection.
+  if (policy_.state == Versioning::off && current_ && !current_->label().empty()) {
+    policy_.state = Versioning::enabled;
+  }
+  co_return Result<void>();
+}
+
+/// Makes the catalog agree with the store on the key, and ends in-doubt writes of its versions.
+Task<void> VersionedWrite::resolve_in_doubt() {
+  if (!core_.keeps_versions_of(key_)) {  // otherwise, the Writer has done this
+    GODWIT_CO_CHECK(co_await replica_.intents.until_resolved(context_, held_));
+    GODWIT_CO_CHECK(co_await replica_.reconciler.reconcile(context_, held_));
+  }
+  const std::set<std::string> in_doubt = replica_.intents.in_doubt_keys();
+  for (const std::string& key : in_doubt) {
+    const auto name = parse_version_key(key);
+    if (!name || name->key != key_) continue;
+    GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context_, key));
+    GODWIT_CO_CHECK(co_await replica_.intents.until_resolved(context_, held));
+  }
+  co_return Result<void>();
+}
+
+/// Returns the newest marker or noncurrent version that passes `filter`, which may be null.
+Task<std::optional<Label>> VersionedWrite::newest_older(Filter filter) const {
+  std::optional<Label> found;
+  const catalog::Catalog::EntryVisitor visit = [&](std::string_view, catalog::Entry& entry) {
+    Label label = Label::of(*labelled(entry.record));
+    if (!is_current(label) && (!filter || filter(label))) found = std::move(label);
+    return kv::WalkStep{.stops = found.has_value()};
+  };
+  const std::string prefix = catalog::history_name(key_, "");
+  GODWIT_CO_CHECK(co_await core_.catalog.walk_history(prefix, prefix, visit));
+  co_return found;
+}
+
+/// Returns the version or marker `id`, or for an empty `id` the current version.
+Task<std::optional<Label>> VersionedWrite::find_version(const std::string& id) const {
+  if (current_ && (id.empty() || Label::of(*current_).is_named(id))) co_return Label::of(*current_);
+  if (id == kNullVersion) co_return co_await newest_older(&Label::is_null);
+  if (!is_version_id(id)) co_return std::nullopt;
+  const std::string older = version_key(key_, id);
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(older));
+  const catalog::Version* const version = labelled(state.record);
+  if (version == nullptr) co_return std::nullopt;
+  co_return Label::of(*version);
+}
+
+/// Returns the lock of `version` if that lock has changed since the version was written.
+Task<std::optional<ObjectLock>> VersionedWrite::find_lock_record(const Label& version) {
+  const std::string key = attribute_key(Attribute::lock, key_, version.written());
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context_, key));
+  GODWIT_CO_CHECK(co_await replica_.intents.until_resolved(context_, held));
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context_, key));
+  const auto record = core_.winner(entry.record.versions);
+  if (!record || !record->content) co_return std::nullopt;
+  // A change that failed must not release the version now and be lost in a failover later.
+  auto committed = co_await commit(key);
+  if (!committed) co_return fail(std::move(committed).error().with(Outcome::not_applied));
+  co_return parse_lock(record->content->value);
+}
+
+/// Saves the current version, and returns the label of its successor, dated `time` or later.
+Task<Label> VersionedWrite::begin_version(HybridTime time) {
+  GODWIT_CO_TRY(const auto newest, co_await newest_older(nullptr));
+  // IDs define the order of versions, and a former primary's clock may have been ahead.
+  HybridTime latest = newest ? newest->written() : HybridTime();
+  if (current_) latest = std::max(latest, current_->time);
+  auto suffix = core_.catalog.self().id;
+  if (time <= latest) {
+    // The clock does not make this time unique: a deleted version may have followed `latest` too.
+    time.value = latest.value + 1 + (core_.world.random() & HybridTime::kCounterMask);
+    suffix = core_.world.random() & kVersionSuffixMask;
+  }
+  const Label next{.id = version_id({.dot = {suffix}, .time = time}),
+                   .is_null = policy_.state == Versioning::suspended};
+  if (const std::size_t size = version_key(key_, next.id).size(); size > kLongestKey) {
+    co_return fail(
+        Code::invalid_argument,
+        fmt::format("the key is {} bytes too long to have versions", size - kLongestKey));
+  }
+  if (next.is_null) {
+    GODWIT_CO_TRY(replaced_null_, co_await newest_older(&Label::is_null));
+  }
+  if (!current_) co_return next;
+  const Label replaced = Label::of(*current_);
+  const std::string copy_key = version_key(key_, replaced.id);
+  Result<void> saved;
+  if (next.is_null && replaced.is_null) {
+    // Both branches also replace the copy that a promoted version has left in the history.
+    if (core_.keeps_versions_of(key_)) {
+      saved = co_await replica_.history.keep_current(context_, held_, time);
+    } else {
+      saved = co_await remove(copy_key);
+    }
+  } else {
+    saved = co_await replica_.history.keep(context_, held_, *current_, current_etag_, time,
+                                           Audience::tenants);
+    if (saved) saved = co_await commit(copy_key);
+  }
+  if (saved) co_return next;
+  // Hide not_found, which a client would attribute to its own key.
+  if (is_not_found(saved)) saved = fail(Code::unavailable, saved.error().message());
+  co_return fail(std::move(saved).error().with(Outcome::not_applied));
+}
+
+Task<void> VersionedWrite::begin_put() {
+  GODWIT_CO_CHECK(co_await load());
+  if (policy_.state == Versioning::off) {
+    co_return co_await replica_.history.keep_current(context_, held_, *write_.time);
+  }
+  GODWIT_CO_TRY(Label label, co_await begin_version(*write_.time));
+  label.lock = request_.options.lock;
+  if (label.lock.retention == Retention()) {
+    label.lock.retention = policy_.retention.starting_at(core_.world.wall_now());
+  }
+  catalog::Content content = write_.content ? *write_.content : catalog::Content();
+  content.label = label.to_text();
+  write_.content = std::make_shared<const catalog::Content>(std::move(content));
+  write_.time = label.written();
+  co_return Result<void>();
+}
+
+Task<void> VersionedWrite::end_put() {
+  if (!replaced_null_) co_return Result<void>();
+  GODWIT_CO_CHECK(after_change(co_await commit(key_)));
+  co_return after_change(co_await remove(version_key(key_, replaced_null_->id)));
+}
+
+Task<Written> VersionedWrite::execute() {
+  GODWIT_CO_CHECK(co_await load());
+  const HybridTime time = core_.clock.tick(core_.world.wall_now());
+  const Operation& operation = request_.operation;
+  if (const auto* const deletion = std::get_if<DeleteVersion>(&operation))
+    co_return co_await delete_version(*deletion, time);
+  if (const auto* const change = std::get_if<SetLock>(&operation))
+    co_return co_await set_lock(*change, time);
+  if (std::holds_alternative<Rewrite>(operation)) co_return co_await rewrite(time);
+  co_return co_await delete_current(time);
+}
+
+Task<Written> VersionedWrite::delete_current(HybridTime time) {
+  if (policy_.state != Versioning::off) co_return co_await add_marker(time);
+  GODWIT_CO_CHECK(co_await replica_.history.keep_current(context_, held_, time));
+  co_return co_await remove_key(time);
+}
+
+Task<Written> VersionedWrite::delete_version(const DeleteVersion& request, HybridTime time) {
+  GODWIT_CO_TRY(const std::optional<Label> version, co_await find_version(request.version));
+  if (version && is_current(*version) && policy_.state == Versioning::off)
+    co_return co_await delete_current(time);
+  if (version) {
+    GODWIT_CO_CHECK(co_await remove_version(*version, request));
+  } else if (is_version_id(request.version)) {
+    // An earlier attempt may have deleted the version without a commit.
+    const std::string older = version_key(key_, request.version);
+    GODWIT_CO_CHECK(co_await commit(older));
+  }
+  co_return unchanged_key(time, version);
+}
+
+Task<Written> VersionedWrite::rewrite(HybridTime time) {
+  if (!current_) co_return co_await remove_key(time);
+  GODWIT_CO_CHECK(co_await copy(held_, held_));
+  co_return unchanged_key(time, std::nullopt);
+}
+
+/// Returns the result of an operation on `version` whose steps are all committed. The result has no
+/// write ID, so the caller commits the key's current state.
+Written VersionedWrite::unchanged_key(HybridTime time, const std::optional<Label>& version) const {
+  return {.stamp = {.version = {core_.roles.epoch, time, core_.options.region},
+                    .label = version ? version->to_text() : ""}};
+}
+
+Task<Written> VersionedWrite::remove_key(HybridTime time) {
+  GODWIT_CO_TRY(const auto intent, co_await replica_.intents.remove(context_, held_, write_));
+  co_return Written{.stamp = replica_.intents.stamp(intent, time), .etag = {}};
+}
+
+Task<Written> VersionedWrite::add_marker(HybridTime time) {
+  GODWIT_CO_TRY(Label marker, co_await begin_version(time));
+  marker.is_marker = true;
+  const catalog::Content content{.label = marker.to_text()};
+  GODWIT_CO_CHECK(co_await put_record(version_key(key_, marker.id), content, marker.written()));
+  GODWIT_CO_TRY(Written written, co_await remove_key(marker.written()));
+  GODWIT_CO_CHECK(co_await end_put());
+  written.stamp.label = content.label;
+  co_return written;
+}
+
+Task<void> VersionedWrite::remove_version(const Label& version, const DeleteVersion& request) {
+  GODWIT_CO_TRY(const auto record, co_await find_lock_record(version));
+  GODWIT_CO_CHECK(check_removable(record.value_or(version.lock), request, core_.world.wall_now()));
+  const Filter is_other = [&version](const Label& label) { return label.id != version.id; };
+  GODWIT_CO_TRY(auto previous, co_await newest_older(is_other));
+  if (previous && previous->is_marker) previous.reset();
+  if (!current_ && previous) GODWIT_CO_CHECK(co_await promote(*previous));
+  // Even if there is no copy, the tombstone defeats a copy that only a former primary holds.
+  GODWIT_CO_CHECK(co_await remove(version_key(key_, version.id)));
+  if (is_current(version) && previous) {
+    GODWIT_CO_CHECK(co_await promote(*previous));
+  } else if (is_current(version)) {
+    GODWIT_CO_CHECK(co_await replica_.intents.remove(context_, held_, write_));
+    GODWIT_CO_CHECK(co_await commit(key_));
+  }
+  if (record)
+    co_return after_change(
+        co_await remove(attribute_key(Attribute::lock, key_, version.written())));
+  co_return Result<void>();
+}
+
+Task<Written> VersionedWrite::set_lock(const SetLock& request, HybridTime time) {
+  GODWIT_CO_TRY(const std::optional<Label> found, co_await find_version(request.version));
+  if (!found || found->is_marker) {
+    co_return fail(Code::invalid_argument, "the version to lock does not exist");
+  }
+  const Label& version = *found;
+  GODWIT_CO_TRY(const auto record, co_await find_lock_record(version));
+  const WallTime now = core_.world.wall_now();
+  GODWIT_CO_TRY(const ObjectLock lock, changed_lock(record.value_or(version.lock), request, now));
+  const std::string location = is_current(version) ? key_ : version_key(key_, version.id);
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(location));
+  // A former primary may return with a delete of the version. Only a write in this epoch beats it.
+  if (replication_.has_former_primary && predates(state.record, core_.roles.epoch)) {
+    if (is_current(version)) {
+      GODWIT_CO_CHECK(co_await copy(held_, held_));
+    } else {
+      GODWIT_CO_TRY(const Held older, co_await core_.locks.acquire(context_, location));
+      GODWIT_CO_CHECK(co_await copy(older, older));
+    }
+  }
+  const catalog::Content content{.value = lock_text(lock), .region = core_.options.region};
+  const std::string key = attribute_key(Attribute::lock, key_, version.written());
+  GODWIT_CO_CHECK(co_await put_record(key, content, core_.clock.tick(now)));
+  GODWIT_CO_CHECK(co_await core_.catalog.read_key(context_, key));  // readers use the row
+  co_return unchanged_key(time, version);
+}
+
+/// Makes an older version current. Its copy stays, so that a read by ID cannot miss the version.
+Task<void> VersionedWrite::promote(const Label& version) {
+  const std::string key = version_key(key_, version.id);
+  GODWIT_CO_TRY(const Held older, co_await core_.locks.acquire(context_, key));
+  co_return co_await copy(older, held_);
+}
+
+/// Copies a version with its label, as a new write. `from` and `to` may be the same key.
+Task<void> VersionedWrite::copy(const Held& from, const Held& to) {
+  GODWIT_CO_CHECK(co_await replica_.reconciler.reconcile(context_, from));
+  GODWIT_CO_TRY(const auto entry, co_await core_.catalog.find_latest(context_, from.key()));
+  const auto version = core_.winner(entry.record.versions);
+  if (!version) co_return core_.in_doubt_error(key_);
+  LocalWrite write{.time = version->time, .guard = write_.guard};
+  if (const catalog::Version* const original = labelled(entry.record)) {
+    write.content = content_of_copy(*original, Label::of(*original));
+  } else if (!kind_of(from.key()).is_in_history) {
+    write.content = content_of_copy(*version, Label::of(*version));
+  }
+  Fetcher::CopyRequest request{from.key(), *version, to.key(), {}};
+  const IntentLog::Send send = [&](const catalog::Intent& intent) {
+    request.stamp = replica_.intents.stamp(intent);
+    return replica_.fetcher.copy_own(context_, request, entry.stored.etag);
+  };
+  const auto copied =
+      co_await replica_.intents.execute(context_, to, write, send, IntentLog::Resend::if_in_doubt);
+  if (is_not_found(copied)) co_return core_.in_doubt_error(key_);
+  GODWIT_CO_CHECK(copied);
+  co_return co_await commit(to.key());
+}
+
+/// Writes a delete marker or a lock record, whose body is `content.value`.
+Task<void> VersionedWrite::put_record(std::string key, catalog::Content content, HybridTime time) {
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context_, key));
+  const LocalWrite write{.time = time,
+                         .guard = write_.guard,
+                         .content = std::make_shared<const catalog::Content>(std::move(content))};
+  const IntentLog::Send send = [&](const catalog::Intent& intent) {
+    return put_value(context_, core_, key, write.content->value, replica_.intents.stamp(intent));
+  };
+  GODWIT_CO_CHECK(co_await replica_.intents.execute(context_, held, write, send,
+                                                    IntentLog::Resend::if_in_doubt));
+  co_return co_await commit(key);
+}
+
+Task<void> VersionedWrite::remove(std::string key) {
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context_, key));
+  const LocalWrite removal{.guard = write_.guard};
+  GODWIT_CO_CHECK(co_await replica_.intents.remove(context_, held, removal));
+  co_return co_await commit(key);
+}
+
+Task<void> VersionedWrite::commit(const std::string& key) const {
+  if (!replication_.commit) co_return Result<void>();
+  auto committed = co_await replication_.commit(key);
+  if (!committed) co_return fail(std::move(committed).error().with(Outcome::unknown));
+  co_return Result<void>();
+}
+
+}  // namespace godwit::replica

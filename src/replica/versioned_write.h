@@ -1,0 +1,100 @@
+#pragma once
+
+#include "replica/history.h"
+#include "replica/reconciler.h"
+
+namespace godwit::replica {
+
+/// Executes the steps of one client write that change the key's History. No other code deletes a
+/// version that has a Label, so this class alone enforces object locks.
+///
+/// The current version is the object at the key. Older versions and delete markers are objects at
+/// `version_key`. Each step is committed before the next step begins, so a crash or a failover
+/// leaves a prefix of the steps, and no prefix loses a version:
+///
+///   put                 copy the current version to the history; write the key
+///   delete              copy the current version; write the marker; delete the key
+///   delete the current  delete its copy, if any; copy the previous version to the key
+///   delete the marker   copy the previous version to the key; delete the marker
+///
+/// The current version may therefore also have a copy in the history, which listings skip.
+/// Errors of all calls: those of the store, the catalog and `Replication::commit`.
+/// Thread safety: engine executor only.
+class VersionedWrite {
+ public:
+  struct Components {
+    ReplicaCore& core;
+    StoreTrust& trust;
+    IntentLog& intents;
+    Fetcher& fetcher;
+    Reconciler& reconciler;
+    History& history;
+  };
+
+  /// All arguments must outlive this object. `write` is the pending change of the key itself.
+  VersionedWrite(const Components& replica, const Context& context, const Held& held,
+                 const ClientWrite& request, const Replication& replication, LocalWrite& write)
+      : replica_(replica),
+        context_(context),
+        held_(held),
+        request_(request),
+        replication_(replication),
+        write_(write) {}
+
+  /// Saves the version that a put replaces, as S3 versioning or `keep_versions` requires, and adds
+  /// the new version's label to `write`. Errors: also invalid_argument for a lock in a bucket
+  /// without object lock, or for a key that is too long to have versions.
+  [[nodiscard]] Task<void> begin_put();
+  /// Deletes the older null version, if the put has created a null version.
+  [[nodiscard]] Task<void> end_put();
+  /// Executes any operation but a Put.
+  /// Errors: also those of the operation and of `begin_put`.
+  [[nodiscard]] Task<Written> execute();
+
+ private:
+  using Filter = std::function<bool(const Label&)>;
+
+  [[nodiscard]] Task<void> load();
+  [[nodiscard]] Task<void> resolve_in_doubt();
+  [[nodiscard]] Task<std::optional<Label>> newest_older(Filter filter) const;
+  [[nodiscard]] Task<std::optional<Label>> find_version(const std::string& id) const;
+  [[nodiscard]] Task<std::optional<ObjectLock>> find_lock_record(const Label& version);
+  [[nodiscard]] Task<Label> begin_version(HybridTime time);
+
+  [[nodiscard]] Task<Written> delete_current(HybridTime time);
+  [[nodiscard]] Task<Written> delete_version(const DeleteVersion& request, HybridTime time);
+  [[nodiscard]] Task<Written> set_lock(const SetLock& request, HybridTime time);
+  [[nodiscard]] Task<Written> rewrite(HybridTime time);
+  [[nodiscard]] Written unchanged_key(HybridTime time, const std::optional<Label>& version) const;
+  [[nodiscard]] Task<Written> remove_key(HybridTime time);
+  [[nodiscard]] Task<Written> add_marker(HybridTime time);
+  [[nodiscard]] Task<void> remove_version(const Label& version, const DeleteVersion& request);
+
+  // Single steps, each of which waits for its commit.
+  [[nodiscard]] Task<void> promote(const Label& version);
+  [[nodiscard]] Task<void> copy(const Held& from, const Held& to);
+  [[nodiscard]] Task<void> put_record(std::string key, catalog::Content content, HybridTime time);
+  [[nodiscard]] Task<void> remove(std::string key);
+  [[nodiscard]] Task<void> commit(const std::string& key) const;
+
+  [[nodiscard]] bool is_current(const Label& version) const {
+    return current_ && version_id(*current_) == version.id;
+  }
+
+  const Components replica_;
+  const Context& context_;
+  const Held& held_;
+  const ClientWrite& request_;
+  const Replication& replication_;
+  LocalWrite& write_;
+  ReplicaCore& core_ = replica_.core;
+
+  const std::string& key_ = held_.key();
+
+  VersioningPolicy policy_;
+  std::optional<catalog::Version> current_;  ///< as of `load`
+  std::string current_etag_;                 ///< in this store
+  std::optional<Label> replaced_null_;       ///< an older null version that this write replaces
+};
+
+}  // namespace godwit::replica

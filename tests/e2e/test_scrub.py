@@ -1,0 +1,100 @@
+"""Silent corruption: reads refuse it, and the scrub and repair jobs replace it from a good copy."""
+import os
+
+import botocore.exceptions
+import pytest
+
+from support.gateway import MIB, noise
+from support.wait import eventually
+
+SYNC = 'mode = "sync"\n'
+
+
+def corrupt(path):
+    """Changes the first bytes of a file, and keeps its size and modification time."""
+    before = path.stat()
+    with path.open("r+b") as file:
+        file.write(b"XXX")
+    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+
+def scrub_of(daemon, store):
+    return next((each for each in daemon.status()["scrubs"] if each["store"] == store), {})
+
+
+def put_locked_version(gateway):
+    """Writes two versions of "k" in a bucket with object lock. The older one holds b"monday"."""
+    gateway.s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
+    gateway.s3.put_object_lock_configuration(Bucket="bucket", ObjectLockConfiguration={
+        "ObjectLockEnabled": "Enabled",
+        "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 30}}})
+    gateway.put("k", b"monday")
+    gateway.put("k", b"ransom")
+
+
+def older_version(gateway, store):
+    [path] = (gateway.home / store / ".godwit/versions/k").glob("~*")
+    return path
+
+
+@pytest.mark.parametrize("store", ["dir", "dir2"])
+def test_verify_and_repair_cover_older_versions_and_records(gateway, store):
+    del gateway.stores["rocks"]  # two stores cannot vote, so the checksum must decide
+    put_locked_version(gateway.start())
+    [record] = (gateway.home / store / ".godwit/system/versioning").iterdir()
+    good = {path: path.read_bytes() for path in (record, older_version(gateway, store))}
+    for path in good:
+        corrupt(path)
+    report = gateway.daemon.cli("jobs", "verify", "--level", "content", expect=1).stdout
+    assert "different .godwit/versions/k/~" in report
+    assert "different .godwit/system/versioning/" in report
+    gateway.daemon.cli("jobs", "repair", "--level", "content")
+    assert {path: path.read_bytes() for path in good} == good
+
+
+def test_repair_never_deletes_a_version_that_the_primary_has_lost(gateway):
+    put_locked_version(gateway.start())
+    older_version(gateway, "dir").unlink()
+    gateway.daemon.cli("jobs", "repair", "--delete", "--max-delete", "10")
+    assert older_version(gateway, "dir").read_bytes() == b"monday"
+    assert older_version(gateway, "dir2").read_bytes() == b"monday"
+
+
+@pytest.mark.parametrize("kind", ["small", "streamed", "multipart"])
+def test_a_get_of_a_damaged_object_fails_and_starts_its_repair(gateway, kind):
+    gateway.start()
+    parts = {"small": [b"good data"], "streamed": [noise(9 * MIB)],
+             "multipart": [noise(5 * MIB), b"end"]}[kind]
+    body = b"".join(parts)
+    if kind == "multipart":
+        gateway.upload("k", parts)
+    else:
+        gateway.put("k", body)
+    assert gateway.get("k") == body
+    corrupt(gateway.home / "dir/k")
+    with pytest.raises((botocore.exceptions.ClientError, botocore.exceptions.BotoCoreError)):
+        gateway.get("k")
+    eventually(lambda: scrub_of(gateway.daemon, "dir").get("repaired") == 1)
+    assert gateway.get("k") == body
+
+
+def test_the_scheduled_scrub_repairs_what_it_can_and_reports_the_rest(gateway):
+    del gateway.stores["rocks"]
+    put_locked_version(gateway.start())
+    gateway.put("doomed", b"good data")
+    gateway.daemon.stop()
+    corrupt(older_version(gateway, "dir2"))
+    for store in ("dir", "dir2"):
+        corrupt(gateway.home / store / "doomed")
+    daemon = gateway.daemon
+    gateway.configure(group=SYNC + 'scrub_interval = "1s"\nhealth_check_interval_seconds = 1\n')
+    daemon.start()
+    eventually(lambda: older_version(gateway, "dir2").read_bytes() == b"monday")
+    eventually(lambda: all("finished" in scrub_of(daemon, store) for store in ("dir", "dir2")))
+
+    daemon.stop()
+    gateway.start()  # with the default interval, so the result must come from the catalog
+    status = daemon.cli("status", expect=1).stdout
+    assert "1 object is damaged at dir2" in status
+    assert "scrub of dir: read " in status
+    assert (gateway.home / "dir/doomed").read_bytes() == b"XXXd data"
