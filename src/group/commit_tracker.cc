@@ -13,7 +13,7 @@ constexpr std::size_t kMaxRecentKeys = 100'000;
 
 asio::awaitable<void> find_row(const Context& context, const Member& primary,
                                const std::string& key, Result<catalog::Entry>& row) {
-  row = co_await primary.replica->catalog().find_latest(context, key);
+  row = co_await primary.replica->entry_of(context, key);
 }
 
 }  // namespace

@@ -243,7 +243,7 @@ void Follower::clear() {
 /// that each copy is fast enough for its timeout.
 bool Follower::may_start() const {
   constexpr Bytes kMinCopies = 2;
-  const std::optional<Bytes> limit = member_.replica->applier().bandwidth().limit();
+  const std::optional<Bytes> limit = applier_.bandwidth().limit();
   const bool is_saturated = limit && member_.replica->is_target() &&
                             queue_.active() >= std::max(kMinCopies, *limit / kMinBytesPerSecond);
   return !is_saturated && queue_.may_start(world_.mono_now());
@@ -298,13 +298,13 @@ catalog::FeedPosition Follower::position() const {
 
 /// Returns false if the queue and the positions are invalid until the next `begin_feed`.
 bool Follower::is_reading() const {
-  return feed_id_ == peer_.self().id && lost_results_ == member_.replica->applier().lost_results();
+  return feed_id_ == peer_.self().id && lost_results_ == applier_.lost_results();
 }
 
 /// Starts reading the peer's change feed, from the beginning if the peer has a new replica ID.
 void Follower::begin_feed() {
   feed_id_ = peer_.self().id;
-  lost_results_ = member_.replica->applier().lost_results();
+  lost_results_ = applier_.lost_results();
   read_position_ = last_end_ = applied_end_ = deletes_end_ = saved_position();
   clear();
   pending_end_.reset();
@@ -321,7 +321,7 @@ Task<void> Follower::read_page(const Context& context) {
   GODWIT_CO_TRY(catalog::FeedPage page,
                 co_await peer_.read_feed(context, read_position_, kFeedPageSize));
   if (page.is_last) next_page_ = begun + kMinPageInterval;
-  if (page.is_last && member_.replica->applier().pushes().has_traffic(world_.mono_now())) {
+  if (page.is_last && applier_.pushes().has_traffic(world_.mono_now())) {
     GODWIT_CO_CHECK(co_await context.sleep(kPushGrace));
   }
   for (catalog::FeedEntry& offer : page.offers) {
@@ -329,8 +329,8 @@ Task<void> Follower::read_page(const Context& context) {
     // The delete of an object that never arrived bypasses the queue, but must end its dead letter.
     if (is_delete(offer) && queue_.failure_of(offer.key) != nullptr) queue_.retry(offer.key);
   }
-  GODWIT_CO_TRY(page.offers, co_await member_.replica->applier().apply_metadata_only(
-                                 context, std::move(page.offers)));
+  GODWIT_CO_TRY(page.offers,
+                co_await applier_.apply_metadata_only(context, std::move(page.offers)));
   if (peer != peer_.self().id || peer != feed_id_) co_return Result<void>();
   for (catalog::FeedEntry& offer : page.offers) queue_.add(std::move(offer));
   read_position_ = page.end;
@@ -387,7 +387,7 @@ Task<void> Follower::save(const Context& context) {
                                          .position = reader.second,
                                          .clock = clock,
                                          .lost_results = lost_results_};
-    GODWIT_CO_CHECK(co_await member_.replica->applier().save_progress(progress));
+    GODWIT_CO_CHECK(co_await applier_.save_progress(progress));
     if (!is_reading()) co_return Result<void>();
     if (is_end) applied_end_ = std::exchange(pending_end_, std::nullopt)->position;
     progressed_.notify_all();
@@ -398,10 +398,9 @@ Task<void> Follower::save(const Context& context) {
 }
 
 Task<replica::Holding> Follower::accept(const Context& context, const replica::Push& push) {
-  replica::Applier& applier = member_.replica->applier();
-  const replica::PushInbox::Listed listed(applier.pushes(), push);
+  const replica::PushInbox::Listed listed(applier_.pushes(), push);
   GODWIT_CO_CHECK(co_await replicate_now(context, push.entry));
-  co_return co_await applier.holding_of(push);
+  co_return co_await applier_.holding_of(push);
 }
 
 Task<void> Follower::replicate_now(const Context& context, const catalog::FeedEntry& entry) {
@@ -434,7 +433,7 @@ Task<void> Follower::apply(const Context& context, const catalog::FeedEntry& off
   }
   const auto transfer_time = std::chrono::seconds(offer.stored.size / kMinBytesPerSecond);
   const Context bounded = context.with_timeout(kKeyTimeout + transfer_time);
-  const auto applied = co_await member_.replica->applier().apply(bounded, peer_, offer);
+  const auto applied = co_await applier_.apply(bounded, peer_, offer);
   // The statistics omit godwit's internal keys, and keys that another follower has already copied.
   const bool is_client_key = catalog::kind_of(offer.key).is_user_data;
   const bool was_tried = !applied || applied->has_changed_store;

@@ -98,6 +98,7 @@ class Follower {
 
   World& world_;
   Member& member_;
+  replica::Applier& applier_ = member_.replica->applier();
   replica::Peer& peer_;
   Events& events_;
   FailureLog& failures_;

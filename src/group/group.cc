@@ -12,7 +12,7 @@ namespace {
 
 /// Scans one store and adds the result to `report`.
 asio::awaitable<void> scan_store(const Context& context, Member& member, ScanReport& report) {
-  const auto scanned = co_await member.replica->scanner().scan(context);
+  const auto scanned = co_await member.replica->scan(context);
   if (scanned) {
     report.total = std::max(report.total, scanned->total);
     report.written += scanned->written;
@@ -77,7 +77,7 @@ asio::awaitable<void> Group::finish_copies(const Context& context) {
   while (waited) {
     const auto busy = std::ranges::find_if(members, is_writing);
     if (busy == members.end()) co_return;
-    waited = co_await (*busy)->replica->catalog().wait_for_commit(bounded, kGrace);
+    waited = co_await (*busy)->replica->wait_for_commit(bounded, kGrace);
   }
 }
 
@@ -131,7 +131,7 @@ Task<ExternalChange> Group::import_change(const Context& context, const std::str
   for (Member* const member : members) {
     if (!member->replica->is_source() || is_offline_target(*member)) continue;
     // A failing store does not stop the import at the other stores. The first error is returned.
-    auto change = co_await member->replica->reconciler().import_change(context, key, store_hint);
+    auto change = co_await member->replica->import_change(context, key, store_hint);
     if (result && (!change || *change != ExternalChange::none)) result = std::move(change);
   }
   co_return result;

@@ -75,11 +75,6 @@ SyncSources sync_sources_of(const ReplicaSet& replicas, const Member& member) {
   return {.followers = std::move(all), .omits_peers = omitted > 0};
 }
 
-/// Returns true if the store was emptied or restored from a backup, and may still lack objects.
-bool is_being_refilled(const Member& member) {
-  return !member.replica->trust().incomplete().empty();
-}
-
 /// Extrapolates the copy rate since `first`. Uses objects or bytes, whichever takes longer.
 std::optional<Duration> estimate_time_left(const SyncProgress& first, const SyncProgress& now,
                                            Duration elapsed) {
@@ -143,7 +138,7 @@ asio::awaitable<void> InitialSync::run(Context context) {
       std::ignore = co_await restarted_.wait(context, world_.mono_now() + kIdleSyncInterval);
       interval = kMinSyncInterval;
     } else {
-      std::ignore = co_await (*unsynced)->replica->catalog().wait_for_commit(context, interval);
+      std::ignore = co_await (*unsynced)->replica->wait_for_commit(context, interval);
       interval = std::min(2 * interval, kMaxSyncInterval);
     }
   }
@@ -205,7 +200,7 @@ void InitialSync::measure(Member& member) {
       now.total_bytes = std::max(now.total_bytes, source->peer().self().bytes);
       now.is_total_known = now.is_total_known && has_whole_feed(replicas_, source->peer());
     }
-  } else if (is_being_refilled(member)) {
+  } else if (member.replica->readiness().is_refilling) {
     // The catalog lists every object, so count the restored ones, and assume their average size.
     now.objects = std::min(put_back - attempt.put_back, self.objects);
     now.bytes = self.objects == 0 ? 0 : self.bytes / self.objects * now.objects;
@@ -225,30 +220,27 @@ void InitialSync::measure(Member& member) {
 }
 
 bool is_scanned(const ReplicaSet& replicas, const Member& member) {
-  replica::Replica& replica = *member.replica;
   // A store that was scanned before its node knew the primary has only counted its objects. If the
   // store is the primary, a second scan imports them.
   if (replicas.roles().has_primary && replicas.roles().primary.empty()) return false;
-  if (replica.importer().accepts_writes() && replica.importer().has_unmanaged()) return false;
-  // A store that loses its marker object is served as known, even if its first scan never ended.
-  if (!replica.self().is_complete && !replica.trust().last_comparison()) return false;
-  return replica.trust().is_known() && !replica.trust().lacks_objects();
+  return member.replica->readiness().is_scanned;
 }
 
 std::optional<SyncProgress> sync_progress_of(const ReplicaSet& replicas,
                                              const replica::Peer& store) {
   if (const auto* const remote = as_remote(replicas, store)) return remote->report().sync;
   const Member* const member = replicas.find(store.name()).value_or(nullptr);
-  if (member == nullptr || !(member->lacks_keys || is_being_refilled(*member))) return std::nullopt;
+  if (member == nullptr || !(member->lacks_keys || member->replica->readiness().is_refilling))
+    return std::nullopt;
   // A survey has yet to show whether the store lacks anything.
-  const bool is_surveyed = !member->lacks_keys && member->replica->trust().surveys_on_marker_loss();
+  const bool is_surveyed = !member->lacks_keys && member->replica->readiness().surveys;
   return is_surveyed ? SyncProgress{.is_total_known = false} : member->sync_progress;
 }
 
 Task<Fetched> fetch_uncopied(const Context& context, const ReplicaSet& replicas,
                              const Member& member, const std::string& key, Bytes max_size) {
   if (member.replica->self().has_synced) co_return Fetched::nothing;
-  GODWIT_CO_TRY(const catalog::Entry own, co_await member.replica->catalog().find_latest(key));
+  GODWIT_CO_TRY(const catalog::Entry own, co_await member.replica->entry_of(context, key));
   if (own.position != 0) co_return Fetched::nothing;
   const SyncSources sources = sync_sources_of(replicas, member);
   std::size_t confirmations = 0;  // sources that have no such object
@@ -273,7 +265,7 @@ Task<void> until_listable(const Context& context, const Member& member) {
   const MonoTime earliest = std::max(context.world().mono_now(), member.first_checks_end);
   const Context limited = context.with_deadline(earliest + kListingSyncTimeout);
   while (member.lacks_keys) {
-    if (co_await member.replica->catalog().wait_for_commit(limited, kMinSyncInterval)) continue;
+    if (co_await member.replica->wait_for_commit(limited, kMinSyncInterval)) continue;
     co_return fail(Code::unavailable,
                    member.name() + " is in initial sync and cannot be listed yet");
   }

@@ -12,8 +12,8 @@ namespace {
 /// Returns true if the catalog of `member` has all system records, apart from replication lag.
 bool knows_records(const Member* member) {
   replica::Replica& replica = *member->replica;
-  if (replica.scanner().has_scanned_system_records()) return !member->lacks_keys;
-  const bool is_outdated = replica.trust().is_renewed() && !replica.self().may_vote;
+  if (replica.readiness().has_records) return !member->lacks_keys;
+  const bool is_outdated = replica.readiness().is_rebuilding && !replica.self().may_vote;
   return replica.self().has_synced && !is_outdated;
 }
 

@@ -92,8 +92,8 @@ asio::awaitable<void> Maintenance::scrub(Member& member, MonoTime& next_scan) {
     return context_.check() && !member.is_removed && member.health.health() == Health::healthy;
   };
   while (may_work()) {
-    if (world_.mono_now() >= next_scan || replica.importer().needs_scan()) {
-      const Result<ScanReport> scanned = co_await replica.scanner().scan(context_);
+    if (world_.mono_now() >= next_scan || replica.readiness().needs_scan) {
+      const Result<ScanReport> scanned = co_await replica.scan(context_);
       failures_.record({"scan the store", member.name()}, scanned);
       next_scan = world_.mono_now() + (scanned ? kScanInterval : kScanRetryInterval);
     }
@@ -113,7 +113,7 @@ asio::awaitable<void> Maintenance::check_late_writes(Member& member) {
 asio::awaitable<void> Maintenance::check_late_writes_until(Member& member, CancelToken verified) {
   const CancelScope until_verified(context_, verified);
   while (co_await until_verified.context().sleep(kHealthyInterval)) {
-    if (member.replica->trust().has_checked_marker()) co_await check_late_writes(member);
+    if (member.replica->readiness().may_be_probed) co_await check_late_writes(member);
   }
 }
 

@@ -68,17 +68,6 @@ Task<T> read_first(const Context& context, const ReplicaSet& replicas,
   co_return std::unexpected(std::move(error));
 }
 
-/// Returns true if the catalog lists every object of `member`, even if its store was emptied.
-bool has_complete_catalog(const Member& member) {
-  const replica::StoreTrust& trust = member.replica->trust();
-  const catalog::ReplicaState& self = member.replica->self();
-  const bool is_outdated = trust.is_renewed() && trust.lacks_objects();
-  // A new primary has yet to import the objects that other programs wrote while it was a target.
-  const replica::Importer& importer = member.replica->importer();
-  const bool awaits_import = importer.accepts_writes() && importer.has_unmanaged();
-  return self.has_synced && trust.is_known() && !is_outdated && !awaits_import;
-}
-
 /// Lists one replica, omitting keys under ".godwit/" unless the prefix selects records or parts. If
 /// the replica fails, continues on the next replica after the last listed key.
 class FallbackListing final : public Listing {
@@ -109,26 +98,12 @@ class FallbackListing final : public Listing {
   }
 
  private:
-  /// Fails while both the catalog and the store are incomplete.
   Task<std::vector<ListEntry>> next_page(const Context& context, const Member& member) {
     replica::Replica& replica = *member.replica;
-    GODWIT_CO_CHECK(co_await replica.trust().until_open(context));
+    GODWIT_CO_CHECK(co_await replica.until(context, replica::Ready::open));
     GODWIT_CO_CHECK(co_await until_listable(context, member));
-    replica::Scanner& scanner = replica.scanner();
-    const bool is_complete = has_complete_catalog(member);
-    if (is_complete || catalog::kind_of(range_.prefix).has_value_in_catalog) {
-      if (!is_complete && !scanner.has_scanned_system_records()) {
-        GODWIT_CO_CHECK(co_await scanner.scan_system_records(context));
-      }
-      listing_.reset();
-      const auto rows = scanner.list(range_, replica::ListFrom::catalog);
-      co_return co_await rows->next(context);
-    }
-    if (!listing_) listing_ = scanner.list(range_, replica::ListFrom::store);
-    auto page = co_await listing_->next(context);
-    if (!replica.trust().lacks_objects()) co_return page;
-    co_return fail(Code::unavailable,
-                   replica.name() + " is in initial sync and cannot be listed yet");
+    if (!listing_) listing_ = replica.list(range_);
+    co_return co_await listing_->next(context);
   }
 
   Result<std::vector<Member*>> order_;

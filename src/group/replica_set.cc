@@ -85,7 +85,7 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
   auto replica =
       co_await replica::Replica::open(world_, shared, std::move(store.store), std::move(options));
   if (!replica) co_return fail(std::move(replica).error().with_context(store.name));
-  (*replica)->applier().bandwidth().set(role_of(store.name).bandwidth);
+  (*replica)->set_bandwidth(role_of(store.name).bandwidth);
   all_members_.push_back({.replica = *std::move(replica),
                           .part_size = options_.part_size,
                           .limits = role_of(store.name).limits,
@@ -141,7 +141,7 @@ Task<Member*> ReplicaSet::add(const Context& context, ReplicaStore store, Target
   GODWIT_CO_CHECK(co_await forget_former_peers());
   options_.roles[name] = role;
   member->limits = role.limits;
-  member->replica->applier().bandwidth().set(role.bandwidth);
+  member->replica->set_bandwidth(role.bandwidth);
   member->health = {};
   member->is_removed = false;
   member->replica->report_failure();
@@ -256,7 +256,7 @@ asio::awaitable<void> ReplicaSet::renew_ids(replica::Outdated outdated, const Me
 
 void ReplicaSet::set_primary(const std::string& store, std::uint32_t epoch) {
   const auto former = find(roles_.primary);
-  if (former && roles_.primary != store) (*former)->replica->importer().record_demotion();
+  if (former && roles_.primary != store) (*former)->replica->record_demotion();
   roles_.primary = store;
   roles_.epoch = epoch;
 }
@@ -275,7 +275,7 @@ std::vector<Member*> ReplicaSet::nearest(const std::string& region) const {
     const Health health = member.health.health();
     if (health == Health::unhealthy) return true;
     if (writes_stay_in_region) return false;
-    return health == Health::degraded || member.replica->trust().has_failed().cancelled() ||
+    return health == Health::degraded || member.replica->readiness().has_failed ||
            member.is_paused();
   };
   std::ranges::stable_sort(order, {}, [&](const Member* member) {

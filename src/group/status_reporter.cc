@@ -56,7 +56,7 @@ TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const
                       .workers = member.limits.workers};
   if (status.last_error.empty()) status.last_error = trust.incomplete();
   if (status.dead_letters > 0) status.caught_up = false;
-  if (status.last_comparison && !member.replica->importer().knows_unmanaged()) {
+  if (status.last_comparison && !member.replica->readiness().knows_unmanaged) {
     status.last_comparison->extra = 0;
   }
   if (member.replica->is_target() && !member.is_paused()) {

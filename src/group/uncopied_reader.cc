@@ -61,7 +61,7 @@ Task<std::vector<UncopiedReader::Holder>> UncopiedReader::find_holders(
     holders.push_back({.peer = peer, .version = versions.front(), .etag = entry->stored.etag});
   }
   // The key may have been copied, written or deleted here during the queries.
-  GODWIT_CO_TRY(const catalog::Entry own, co_await member_.replica->catalog().find_latest(key_));
+  GODWIT_CO_TRY(const catalog::Entry own, co_await member_.replica->entry_of(context, key_));
   if (own.position != 0 || member_.is_paused()) co_return none;
   std::erase_if(holders, [](const Holder& holder) { return holder.peer->self().is_paused; });
   std::ranges::stable_partition(

@@ -46,9 +46,7 @@ Task<void> acknowledgement(Task<replica::Holding> response, const Member& writer
   co_return check_not_repaired(holding, write, writer.replica->status().lost, writer.name());
 }
 
-Task<Bytes> copied_bytes(const Member& member) {
-  co_return member.replica->applier().copied_bytes();
-}
+Task<Bytes> copied_bytes(const Member& member) { co_return member.replica->status().copied_bytes; }
 
 /// Copies the record and the parts of `upload` that the store `to` lacks, as after a failover.
 /// Errors: not_found if no store has one of them; unavailable if an unavailable store might.
@@ -57,8 +55,8 @@ Task<void> fetch_upload(const Context& context, const ReplicaSet& replicas, cons
   std::vector<std::string> keys{replica::upload_record_key(upload.id)};
   for (const auto& part : upload.parts) keys.push_back(replica::part_key(upload.id, part));
   for (const std::string& key : keys) {
-    GODWIT_CO_TRY(const bool is_present, co_await to.replica->assembler().has_object(key));
-    if (is_present) continue;
+    GODWIT_CO_TRY(const catalog::Entry own, co_await to.replica->entry_of(context, key));
+    if (!own.record.versions.empty() && own.stored.gap == catalog::Gap::none) continue;
     Result<void> result = no_such_object();
     for (replica::Peer* const peer : replicas.peers()) {
       if (result || peer == to.replica.get()) continue;
@@ -258,8 +256,7 @@ Task<replica::Written> WritePath::attempt(const Context& context, const Member& 
                                           const ClientWrite& write) {
   const WriteOptions& options = write.options;
   if (to.lacks_keys) {
-    GODWIT_CO_TRY(const bool is_versioned,
-                  co_await to.replica->history().policies().is_versioned(write.key));
+    GODWIT_CO_TRY(const bool is_versioned, co_await to.replica->is_versioned(write.key));
     if (is_versioned) GODWIT_CO_CHECK(co_await fetch_uncopied(context, replicas_, to, write.key));
     if (needs_history(write.operation)) GODWIT_CO_CHECK(co_await until_listable(context, to));
   }

@@ -68,7 +68,7 @@ Result<void> set_bandwidth(Session& session, const std::string& target,
                            const std::string& bandwidth) {
   GODWIT_TRY(auto timetable, transfer::BandwidthTimetable::parse(bandwidth));
   const auto member = session.stores().replicas().find(target);
-  if (member) (*member)->replica->applier().bandwidth().set(std::move(timetable));
+  if (member) (*member)->replica->set_bandwidth(std::move(timetable));
   return {};
 }
 

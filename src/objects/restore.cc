@@ -59,8 +59,8 @@ Task<void> until_exchanged(const Context& context, group::Group& stores, replica
   const Member& home = stores.replicas().home();
   const catalog::FeedPosition own_end = home.replica->self().last;
   while (catalog::position_of(home.replica->self().read_by, peer.self().id) < own_end) {
-    GODWIT_CO_CHECK(co_await home.replica->catalog().wait_for_commit(
-        context, stores.options().health_check_timeout));
+    GODWIT_CO_CHECK(
+        co_await home.replica->wait_for_commit(context, stores.options().health_check_timeout));
   }
   GODWIT_CO_TRY(const auto feed, co_await peer.read_feed(context, catalog::kEndOfFeed, 1));
   group::Follower& follower = stores.replicas().follower(home, peer);
@@ -188,7 +188,7 @@ class Restore {
 
   Task<void> plan_key() {
     const std::string& key = options_.key;
-    if (!home_.is_target()) GODWIT_CO_CHECK(co_await home_.reconciler().reconcile(context_, key));
+    if (!home_.is_target()) GODWIT_CO_CHECK(co_await home_.reconcile(context_, key));
     co_await exchange_feeds();
     GODWIT_CO_TRY(const auto all, co_await history_.versions_of(context_, key));
     const auto named = std::ranges::find(all, options_.version, &ObjectVersion::id);
@@ -233,7 +233,7 @@ class Restore {
     std::string last;
     if (!home_.is_target()) {
       const std::string after = report_.next.substr(1);
-      GODWIT_CO_TRY(last, co_await home_.scanner().reconcile_some(context_, options_.key, after));
+      GODWIT_CO_TRY(last, co_await home_.reconcile_some(context_, options_.key, after));
     }
     report_.next = static_cast<char>(last.empty() ? kKeys : kStore) + last;
     if (last.empty()) co_await exchange_feeds();
@@ -364,7 +364,7 @@ class Restore {
       // Another program deleted the object from the local store. Copy it back from another store.
       GODWIT_CO_TRY(const catalog::Entry entry, co_await catalog_.find_latest(step.key));
       if (!entry.stored.is_removed()) co_return Result<void>();
-      co_return co_await home_.reconciler().undo_removal(context_, step.key);
+      co_return co_await home_.resolve_removal(context_, step.key, replica::Removal::undo);
     }
     const std::string kept = replica::version_key(step.key, step.version->id);
 
@@ -420,7 +420,7 @@ Task<RestoreReport> restore(const Context& context, GroupInterface& group, group
                 co_await home.replica->history().horizon(options.key, options.is_prefix));
   GODWIT_CO_CHECK(check_restore(options, horizon, context.world().wall_now()));
   GODWIT_CO_CHECK(check_accepts_copies(home));
-  GODWIT_CO_CHECK(co_await home.replica->trust().until_known(context));
+  GODWIT_CO_CHECK(co_await home.replica->until(context, replica::Ready::known));
   Restore restore(context, group, stores, options);
   co_return co_await restore.run();
 }
@@ -434,7 +434,7 @@ Result<std::string> older_version_key(const std::string& key, const std::string&
 Task<DeletedPage> list_deleted(const Context& context, const group::Group& stores,
                                const DeletedQuery& query) {
   replica::Replica& home = *stores.replicas().home().replica;
-  GODWIT_CO_CHECK(co_await home.trust().until_known(context));
+  GODWIT_CO_CHECK(co_await home.until(context, replica::Ready::known));
   DeletedScan scan(context, home, query);
   co_return co_await scan.run();
 }

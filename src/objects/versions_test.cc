@@ -248,12 +248,12 @@ TEST_F(VersionedBucket, direct_changes_of_locked_versions_are_undone) {
   wait(5s);
   erase("sgp1", key_);
   erase("sgp1", older);
-  ASSERT_TRUE(run(first_store().scanner().scan(context_)));
+  ASSERT_TRUE(run(first_store().scan(context_)));
   EXPECT_EQ(held(key_) + held(older), "2|2|21|1|1");
   scribble("sgp1", key_, "ransom");
   EXPECT_EQ(get(key_), "2");
   erase("sgp1", key_);
-  ASSERT_TRUE(run(first_store().reconciler().accept_removal(context_, key_)));
+  ASSERT_TRUE(run(first_store().resolve_removal(context_, key_, replica::Removal::accept)));
   wait(5s);
   EXPECT_EQ(held(key_) + history(), "2|2|22*1");
 }

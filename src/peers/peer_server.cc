@@ -35,7 +35,7 @@ Task<void> serve_get(const Context& context, http::Exchange& exchange, Store& st
 Task<std::vector<ListEntry>> list_page(const Context& context, replica::Replica& replica,
                                        const std::string& arguments) {
   GODWIT_CO_TRY(const ListOptions range, decode<ListOptions>(arguments));
-  if (replica.trust().lacks_objects()) {
+  if (replica.readiness().lacks_objects) {
     co_return fail(Code::unavailable, replica.name() + " is still in initial sync");
   }
   const std::unique_ptr<Listing> listing = replica.store().list(range);
@@ -199,7 +199,7 @@ Task<std::string> PeerServer::execute(const Context& context, replica::Replica& 
     co_return encoded(co_await replica.acknowledge_feed(context, ack.reader, ack.position));
   }
   if (call == "take") co_return encoded(co_await apply_pushes(context, replica.name(), arguments));
-  if (call == "copied") co_return encode(Counter{replica.applier().copied_bytes()});
+  if (call == "copied") co_return encode(Counter{replica.status().copied_bytes});
   if (call == "last") {
     GODWIT_CO_TRY(const auto writer, decode<WriterRequest>(arguments));
     co_return encode(Counter{replica.self().seen_in_records.of(writer.replica)});
@@ -254,7 +254,7 @@ Task<ReplicaReport> PeerServer::wait_for_change(const Context& context, replica:
     co_return report;
   }
   while (current_report(replica) == report && context.check() && world_.mono_now() < until) {
-    std::ignore = co_await replica.catalog().wait_for_commit(context, kPollInterval);
+    std::ignore = co_await replica.wait_for_commit(context, kPollInterval);
   }
   report = current_report(replica);
   report.tag = tag_of(report);

@@ -30,7 +30,7 @@ class CatalogReads : public PrimaryReplicaTest {
   }
   void scan() {
     for (Member* const member : stores().replicas().members()) {
-      ASSERT_TRUE(run(member->replica->scanner().scan(context_)));
+      ASSERT_TRUE(run(member->replica->scan(context_)));
     }
     wait(1s);
   }

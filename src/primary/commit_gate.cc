@@ -33,7 +33,7 @@ bool saw_pending_write(const catalog::KeyState& state, const CommitGate::Observa
 Task<catalog::FeedPosition> observed_position(const Context& context, replica::Replica& primary,
                                               const std::string& key,
                                               CommitGate::Observation observed) {
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await primary.catalog().find(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await primary.committed_state(key));
   // Do not wait for other pending writes: a large upload leaves the old version readable.
   if (!saw_pending_write(state, observed)) co_return state.position;
   GODWIT_CO_TRY(const catalog::FeedEntry entry, co_await primary.read_resolved_key(context, key));

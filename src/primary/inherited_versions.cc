@@ -73,7 +73,7 @@ Task<bool> InheritedVersions::is_contested(const Member& primary, const std::str
   if (!has_failed_over || !has_epoch_since(catalog::kFirstEpoch)) co_return false;
   const std::vector<const replica::Peer*> unqueried = takeover_.unqueried();
   if (unqueried.empty()) co_return false;
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await primary.replica->catalog().find(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await primary.replica->committed_state(key));
   if (state.position == 0 || !has_epoch_since(epoch_of(state.record))) co_return false;
   // An object that is missing from the store cannot be rewritten, and must not become a delete.
   if (state.stored.gap != catalog::Gap::none) co_return false;
@@ -106,8 +106,7 @@ Task<Receipt> InheritedVersions::rewrite(const Context& context, Member& primary
   transfer::PrefetchedBody body;
   group::ClientWrite write{.key = key, .operation = replica::Delete(), .options = options};
   if (current) options.expected->version = current->version;
-  GODWIT_CO_TRY(const bool is_versioned,
-                co_await primary.replica->history().policies().is_versioned(key));
+  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(key));
   if (is_versioned || catalog::kind_of(key).is_in_history) {
     // An ordinary write would add a version or a delete marker.
     write.operation = replica::Rewrite();
@@ -124,7 +123,7 @@ Task<Receipt> InheritedVersions::rewrite(const Context& context, Member& primary
     for (const replica::Attribute attribute : {replica::Attribute::tags, replica::Attribute::acl}) {
       GODWIT_CO_TRY(options.metadata, co_await changes.latest(attribute, options.metadata));
     }
-    GODWIT_CO_TRY(const catalog::KeyState state, co_await primary.replica->catalog().find(key));
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await primary.replica->committed_state(key));
     const transfer::Incoming incoming{.body = current->object.body.get(),
                                       .size = info.size,
                                       .s3_etag = true,

@@ -27,7 +27,7 @@ constexpr Duration kRecheckInterval = std::chrono::milliseconds(50);
 /// Waits for the next commit of a local `primary`, but at most for kRecheckInterval.
 Task<void> wait_for_progress(const Context& context, PrimaryLocation primary) {
   if (primary.local == nullptr) return context.sleep(kRecheckInterval);
-  return primary.local->replica->catalog().wait_for_commit(context, kRecheckInterval);
+  return primary.local->replica->wait_for_commit(context, kRecheckInterval);
 }
 
 /// Waits until `target` has finished its initial sync and has everything that the primary has now.

@@ -32,8 +32,7 @@ PrimaryRole::Options role_options(const PrimaryReplicaOptions& options, ReplicaS
     replicas.set_fenced(state.fenced);
     apply_pauses(state, replicas, nodes);
     for (const std::string& former : state.fenced) {
-      if (const auto member = replicas.find(former))
-        (*member)->replica->importer().record_demotion();
+      if (const auto member = replicas.find(former)) (*member)->replica->record_demotion();
     }
   };
   for (const replica::Peer* const peer : replicas.peers()) role.stores.insert(peer->name());

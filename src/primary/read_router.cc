@@ -300,15 +300,15 @@ class ReadRouter::RoutedListing final : public Listing {
     GODWIT_CO_CHECK(co_await router_.takeover_.prepare_listing(context, primary));
     replica::Replica& source = *primary.replica;
     // If a mirror tool has deleted the marker, the targets lack that tool's latest changes.
-    if (!source.trust().incomplete().empty()) {
-      GODWIT_CO_CHECK(co_await source.trust().until_surveyed(context));
+    if (source.readiness().is_refilling) {
+      GODWIT_CO_CHECK(co_await source.until(context, replica::Ready::surveyed));
     }
-    if (primary.lacks_keys || !source.trust().incomplete().empty())
+    if (primary.lacks_keys || source.readiness().is_refilling)
       options_.preference = ReadPreference::secondary;
     std::vector<Member*> order = router_.preferred_stores(options_);
     std::erase_if(order, [&](const Member* store) {
       if (store == &primary) return false;
-      return source.uncommitted_writes() > 0 || !source.trust().is_known() ||
+      return source.uncommitted_writes() > 0 || !source.readiness().is_known ||
              !router_.node_.group.replicas().follower(*store, source).has_all();
     });
     // Remote targets cannot serve the listing, so allow the primary even for secondary_only.

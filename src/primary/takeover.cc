@@ -71,10 +71,10 @@ Task<void> Takeover::prepare_listing(const Context& context, const Member& prima
     // Poll, because nothing signals when a silent node times out and counts as unreachable.
     std::ignore = co_await advanced_.wait(limited, world_.mono_now() + kPollInterval);
   }
-  GODWIT_CO_CHECK(co_await primary.replica->trust().until_open(context));
+  GODWIT_CO_CHECK(co_await primary.replica->until(context, replica::Ready::open));
   const auto is_rebuilding = [this](const Source& source) {
     const Member* const member = source.member;
-    return is_pending(source) && member != nullptr && member->replica->trust().is_renewed() &&
+    return is_pending(source) && member != nullptr && member->replica->readiness().is_rebuilding &&
            member->health.health() != Health::unhealthy;
   };
   if (std::ranges::none_of(sources(), is_rebuilding)) co_return Result<void>();
@@ -87,10 +87,10 @@ Task<void> Takeover::reconcile_if_renewed(const Context& context, const Member& 
   const Member* const member = source.member;
   if (!is_pending(source) || member == nullptr) co_return Result<void>();
   // The primary's first health check reveals whether this node's catalogs were lost, so wait.
-  GODWIT_CO_CHECK(co_await primary.replica->trust().until_open(context));
+  GODWIT_CO_CHECK(co_await primary.replica->until(context, replica::Ready::open));
   const auto is_unchecked = [member] { return member->health.health() == Health::unknown; };
-  if (!member->replica->trust().is_renewed() || !is_unchecked()) co_return Result<void>();
-  auto reconciled = co_await member->replica->reconciler().reconcile(context, key);
+  if (!member->replica->readiness().is_rebuilding || !is_unchecked()) co_return Result<void>();
+  auto reconciled = co_await member->replica->reconcile(context, key);
   // Skip a store that turned out to be unreachable.
   co_return is_unchecked() ? reconciled : Result<void>();
 }
@@ -161,8 +161,7 @@ Task<void> Takeover::fetch_history(const Context& context, const Member& primary
     if (fetched_policies_.size() == kMaxRememberedPolicies) fetched_policies_.clear();
     if (epoch == role_.epoch()) fetched_policies_.insert(policy);
   }
-  GODWIT_CO_TRY(const bool is_versioned,
-                co_await primary.replica->history().policies().is_versioned(key));
+  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(key));
   if (!is_versioned && !needs_history(write.operation)) co_return Result<void>();
   GODWIT_CO_CHECK(co_await fetch(context, primary, key));
   const auto is_awaited = [this](const Source& source) {

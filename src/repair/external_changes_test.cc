@@ -261,7 +261,7 @@ TEST_F(ExternalChanges, a_populated_primary_serves_calls_during_its_import) {
   for (int i = 0; i < 1100; ++i) scribble("sgp1", "k" + std::to_string(i), "old");
   outages_["sgp1"] = Outage::is_slow;
   open();
-  ASSERT_FALSE(stores().replicas().home().replica->trust().is_known());
+  ASSERT_FALSE(stores().replicas().home().replica->readiness().is_known);
   EXPECT_EQ(get("k999", {.preference = ReadPreference::secondary}), "old");
   EXPECT_TRUE(put("k998", "new", {.mode = Mode::sync}));
   EXPECT_TRUE(remove("k997"));

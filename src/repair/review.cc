@@ -253,9 +253,9 @@ Task<void> resolve(const Context& context, group::GroupInterface& group, Group& 
   GODWIT_CO_TRY(const catalog::FeedEntry entry, co_await replica.read_key(context, key));
   if (entry.stored.gap != catalog::Gap::held) co_return not_listed(id);
   if (action == ReviewAction::restore) {
-    co_return co_await replica.reconciler().undo_removal(context, key);
+    co_return co_await replica.resolve_removal(context, key, replica::Removal::undo);
   }
-  co_return co_await replica.reconciler().accept_removal(context, key);
+  co_return co_await replica.resolve_removal(context, key, replica::Removal::accept);
 }
 
 }  // namespace godwit::repair

@@ -54,7 +54,7 @@ class Sync {
     // Find the objects that other programs wrote to the primary, once for all targets.
     replica::Replica& home = *stores_.replicas().home().replica;
     Result<ScanReport> imported;
-    if (!home.is_target()) imported = co_await home.scanner().scan(context_, ComparedBy::sync);
+    if (!home.is_target()) imported = co_await home.scan(context_, ComparedBy::sync);
     if (!imported && parts_.empty()) co_return std::unexpected(imported.error());
     if (imported) total_ = imported->total;
     TaskGroup targets(context_.world().executor());
@@ -116,7 +116,7 @@ class Sync {
       if (!waited) GODWIT_CO_CHECK(context_.check());
     }
     GODWIT_CO_TRY(const ScanReport scanned,
-                  co_await target.replica->scanner().scan(context_, ComparedBy::sync, &watch));
+                  co_await target.replica->scan(context_, ComparedBy::sync, &watch));
     if (scanned.failed == 0) co_return Result<void>();
     co_return fail(Code::unavailable,
                    fmt::format("{} objects could not be compared or copied", scanned.failed));

@@ -289,13 +289,12 @@ Task<void> VerifyRun::repair_key(const Difference& diff) {
   if (catalog::kind_of(diff.key).has_value_in_catalog) {
     // `state_of` checks every other kind of key at the source's store.
     const auto source = stores_.replicas().find(source_.name());
-    if (source)
-      GODWIT_CO_CHECK(co_await (*source)->replica->reconciler().reconcile(context_, diff.key));
+    if (source) GODWIT_CO_CHECK(co_await (*source)->replica->reconcile(context_, diff.key));
     if (!source) source_.recheck(diff.key);
   }
   GODWIT_CO_CHECK(co_await follower_.replicate_key(context_, diff.key));
   if (diff.is_silent) co_return co_await replace_damaged(diff);
-  GODWIT_CO_CHECK(co_await target_.replica->reconciler().reconcile(context_, diff.key));
+  GODWIT_CO_CHECK(co_await target_.replica->reconcile(context_, diff.key));
   GODWIT_CO_CHECK(co_await target_.replica->read_key(context_, diff.key));  // waits for the commit
   co_return Result<void>();
 }
@@ -324,9 +323,9 @@ Task<void> VerifyRun::replace_damaged(const Difference& diff) {
                                                        report_.found.bytes_read);
     if (!pair || *pair == transfer::PairClass::different) continue;
     GODWIT_CO_TRY(Member* const outvoted, stores_.replicas().find(source_.name()));
-    co_return co_await outvoted->replica->reconciler().repair_object(context_, diff.key, target);
+    co_return co_await outvoted->replica->repair_object(context_, diff.key, target);
   }
-  co_return co_await target.reconciler().repair_object(context_, diff.key, source_);
+  co_return co_await target.repair_object(context_, diff.key, source_);
 }
 
 Task<void> VerifyRun::count(Difference diff) {
@@ -381,11 +380,12 @@ Task<void> VerifyRun::remove_extra(const std::string& key) {
   GODWIT_CO_CHECK(co_await recheck_key(now));
   if (now.kind != FindingKind::extra) co_return Result<void>();
   if (now.is_unmanaged) {
-    GODWIT_CO_CHECK(co_await target_.replica->reconciler().repair_object(context_, key, source_));
+    GODWIT_CO_CHECK(co_await target_.replica->repair_object(context_, key, source_));
     remaining_.extra -= std::min<std::uint64_t>(remaining_.extra, 1);
   } else {
     GODWIT_CO_TRY(Member* const primary, stores_.replicas().find(source_.name()));
-    GODWIT_CO_CHECK(co_await primary->replica->reconciler().accept_removal(context_, key));
+    GODWIT_CO_CHECK(
+        co_await primary->replica->resolve_removal(context_, key, replica::Removal::accept));
     GODWIT_CO_CHECK(co_await follower_.replicate_key(context_, key));
     if (!stores_.options().detection.others_write) {
       remaining_.differ -= std::min<std::uint64_t>(remaining_.differ, 1);

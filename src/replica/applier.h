@@ -47,8 +47,6 @@ class Applier {
 
   /// Returns the limit on the bytes per second that are copied to this replica as a target.
   [[nodiscard]] transfer::BandwidthLimiter& bandwidth() { return fetcher_.bandwidth(); }
-  /// Returns a counter that grows while this replica receives object data.
-  [[nodiscard]] Bytes copied_bytes() const { return fetcher_.copied_bytes(); }
 
  private:
   struct Effect;

@@ -67,6 +67,10 @@ class Importer {
   [[nodiscard]] bool accepts_writes() const {
     return core_.is_source() || is_former_primary_ || core_.is_seeding();
   }
+  /// Returns true if a new primary has yet to import the objects that other programs wrote to its
+  /// store while it was a target.
+  [[nodiscard]] bool awaits_import() const { return accepts_writes() && has_unmanaged_; }
+
   [[nodiscard]] ExternalChanges& throttle() { return throttle_; }
   [[nodiscard]] const ExternalChanges& throttle() const { return throttle_; }
 

@@ -6,10 +6,9 @@ namespace godwit::replica {
 
 Replica::Replica(World& world, const NodeResources& shared, std::unique_ptr<Store> store,
                  ReplicaOptions options, std::unique_ptr<catalog::Catalog> catalog)
-    : store_(std::move(store)),
-      catalog_(std::move(catalog)),
-      core_{world,        *store_,         *catalog_,         shared.roles,
-            shared.clock, shared.failures, std::move(options)},
+    : LocalPeer(options.name, options.region, std::move(store), std::move(catalog)),
+      core_{world,        LocalPeer::store(), LocalPeer::catalog(), shared.roles,
+            shared.clock, shared.failures,    std::move(options)},
       trust_(
           core_, shared.markers,
           [this](const Context& context, Remedy remedy) {
@@ -22,7 +21,7 @@ Replica::Replica(World& world, const NodeResources& shared, std::unique_ptr<Stor
         return reconciler_.reconcile(context, held);
       }) {
   // Start the clock after every recorded version. `last`, the latest change, is a timestamp.
-  core_.clock.raise(HybridTime{catalog_->self().last});
+  core_.clock.raise(HybridTime{core_.catalog.self().last});
 }
 
 Task<std::unique_ptr<Replica>> Replica::open(World& world, const NodeResources& shared,
@@ -46,8 +45,8 @@ Task<std::unique_ptr<Replica>> Replica::open(World& world, const NodeResources& 
 
 Task<void> Replica::close() {
   co_await reconciler_.stop();
-  auto closed = co_await catalog_->close();
-  auto store_closed = co_await store_->close();
+  auto closed = co_await core_.catalog.close();
+  auto store_closed = co_await core_.store.close();
   co_return closed ? store_closed : closed;
 }
 
@@ -55,7 +54,7 @@ Task<catalog::FeedEntry> Replica::read_resolved_key(const Context& context,
                                                     const std::string& key) {
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
-  co_return co_await catalog_->read_key(key);
+  co_return co_await core_.catalog.read_key(key);
 }
 
 Task<void> Replica::set_sync_stage(SyncStage stage) {
@@ -64,7 +63,7 @@ Task<void> Replica::set_sync_stage(SyncStage stage) {
     tables.set(&catalog::ReplicaState::has_synced, stage == SyncStage::synced);
     return Result<void>();
   };
-  co_return co_await catalog_->write(step, kv::Durability::now);
+  co_return co_await core_.catalog.write(step, kv::Durability::now);
 }
 
 Task<void> Replica::run_maintenance(const Context& context) {
@@ -76,22 +75,38 @@ Task<void> Replica::run_maintenance(const Context& context) {
 }
 
 ReplicaStatus Replica::status() const {
-  return {.pending = catalog_->pending(),
+  return {.pending = core_.catalog.pending(),
           .in_doubt = intents_.in_doubt_count(),
           .unsettled = intents_.unsettled_count(),
           .put_back = installer_.put_back(),
           .restored = installer_.restored(),
           .archived = fetcher_.archived(),
           .external = importer_.throttle(),
-          .lost = core_.lost};
+          .lost = core_.lost,
+          .copied_bytes = fetcher_.copied_bytes()};
 }
 
-Task<void> Replica::acknowledge_feed(const Context& /*context*/, catalog::ReplicaId reader,
-                                     catalog::FeedPosition position) {
-  auto step = [reader, position](catalog::CatalogTables& tables, catalog::RowBatch& /*changes*/) {
-    return tables.set_read_by(reader, position);
-  };
-  co_return co_await catalog_->write(step, kv::Durability::later);
+Readiness Replica::readiness() const {
+  // A store that was scanned as a target has only counted the objects of other programs. A store
+  // that loses its marker object is served as known, even if its first scan never ended.
+  const bool has_ended_a_scan = self().is_complete || trust_.last_comparison();
+  return {.is_known = trust_.is_known(),
+          .is_scanned = has_ended_a_scan && trust_.is_known() && !trust_.lacks_objects() &&
+                        !importer_.awaits_import(),
+          .has_records = scanner_.has_scanned_system_records(),
+          .is_rebuilding = trust_.is_renewed(),
+          .is_refilling = !trust_.incomplete().empty(),
+          .lacks_objects = trust_.lacks_objects(),
+          .surveys = trust_.surveys_on_marker_loss(),
+          .may_be_probed = (trust_.is_known() || trust_.has_checked_marker()) && !trust_.refusal(),
+          .has_failed = trust_.has_failed().cancelled(),
+          .needs_scan = importer_.needs_scan(),
+          .knows_unmanaged = importer_.knows_unmanaged()};
+}
+
+Task<void> Replica::until(const Context& context, Ready state) {
+  if (state == Ready::open) return trust_.until_open(context);
+  return state == Ready::known ? trust_.until_known(context) : trust_.until_surveyed(context);
 }
 
 }  // namespace godwit::replica

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "replica/local_peer.h"
 #include "replica/reader.h"
 #include "replica/scanner.h"
 #include "replica/scrubber.h"
@@ -15,6 +16,27 @@ namespace godwit::replica {
 
 /// A replica's stage in its initial sync. See ReplicaState::is_seed and `has_synced`.
 enum class SyncStage : std::uint8_t { copying, seeding, synced };
+
+/// What Replica::until waits for. See the functions of StoreTrust with these names.
+enum class Ready : std::uint8_t { open, known, surveyed };
+
+/// How far a replica's store and catalog are known to agree.
+struct Readiness {
+  bool is_known = false;       ///< the catalog knows the store's contents
+  bool is_scanned = false;     ///< the change feed lists every object that the store contributes
+  bool has_records = false;    ///< this process has scanned the store's system records
+  bool is_rebuilding = false;  ///< the catalog was lost or outdated, and is compared with the store
+  bool is_refilling = false;   ///< the store may have been emptied or restored from a backup
+  bool lacks_objects = false;  ///< the store's own listing is incomplete for that reason
+  bool surveys = false;        ///< see StoreTrust::surveys_on_marker_loss
+  bool may_be_probed = false;  ///< the store is known to belong to this group and process
+  bool has_failed = false;     ///< a request has failed since the last health check began
+  bool needs_scan = false;     ///< see Importer
+  bool knows_unmanaged = false;  ///< see Importer
+};
+
+/// What to do about an object that another program has deleted from the store.
+enum class Removal : std::uint8_t { undo, accept };
 
 /// A store together with its catalog (key index). Accepts writes, serves reads, and applies peers'
 /// changes. This class is a facade that owns the components, which README.md lists.
@@ -31,7 +53,7 @@ enum class SyncStage : std::uint8_t { copying, seeding, synced };
 /// For all calls, including those of the components:
 /// Errors: store and catalog errors; unavailable if an in-doubt write cannot be abandoned.
 /// Thread safety: engine executor only; calls may run concurrently.
-class Replica final : public Peer {
+class Replica final : public LocalPeer {
  public:
   /// Opens the catalog without contacting the store. The replica is unavailable until
   /// StoreTrust::verify has succeeded once.
@@ -60,6 +82,13 @@ class Replica final : public Peer {
   [[nodiscard]] Task<Head> head(const Context& context, const std::string& key) {
     return reader_.head(context, key);
   }
+  /// Creates a listing, which must not outlive this replica. See Scanner::list.
+  [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& range) {
+    return scanner_.list(range);
+  }
+  [[nodiscard]] Task<bool> is_versioned(const std::string& key) {
+    return core_.policies.is_versioned(key);
+  }
   [[nodiscard]] Task<catalog::Record> record_of(const std::string& key, Pending pending) const {
     return reader_.record_of(key, pending);
   }
@@ -67,22 +96,53 @@ class Replica final : public Peer {
   [[nodiscard]] Task<catalog::FeedEntry> read_resolved_key(const Context& context,
                                                            const std::string& key);
 
-  // Components. The references are valid for the lifetime of this replica.
+  // Making store and catalog agree, documented in Scanner and Reconciler.
 
-  /// Use the catalog only to read and to wait for changes.
-  [[nodiscard]] catalog::Catalog& catalog() { return *catalog_; }
+  [[nodiscard]] Task<ScanReport> scan(const Context& context, ComparedBy by = ComparedBy::scan,
+                                      const ScanWatch* watch = nullptr) {
+    return scanner_.scan(context, by, watch);
+  }
+  [[nodiscard]] Task<std::string> reconcile_some(const Context& context, const std::string& prefix,
+                                                 const std::string& after) {
+    return scanner_.reconcile_some(context, prefix, after);
+  }
+  [[nodiscard]] Task<void> reconcile(const Context& context, const std::string& key) {
+    return reconciler_.reconcile(context, key);
+  }
+  [[nodiscard]] Task<ExternalChange> import_change(const Context& context, const std::string& key,
+                                                   const ChangeHint& hint) {
+    return reconciler_.import_change(context, key, hint);
+  }
+  [[nodiscard]] Task<void> resolve_removal(const Context& context, const std::string& key,
+                                           Removal action) {
+    return action == Removal::undo ? reconciler_.undo_removal(context, key)
+                                   : reconciler_.accept_removal(context, key);
+  }
+  [[nodiscard]] Task<void> repair_object(const Context& context, const std::string& key,
+                                         Peer& source) {
+    return reconciler_.repair_object(context, key, source);
+  }
+
+  // The components that a task of the group drives. They live as long as this replica.
+
   [[nodiscard]] StoreTrust& trust() { return trust_; }
   [[nodiscard]] Applier& applier() { return applier_; }
-  [[nodiscard]] Assembler& assembler() { return fetcher_.assembler(); }
-  [[nodiscard]] Importer& importer() { return importer_; }
-  [[nodiscard]] Reconciler& reconciler() { return reconciler_; }
-  [[nodiscard]] Scanner& scanner() { return scanner_; }
-  [[nodiscard]] Scrubber& scrubber() { return scrubber_; }
   [[nodiscard]] History& history() { return history_; }
+  [[nodiscard]] Scrubber& scrubber() { return scrubber_; }
 
+  // State and settings.
+
+  [[nodiscard]] Readiness readiness() const;
+  /// Errors: unavailable after a few seconds; StoreTrust::refusal.
+  [[nodiscard]] Task<void> until(const Context& context, Ready state);
+  /// Limits the bytes per second that are copied to this replica as a target.
+  void set_bandwidth(transfer::BandwidthTimetable limit) {
+    fetcher_.bandwidth().set(std::move(limit));
+  }
+  void record_demotion() { importer_.record_demotion(); }
   /// Durably pauses or resumes replication with all peers.
   [[nodiscard]] Task<void> set_paused(bool is_paused) {
-    return catalog_->set(&catalog::ReplicaState::is_paused, is_paused, kv::Durability::now);
+    return core_.catalog.set(&catalog::ReplicaState::is_paused, is_paused, kv::Durability::now);
   }
   /// Durably records the stage of the initial sync.
   [[nodiscard]] Task<void> set_sync_stage(SyncStage stage);
@@ -93,30 +153,12 @@ class Replica final : public Peer {
   [[nodiscard]] bool is_source() const { return core_.is_source(); }
   [[nodiscard]] ReplicaStatus status() const;
 
-  // The Peer interface.
+  // The rest of the Peer interface.
 
-  [[nodiscard]] const std::string& name() const override { return core_.options.name; }
-  [[nodiscard]] const std::string& region() const override { return core_.options.region; }
-  [[nodiscard]] const catalog::ReplicaState& self() const override { return catalog_->self(); }
   [[nodiscard]] std::size_t uncommitted_writes() const override { return intents_.uncommitted(); }
-  [[nodiscard]] const std::string& last_error() const override { return no_error_; }
-  [[nodiscard]] asio::awaitable<void> changed() override { return catalog_->changed(); }
-  void wake() override { catalog_->wake(); }
-  [[nodiscard]] Task<catalog::FeedPage> read_feed(const Context& /*context*/,
-                                                  catalog::FeedPosition after,
-                                                  std::size_t limit) override {
-    return catalog_->read_feed(after, limit);
-  }
-  [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,
-                                                  const std::string& key) override {
-    return catalog_->read_key(context, key);
-  }
   [[nodiscard]] Task<Vote> state_of(const Context& context, const std::string& key) override {
     return reader_.vote(context, key);
   }
-  [[nodiscard]] Task<void> acknowledge_feed(const Context& context, catalog::ReplicaId reader,
-                                            catalog::FeedPosition position) override;
-  [[nodiscard]] Store& store() override { return *store_; }
   void report_failure() override { trust_.report_failure(); }
   void recheck(const std::string& key) override { reconciler_.recheck(key); }
 
@@ -124,9 +166,6 @@ class Replica final : public Peer {
   Replica(World& world, const NodeResources& shared, std::unique_ptr<Store> store,
           ReplicaOptions options, std::unique_ptr<catalog::Catalog> catalog);
 
-  const std::string no_error_ = {};  ///< a local replica is always reachable
-  std::unique_ptr<Store> store_;
-  std::unique_ptr<catalog::Catalog> catalog_;
   ReplicaCore core_;
   // Each component depends only on earlier members, apart from the constructor's callbacks.
   StoreTrust trust_;

@@ -56,8 +56,7 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
                                 !trust_.copy() && scan.options.absence == Absence::import;
   if (imports_removals) scan.options.absence = Absence::ignore;
   // A new primary imports its unmanaged objects in this one scan, so it must skip no recent file.
-  if (importer_.accepts_writes() && importer_.has_unmanaged())
-    scan.options.wait_until_stable = false;
+  if (importer_.awaits_import()) scan.options.wait_until_stable = false;
   GODWIT_CO_CHECK(co_await scan_system_records(context, scan));
   const std::string user_keys;
   GODWIT_CO_CHECK(co_await scan_prefix(context, user_keys, scan));
@@ -86,11 +85,51 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
   co_return co_await trust_.record_comparison(comparison, coverage);
 }
 
-Task<void> Scanner::scan_system_records(const Context& context) {
-  Scan scan;
-  GODWIT_CO_CHECK(co_await scan_system_records(context, scan));
-  if (scan.result.missing_reason.empty()) co_return Result<void>();
-  co_return fail(Code::unavailable, scan.result.missing_reason);
+class Scanner::ClientListing final : public Listing {
+ public:
+  ClientListing(Scanner& scanner, ListOptions range)
+      : scanner_(scanner), range_(std::move(range)) {}
+
+  Task<std::vector<ListEntry>> next(const Context& context) override {
+    const bool has_all_rows = has_complete_catalog();
+    const bool lists_records = kind_of(range_.prefix).has_value_in_catalog;
+    if (!has_all_rows && lists_records && !scanner_.has_scanned_system_records()) {
+      Scan scan;
+      GODWIT_CO_CHECK(co_await scanner_.scan_system_records(context, scan));
+      const std::string& missing = scan.result.missing_reason;
+      if (!missing.empty()) co_return fail(Code::unavailable, missing);
+    }
+    const ListFrom from = has_all_rows || lists_records ? ListFrom::catalog : ListFrom::store;
+    if (!pages_ || from != from_)
+      pages_ = make_checked_listing(core_, scanner_.reader_, range_, from);
+    from_ = from;
+    auto page = co_await pages_->next(context);
+    if (from == ListFrom::store && trust_.lacks_objects()) {
+      co_return fail(Code::unavailable,
+                     core_.options.name + " is in initial sync and cannot be listed yet");
+    }
+    if (page && !page->empty()) range_.start_after = page->back().key;
+    co_return page;
+  }
+
+ private:
+  /// Returns true if the catalog lists every object, even if the store was emptied.
+  [[nodiscard]] bool has_complete_catalog() const {
+    const bool is_outdated = trust_.is_renewed() && trust_.lacks_objects();
+    return core_.catalog.self().has_synced && trust_.is_known() && !is_outdated &&
+           !scanner_.importer_.awaits_import();
+  }
+
+  Scanner& scanner_;
+  ReplicaCore& core_ = scanner_.core_;
+  const StoreTrust& trust_ = scanner_.trust_;
+  ListOptions range_;  ///< the part that remains to be listed
+  ListFrom from_ = ListFrom::catalog;
+  std::unique_ptr<Listing> pages_;
+};
+
+std::unique_ptr<Listing> Scanner::list(const ListOptions& range) {
+  return std::make_unique<ClientListing>(*this, range);
 }
 
 Task<void> Scanner::scan_system_records(const Context& context, Scan& scan) {
@@ -146,7 +185,7 @@ asio::awaitable<void> Scanner::scan_keys(const Context& context, std::vector<std
     core_.report("scan an object", change);
     if (affects_only_one_key(change.error().code())) continue;
     // The key may still hold an unmanaged object, so the new primary must scan again.
-    if (importer_.accepts_writes() && importer_.has_unmanaged()) importer_.skip_unmanaged();
+    if (importer_.awaits_import()) importer_.skip_unmanaged();
     // Find out whether the local store or a peer failed. Only a local failure aborts the scan.
     const auto probe = co_await head_if_exists(context, core_.store, key);
     if (probe) scan.result.missing_reason = change.error().to_string();

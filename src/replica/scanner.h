@@ -29,20 +29,19 @@ class Scanner {
   /// Returns the last key examined, or an empty string at the end.
   [[nodiscard]] Task<std::string> reconcile_some(const Context& context, const std::string& prefix,
                                                  const std::string& after);
-  /// Makes store and catalog agree on all system records. Every scan begins with this step.
-  [[nodiscard]] Task<void> scan_system_records(const Context& context);
 
   /// Returns true if this process has scanned the system records under the catalog's current ID.
   [[nodiscard]] bool has_scanned_system_records() const {
     return records_scanned_by_ == core_.catalog.self().id;
   }
-  /// Lists the replica for a client. See `make_checked_listing`.
-  [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& range, ListFrom from) {
-    return make_checked_listing(core_, reader_, range, from);
-  }
+  /// Lists the replica for a client (checked_listing.h). Each page comes from the catalog if that
+  /// is complete, and otherwise from the store. Errors of a page: also unavailable if both are
+  /// incomplete.
+  [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& range);
 
  private:
   struct Scan;
+  class ClientListing;
 
   [[nodiscard]] Task<void> scan_store(const Context& context, Scan& scan);
   [[nodiscard]] Task<void> scan_system_records(const Context& context, Scan& scan);

@@ -1,0 +1,70 @@
+#pragma once
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "replica/peer.h"
+
+namespace godwit::replica {
+
+/// The store and the catalog of a Replica, as other replicas and the group read them.
+/// Errors of all calls: those of the catalog. Thread safety: engine executor only.
+class LocalPeer : public Peer {
+ public:
+  /// Returns the row of `key` after all queued commits. Costs no fsync.
+  [[nodiscard]] Task<catalog::Entry> entry_of(const Context& context, const std::string& key) {
+    return catalog_->find_latest(context, key);
+  }
+  /// Returns the committed row of `key` and its pending write, without waiting for queued commits.
+  [[nodiscard]] Task<catalog::KeyState> committed_state(const std::string& key) const {
+    return catalog_->find(key);
+  }
+  /// Waits for the catalog's next commit, for at most `max_wait`. Errors: those of `context`.
+  [[nodiscard]] Task<void> wait_for_commit(const Context& context, Duration max_wait) {
+    return catalog_->wait_for_commit(context, max_wait);
+  }
+  /// Returns the catalog, for reading ranges of rows.
+  [[nodiscard]] catalog::Catalog& catalog() { return *catalog_; }
+
+  [[nodiscard]] const std::string& name() const override { return name_; }
+  [[nodiscard]] const std::string& region() const override { return region_; }
+  [[nodiscard]] const catalog::ReplicaState& self() const override { return catalog_->self(); }
+  [[nodiscard]] const std::string& last_error() const override { return no_error_; }
+  [[nodiscard]] asio::awaitable<void> changed() override { return catalog_->changed(); }
+  void wake() override { catalog_->wake(); }
+  [[nodiscard]] Task<catalog::FeedPage> read_feed(const Context& /*context*/,
+                                                  catalog::FeedPosition after,
+                                                  std::size_t limit) override {
+    return catalog_->read_feed(after, limit);
+  }
+  [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,
+                                                  const std::string& key) override {
+    return catalog_->read_key(context, key);
+  }
+  [[nodiscard]] Task<void> acknowledge_feed(const Context& /*context*/, catalog::ReplicaId reader,
+                                            catalog::FeedPosition position) override {
+    auto step = [reader, position](catalog::CatalogTables& tables, catalog::RowBatch& /*changes*/) {
+      return tables.set_read_by(reader, position);
+    };
+    return catalog_->write(step, kv::Durability::later);
+  }
+  [[nodiscard]] Store& store() override { return *store_; }
+
+ protected:
+  LocalPeer(std::string name, std::string region, std::unique_ptr<Store> store,
+            std::unique_ptr<catalog::Catalog> catalog)
+      : name_(std::move(name)),
+        region_(std::move(region)),
+        store_(std::move(store)),
+        catalog_(std::move(catalog)) {}
+
+ private:
+  const std::string name_;
+  const std::string region_;
+  const std::string no_error_ = {};  ///< a local replica is always reachable
+  const std::unique_ptr<Store> store_;
+  const std::unique_ptr<catalog::Catalog> catalog_;
+};
+
+}  // namespace godwit::replica
