@@ -57,6 +57,7 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
   MonoTime next_check = world_.mono_now();
   MonoTime next_scan = next_check + kScanInterval;
   const replica::StoreTrust& trust = member.replica->trust();
+  TaskGroup scans(world_.executor());
   TaskGroup scrubs(world_.executor());
   while (context_.check() && !member.is_removed) {
     const bool is_due = world_.mono_now() >= next_check || trust.has_failed().cancelled();
@@ -67,8 +68,11 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
     if (is_due) next_check = world_.mono_now() + check_interval;
     failures_.record({"forget former peers", ""}, co_await replicas_.forget_former_peers());
     co_await check_late_writes(member);
-    // A scrub can take hours, and must not delay the next check for late writes.
-    if (scrubs.running() == 0) scrubs.spawn(scrub(member, next_scan));
+    // Both can take hours, and must delay neither each other nor the next check for late writes.
+    const bool needs_scan =
+        world_.mono_now() >= next_scan || member.replica->readiness().needs_scan;
+    if (is_healthy && needs_scan && scans.running() == 0) scans.spawn(scan(member, next_scan));
+    if (scrubs.running() == 0) scrubs.spawn(scrub(member));
 
     // Wake up early if a request to a healthy store fails.
     const Duration pause = std::min(is_healthy ? kHealthyInterval : kUnhealthyInterval,
@@ -80,25 +84,23 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
   }
   maintained_.erase(&member);
   failures_.forget(member.name());
+  co_await scans.join();
   co_await scrubs.join();
 }
 
-/// Does the scrub's work that is due: compares the store's listing with the catalog, and reads the
-/// contents of the objects. Ends at the first error.
-asio::awaitable<void> Maintenance::scrub(Member& member, MonoTime& next_scan) {
-  replica::Replica& replica = *member.replica;
-  replica::Scrubber& contents = replica.scrubber();
-  const auto may_work = [&] {
-    return context_.check() && !member.is_removed && member.health.health() == Health::healthy;
-  };
-  while (may_work()) {
-    if (world_.mono_now() >= next_scan || replica.readiness().needs_scan) {
-      const Result<ScanReport> scanned = co_await replica.scan(context_);
-      failures_.record({"scan the store", member.name()}, scanned);
-      next_scan = world_.mono_now() + (scanned ? kScanInterval : kScanRetryInterval);
-    }
-    if (!may_work() || member.is_paused() || !contents.is_due()) break;
-    const Result<void> stepped = co_await contents.step(context_);
+/// Compares the store's listing with the catalog.
+asio::awaitable<void> Maintenance::scan(Member& member, MonoTime& next_scan) {
+  const Result<ScanReport> scanned = co_await member.replica->scan(context_);
+  failures_.record({"scan the store", member.name()}, scanned);
+  next_scan = world_.mono_now() + (scanned ? kScanInterval : kScanRetryInterval);
+}
+
+/// Reads and repairs the store's objects for as long as that is due. Ends at the first error.
+asio::awaitable<void> Maintenance::scrub(Member& member) {
+  replica::Scrubber& scrubber = member.replica->scrubber();
+  while (context_.check() && !member.is_removed && !member.is_paused() &&
+         member.health.health() == Health::healthy && scrubber.is_due()) {
+    const Result<void> stepped = co_await scrubber.step(context_);
     failures_.record({"scrub the store", member.name()}, stepped);
     if (!stepped) break;
   }

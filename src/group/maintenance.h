@@ -30,7 +30,8 @@ class Maintenance {
  private:
   [[nodiscard]] asio::awaitable<void> verify_then_maintain(StartupCheck& startup);
   [[nodiscard]] asio::awaitable<void> maintain(Member& member);
-  [[nodiscard]] asio::awaitable<void> scrub(Member& member, MonoTime& next_scan);
+  [[nodiscard]] asio::awaitable<void> scan(Member& member, MonoTime& next_scan);
+  [[nodiscard]] asio::awaitable<void> scrub(Member& member);
   [[nodiscard]] asio::awaitable<void> check_late_writes(Member& member);
   [[nodiscard]] asio::awaitable<void> check_late_writes_until(Member& member, CancelToken verified);
   [[nodiscard]] asio::awaitable<void> check_health(Member& member);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "replica/integrity.h"
 #include "store/etag.h"
 
 namespace godwit::group {
@@ -21,6 +22,11 @@ Task<std::optional<ReadResult>> UncopiedReader::get(const Context& context,
     if (!got && !may_succeed_elsewhere(got.error())) co_return std::unexpected(got.error());
     std::optional<Version> version = got ? version_of(holder, got->info) : std::nullopt;
     if (!version) continue;
+    if (replica::selects_all(options, got->info)) {
+      const replica::Owner owner{replicas_.options().group, key_};
+      verify_on_read(context.world(), *got,
+                     recorded_checksum(holder.peer->store(), owner, holder.version, got->info));
+    }
     replica::set_public_attributes(got->info, holder.version);
     co_return ReadResult{*std::move(got), *std::move(version), holder.peer->name()};
   }

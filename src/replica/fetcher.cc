@@ -189,8 +189,10 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
   if (auto safety_copy = core_.exposed.safety_key(request.key, request.version.dot)) {
     all.push_back({&self_, {.key = *std::move(safety_copy)}});
   }
-  bool is_complete = false;
-  Error last(Code::not_found, "no store has this version of the object");
+  bool is_complete = first.is_only;
+  // Callers take not_found for the loss of the version, which only a search of all stores can show.
+  Error last(first.is_only ? Code::unavailable : Code::not_found,
+             "no store has this version of the object");
   for (std::size_t i = 0; i < all.size() || !is_complete; ++i) {
     if (i == all.size()) {
       GODWIT_CO_TRY(Sources others, co_await sources(context, request));

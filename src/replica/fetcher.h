@@ -45,6 +45,7 @@ class Fetcher {
     ListEntry row;
     std::vector<Bytes> part_sizes = {};  ///< part sizes of a multipart object; empty if unknown
     const Assembly* assembly = nullptr;  ///< if set, `fetch` tries the local parts first
+    bool is_only = false;  ///< the copy has been verified, so `fetch` must use no other source
 
     /// Returns the location of the object that `peer` announced in the change feed entry `offer`.
     [[nodiscard]] static Source of(Peer& peer, const catalog::FeedEntry& offer) {

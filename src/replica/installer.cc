@@ -46,7 +46,7 @@ Task<StoredObject> Installer::install(const Context& context, const Held& held,
   Result<StoredObject> stored;
   if (version) {
     const Fetcher::CopyRequest request{key, *version, key, replaced};
-    const bool may_be_local = kind_of(key).is_in_history;
+    const bool may_be_local = kind_of(key).is_in_history && !source.is_only;
     if (may_be_local) stored = co_await copy_from_current(context, request);
     if (!may_be_local || (!stored && stored.error().outcome() == Outcome::not_applied)) {
       stored = co_await fetcher_.fetch(context, request, source);

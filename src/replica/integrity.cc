@@ -23,7 +23,7 @@ class VerifiedBody final : public Body {
   }
 
   Task<std::size_t> read(MutableByteSpan into) override {
-    return left_ == 0 && !is_damaged_ ? source_->read(into) : read_and_verify(into);
+    return is_intact_ ? source_->read(into) : read_and_verify(into);
   }
 
  private:
@@ -37,7 +37,8 @@ class VerifiedBody final : public Body {
         co_await run_on_io_thread(world_, count, [&] { update(bytes); });
       }
       left_ -= std::min<Bytes>(left_, count);
-      if ((left_ > 0 && count > 0) || (left_ == 0 && matches())) co_return count;
+      is_intact_ = left_ == 0 && matches();
+      if (is_intact_ || (left_ > 0 && count > 0)) co_return count;
       is_damaged_ = true;
       if (on_damage_) on_damage_();
     }
@@ -58,6 +59,7 @@ class VerifiedBody final : public Body {
   const std::function<void()> on_damage_;
   Crc32c crc_;
   std::optional<Md5> md5_;
+  bool is_intact_ = false;
   bool is_damaged_ = false;
 };
 

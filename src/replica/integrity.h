@@ -55,6 +55,11 @@ struct Checksum {
 [[nodiscard]] Checksum recorded_checksum(const Store& store, const Owner& owner,
                                          const catalog::Version& version, const ObjectInfo& object);
 
+/// Returns true if a GET with `options` returns all bytes of `object`.
+[[nodiscard]] inline bool selects_all(const GetOptions& options, const ObjectInfo& object) {
+  return !options.range || (options.range->offset == 0 && options.range->size >= object.size);
+}
+
 /// Makes the body of `object`, which must be the whole object, verify `expected`. If the bytes
 /// differ, the read of the last bytes calls `on_damage` and fails with corrupted, so a reader never
 /// receives all bytes of a damaged object. Does nothing if the checksum is unknown.

@@ -34,8 +34,7 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
       continue;
     }
     if (!response) co_return std::unexpected(response.error());
-    const auto& range = options.range;
-    if (merges || !range || (range->offset == 0 && range->size >= object->size)) {
+    if (merges || selects_all(options, *object)) {
       verify_on_read(core_.world, *response, std::move(checksum), [this, key] {
         core_.report_damage(key);
         trust_.report_failure();  // wakes the maintenance task, which starts the repair

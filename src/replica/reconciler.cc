@@ -383,14 +383,17 @@ Task<void> Reconciler::accept_removal(const Context& context, const std::string&
   co_return Result<void>();
 }
 
-Task<void> Reconciler::repair_object(const Context& context, const std::string& key, Peer& source) {
+Task<void> Reconciler::repair_object(const Context& context, const std::string& key, Peer& source,
+                                     Damage damage) {
   GODWIT_CO_TRY(const catalog::FeedEntry offer, co_await source.read_key(context, key));
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
   GODWIT_CO_CHECK(co_await core_.catalog.find_latest(key));  // waits for queued commits
   GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
   GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
-  if (!object) {
+  GODWIT_CO_TRY(const auto version, co_await match(key, object ? &*object : nullptr));
+  // Another program may have deleted or replaced the object since it was found damaged.
+  if (!object || (record.expected && !version)) {
     GODWIT_CO_CHECK(co_await reconcile(context, held));
     co_return Result<void>();
   }
@@ -401,8 +404,12 @@ Task<void> Reconciler::repair_object(const Context& context, const std::string& 
   const Dot dot = dot_of_external(core_.catalog, *object);
   const auto archived = co_await fetcher_.archive_object(context, *object, resolved_key(dot, key));
   // An unreadable object is not worth archiving, so continue with the repair.
-  if (!archived && archived.error().code() != Code::corrupted) co_return archived;
-  const Fetcher::Source first = Fetcher::Source::of(source, offer);
+  const bool is_unreadable =
+      !archived && (archived.error().code() == Code::corrupted ||
+                    (damage == Damage::proven && archived.error().retry() == Retry::never));
+  if (!archived && !is_unreadable) co_return archived;
+  Fetcher::Source first = Fetcher::Source::of(source, offer);
+  first.is_only = damage == Damage::proven;
   co_return co_await installer_.restore(context, held, record.expected, &*object, first);
 }
 

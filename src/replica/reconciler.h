@@ -17,6 +17,12 @@ struct ReconcileOptions {
   enum class Absence : std::uint8_t { import, ignore, hold, review } absence = Absence::import;
 };
 
+/// Why an object is repaired.
+enum class Damage : std::uint8_t {
+  suspected,  ///< the object differs from another store's, and must be archived first
+  proven      ///< the object has failed a check that the source's copy has passed
+};
+
 /// Makes the store and the catalog agree on one key. They can differ after an external change, a
 /// late write or a restore from a backup, or if the catalog is new. The reconciler decides which
 /// side is right; Importer then updates the catalog, or Installer updates the store.
@@ -65,7 +71,7 @@ class Reconciler {
   /// Archives a damaged or unexpected object, and restores the state that the catalog expects,
   /// copying from `source`. Errors: also unavailable if `source` has another version.
   [[nodiscard]] Task<void> repair_object(const Context& context, const std::string& key,
-                                         Peer& source);
+                                         Peer& source, Damage damage = Damage::suspected);
 
   /// Compares `key` with the catalog soon, in the background, at a peer's request.
   void recheck(const std::string& key);

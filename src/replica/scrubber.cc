@@ -6,6 +6,7 @@
 
 #include "base/described.h"
 #include "replica/integrity.h"
+#include "store/etag.h"
 
 namespace godwit {
 BOOST_DESCRIBE_STRUCT(ScrubStatus, (), (finished, objects, bytes, repaired))
@@ -17,7 +18,7 @@ namespace {
 constexpr Duration kDefaultScrubInterval = std::chrono::days(30);
 /// How long a process runs before it begins the first pass of a store.
 constexpr Duration kFirstPassDelay = std::chrono::hours(1);
-/// How long a step reads before it saves its progress and lets a scan or a repair run.
+/// How long a step reads before it saves its progress and lets a repair run.
 constexpr Duration kScrubStepTime = std::chrono::seconds(10);
 constexpr Duration kRepairRetryInterval = std::chrono::minutes(1);
 /// A pass waits this many times as long as each read took, so it backs off from a busy store.
@@ -154,9 +155,14 @@ Task<Integrity> Scrubber::read(const Context& context, Peer& holder,
   Store& store = holder.store();
   const GetOptions whole;
   Result<GetResult> got = co_await store.get(context, entry.key, whole);
-  // A missing or replaced object is for the Scanner to explain.
-  if (is_not_found(got) || (got && got->info.etag != entry.stored.etag))
-    co_return Integrity::unread;
+  // A missing or replaced object is for the Scanner to explain. A file that a power loss may have
+  // damaged has a new ETag, so its write ID identifies it.
+  const auto is_version = [&](const ObjectInfo& object) {
+    if (!is_doubtful(object.etag)) return object.etag == entry.stored.etag;
+    const auto stamp = core_.stamp(object, entry.key);
+    return stamp && stamp->dot == version->dot;
+  };
+  if (is_not_found(got) || (got && !is_version(got->info))) co_return Integrity::unread;
   Result<void> delivered;
   if (!got) {
     delivered = std::unexpected(got.error());
@@ -169,11 +175,11 @@ Task<Integrity> Scrubber::read(const Context& context, Peer& holder,
     if (delivered) co_return checksum.is_known() ? Integrity::intact : Integrity::unverified;
   }
   GODWIT_CO_CHECK(context.check());
-  if (delivered.error().code() == Code::corrupted) co_return Integrity::damaged;
-  if (affects_only_one_key(delivered.error().code())) co_return Integrity::unread;
-  // A bad sector fails the reads of one object. A store that is down also fails a HEAD.
-  if (!got || delivered.error().code() == Code::throttled)
-    co_return std::unexpected(delivered.error());
+  const Error& error = delivered.error();
+  if (error.retry() == Retry::later) co_return std::unexpected(error);
+  if (error.code() == Code::corrupted) co_return Integrity::damaged;
+  if (affects_only_one_key(error.code())) co_return Integrity::unread;
+  // A bad sector fails the reads of one object. A broken store also fails a HEAD.
   GODWIT_CO_CHECK(co_await head_if_exists(context, store, entry.key));
   co_return Integrity::damaged;
 }
@@ -196,7 +202,7 @@ Task<void> Scrubber::repair(const Context& context, const std::string& key) {
         Error(Code::corrupted, "the object is damaged, and no reachable store has a good copy")
             .at(location_of(core_.store, "get", key)));
   }
-  GODWIT_CO_CHECK(co_await reconciler_.repair_object(context, key, *source));
+  GODWIT_CO_CHECK(co_await reconciler_.repair_object(context, key, *source, Damage::proven));
   GODWIT_CO_CHECK(co_await core_.catalog.find_latest(context, key));  // waits for the commit
   GODWIT_CO_TRY(const Integrity result, co_await check(context, key));
   if (result == Integrity::damaged) {

@@ -7,6 +7,7 @@
 
 #include "crdt/merge.h"
 #include "replica/archive.h"
+#include "replica/integrity.h"
 
 namespace godwit::replica {
 namespace {
@@ -64,6 +65,8 @@ Task<std::optional<MergeSide>> VersionMerger::read_archived(const Context& conte
   auto found = co_await core_.store.get(context, entry, complete);
   if (is_not_found(found)) co_return std::nullopt;
   if (!found) co_return std::unexpected(std::move(found).error());
+  verify_on_read(core_.world, *found,
+                 recorded_checksum(core_.store, core_.options.owner_of(key), loser, found->info));
   const auto stamp = core_.stamp(found->info, key);
   const Version version = public_version(loser, stamp ? stamp->version.region : "");
   ReadResult got{.object = *std::move(found), .version = version};

@@ -305,6 +305,14 @@ Task<catalog::VersionVector> Writer::merge_stored(const Context& context, const 
   if (!response) co_return std::unexpected(response.error());
   GODWIT_CO_TRY(auto version, co_await reconciler_.match(key, &response->info));
   if (!version) co_return core_.in_doubt_error(key);
+  // The result of a merge gets a new checksum, which would make damage permanent in every store.
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  if (const auto base = core_.winner(state.record.versions); base && base->time == version->time) {
+    verify_on_read(
+        core_.world, *response,
+        recorded_checksum(core_.store, core_.options.owner_of(key), *base, response->info),
+        [this, key] { core_.report_damage(key); });
+  }
   ReadResult current{*std::move(response), *std::move(version)};
   GODWIT_CO_TRY(ReadResult merged, co_await merger_.read_merged(
                                        context, key, options, std::move(current), IfMissing::skip));
