@@ -66,9 +66,8 @@ struct ScrubStatus {
   std::optional<WallTime> finished;  ///< the end of the last complete scrub; absent: none yet
   std::uint64_t objects = 0;         ///< read by that scrub
   Bytes bytes = 0;
-  /// Damaged objects that were replaced since the end of the scrub before that one.
-  std::uint64_t repaired = 0;
-  std::uint64_t damaged = 0;  ///< objects that are still damaged; counts up to 1000
+  std::uint64_t repaired = 0;  ///< all damaged objects that have ever been replaced
+  std::uint64_t damaged = 0;   ///< objects that are still damaged; counts up to 1000
 
   bool operator==(const ScrubStatus&) const = default;
 };

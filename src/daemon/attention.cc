@@ -79,7 +79,11 @@ std::optional<Attention> comparison_problem(const TargetStatus& target, const Gr
   if (last.differ > 0) {
     const char* differs = status.primary.empty() ? "differs" : "differs from the primary";
     const std::string objects = count_of(last.differ, "object", "objects");
-    return problem_at(target, "differs", fmt::format("{} in {} {}", differs, objects, source));
+    Attention problem =
+        problem_at(target, "differs", fmt::format("{} in {} {}", differs, objects, source));
+    problem.todo = fmt::format("godwit jobs repair {} --group {}{}", target.name, status.name,
+                               last.level == VerifyLevel::content ? " --level content" : "");
+    return problem;
   }
   return problem_at(target, "extra",
                     fmt::format("has {} that others put there and that are unknown to the group {}",
@@ -303,7 +307,7 @@ std::string target_remedy(const Attention& attention, const std::string& group) 
   const std::string& kind = attention.kind;
   const std::string arguments = fmt::format(" {} --group {}", attention.target, group);
   if (kind == "dead_letters") return "godwit review --kind dead_letter --store" + arguments;
-  if (kind == "differs") return "godwit jobs repair" + arguments;
+
   if (kind == "extra") {
     return fmt::format(
         "to keep these objects, write them through godwit; to move them to the "

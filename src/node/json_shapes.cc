@@ -89,8 +89,7 @@ Shape shape_of(const ScrubStatus& scrub) {
            {"finished", scrub.finished, "the end of the last complete scrub; absent: none yet"},
            {"objects", scrub.objects, "read by that scrub, including older versions and records"},
            {"bytes", scrub.bytes},
-           {"repaired", scrub.repaired,
-            "damaged objects that were replaced during or since that scrub"},
+           {"repaired", scrub.repaired, "all damaged objects that have ever been replaced"},
            {"damaged", scrub.damaged, "objects that are still damaged; counts up to 1000"}}};
 }
 

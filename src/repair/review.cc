@@ -63,6 +63,7 @@ Task<void> add_removals(const Member& member, const ReviewQuery& query, ReviewPa
 bool is_unmanaged(const replica::Archived& archived) { return archived.version.time.value <= 1; }
 
 std::string reason_of(const replica::Archived& archived) {
+  if (replica::is_damaged(archived.name)) return "damaged, and replaced by a good copy";
   if (replica::is_resolved(archived.name)) return "replaced by a restore or a repair";
   if (is_unmanaged(archived)) return "written externally, then replaced by the group's version";
   return "superseded by another version";
@@ -155,6 +156,11 @@ Task<std::optional<std::string>> local_record(const Context& context, group::Gro
 /// entry. The replaced object is archived in turn. Errors: not_found; the errors of a put.
 Task<void> restore_conflict(const Context& context, group::GroupInterface& group,
                             const Member& keeper, const std::string& name) {
+  if (replica::is_damaged(name)) {
+    co_return fail(
+        Error(Code::precondition_failed, "the archived object is damaged, and cannot be restored")
+            .with_hint("drop it, or read it from .godwit/conflicts/ in the store"));
+  }
   Store& archive = keeper.replica->store();
   GODWIT_CO_TRY(const replica::ReadResult archived,
                 co_await replica::open_archived(context, archive, name));

@@ -13,6 +13,7 @@ namespace {
 
 constexpr std::string_view kFolder = ".godwit/conflicts/";
 constexpr std::string_view kResolved = "-resolved";
+constexpr std::string_view kDamaged = "-damaged-resolved";
 /// The user metadata key that holds the full key of an entry whose name was truncated.
 constexpr const char* kKeyMetadata = "godwit-key";
 
@@ -54,6 +55,14 @@ std::string resolved_key(const catalog::Dot& dot, const std::string& key) {
 
 bool is_resolved(std::string_view name) {
   return name.substr(0, name.find('/')).ends_with(kResolved);
+}
+
+std::string damaged_key(const catalog::Dot& dot, const std::string& key) {
+  return copy_key(kFolder, dot, key, kDamaged);
+}
+
+bool is_damaged(std::string_view name) {
+  return name.substr(0, name.find('/')).ends_with(kDamaged);
 }
 
 std::string copy_key(std::string_view folder, const catalog::Dot& dot, const std::string& key,

@@ -25,6 +25,9 @@ struct Archived {
 /// Like `archive_key`, but marks the entry as reviewed, for a version that an operator replaced.
 [[nodiscard]] std::string resolved_key(const catalog::Dot& dot, const std::string& key);
 [[nodiscard]] bool is_resolved(std::string_view name);
+/// Like `resolved_key`, for an object that contradicted its checksum.
+[[nodiscard]] std::string damaged_key(const catalog::Dot& dot, const std::string& key);
+[[nodiscard]] bool is_damaged(std::string_view name);
 
 /// Returns the store key "`folder`WRITE_ID`suffix`/`key`" for a copy of version `dot`, truncated to
 /// the maximum key length. Archive entries and safety copies are named in this way.

@@ -65,8 +65,18 @@ Task<void> History::keep(const Context& context, const Held& held, const catalog
     request.stamp = intents_.stamp(intent);
     return fetcher_.copy_own(context, request, etag);
   };
-  GODWIT_CO_CHECK(
-      co_await intents_.execute(context, copy, write, send, IntentLog::Resend::if_in_doubt));
+  const auto kept =
+      co_await intents_.execute(context, copy, write, send, IntentLog::Resend::if_in_doubt);
+  if (!kept && kept.error().code() == Code::corrupted && kept.error().retry() == Retry::never) {
+    // A damaged object must stay replaceable, and each store with a good copy keeps the version by
+    // itself. A version that tenants can see may be locked, so its write waits for the repair.
+    if (audience == Audience::operators) {
+      core_.report("keep a damaged version", kept);
+      co_return Result<void>();
+    }
+    core_.report_damage(held.key());
+  }
+  GODWIT_CO_CHECK(kept);
   core_.world.mark("what is replaced is kept as an older version");
   co_return Result<void>();
 }

@@ -402,7 +402,9 @@ Task<void> Reconciler::repair_object(const Context& context, const std::string& 
     co_return fail(Code::unavailable, fmt::format("'{}' has changed during its repair", key));
   }
   const Dot dot = dot_of_external(core_.catalog, *object);
-  const auto archived = co_await fetcher_.archive_object(context, *object, resolved_key(dot, key));
+  const std::string entry =
+      damage == Damage::proven ? damaged_key(dot, key) : resolved_key(dot, key);
+  const auto archived = co_await fetcher_.archive_object(context, *object, entry);
   // An unreadable object is not worth archiving, so continue with the repair.
   const bool is_unreadable =
       !archived && (archived.error().code() == Code::corrupted ||

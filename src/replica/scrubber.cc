@@ -83,7 +83,7 @@ bool Scrubber::is_repair_due() const {
 std::optional<ScrubStatus> Scrubber::status() const {
   ScrubStatus status = last_;
   status.store = core_.options.name;
-  status.repaired += running_.repaired;
+
   status.damaged = core_.damaged.size();
   if (!status.finished && status.repaired + status.damaged == 0) return std::nullopt;
   return status;
@@ -114,8 +114,9 @@ Task<void> Scrubber::continue_pass(const Context& context) {
   if (!rows.empty()) co_return Result<void>();
   core_.world.mark("a scrub has read all objects");
   cursor_.clear();
+  running_.repaired = last_.repaired;
+  running_.finished = core_.world.wall_now();
   last_ = std::exchange(running_, {});
-  last_.finished = core_.world.wall_now();
   co_return Result<void>();
 }
 
@@ -211,7 +212,12 @@ Task<void> Scrubber::repair(const Context& context, const std::string& key) {
   }
   core_.world.mark("a damaged object is replaced");
   core_.damaged.erase(key);
-  ++running_.repaired;
+  ++last_.repaired;
+  // Repeated damage is the first sign of a failing disk.
+  const std::string cause = "the object was damaged, and is now a copy from " + source->name();
+  core_.report(
+      "read an object",
+      Result<void>(fail(Error(Code::corrupted, cause).at(location_of(core_.store, "get", key)))));
   co_return Result<void>();
 }
 

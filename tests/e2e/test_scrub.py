@@ -4,6 +4,7 @@ import os
 import botocore.exceptions
 import pytest
 
+from support.daemon import GROUP
 from support.gateway import MIB, noise
 from support.wait import eventually
 
@@ -48,6 +49,7 @@ def test_verify_and_repair_cover_older_versions_and_records(gateway, store):
     report = gateway.daemon.cli("jobs", "verify", "--level", "content", expect=1).stdout
     assert "different .godwit/versions/k/~" in report
     assert "different .godwit/system/versioning/" in report
+    assert "--group g --level content" in gateway.daemon.cli("status", expect=1).stdout
     gateway.daemon.cli("jobs", "repair", "--level", "content")
     assert {path: path.read_bytes() for path in good} == good
 
@@ -76,6 +78,20 @@ def test_a_get_of_a_damaged_object_fails_and_starts_its_repair(gateway, kind):
         gateway.get("k")
     eventually(lambda: scrub_of(gateway.daemon, "dir").get("repaired") == 1)
     assert gateway.get("k") == body
+    for item in gateway.daemon.get_json(f"{GROUP}/review")["items"]:
+        assert item["reason"].startswith("damaged")
+        assert "is damaged" in gateway.daemon.cli("review", "restore", item["id"], expect=None).stderr
+    assert gateway.get("k") == body
+
+
+def test_a_damaged_object_can_be_replaced_although_its_version_cannot_be_kept(gateway):
+    gateway.stores = {name: f"file://{gateway.home}/{name}?compression=zstd" for name in ("dir", "dir2")}
+    gateway.start(group=SYNC + 'keep_versions = "30d"\n')
+    gateway.put("k", b"compressible " * 1000)
+    for store in gateway.stores:
+        corrupt(gateway.home / store / "k")
+    gateway.put("k", b"new")
+    assert gateway.get("k") == b"new"
 
 
 def test_the_scheduled_scrub_repairs_what_it_can_and_reports_the_rest(gateway):

@@ -11,6 +11,9 @@ namespace {
 using Version = KeyModel::Version;
 using Versions = KeyModel::State;
 
+/// The tag of a version whose tag the model cannot know.
+constexpr std::string_view kAnyTag = "?";
+
 /// Computes one step of KeyModel.
 class KeyStep {
  public:
@@ -104,7 +107,8 @@ class KeyStep {
       if (std::erase_if(state, has_id) > 0 && id != kNullId) {
         objection = "a version ID is used twice";
       } else if (!is_listed_as_older(id)) {
-        state.insert(state.begin(), {id, is_seen ? content : "unseen", written, request_.lock});
+        state.insert(state.begin(),
+                     {id, is_seen ? content : "unseen", written, request_.lock, inherited_tag()});
         states.push_back(std::move(state));
       }
     }
@@ -211,6 +215,15 @@ class KeyStep {
     return std::vector<Versions>(1);
   }
 
+  /// Returns the tag of a new version. A restore copies the latest tag of its source, but reads
+  /// that tag before it writes.
+  [[nodiscard]] std::string inherited_tag() const {
+    if (request_.verb != Verb::restore) return "";
+    const auto source = std::ranges::find(state_, request_.version, &Version::id);
+    const bool is_stable = source != state_.end() && source->tagged < operation_.start;
+    return is_stable ? source->tag : std::string(kAnyTag);
+  }
+
   /// Handles the requests that name a version.
   Step<Versions> address_version() {
     if (operation_.got("InvalidRequest")) return done();  // BucketModel checks this error
@@ -243,10 +256,13 @@ class KeyStep {
 
   /// Reads or changes the attributes of a version.
   Step<Versions> use(Version& version) {
-    if (request_.verb == Verb::set_tags) version.tag = request_.value;
+    if (request_.verb == Verb::set_tags) {
+      version.tag = request_.value;
+      version.tagged = operation_.is_ok() ? operation_.end : Duration::max();
+    }
     if (request_.verb == Verb::set_retention) version.lock.is_retained = true;
     if (request_.verb == Verb::set_hold) version.lock.is_held = request_.value == "ON";
-    if (request_.verb == Verb::get_tags && !model_.allows_hidden_writes &&
+    if (request_.verb == Verb::get_tags && !model_.allows_hidden_writes && version.tag != kAnyTag &&
         operation_.response.value != version.tag) {
       return std::unexpected("the tags are wrong");
     }

@@ -32,6 +32,7 @@ struct KeyModel {
     Duration written{};   ///< the earliest possible time; only set if the key can expire
     Lock lock = {};
     std::string tag = {};
+    Duration tagged{};  ///< when the request that set `tag` ended
     auto operator<=>(const Version&) const = default;
   };
   using State = std::vector<Version>;  ///< newest first
