@@ -54,6 +54,7 @@ TEST(Attention, reports_comparison_results_with_a_remedy) {
   using namespace std::chrono_literals;
   const WallTime now(20'000h);
   GroupStatus status{.at = now, .primary = "a", .primary_health = Health::healthy};
+  status.name = "g";
   TargetStatus lacking = target("b");
   lacking.last_comparison =
       LastComparison{.when = now - 3h - 2min, .by = ComparedBy::verify, .differ = 202, .extra = 1};
