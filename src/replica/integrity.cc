@@ -31,10 +31,10 @@ class VerifiedBody final : public Body {
     if (!is_damaged_) {
       GODWIT_CO_TRY(const std::size_t count, co_await source_->read(into));
       const ByteSpan bytes = into.first(count);
-      if (count < kMinIoJobSize) {
-        update(bytes);
+      if (md5_) {
+        co_await run_on_io_thread(world_, count, [&] { md5_->update(bytes); });
       } else {
-        co_await run_on_io_thread(world_, count, [&] { update(bytes); });
+        crc_.update(bytes);  // costs less than two thread switches
       }
       left_ -= std::min<Bytes>(left_, count);
       is_intact_ = left_ == 0 && matches();
@@ -47,7 +47,6 @@ class VerifiedBody final : public Body {
             .with_hint("retry: godwit replaces the object if another store has a good copy"));
   }
 
-  void update(ByteSpan bytes) { md5_ ? md5_->update(bytes) : crc_.update(bytes); }
   bool matches() {
     return md5_ ? to_hex(md5_->finish()) == expected_.md5 : crc_.value() == expected_.crc;
   }
