@@ -58,5 +58,43 @@ TEST_F(MaintenanceTest, a_version_that_cannot_expire_is_reported_and_does_not_bl
   EXPECT_TRUE(group_->status().background_failures.empty());
 }
 
+/// Takes a second to describe the object "k", and if it is full, stores no copy of that object.
+class SlowOrFullStore final : public ForwardingStore {
+ public:
+  SlowOrFullStore(std::unique_ptr<Store> inner, bool is_full)
+      : ForwardingStore(std::move(inner)), is_full_(is_full) {}
+
+  Task<ObjectInfo> head(const Context& context, const std::string& key) override {
+    if (key == "k") GODWIT_CO_CHECK(co_await context.sleep(1s));
+    co_return co_await inner().head(context, key);
+  }
+  Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
+                      const PutOptions& options) override {
+    if (is_full_ && key == "k")
+      co_return fail(Error(Code::no_space, "full").with(Outcome::not_applied));
+    co_return co_await inner().put(context, key, upload, options);
+  }
+
+ private:
+  const bool is_full_;
+};
+
+class FirstSyncTest : public GroupFixture {
+ protected:
+  std::unique_ptr<Store> store_of(const std::string& region) override {
+    return std::make_unique<SlowOrFullStore>(GroupFixture::store_of(region), region == "fra1");
+  }
+};
+
+TEST_F(FirstSyncTest, a_peer_that_syncs_later_does_not_make_an_empty_store_complete) {
+  MemoryBody body("1");
+  const auto filled = GroupFixture::store_of("sgp1");
+  ASSERT_TRUE(run(filled->put(context_, "k", {.body = &body, .size = 1}, {})));
+  open({"sgp1", "nyc3", "fra1"});
+  wait(10s);
+  EXPECT_TRUE(group_->replicas().find("nyc3").value()->replica->self().has_synced);
+  EXPECT_FALSE(group_->replicas().find("fra1").value()->replica->self().has_synced);
+}
+
 }  // namespace
 }  // namespace godwit::group
