@@ -6,6 +6,7 @@
 #include <fstream>
 #include <sstream>
 
+#include <mutex>
 #include "daemon/service.h"
 #include "http/client.h"
 #include "support/answer_check.h"
@@ -25,6 +26,31 @@ struct Response {
   http::Headers headers;
   std::string body;
   [[nodiscard]] Json json() const { return Json::parse(body, nullptr, false); }
+};
+
+/// An output stream whose text a test may read while the threads of the groups write to it.
+class LockedStream final : private std::streambuf, public std::ostream {
+ public:
+  LockedStream() : std::ostream(this) {}
+  [[nodiscard]] std::string str() const {
+    const std::lock_guard lock(mutex_);
+    return text_;
+  }
+
+ private:
+  std::streamsize xsputn(const char* bytes, std::streamsize count) override {
+    const std::lock_guard lock(mutex_);
+    text_.append(bytes, static_cast<std::size_t>(count));
+    return count;
+  }
+  int overflow(int character) override {
+    const auto byte = static_cast<char>(character);
+    if (character != EOF) xsputn(&byte, 1);
+    return 0;
+  }
+
+  mutable std::mutex mutex_;
+  std::string text_;
 };
 
 /// A service over directory stores. It runs on the test's thread, only during requests.
@@ -173,7 +199,7 @@ class ServiceTest : public testing::Test {
   std::string token;  ///< the bearer token to send
   test::FakeWorld home_;
   RealWorld world_{{.blocking_threads = Service::kBlockingThreads}};
-  std::ostringstream log_;
+  LockedStream log_;
   std::unique_ptr<http::Client> client_;
   std::unique_ptr<Service> service_;
 };
