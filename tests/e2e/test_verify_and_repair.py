@@ -5,6 +5,8 @@ import re
 
 import pytest
 
+from support.wait import eventually
+
 
 def metric(daemon, name, target):
     page = daemon.request("GET", "/metrics")[1].decode()
@@ -89,6 +91,8 @@ def test_an_unmanaged_object_on_a_target_is_reported(daemon, tmp_path):
     cli = daemon.configure().start().wait_settled().cli
     (tmp_path / "b/k").write_text("unmanaged")
     cli("jobs", "verify", "b", expect=1)
+    # A new store's extra objects count only once its maintenance has seen that it is caught up.
+    eventually(lambda: last_comparison(daemon, "b")["extra"] == 1)
     assert "g: b has 1 object that others put there" in cli("status", expect=1).stdout
     assert metric(daemon, "godwit_extra_objects", "b") == 1
     cli("jobs", "repair", "b", "--delete", "--max-delete", "1")
