@@ -100,6 +100,29 @@ std::unexpected<S3Error> signature_mismatch() {
 
 std::unexpected<S3Error> expired() { return refuse(kAccessDenied, "Request has expired"); }
 
+bool is_signed_parameter_v2(std::string_view name) {
+  return name.starts_with("response-") || std::ranges::count(kSubresources, name) > 0;
+}
+
+/// Rejects a query whose signed text could also stand for other parameters. SigV2 joins the decoded
+/// parameters with '&', so the holder of a link could hide `versionId` in the preceding value.
+S3Result<void> check_unambiguous_v2(const Query& query) {
+  for (const auto& [name, value] : query) {
+    if (!is_signed_parameter_v2(name)) continue;
+    bool is_ambiguous = name.find_first_of("&=") != std::string::npos;
+    std::string_view rest = std::string_view(value).substr(std::min(value.find('&'), value.size()));
+    while (!rest.empty() && !is_ambiguous) {
+      std::string_view piece = take_until(rest, '&');
+      is_ambiguous = is_signed_parameter_v2(take_until(piece, '='));
+    }
+    if (!is_ambiguous) continue;
+    return refuse(kInvalidArgument,
+                  "a query parameter contains another parameter, which signature version 2 cannot "
+                  "sign safely: use AWS4-HMAC-SHA256");
+  }
+  return {};
+}
+
 std::string text_to_sign_v2(const Request& request, std::string_view time, std::string_view path) {
   std::string text = fmt::format("{}\n{}\n{}\n{}\n", request.method,
                                  request.headers.find("content-md5").value_or(""),
@@ -115,7 +138,7 @@ std::string text_to_sign_v2(const Request& request, std::string_view time, std::
   text += path;
   char separator = '?';
   for (const auto& [name, value] : request.query) {
-    if (!name.starts_with("response-") && !std::ranges::count(kSubresources, name)) continue;
+    if (!is_signed_parameter_v2(name)) continue;
     text.append(1, std::exchange(separator, '&')).append(name);
     if (!value.empty()) text.append("=").append(value);
   }
@@ -123,15 +146,17 @@ std::string text_to_sign_v2(const Request& request, std::string_view time, std::
 }
 
 /// `time` is the Date header, or the expiry of a presigned URL.
-bool is_signed_v2(const Request& request, const AccessKey& key, std::string_view time,
-                  std::string_view signature) {
+S3Result<void> check_signature_v2(const Request& request, const AccessKey& key,
+                                  std::string_view time, std::string_view signature) {
+  GODWIT_CHECK(check_unambiguous_v2(request.query));
   const auto matches = [&](std::string_view path) {
     const std::string text = text_to_sign_v2(request, time, path);
     return is_same_secret(signature, to_base64(hmac_sha1(as_bytes(key.secret), as_bytes(text))));
   };
   // boto3 sends "/BUCKET" but signs "/BUCKET/".
   const bool lacks_slash = request.key.empty() && !request.raw_path.ends_with('/');
-  return matches(request.raw_path) || (lacks_slash && matches(request.raw_path + '/'));
+  if (matches(request.raw_path) || (lacks_slash && matches(request.raw_path + '/'))) return {};
+  return signature_mismatch();
 }
 
 S3Result<WallTime> check_request_time(std::optional<WallTime> time, WallTime now) {
@@ -301,9 +326,8 @@ S3Result<Authenticated> Authenticator::check_v2_url(const Request& request, Wall
   if (!expiry)
     return refuse(kAccessDenied, "a presigned URL needs AWSAccessKeyId, Expires and Signature");
   GODWIT_TRY(const KeyEntry* const entry, find(request.parameter("AWSAccessKeyId").value_or("")));
-  if (!is_signed_v2(request, *entry->key, expires, request.parameter("Signature").value_or(""))) {
-    return signature_mismatch();
-  }
+  const std::string_view signature = request.parameter("Signature").value_or("");
+  GODWIT_CHECK(check_signature_v2(request, *entry->key, expires, signature));
   const auto seconds = std::chrono::floor<std::chrono::seconds>(now.time_since_epoch());
   if (std::cmp_greater(seconds.count(), *expiry)) return expired();
   return Authenticated{entry->key, std::string(http::kUnsignedPayload)};
@@ -320,7 +344,7 @@ S3Result<Authenticated> Authenticator::check_v2_header(const Request& request, W
   const std::string_view date = amz_date ? "" : request.headers.find("date").value_or("");
   GODWIT_CHECK(check_request_time(s3::parse_http_date(amz_date.value_or(date)), now));
   GODWIT_TRY(const KeyEntry* const entry, find(id));
-  if (!is_signed_v2(request, *entry->key, date, signature)) return signature_mismatch();
+  GODWIT_CHECK(check_signature_v2(request, *entry->key, date, signature));
   const auto payload =
       request.headers.find("x-amz-content-sha256").value_or(http::kUnsignedPayload);
   if (payload.starts_with(http::kSignedChunks)) {

@@ -4,6 +4,8 @@
 
 #include <gtest/gtest.h>
 
+#include "http/url.h"
+
 namespace godwit::gateway {
 namespace {
 
@@ -78,6 +80,36 @@ TEST(Authenticator, presigned_url_is_valid_until_it_expires) {
   EXPECT_EQ(verdict_of(v2, expires, "johnsmith.s3.amazonaws.com"), "fine");
   EXPECT_EQ(verdict_of(v2, expires + 1s, "johnsmith.s3.amazonaws.com"), "AccessDenied");
   EXPECT_EQ(verdict_of(v2, expires), "SignatureDoesNotMatch");
+}
+
+TEST(Authenticator, a_version_2_signature_fits_only_one_set_of_parameters) {
+  // Sends `query` with the signature of `signed_query`, both in the URL and in a header.
+  const auto verdict = [](const std::string& signed_query, const std::string& query) {
+    const auto sign = [&](const std::string& time) {
+      const std::string secret = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY";
+      const std::string text = "GET\n\n\n" + time + "\n/examplebucket/k?" + signed_query;
+      return to_base64(hmac_sha1(as_bytes(secret), as_bytes(text)));
+    };
+    const std::string date = "Fri, 24 May 2013 00:00:00 GMT";
+    http::RequestHead head{.method = "GET", .target = "/k?" + query};
+    http::RequestHead link = head;
+    link.target += "&AWSAccessKeyId=AKIAIOSFODNN7EXAMPLE&Expires=2000000000&Signature=" +
+                   http::uri_encode(sign("2000000000"), http::Slash::encode);
+    head.headers.add("Date", date);
+    head.headers.add("Authorization", "AWS AKIAIOSFODNN7EXAMPLE:" + sign(date));
+    EXPECT_EQ(verdict_of(head, kThen), verdict_of(link, kThen)) << query;
+    return verdict_of(link, kThen);
+  };
+  const std::string version = "response-content-type=a&versionId=1";
+  EXPECT_EQ(verdict(version, version), "fine");
+  EXPECT_EQ(verdict(version, "response-content-type=a%26versionId%3D1"), "InvalidArgument");
+  EXPECT_EQ(verdict(version, "response-content-type%3Da%26versionId=1"), "InvalidArgument");
+  EXPECT_EQ(verdict("partNumber=1&uploadId=2", "partNumber=1%26uploadId%3D2"), "InvalidArgument");
+  EXPECT_EQ(verdict("response-expires=0&tagging", "response-expires=0%26tagging"),
+            "InvalidArgument");
+  EXPECT_EQ(verdict("response-content-disposition=name=R&D.pdf",
+                    "response-content-disposition=name%3DR%26D.pdf"),
+            "fine");
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "gateway/call.h"
+#include "objects/lifecycle.h"
 #include "objects/policy.h"
 
 namespace godwit::gateway {
@@ -106,6 +107,23 @@ bool overrides_response(const Request& request) {
   });
 }
 
+S3Result<void> check_not_publishing(const Call& call, const Tags& tags) {
+  const bool has_policy = call.settings != nullptr && call.settings->policy;
+  if (!has_policy || !call.settings->policy->publishes_by_tag(call.request.key, tags)) return {};
+  return refuse(kAccessDenied,
+                "the bucket's policy publishes objects with this tag: setting the tag needs an "
+                "owner, or an Allow of s3:PutObjectTagging");
+}
+
+/// Returns true if a lifecycle rule selects the request's object by `tags`, whatever its size.
+bool expires_by_tag(const Call& call, const Tags& tags) {
+  if (call.settings == nullptr || !call.settings->lifecycle) return false;
+  return std::ranges::any_of(call.settings->lifecycle->rules, [&](const LifecycleRule& rule) {
+    return !rule.filter.tags.empty() && call.request.key.starts_with(rule.filter.prefix) &&
+           std::ranges::includes(tags, rule.filter.tags);
+  });
+}
+
 }  // namespace
 
 S3Task<void> Call::authorize(Action action, const std::string& bucket_name,
@@ -162,6 +180,30 @@ S3Result<void> authorize_public_write(const Call& call) {
   const Attempt attempt = attempt_of(call, iam("PutObjectAcl"), call.request.key);
   const bool is_open = call.settings != nullptr && call.settings->acl == Acl::public_read_write;
   return is_open && attempt.decide() != PolicyEffect::deny ? S3Result<void>() : attempt.check();
+}
+
+bool has_owner_grant(const Call& call, Action action) {
+  action.right = Right::own;
+  return attempt_of(call, action, call.request.key).decide() == PolicyEffect::allow;
+}
+
+S3Result<void> authorize_new_tags(const Call& call, const Tags& tags) {
+  if (tags.empty() || has_owner_grant(call, iam("PutObjectTagging"))) return {};
+  return check_not_publishing(call, tags);
+}
+
+S3Result<void> authorize_tag_change(const Call& call, const Tags& tags) {
+  const std::string_view version = call.request.parameter("versionId").value_or("");
+  const Action action =
+      call.request.method == "PUT" ? iam("PutObjectTagging") : iam("DeleteObjectTagging");
+  if (call.authorized_version || has_owner_grant(call, action.on_version(version))) return {};
+  // A tag can open the object to the client, now or under a later policy, and can expire it.
+  const auto check = [&](Action needed) {
+    return attempt_of(call, needed.on_version(version), call.request.key).check();
+  };
+  GODWIT_CHECK(check(iam("GetObject")));
+  if (expires_by_tag(call, tags)) GODWIT_CHECK(check(iam("DeleteObject")));
+  return check_not_publishing(call, tags);
 }
 
 }  // namespace godwit::gateway

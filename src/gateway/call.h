@@ -10,6 +10,7 @@
 #include "objects/acl.h"
 #include "objects/action.h"
 #include "objects/buckets.h"
+#include "objects/tags.h"
 #include "objects/uploads.h"
 
 /// The S3 operations. Source: docs.aws.amazon.com, Amazon S3 API Reference, "Actions".
@@ -90,6 +91,14 @@ struct Route {
                                                 const group::ReadResult& read);
 /// Checks that the client may give a public ACL to the object that it writes. Errors: AccessDenied.
 [[nodiscard]] S3Result<void> authorize_public_write(const Call& call);
+/// Returns true if the client is an owner, or if the bucket's policy allows it `action` on the
+/// request's object. The right that normally permits `action` does not suffice.
+[[nodiscard]] bool has_owner_grant(const Call& call, Action action);
+/// Checks that the client may give `tags` to the object that it writes. Errors: AccessDenied.
+[[nodiscard]] S3Result<void> authorize_new_tags(const Call& call, const Tags& tags);
+/// Checks that the client may replace the tags of an existing object by `tags`, beyond the route's
+/// action. Errors: AccessDenied.
+[[nodiscard]] S3Result<void> authorize_tag_change(const Call& call, const Tags& tags);
 
 /// An XML request body, and the reservation of its memory.
 struct Document {

@@ -1,12 +1,13 @@
 #include <fmt/format.h>
 
+#include "base/timestamp.h"
 #include "support/gateway_fixture.h"
 
 namespace godwit::gateway {
 namespace {
 
 /// Adds the keys "writer", which lacks the right to delete, "tenant", which is limited to a prefix,
-/// and "guest", which has no rights.
+/// "app", which may only write and delete, and "guest", which has no rights.
 class GatewayWebTest : public GatewayTest {
  protected:
   using FormFields = std::vector<http::Headers::Field>;
@@ -16,6 +17,7 @@ class GatewayWebTest : public GatewayTest {
     gateway_->registry().keys().configure({admin_,
                                            {"writer", "secret", {"*"}, {"*"}, {}, {"*"}},
                                            {"tenant", "secret", own, own, own, own},
+                                           {"app", "secret", {}, {"*"}, {"*"}},
                                            {"guest", "secret"}});
   }
 
@@ -39,6 +41,35 @@ class GatewayWebTest : public GatewayTest {
   }
   static S3Request with_acl(const std::string& target, const std::string& acl) {
     return {"PUT", target, "", {{"x-amz-acl", acl}}};
+  }
+  static std::string tagging(const std::string& name) {
+    return "<Tagging><TagSet><Tag><Key>" + name +
+           "</Key><Value>yes</Value></Tag></TagSet></Tagging>";
+  }
+  static std::string publish_by_tag() {
+    return statement("Allow", "*", "GetObject", "data/*",
+                     R"(,"Condition":{"StringEquals":{"s3:ExistingObjectTag/public":"yes"}})");
+  }
+  void enable_versioning(const std::string& bucket) {
+    put(bucket + "?versioning",
+        "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>");
+  }
+  /// Enables object lock with a default retention of ten days.
+  void lock_bucket(const std::string& bucket, const std::string& mode) {
+    enable_versioning(bucket);
+    put(bucket + "?object-lock",
+        "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>"
+        "<DefaultRetention><Mode>" +
+            mode +
+            "</Mode><Days>10</Days></DefaultRetention></Rule>"
+            "</ObjectLockConfiguration>");
+  }
+  FormFields retention(const std::string& mode, Duration period) {
+    return {{"x-amz-object-lock-mode", mode},
+            {"x-amz-object-lock-retain-until-date", timestamp(world_.wall_now() + period)}};
+  }
+  std::string retained_until(const std::string& path) {
+    return send({"HEAD", path}).header("x-amz-object-lock-retain-until-date");
   }
   /// Changes a bucket's record without authenticating the change.
   void plant(const std::string& bucket, const Buckets::Edit& change) {
@@ -274,6 +305,120 @@ TEST_F(GatewayWebTest, the_holder_of_a_form_cannot_exceed_its_policy) {
   EXPECT_EQ(status(request), denied_);
   request.body.replace(request.body.find("admin"), 5, "guest");
   EXPECT_EQ(status(request), "403 SignatureDoesNotMatch");
+}
+
+TEST_F(GatewayWebTest, only_an_owner_deletes_a_bucket_that_has_settings) {
+  for (const char* const bucket : {"/plain", "/locked", "/versioned", "/tagged", "/limited"}) {
+    ASSERT_EQ(as("app", {"PUT", bucket}), "200");
+  }
+  lock_bucket("/locked", "COMPLIANCE");
+  enable_versioning("/versioned");
+  put("/tagged?tagging", tagging("billed"));
+  plant("limited", [](Fields& fields) { fields["max_objects"] = "1"; });
+  for (const char* const bucket : {"/locked", "/versioned", "/tagged", "/limited"}) {
+    EXPECT_EQ(as("app", {"DELETE", bucket}), denied_) << bucket;
+    EXPECT_EQ(status({"DELETE", bucket}), "204") << bucket;
+    EXPECT_EQ(as("app", {"PUT", bucket}), "200") << bucket;
+    EXPECT_EQ(as("app", {"DELETE", bucket}), "204") << bucket;
+  }
+  EXPECT_EQ(as("app", {"DELETE", "/plain"}), "204");
+}
+
+TEST_F(GatewayWebTest, a_tag_that_publishes_needs_a_grant_on_every_kind_of_write) {
+  const FormFields tag{{"x-amz-tagging", "public=yes"}};
+  put("/data/k", "secret");
+  ASSERT_EQ(status({"PUT", "/other/tagged", "", tag}), "200");
+  const std::vector<S3Request> writes{
+      {"PUT", "/data/k?tagging", tagging("public")},
+      {"PUT", "/data/new", "", tag},
+      {"POST", "/data/new?uploads", "", tag},
+      {"PUT", "/data/new", "", {{"x-amz-copy-source", "other/tagged"}}},
+      {"PUT",
+       "/data/new",
+       "",
+       {{"x-amz-copy-source", "data/k"}, {"x-amz-tagging-directive", "REPLACE"}, tag[0]}}};
+  ASSERT_EQ(status(policy({publish_by_tag()})), "204");
+  for (const S3Request& write : writes) EXPECT_EQ(as("writer", write), denied_) << write.target;
+  EXPECT_EQ(as("", {"GET", "/data/k"}), denied_);
+  EXPECT_EQ(as("writer", {"PUT", "/data/k?tagging", tagging("harmless")}), "200");
+  EXPECT_EQ(as("app", {"PUT", "/data/new", "", {{"x-amz-tagging", "public=no"}}}), "200");
+  const std::string grant = statement("Allow", "writer", "PutObjectTagging", "data/*");
+  ASSERT_EQ(status(policy({publish_by_tag(), grant})), "204");
+  for (const S3Request& write : writes) EXPECT_EQ(as("writer", write), "200") << write.target;
+  EXPECT_EQ(as("", {"GET", "/data/k"}), "200");
+}
+
+TEST_F(GatewayWebTest, changing_tags_needs_the_right_to_read_or_a_grant) {
+  enable_versioning("/data");
+  const std::string version = send({"PUT", "/data/k", "secret"}).header("x-amz-version-id");
+  for (const std::string& target :
+       std::vector<std::string>{"/data/k?tagging", "/data/k?tagging&versionId=" + version}) {
+    EXPECT_EQ(as("app", {"PUT", target, tagging("public")}), denied_);
+    EXPECT_EQ(as("app", {"DELETE", target}), denied_);
+    EXPECT_EQ(as("writer", {"DELETE", target}), "204");
+  }
+  ASSERT_EQ(status(policy({statement("Allow", "app", "PutObjectTagging", "data/*")})), "204");
+  EXPECT_EQ(as("app", {"PUT", "/data/k?tagging", tagging("public")}), "200");
+}
+
+TEST_F(GatewayWebTest, a_tag_that_expires_an_existing_object_needs_the_right_to_delete) {
+  put("/data?lifecycle",
+      "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter><Tag><Key>old</Key>"
+      "<Value>yes</Value></Tag></Filter><Expiration><Days>1</Days></Expiration></Rule>"
+      "</LifecycleConfiguration>");
+  put("/data/own/k", "1");
+  EXPECT_EQ(as("writer", {"PUT", "/data/own/k?tagging", tagging("old")}), denied_);
+  EXPECT_EQ(as("writer", {"PUT", "/data/own/k?tagging", tagging("new")}), "200");
+  EXPECT_EQ(as("tenant", {"PUT", "/data/own/k?tagging", tagging("old")}), "200");
+}
+
+TEST_F(GatewayWebTest, undercutting_the_default_retention_needs_a_grant_on_every_kind_of_write) {
+  lock_bucket("/data", "COMPLIANCE");
+  put("/other/k", "1");
+  std::vector<S3Request> writes;
+  for (FormFields headers : {retention("COMPLIANCE", 24h), retention("GOVERNANCE", 480h)}) {
+    writes.push_back({"PUT", "/data/k", "", headers});
+    writes.push_back({"POST", "/data/k?uploads", "", headers});
+    headers.emplace_back("x-amz-copy-source", "other/k");
+    writes.push_back({"PUT", "/data/k", "", headers});
+  }
+  for (const S3Request& write : writes) {
+    EXPECT_EQ(as("writer", write), denied_);
+    EXPECT_EQ(status(write), "200");
+  }
+  EXPECT_EQ(as("writer", {"PUT", "/data/k", "", retention("COMPLIANCE", 480h)}), "200");
+  ASSERT_EQ(status(policy({statement("Allow", "writer", "PutObjectRetention", "data/*")})), "204");
+  for (const S3Request& write : writes) EXPECT_EQ(as("writer", write), "200");
+}
+
+TEST_F(GatewayWebTest, a_form_has_only_the_rights_of_its_signer_over_tags_and_retention) {
+  lock_bucket("/data", "GOVERNANCE");
+  ASSERT_EQ(status(policy({publish_by_tag()})), "204");
+  const char* const any_lock = R"(,["starts-with","$x-amz-object-lock-mode",""],)"
+                               R"(["starts-with","$x-amz-object-lock-retain-until-date",""])";
+  const std::vector<S3Request> forms{
+      form("1", any_lock, retention("COMPLIANCE", 24h)),
+      form("1", R"(,["starts-with","$tagging",""])", {{"tagging", tagging("public")}})};
+  for (const S3Request& request : forms) EXPECT_EQ(status(request), "204");
+  gateway_->registry().keys().configure({{admin_.id, admin_.secret, {}, {"*"}}});
+  for (const S3Request& request : forms) EXPECT_EQ(status(request), denied_);
+  EXPECT_EQ(status(form("1")), "204");
+}
+
+TEST_F(GatewayWebTest, a_retention_of_the_default_period_counts_from_the_creation_of_the_object) {
+  lock_bucket("/data", "GOVERNANCE");
+  const FormFields headers = retention("GOVERNANCE", 240h);
+  const http::Credentials app{"app", "secret"};
+  const S3Response created = send(
+      {.method = "POST", .target = "/data/parts?uploads", .headers = headers, .credentials = app});
+  const std::string upload = "/data/parts?uploadId=" + created.element("UploadId");
+  const std::string parts = test::completion_xml({upload_part(upload, 1, "x")});
+  advance(1min);
+  const std::string minimum = timestamp(world_.wall_now() + 240h);
+  EXPECT_EQ(as("app", {"POST", upload, parts}), "200");
+  EXPECT_EQ(as("app", {"PUT", "/data/k", "", headers}), "200");
+  EXPECT_GE(retained_until("/data/parts"), minimum);
+  EXPECT_GE(retained_until("/data/k"), minimum);
 }
 
 }  // namespace

@@ -85,6 +85,7 @@ S3Task<WrittenObject> write_copy(const Call& call, const Object& object, WriteOp
     // Inherited tags can publish or expire the copy, just like tags in the request.
     const Action tagging = iam("PutObjectTagging");
     GODWIT_CO_CHECK(co_await call.authorize(tagging, call.request.bucket, call.request.key));
+    GODWIT_CO_CHECK(authorize_new_tags(call, tags));
   }
   if (!has_metadata) options.metadata = source.info.metadata;
   options.metadata.tags = std::move(tags);
@@ -210,6 +211,7 @@ Reply get_object(const Call& call) {
 S3Task<WriteOptions> new_object_options(const Call& call, const Object& object) {
   WriteOptions options;
   GODWIT_CO_TRY(options.metadata, metadata_of(call.request));
+  GODWIT_CO_CHECK(authorize_new_tags(call, options.metadata.tags));
   GODWIT_CO_TRY(options.lock, co_await requested_lock(call, object));
   GODWIT_CO_CHECK(co_await apply_requested_acl(call, object, options.metadata));
   co_return options;

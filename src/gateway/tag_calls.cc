@@ -35,6 +35,7 @@ Reply put_tags(const Call& call) {
     GODWIT_CO_TRY(const Document body, co_await read_document(call));
     GODWIT_CO_TRY(tags, parse_tagging(body.text, kMaxObjectTags));
   }
+  GODWIT_CO_CHECK(authorize_tag_change(call, tags));
   GODWIT_CO_TRY(const auto version, co_await find_tagged_version(call, object));
   GODWIT_CO_CHECK(co_await allow_tag_changes(call.buckets, call.request.bucket, call.id));
   GODWIT_CO_CHECK(co_await set_tags(object, version, std::move(tags)));

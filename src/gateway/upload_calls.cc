@@ -69,6 +69,10 @@ S3Task<std::string> complete(const Call& call, const OpenUpload& upload, Complet
   GODWIT_CO_TRY(request.checksum, declared_checksum(call.request));
   GODWIT_CO_TRY(request.is_composite, requests_composite(call.request));
   request.precondition = [&] { return write_precondition(call, upload.object); };
+  // The default period starts with the object, which can be days younger than the upload.
+  request.final_retention = [&](Retention own) {
+    return raise_to_default(call, upload.object, own);
+  };
   if (const auto declared = call.request.headers.find("x-amz-mp-object-size")) {
     request.size = s3::to_size(*declared);
     if (!request.size) co_return refuse(kInvalidRequest, "x-amz-mp-object-size is not a number");

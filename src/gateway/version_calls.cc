@@ -1,5 +1,6 @@
 #include "gateway/version_calls.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/text.h"
@@ -34,6 +35,20 @@ S3Task<void> require_object_lock(const Object& object) {
 S3Result<void> check_future(const Call& call, const Retention& retention) {
   if (retention.mode == RetentionMode::none || retention.until > call.world.wall_now()) return {};
   return refuse(kInvalidArgument, "the retain-until date must be in the future");
+}
+
+/// Returns the retention of a new object for which the client has requested `requested`.
+/// Errors: AccessDenied if the request undercuts the bucket's default without a grant.
+S3Task<Retention> permitted_retention(const Call& call, const Object& object, Retention requested) {
+  // A client that asks for exactly the default period computes the date earlier, on its own clock.
+  constexpr Duration kTolerance = std::chrono::minutes(15);
+  GODWIT_CO_TRY(const Retention raised, co_await raise_to_default(call, object, requested));
+  if (raised.mode == requested.mode && raised.until - requested.until <= kTolerance) {
+    co_return raised;
+  }
+  co_return refuse(kAccessDenied,
+                   "a retention that is shorter or weaker than the bucket's default needs an "
+                   "owner, or an Allow of s3:PutObjectRetention");
 }
 
 S3Task<Bucket> bucket_to_configure(const Call& call) {
@@ -255,12 +270,25 @@ S3Task<ObjectLock> requested_lock(const Call& call, const Object& object) {
     }
     lock.retention = Retention{*mode, *until};
     GODWIT_CO_CHECK(check_future(call, lock.retention));
+    GODWIT_CO_TRY(lock.retention, co_await permitted_retention(call, object, lock.retention));
   }
   if (hold && *hold != "ON" && *hold != "OFF") {
     co_return refuse(kInvalidArgument, "x-amz-object-lock-legal-hold must be ON or OFF");
   }
   if (hold) lock.legal_hold = *hold == "ON";
   co_return lock;
+}
+
+Task<Retention> raise_to_default(const Call& call, const Object& object, Retention retention) {
+  if (has_owner_grant(call, iam("PutObjectRetention"))) co_return retention;
+  GODWIT_CO_TRY(VersioningPolicy policy, co_await versioning_of(object.bucket));
+  if (policy.retention.mode == RetentionMode::none) {
+    GODWIT_CO_TRY(policy, co_await local_versioning(object));  // includes an enclosing bucket
+  }
+  const Retention minimum = policy.retention.starting_at(call.world.wall_now());
+  if (minimum.mode == RetentionMode::compliance) retention.mode = minimum.mode;
+  retention.until = std::max(retention.until, minimum.until);
+  co_return retention;
 }
 
 asio::awaitable<bool> bypasses_governance(const Call& call, const std::string& key) {

@@ -29,8 +29,13 @@ void add_version_header(const Call& call, const Receipt& receipt);
 [[nodiscard]] Reply reply_with_version(const Call& call, const Object& object,
                                        S3Task<std::string> work);
 /// Parses the `x-amz-object-lock-` headers of a put.
-/// Errors: InvalidArgument; NotImplemented; InvalidRequest if the bucket has no object lock.
+/// Errors: InvalidArgument; NotImplemented; InvalidRequest if the bucket has no object lock;
+/// AccessDenied, also for a retention that undercuts the bucket's default.
 [[nodiscard]] S3Task<ObjectLock> requested_lock(const Call& call, const Object& object);
+/// Returns `retention`, made at least as long and as strict as the default for an object that is
+/// written now. Changes nothing for a client that may undercut the default.
+[[nodiscard]] Task<Retention> raise_to_default(const Call& call, const Object& object,
+                                               Retention retention);
 /// Returns true if the request asks to bypass governance retention for `key`, and may do so.
 [[nodiscard]] asio::awaitable<bool> bypasses_governance(const Call& call, const std::string& key);
 

@@ -293,6 +293,20 @@ bool BucketPolicy::is_public() const {
   });
 }
 
+bool BucketPolicy::publishes_by_tag(std::string_view key, const Tags& tags) const {
+  const std::string resource = fmt::format("{}/{}", bucket, key);
+  const auto is_met = [&](const PolicyCondition& condition) {
+    return condition.tags == &PolicyTags::existing && tags.contains(condition.tag) &&
+           has_value(condition, tags.at(condition.tag));
+  };
+  // Only an Allow can have a condition on a tag.
+  return std::ranges::any_of(statements, [&](const PolicyStatement& statement) {
+    return statement.principals.contains("*") &&
+           matches_any_wildcard(statement.resources, resource) &&
+           std::ranges::any_of(statement.conditions, is_met);
+  });
+}
+
 S3Result<std::string> normalize_policy(std::string_view text, const std::string& bucket) {
   GODWIT_CHECK(BucketPolicy::parse(text, bucket));
   return std::string(text);

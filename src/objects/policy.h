@@ -57,6 +57,9 @@ struct BucketPolicy {
   [[nodiscard]] bool allows_somewhere(std::string_view principal, Action action) const;
   /// Returns true if a statement allows something to everyone.
   [[nodiscard]] bool is_public() const;
+  /// Returns true if one of `tags` meets a condition of a statement that allows everyone an action
+  /// on the object `key`.
+  [[nodiscard]] bool publishes_by_tag(std::string_view key, const Tags& tags) const;
 };
 
 [[nodiscard]] S3Result<std::string> normalize_policy(std::string_view text,

@@ -159,6 +159,9 @@ S3Task<CompletedUpload> complete_open(const Bucket& bucket, const std::string& i
   WriteOptions options{.metadata = record.metadata, .lock = record.lock};
   GODWIT_CO_TRY(Attributes attributes, combine_parts(record, upload.parts, request));
   options.attributes = attributes.encode();
+  if (request.final_retention && record.lock.retention != Retention()) {
+    GODWIT_CO_TRY(options.lock.retention, co_await request.final_retention(record.lock.retention));
+  }
   if (request.precondition) {
     auto expected = co_await request.precondition();
     // An earlier attempt of this completion may have changed the object. Only the store can detect

@@ -25,6 +25,9 @@ struct Completion {
   transfer::Attributes checksum = {};
   std::map<std::uint32_t, transfer::Attributes> part_checksums = {};
   std::optional<bool> is_composite = {};  ///< the type of checksum, if the client has named it
+  /// Returns the object's retention, given the one with which the upload was created. May be null.
+  /// Not called for an upload without a retention, which gets the bucket's default.
+  std::function<Task<Retention>(Retention)> final_retention = {};
 };
 
 /// The result of a completion.
