@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <deque>
+#include <string>
+#include <string_view>
+#include <vector>
 
 #include "store/layers/around.h"
 #include "store/traffic.h"
@@ -34,6 +37,42 @@ bool is_read(Operation operation) {
          operation == Operation::list_uploads;
 }
 
+/// A few prefixes that cover a set of keys and their folders, and as few other keys as possible.
+class PrefixCover {
+ public:
+  [[nodiscard]] bool contains(std::string_view key) const {
+    return std::ranges::any_of(prefixes_,
+                               [key](const auto& each) { return key.starts_with(each); });
+  }
+
+  void add(std::string_view key) {
+    if (contains(key)) return;
+    insert(std::string(key.substr(0, key.rfind('/') + 1)));
+    if (prefixes_.size() <= kMaxPrefixes) return;
+    // Merge the most similar prefixes, which are neighbours in sorted order.
+    std::string longest;
+    for (std::size_t i = 1; i < prefixes_.size(); ++i) {
+      const auto end = std::ranges::mismatch(prefixes_[i], prefixes_[i - 1]).in1;
+      std::string common(prefixes_[i].begin(), end);
+      if (common.size() > longest.size()) longest = std::move(common);
+    }
+    insert(std::move(longest));
+  }
+
+  void clear() { prefixes_.clear(); }
+
+ private:
+  static constexpr std::size_t kMaxPrefixes = 4;
+
+  void insert(std::string prefix) {
+    std::erase_if(prefixes_, [&](const std::string& each) { return each.starts_with(prefix); });
+    const auto position = std::ranges::lower_bound(prefixes_, prefix);
+    prefixes_.insert(position, std::move(prefix));
+  }
+
+  std::vector<std::string> prefixes_;  ///< sorted
+};
+
 class AdaptiveLimitStore final : public Around {
  public:
   using Around::Around;
@@ -41,7 +80,7 @@ class AdaptiveLimitStore final : public Around {
  protected:
   Task<Context> before(const Context& context, StoreCall call) override {
     if (context.world().mono_now() > last_refusal_ + kLimitLifetime) interval_ = {};
-    if (interval_ == Duration::zero() || is_health_check_key(call.key)) co_return context;
+    if (!is_limited(call.key) || is_health_check_key(call.key)) co_return context;
     Result<void> waited = co_await wait_for_turn(context, call.operation);
     if (waited) co_return context;
     if (waited.error().code() != Code::cancelled) waited = too_busy("the store is overloaded");
@@ -51,16 +90,25 @@ class AdaptiveLimitStore final : public Around {
 
   void after(const Context& context, const StoreCall& call, const Ended& ended) override {
     if (ended.error == nullptr || ended.error->code() == Code::not_found) {
-      return recover(context.world().mono_now());
+      // A success under another prefix says nothing about the limit.
+      if (interval_ == Duration::zero() || is_limited(call.key))
+        recover(context.world().mono_now());
+      return;
     }
     // Health checks have short timeouts, which a store exceeds if it is merely distant or slow.
     const bool is_late = ended.error->code() == Code::timed_out && !is_health_check_key(call.key);
     if (is_late || ended.error->code() == Code::throttled) {
+      if (interval_ == Duration::zero()) refused_.clear();
+      refused_.add(call.key);
       back_off(ended.sent, context.world().mono_now());
     }
   }
 
  private:
+  [[nodiscard]] bool is_limited(std::string_view key) const {
+    return interval_ != Duration::zero() && refused_.contains(key);
+  }
+
   Task<void> wait_for_turn(const Context& context, Operation operation) {
     AdmissionQueue& queue = is_read(operation) ? reads_ : writes_;
     // Refusing a part would waste the work that its upload has already done.
@@ -108,6 +156,7 @@ class AdaptiveLimitStore final : public Around {
   }
 
   Duration interval_{};  ///< zero: no limit
+  PrefixCover refused_;  ///< the keys to which the limit applies
   MonoTime next_turn_{};
   MonoTime last_refusal_{};
   MonoTime last_back_off_{};

@@ -22,12 +22,14 @@ class RateLimitedService final : public Around {
 
   double rate = 40;
   bool has_sliding_window = false;
+  std::string prefix;  ///< other keys have no limit
   Duration latency{};
   std::size_t accepted = 0;
   std::size_t refused = 0;
 
  protected:
-  Task<Context> before(const Context& context, StoreCall /*call*/) override {
+  Task<Context> before(const Context& context, StoreCall call) override {
+    if (!call.key.starts_with(prefix)) co_return context;
     const MonoTime now = context.world().mono_now();
     const std::chrono::duration<double> idle = now - std::exchange(last_, now);
     tokens_ = std::min(rate, tokens_ + rate * idle.count());
@@ -58,8 +60,11 @@ class AdaptiveLimitTest : public testing::TestWithParam<int> {
   }
 
   asio::awaitable<void> work_until(MonoTime end) {
-    const std::string key = "key";
-    while (world_.mono_now() < end) EXPECT_FALSE(co_await store_->head(context_, key));
+    while (world_.mono_now() < end) {
+      const std::string key = has_folders_ ? std::to_string(world_.random()) + "/key" : "key";
+      const std::string path = service_->prefix + key;
+      EXPECT_FALSE(co_await store_->head(context_, path));
+    }
   }
   asio::awaitable<void> load(Duration duration) {
     service_->accepted = service_->refused = 0;
@@ -77,6 +82,7 @@ class AdaptiveLimitTest : public testing::TestWithParam<int> {
 
   SimWorld world_{1};
   Context context_{world_};
+  bool has_folders_ = false;  ///< each call names a new folder
   RateLimitedService* service_ = nullptr;
   std::unique_ptr<Store> store_;
 };
@@ -99,6 +105,24 @@ TEST_P(AdaptiveLimitTest, recovers_after_the_service_has_refused_everything) {
   EXPECT_EQ(accepted_rate(30s), 0);
   service_->rate = 1e9;
   EXPECT_GT(accepted_rate(10s), 100);
+}
+
+TEST_P(AdaptiveLimitTest, a_limit_of_the_whole_service_is_found_although_no_folder_repeats) {
+  has_folders_ = true;
+  EXPECT_GT(accepted_rate(10s), 0) << "the limit settles";
+  EXPECT_GT(accepted_rate(60s), 0.8 * service_->rate);
+  EXPECT_LT(service_->refused, service_->accepted / 10);
+}
+
+TEST_P(AdaptiveLimitTest, a_throttled_prefix_does_not_limit_other_keys) {
+  has_folders_ = true;
+  service_->prefix = "logs/";
+  service_->rate = 0;
+  EXPECT_EQ(accepted_rate(10s), 0);
+  service_->prefix = "orders/";
+  service_->rate = 1e9;
+  service_->latency = 1s;
+  EXPECT_GT(accepted_rate(1s), 60) << "all 64 calls start at once";
 }
 
 INSTANTIATE_TEST_SUITE_P(LatencyInMilliseconds, AdaptiveLimitTest, testing::Values(5, 100));
