@@ -251,6 +251,8 @@ asio::awaitable<void> ReplicaSet::renew_ids(replica::Outdated outdated, const Me
     if (member == except) continue;
     failures_.report({"renew the replica ID", member->name()},
                      co_await member->replica->trust().renew(outdated));
+    // The replica serves no request until its next health check, so start that check now.
+    member->replica->report_failure();
   }
 }
 

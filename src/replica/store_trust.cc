@@ -31,7 +31,9 @@ bool StoreTrust::is_outdated(Continuity continuity) const {
   // If `data_dir` has no record of the store's marker object, any sign of earlier use means the
   // catalog is outdated. `counter` restarts with each replica ID, so check `last` for writes too.
   const ReplicaState& self = core_.catalog.self();
-  const bool has_begun = self.counter > 0 || self.last > 0 || identity_.has_marker();
+  // A store that rejected its first marker may have received copies since this process opened it.
+  const bool was_new = (is_known_ || is_open_) && !renewed_;
+  const bool has_begun = self.counter > 0 || (self.last > 0 && !was_new) || identity_.has_marker();
   const bool is_copy = continuity == Continuity::unknown && has_begun;
   return continuity == Continuity::ahead || is_copy;
 }
