@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "replica/version_key.h"
+
 namespace godwit::group {
 namespace {
 
@@ -9,6 +11,12 @@ namespace {
 constexpr Duration kUnreachablePause = std::chrono::seconds(1);
 /// Number of consecutive failures after which the store is assumed to be unreachable.
 constexpr std::size_t kMaxConsecutiveFailures = 64;
+
+// Due times that only order the waiting keys. A retry is due between kDeferred and kAfterCurrent.
+constexpr MonoTime kUntried{};
+constexpr MonoTime kDeferred = kUntried + Duration(1);
+/// For an older version, until the attempt in flight for its key has ended.
+constexpr MonoTime kAfterCurrent = MonoTime::max();
 
 }  // namespace
 
@@ -24,7 +32,38 @@ void ReplicationQueue::add(catalog::FeedPosition since, catalog::FeedEntry offer
   if (!is_new) dequeue(item);
   if (item->second.is_active && item->second.next == 0) item->second.next = offer.position;
   item->second.offer = std::move(offer);
-  if (!item->second.is_active) enqueue(item, {});
+  if (item->second.is_active) return;
+  enqueue(item, waits_for_current_version(item->second) ? kAfterCurrent : kUntried);
+}
+
+/// Returns true for a large older version of a key that is being copied. Each rewrite of the key
+/// adds such a version, and together they would take the link from the key.
+bool ReplicationQueue::waits_for_current_version(const Item& item) const {
+  if (item.failure || item.offer.stored.size <= large_threshold_) return false;
+  const auto name = replica::parse_version_key(item.offer.key);
+  const auto current = name ? positions_.find(name->key) : positions_.end();
+  return current != positions_.end() && items_.at(current->second).is_active;
+}
+
+void ReplicationQueue::defer(Lane& lane, MonoTime due, std::string_view prefix) {
+  for (auto next = lane.waiting.lower_bound({due, 0});
+       next != lane.waiting.end() && next->first == due;) {
+    const auto item = items_.find((next++)->second);
+    if (!item->second.offer.key.starts_with(prefix)) continue;
+    dequeue(item);
+    enqueue(item, kDeferred);
+  }
+}
+
+/// Estimates the prefix that a store throttles: the deepest folder with both `offer` and the
+/// previous throttled key, or else the folder of `offer`.
+std::string_view ReplicationQueue::throttled_prefix(const catalog::FeedEntry& offer) {
+  const auto folder_of = [](std::string_view key) { return key.substr(0, key.rfind('/') + 1); };
+  const std::string& key = offer.key;
+  const std::string_view common =
+      folder_of({key.begin(), std::ranges::mismatch(key, last_throttled_).in1});
+  last_throttled_ = key;
+  return common.empty() ? folder_of(key) : common;
 }
 
 /// Returns the position of the item to start next, or nullopt if no item may start.
@@ -33,9 +72,13 @@ std::optional<catalog::FeedPosition> ReplicationQueue::next_due(MonoTime now) co
   // Otherwise deletes keep their place, so that the new name of a moved object is copied first.
   if (is_store_full_ && deletes_.is_due(now)) return deletes_.waiting.begin()->second;
   if (now < pause_until_) return std::nullopt;
-  if (small_.is_due(now)) return small_.waiting.begin()->second;
-  if (!large_.is_due(now) || large_.active >= kMaxLargeCopies) return std::nullopt;
-  return large_.waiting.begin()->second;
+  const bool may_start_large = large_.active < kMaxLargeCopies;
+  // Untried keys go first, because small keys that keep failing may always be due.
+  for (const MonoTime latest : {kUntried, now}) {
+    if (small_.is_due(latest)) return small_.waiting.begin()->second;
+    if (may_start_large && large_.is_due(latest)) return large_.waiting.begin()->second;
+  }
+  return std::nullopt;
 }
 
 std::optional<ReplicationQueue::Attempt> ReplicationQueue::start(MonoTime now) {
@@ -56,6 +99,7 @@ void ReplicationQueue::finish(const Attempt& attempt) {
   consecutive_failures_ = 0;
   if (attempt.generation != generation_) return;
   if (!is_delete(attempt.offer)) is_store_full_ = false;
+  defer(large_, kAfterCurrent, replica::version_key(attempt.offer.key, ""));
   const auto indexed = positions_.find(attempt.offer.key);
   const auto item = items_.find(indexed->second);
   dequeue(item);
@@ -77,11 +121,18 @@ void ReplicationQueue::fail(const Attempt& attempt, const Error& error, Fault fa
   if (error.code() == Code::no_space || is_delete(attempt.offer)) {
     is_store_full_ = error.code() == Code::no_space;
   }
-  // If every key fails, the store is unreachable, so pause the whole queue.
-  const bool may_affect_all = fault == Fault::store || fault == Fault::permanent;
+  // If every key fails, the store is unreachable, so pause the whole queue. Throttling may concern
+  // a single prefix, and the store's adaptive limit already paces the attempts.
+  const bool is_throttled = error.code() == Code::throttled;
+  const bool may_affect_all = !is_throttled && (fault == Fault::store || fault == Fault::permanent);
   if (may_affect_all && ++consecutive_failures_ >= kMaxConsecutiveFailures)
     pause_until_ = now + kUnreachablePause;
   if (attempt.generation != generation_) return;
+  defer(large_, kAfterCurrent, replica::version_key(attempt.offer.key, ""));
+  if (is_throttled) {
+    const std::string_view prefix = throttled_prefix(attempt.offer);
+    for (Lane* const lane : {&small_, &large_}) defer(*lane, kUntried, prefix);
+  }
   const auto indexed = positions_.find(attempt.offer.key);
   const auto item = items_.find(indexed->second);
   dequeue(item);
@@ -125,7 +176,7 @@ void ReplicationQueue::retry(const std::string& key) {
   }
   if (item->second.is_active) return;
   dequeue(item);
-  enqueue(item, {});
+  enqueue(item, kUntried);
 }
 
 std::vector<ReplicationQueue::DeadLetter> ReplicationQueue::dead_letters() const {

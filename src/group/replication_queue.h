@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -41,7 +42,9 @@ enum class Fault : std::uint8_t {
 ///
 /// The follower keeps reading new changes, so one slow key blocks no others. Only a few large
 /// objects are copied concurrently, and small objects overtake them. While the store is full,
-/// deletes overtake all other changes. Thread safety: use from a single executor. No call blocks.
+/// deletes overtake all other changes. Other keys overtake those under a throttled prefix, and a
+/// key overtakes its large older versions. Thread safety: use from a single executor. No call
+/// blocks.
 class ReplicationQueue {
  public:
   /// Maximum number of large objects in flight.
@@ -139,6 +142,10 @@ class ReplicationQueue {
   }
   void enqueue(Items::iterator item, MonoTime due);
   void dequeue(Items::iterator item);
+  /// Moves the keys of `lane` that start with `prefix` and are due at `due` behind untried keys.
+  void defer(Lane& lane, MonoTime due, std::string_view prefix);
+  [[nodiscard]] std::string_view throttled_prefix(const catalog::FeedEntry& offer);
+  [[nodiscard]] bool waits_for_current_version(const Item& item) const;
 
   [[nodiscard]] Duration retry_delay_of(const Item& item, Fault fault) const;
 
@@ -155,6 +162,7 @@ class ReplicationQueue {
   std::size_t dead_ = 0;          ///< failing keys that have used up all their attempts
   std::size_t consecutive_failures_ = 0;  ///< failures since the last success
   MonoTime pause_until_{};
+  std::string last_throttled_;  ///< the key of the latest throttled attempt
 };
 
 }  // namespace godwit::group
