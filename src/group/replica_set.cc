@@ -72,6 +72,7 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
       .directory = fmt::format("{}/catalog-{}-{}", options_.data_dir, options_.group, store.name),
       .state_directory = options_.data_dir,
       .part_size = options_.part_size,
+      .mode = options_.mode,
       .policy = options_.policy,
       .merger = options_.merger,
       .late_write_window = options_.late_write_window,

@@ -20,6 +20,11 @@ Task<bool> replaces_locked_null(ReplicaCore& core, const std::string& key,
   co_return !lock.record.versions.empty();
 }
 
+template <class T>
+bool is_out_of_space(const Result<T>& result) {
+  return !result && result.error().code() == Code::no_space;
+}
+
 }  // namespace
 
 using catalog::CatalogTables;
@@ -280,7 +285,12 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
   if (own_copy.position != 0) co_return Result<void>();
   GODWIT_CO_TRY(const FeedEntry peer_copy, co_await peer.read_key(context, copy_key));
   if (peer_copy.position != 0) {
-    GODWIT_CO_CHECK(co_await apply(context, peer, peer_copy));
+    const Result<Applied> fetched = co_await apply(context, peer, peer_copy);
+    // In the other modes, this store's object may be a copy on which a commit has counted.
+    if (!effect.after && is_out_of_space(fetched) && core_.options.mode == Mode::async) {
+      co_return Result<void>();  // the feed delivers the peer's copy when the store has room
+    }
+    GODWIT_CO_CHECK(fetched);
     co_return Result<void>();
   }
   // The primary has saved or deleted the version, unless the primary never saw the version, or
@@ -301,6 +311,7 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
   const catalog::Version& version = *effect.before;
   const std::string copy_key = version_key(held.key(), version_id(version));
   HybridTime replaced{offer.position};
+  bool may_copy_later = false;
   if (!core_.is_target() && predates(offer.record, core_.roles.epoch)) {
     // A former primary's write becomes current only when it reaches another store, so the former
     // primary's copy is dated too early. The copy made below has a later epoch, and hides that
@@ -315,9 +326,10 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
     if (!peer_copy.record.versions.empty()) {
       const Result<Applied> fetched = co_await apply(context, peer, peer_copy);
       if (fetched) co_return Result<void>();
-      // A delete must reach a full store, which may still be able to link its own object.
-      const bool is_full = fetched.error().code() == Code::no_space;
-      if (!is_full || effect.after) co_return std::unexpected(fetched.error());
+      // A delete must reach a full store. Unless the store can link its own object, the feed
+      // delivers the peer's copy when the store has room.
+      may_copy_later = !effect.after && is_out_of_space(fetched);
+      if (!may_copy_later) co_return std::unexpected(fetched.error());
     } else if (peer_copy.position != 0) {
       co_return Result<void>();
     }
@@ -325,6 +337,7 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
   if (history_.has_expired(replaced)) co_return Result<void>();
   auto kept = co_await history_.keep(context, held, version, effect.stored.etag, replaced,
                                      Audience::operators);
+  if (may_copy_later && is_out_of_space(kept)) co_return Result<void>();
   // If the old version is gone or the store rejects its copy, skip the copy: no retry can succeed.
   const bool is_impossible =
       !kept && (is_not_found(kept) || is_rejection(core_.store, kept.error()));

@@ -41,6 +41,19 @@ bool is_history_copy(const Fetcher::CopyRequest& request) {
          (kind_of(request.key).is_in_history && kind_of(request.target_key).is_user_data);
 }
 
+bool may_have_history(const ReplicaCore& core, const std::string& key) {
+  return core.keeps_versions_of(key) || (kind_of(key).is_user_data && !core.policies.is_empty());
+}
+
+/// Returns the region for the stamp of a copy of `object`, which lacks the stamp of its version. An
+/// object in a history has its own stamp, from the primary that kept the version.
+std::string origin_of(const ReplicaCore& core, const Fetcher::Source& source,
+                      const ObjectInfo& object) {
+  const std::string& key = source.row.key;
+  const auto stamp = kind_of(key).is_in_history ? core.stamp(object, key) : std::nullopt;
+  return stamp ? stamp->version.region : source.replica->region();
+}
+
 /// Checks a precondition with a HEAD, for stores without conditional writes.
 Task<void> check_replaced(const Context& context, Store& store, const std::string& key,
                           const transfer::Precondition& replaced) {
@@ -135,18 +148,21 @@ Fetcher::Fetcher(const ReplicaCore& core, Peer& self, const StoreTrust& trust)
                            .part_size = core_.options.part_size,
                            .state_directory = core_.options.state_directory}) {}
 
-/// Lists where a version can be read: replicas that serve the version, then conflict archives.
+/// Lists where a version can be read: replicas that serve the version, then their histories, then
+/// conflict archives. A copy in a history never changes, however often its key is rewritten.
 Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyRequest& request) {
   const bool is_for_archive = request.target_key != request.key;
   std::vector<Peer*> replicas = core_.peers;
   if (is_for_archive) replicas.insert(replicas.begin(), &self_);
   Sources sources;
+  std::vector<Peer*> reachable{&self_};
   for (Peer* const replica : replicas) {
     const auto offer = co_await replica->read_key(context, request.key);
     if (!offer) {
       sources.unreachable = unreachable_error(*replica, offer.error());
       continue;  // another replica may hold the version
     }
+    reachable.push_back(replica);
     const auto current = core_.winner(offer->record.versions);
     if (!current || current->dot != request.version.dot) continue;
     sources.all.push_back(Source::of(*replica, *offer));
@@ -156,6 +172,15 @@ Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyReques
   const bool may_be_removed =
       trust_.is_renewed() && request.replaced.condition == Condition::absent;
   if (may_be_removed && !is_for_archive && !core_.options.merger) co_return sources;
+  if (!is_for_archive && may_have_history(core_, request.key)) {
+    const std::string copy_key = version_key(request.key, version_id(request.version));
+    for (Peer* const replica : reachable) {
+      const auto copy = co_await replica->read_key(context, copy_key);
+      if (!copy) sources.unreachable = unreachable_error(*replica, copy.error());
+      if (copy && !copy->record.versions.empty())
+        sources.all.push_back(Source::of(*replica, *copy));
+    }
+  }
   std::vector<Peer*> archives = core_.peers;
   if (!is_for_archive) archives.insert(archives.begin(), &self_);
   const std::string archived = archive_key(request.version.dot, request.key);
@@ -284,7 +309,7 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
     const Owner owner = core_.options.owner_of(request.stamp ? request.target_key : request.key);
     if (request.stamp) return put_stamp(copy.metadata, owner, *request.stamp);
     if (is_stamped(info)) return;
-    const Version version = public_version(request.version, source.replica->region());
+    const Version version = public_version(request.version, origin_of(core_, source, info));
     put_stamp(copy.metadata, owner,
               {request.version.dot, version, {}, std::string(request.version.label())});
   };

@@ -64,11 +64,11 @@ class Fetcher {
   };
 
   /// Copies a version into this replica's store from its safety copy, or from any replica's current
-  /// object or conflict archive. Uses the pushed object if there is one (see PushInbox). Otherwise
-  /// starts with the source `first`, unless `first.replica` is null. Errors: not_found if all peers
-  /// responded and none holds the version; unavailable if a possible source did not respond, or a
-  /// push has replaced the version; precondition_failed if `request.replaced` does not hold; other
-  /// store errors.
+  /// object, history or conflict archive. Uses the pushed object if there is one (see PushInbox).
+  /// Otherwise starts with the source `first`, unless `first.replica` is null. Errors: not_found if
+  /// all peers responded and none holds the version; unavailable if a possible source did not
+  /// respond, or a push has replaced the version; precondition_failed if `request.replaced` does
+  /// not hold; other store errors.
   [[nodiscard]] Task<catalog::StoredObject> fetch(const Context& context,
                                                   const CopyRequest& request, const Source& first);
   /// Copies the current version of a key, identified by `etag`, within this replica's store.
