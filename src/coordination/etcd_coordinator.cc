@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <map>
 #include <utility>
 
 #include "coordination/group_file.h"
@@ -16,12 +17,21 @@ class EtcdCoordinator final : public Coordinator {
 
   Task<GroupSnapshot> read(const Context& context, const std::string& group) override {
     GODWIT_CO_TRY(const etcd::KeyValue row, co_await row_of(context, group));
-    co_return decode(row);
+    GODWIT_CO_TRY(GroupSnapshot snapshot, decode(row));
+    last_read_[group] = {.row = row, .revision = snapshot.revision};
+    co_return snapshot;
   }
 
   Task<std::uint64_t> compare_and_swap(const Context& context, const std::string& group,
                                        const GroupSnapshot& next) override {
-    GODWIT_CO_TRY(etcd::KeyValue row, co_await row_of(context, group));
+    // Save a round trip after a `read`. If the entry has changed since, `replace` fails.
+    const auto last = last_read_.extract(group);
+    etcd::KeyValue row;
+    if (last && last.mapped().revision == next.revision) {
+      row = last.mapped().row;
+    } else {
+      GODWIT_CO_TRY(row, co_await row_of(context, group));
+    }
     GODWIT_CO_TRY(const GroupSnapshot before, decode(row));
     if (before.revision != next.revision) {
       co_return fail(Code::precondition_failed,
@@ -51,6 +61,11 @@ class EtcdCoordinator final : public Coordinator {
   Task<void> close() override { co_return Result<void>(); }
 
  private:
+  struct LastRead {
+    etcd::KeyValue row;
+    std::uint64_t revision = 0;
+  };
+
   /// Returns the group's etcd entry. If the entry does not exist, only its key is set.
   Task<etcd::KeyValue> row_of(const Context& context, const std::string& group) {
     GODWIT_CO_CHECK(check_name("a group", group));
@@ -70,6 +85,7 @@ class EtcdCoordinator final : public Coordinator {
 
   std::unique_ptr<etcd::Client> client_;
   std::string prefix_;
+  std::map<std::string, LastRead> last_read_;  ///< by group
 };
 
 }  // namespace
