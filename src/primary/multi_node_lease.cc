@@ -18,6 +18,9 @@ constexpr std::chrono::seconds kMinTtl(3);
 constexpr int kRefusalsUntilDead = 2;
 /// How long a primary that refuses connections must also be silent to count as dead.
 constexpr Duration kSilenceUntilDead = 3 * kHeartbeatInterval;
+/// The interval between heartbeats while the primary appears to have just died. Their responses
+/// tell whether the other nodes agree.
+constexpr Duration kUrgentHeartbeatInterval = std::chrono::milliseconds(50);
 /// How long a failover waits for other nodes to report which keys they hold.
 constexpr Duration kQueryTimeout = std::chrono::milliseconds(500);
 /// Limits of the interval between two offers to replace the same silent primary.
@@ -34,6 +37,7 @@ struct Neighbour {
   /// The error of the last exchange, if it failed.
   std::optional<Error> failure = Error(Code::unavailable, "the node has not responded yet");
   MonoTime responded{};  ///< when `response` arrived
+  MonoTime called{};     ///< when the node's last heartbeat request arrived
   MonoTime reachable_until{};
   MonoTime vouches_until{};  ///< until when the node cannot find this node dead
   MonoTime follows_until{};  ///< until when the node has promised not to start a failover
@@ -108,7 +112,10 @@ class MultiNodeLease final : public PrimaryLease {
   Heartbeat receive(const Heartbeat& heartbeat) override {
     learn(heartbeat);
     const auto sender = std::ranges::find(others_, heartbeat.store, &Neighbour::store);
-    if (sender != others_.end()) sender->observe(heartbeat);
+    if (sender != others_.end()) {
+      sender->observe(heartbeat);
+      sender->called = world_.mono_now();
+    }
     const bool is_from_primary = heartbeat.store == role_.primary();
     if (is_from_primary) last_primary_heartbeat_ = world_.mono_now();
     Heartbeat response = own_heartbeat();
@@ -195,7 +202,7 @@ class MultiNodeLease final : public PrimaryLease {
   Health provisional_health() const override { return Health::unknown; }
 
   bool is_primary_lost() const override {
-    if (find(role_.primary()) != nullptr) return is_primary_dead() || silence() >= ttl_;
+    if (find(role_.primary()) != nullptr) return is_primary_dead() || outage() >= ttl_;
     return node_.detector.is_lost() || node_.detector.catalog_failure();
   }
 
@@ -288,8 +295,10 @@ class MultiNodeLease final : public PrimaryLease {
   asio::awaitable<void> send_heartbeats(Context context, Neighbour& other) {
     while (context.check() && !other.is_removed) {
       // Keep the rate on a slow link, so that `vouches_until` does not lapse between responses.
-      const MonoTime next = world_.mono_now() + kHeartbeatInterval;
+      const MonoTime sent = world_.mono_now();
       co_await exchange(context, other);
+      const MonoTime next =
+          sent + (expects_failover() ? kUrgentHeartbeatInterval : kHeartbeatInterval);
       if (world_.mono_now() < next) co_await role_.sleep(context, next - world_.mono_now());
     }
   }
@@ -362,9 +371,15 @@ class MultiNodeLease final : public PrimaryLease {
     });
   }
 
+  bool wants_lease() const {
+    return is_primary() && !role_.blocks_writes() && replicas_.check_membership();
+  }
+
   /// Exchanges the group state with the coordinator. The primary also renews or acquires its lease.
   Task<void> renew(const Context& context) {
     const Context limited = context.with_timeout(ttl_);
+    // `acquire` exchanges the state too, and a new primary has no round trip to spare.
+    if (!has_lease() && wants_lease()) co_return co_await acquire(context);
     GODWIT_CO_CHECK(co_await role_.sync(limited));
     // Do not renew the lease if the other nodes reject this node, so that they can replace it.
     if (!is_primary() || !replicas_.check_membership()) co_return Result<void>();
@@ -385,18 +400,26 @@ class MultiNodeLease final : public PrimaryLease {
   /// Acquires a lease. The lease ID is part of the group state, so the compare-and-swap makes
   /// acquiring a lease and replacing the primary mutually exclusive.
   Task<void> acquire(const Context& context) {
+    if (!wants_lease()) co_return Result<void>();
+    Context limited = context.with_timeout(ttl_);
+    MonoTime requested = world_.mono_now();
+    // A lease gives no right until the group state names it, so request it during the heartbeats.
+    Result<LeaseId> granted;
+    TaskGroup granting(world_.executor());
+    granting.spawn(store_result(coordinator_.grant_lease(limited, ttl_), granted));
     // The other nodes may know of a newer primary, or reject this process as a duplicate.
     co_await exchange_all(context);
-    const auto is_wanted = [this] {
-      return is_primary() && !role_.blocks_writes() && replicas_.check_membership();
-    };
-    if (!is_wanted()) co_return Result<void>();
-    const Context limited = context.with_timeout(ttl_);
-    const MonoTime requested = world_.mono_now();
-    GODWIT_CO_TRY(const LeaseId lease, co_await coordinator_.grant_lease(limited, ttl_));
+    const bool is_lease_old = world_.mono_now() - requested > kRenewalInterval;
+    co_await granting.join();
+    if (granted && is_lease_old) {
+      limited = context.with_timeout(ttl_);
+      requested = world_.mono_now();
+      granted = co_await coordinator_.grant_lease(limited, ttl_);
+    }
+    GODWIT_CO_TRY(const LeaseId lease, std::move(granted));
     const PrimaryRole::Edit record_lease = [&](GroupState& state) -> Result<void> {
       if (has_etcd_ && is_first_start(state)) node_.group.replicas().set_new_group();
-      if (!is_wanted()) return {};
+      if (!wants_lease()) return {};
       state.lease = lease;
       state.successor.clear();
       return {};
@@ -420,6 +443,16 @@ class MultiNodeLease final : public PrimaryLease {
 
   // Replacing a primary that holds its lease but is cut off from its targets.
 
+  /// Returns true if most nodes respond to this node's heartbeats but send none of their own. Those
+  /// nodes can neither forward requests to this node nor copy its large objects.
+  bool is_unreachable_for_most() const {
+    const MonoTime now = world_.mono_now();
+    const auto cannot_call = [&](const Neighbour& other) {
+      return now < other.reachable_until && now - std::max(other.called, role_.since()) >= ttl_ / 2;
+    };
+    return 2 * std::ranges::count_if(others_, cannot_call) > std::ssize(others_) + 1;
+  }
+
   /// Returns true if this node reaches enough nodes for writes to commit with the primary
   /// `primary`. The store `former` would be a former primary, for which `sync` writes do not wait.
   bool could_commit(const std::string& primary, const std::string& former = {}) const {
@@ -441,7 +474,8 @@ class MultiNodeLease final : public PrimaryLease {
     return reachable >= (options.mode == Mode::sync ? voters : options.min_sync_replicas);
   }
 
-  /// Offers `to` as the successor of the silent primary of `from`, if writes could commit there.
+  /// Offers `to` as the successor of the unreachable primary of `from`, if writes could commit
+  /// there.
   Task<void> offer_successor(const Context& context, const GroupState& from,
                              const std::string& to) {
     const group::GroupOptions& options = replicas_.options();
@@ -449,7 +483,7 @@ class MultiNodeLease final : public PrimaryLease {
         options.mode != Mode::async && options.on_insufficient_acks == OnInsufficientAcks::fail;
     const MonoTime now = world_.mono_now();
     // A primary that can still commit declines every offer, so repeat the offer ever more rarely.
-    const Duration interval = std::clamp(silence() / 4, kMinOfferInterval, kMaxOfferInterval);
+    const Duration interval = std::clamp(outage() / 4, kMinOfferInterval, kMaxOfferInterval);
     if (!needs_targets || now < offered_ + interval || !could_commit(to, from.primary)) {
       co_return Result<void>();
     }
@@ -461,12 +495,14 @@ class MultiNodeLease final : public PrimaryLease {
     co_return co_await role_.change(context, offer);
   }
 
-  /// Promotes the offered successor if this primary cannot commit, and otherwise clears the offer.
+  /// Promotes the offered successor if this primary cannot commit or most nodes cannot call it.
+  /// Otherwise clears the offer.
   Task<void> consider_offer(const Context& context) {
     const GroupState from = role_.state();
     const bool is_eligible = find(from.successor) != nullptr && !from.failover_is_paused &&
                              !from.paused.contains(from.successor);
-    if (is_eligible && !could_commit(own_.name()) && !role_.is_reconfiguring()) {
+    const bool is_cut_off = !could_commit(own_.name()) || is_unreachable_for_most();
+    if (is_eligible && is_cut_off && !role_.is_reconfiguring()) {
       role_.begin_reconfiguration();
       Result<void> moved = co_await end_epoch(context, from, from.successor, MoveKind::failover);
       role_.end_reconfiguration();
@@ -506,6 +542,21 @@ class MultiNodeLease final : public PrimaryLease {
     return world_.mono_now() - std::max(last_primary_heartbeat_, role_.since());
   }
 
+  /// Returns for how long heartbeats have failed in at least one direction between this node and
+  /// the primary. Only `silence` permits a failover without the primary's consent.
+  Duration outage() const {
+    const Neighbour* const primary = find(role_.primary());
+    if (primary == nullptr || !primary->failure) return silence();
+    return std::max(silence(), world_.mono_now() - std::max(primary->responded, role_.since()));
+  }
+
+  /// Returns true if the primary refuses connections, and has recently missed a heartbeat.
+  bool expects_failover() const {
+    const Neighbour* const primary = find(role_.primary());
+    return primary != nullptr && primary->refusals > 0 && silence() > 2 * kHeartbeatInterval &&
+           silence() < ttl_;
+  }
+
   /// Returns true if the primary refuses this node's connections and is also silent. Refusals alone
   /// prove nothing: a live primary behind a firewall may refuse only new connections.
   bool finds_primary_dead() const {
@@ -543,11 +594,11 @@ class MultiNodeLease final : public PrimaryLease {
       if (!is_certain) held = co_await coordinator_.check_lease(limited, from.lease);
       if (!held && held.error().code() != Code::not_found) co_return held;
       if (held && !is_certain) {
-        if (silence() >= ttl_) GODWIT_CO_CHECK(co_await offer_successor(limited, from, to));
+        if (outage() >= ttl_) GODWIT_CO_CHECK(co_await offer_successor(limited, from, to));
         co_return fail(
             Error(Code::precondition_failed,
                   "the primary still holds its lease: this node is partitioned from the primary")
-                .with(silence() < 2 * ttl_ ? Retry::later : Retry::never));
+                .with(outage() < 2 * ttl_ ? Retry::later : Retry::never));
       }
       world_.mark(is_certain ? "the lease of a primary is revoked"
                              : "the lease of a primary runs out");

@@ -171,7 +171,8 @@ struct Cluster {
 /// A primary that keeps its lease but cannot commit steps down (decision 0039). If its store or its
 /// catalog has failed, the primary's node chooses a target. If the node reaches too few targets, a
 /// target that could commit offers itself through etcd, and the primary's node promotes that
-/// target. In both cases the primary stops serving before the group state changes.
+/// target. The same happens if most nodes cannot call the primary's node. In all cases the primary
+/// stops serving before the group state changes.
 ///
 /// Without etcd, each node has a local coordinator that always grants the lease. A primary that was
 /// stopped or frozen still contacts the other nodes before it serves again.

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <tuple>
 #include <utility>
 
 #include "base/timestamp.h"
@@ -61,7 +62,12 @@ asio::awaitable<void> PrimaryMonitor::run(Context context, PrimaryMover& mover) 
     check_primary(context);
     if (!is_lost_) hold_.reset();
     if (is_lost_ && !role_.is_reconfiguring()) co_await fail_over(context, mover);
-    if (!co_await node_.world.sleep_until(next, context.cancel())) break;
+    // A heartbeat can show that the primary's node has died, which ends the pause early.
+    const auto has_died = [this] {
+      return !is_lost_ && lease_.locate_primary().remote != nullptr && lease_.is_primary_lost();
+    };
+    const Context until_next = context.with_deadline(next);
+    std::ignore = co_await role_.availability().wait_until(until_next, has_died);
   }
   co_await node_.detector.join();
 }

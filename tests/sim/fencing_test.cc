@@ -32,7 +32,8 @@ class DelayedBody final : public Body {
 
 class FencingTest : public testing::Test {
  protected:
-  explicit FencingTest(Mode mode = Mode::semi_sync) : cluster_(world_, {.mode = mode}) {
+  explicit FencingTest(Cluster::Options options = {}, std::uint64_t seed = 1)
+      : world_(seed), cluster_(world_, std::move(options)) {
     run(cluster_.open());
     wait(3s);
   }
@@ -91,7 +92,7 @@ class FencingTest : public testing::Test {
            attempt->should_retry;
   }
 
-  SimWorld world_{1};
+  SimWorld world_;
   Context context_{world_};
   Cluster cluster_;
   TaskGroup background_{world_.executor()};
@@ -257,7 +258,7 @@ TEST_F(FencingTest, a_switchover_that_cannot_reach_etcd_leaves_the_primary_servi
 
 class SyncFencingTest : public FencingTest {
  protected:
-  SyncFencingTest() : FencingTest(Mode::sync) {}
+  SyncFencingTest() : FencingTest({.mode = Mode::sync}) {}
 };
 
 TEST_F(SyncFencingTest, a_dead_target_is_paused_and_resumed_through_any_node) {
@@ -283,6 +284,77 @@ TEST_F(SyncFencingTest, a_dead_target_is_paused_and_resumed_through_any_node) {
   ASSERT_TRUE(receipt);
   for (const TargetAck& target : receipt->targets) EXPECT_EQ(target.ack, Ack::acknowledged);
 }
+
+/// Three regions that are 100 ms from each other and from etcd.
+Cluster::Options distant_regions(Mode mode) {
+  return {.mode = mode, .round_trip = 100ms, .timeouts = Cluster::default_timeouts()};
+}
+
+class OneWayPartitionTest : public FencingTest, public testing::WithParamInterface<Mode> {
+ protected:
+  OneWayPartitionTest() : FencingTest(distant_regions(GetParam())) {
+    EXPECT_TRUE(result_of(put("b", "old")));
+    wait(3s);
+  }
+};
+
+TEST_P(OneWayPartitionTest, a_primary_that_most_nodes_cannot_call_steps_down_if_no_write_is_lost) {
+  for (const char* const from : {"b", "c"}) cluster_.network().block(from, "a", true);
+  const MonoTime blocked = world_.mono_now();
+  ASSERT_TRUE(result_of(put("a", "acknowledged")));
+  while (node("b").primary() == "a" && world_.mono_now() < blocked + 30s) {
+    ASSERT_LE(cluster_.serving(), 1U);
+    wait(10ms);
+  }
+  if (GetParam() == Mode::async) {
+    EXPECT_EQ(cluster_.primary(), "a") << "no target has the acknowledged write";
+    EXPECT_EQ(get("a"), "acknowledged");
+    return;
+  }
+  EXPECT_FALSE(node("a").receive({}).is_serving);
+  EXPECT_EQ(get("c"), "acknowledged");
+  ASSERT_TRUE(result_of(put("b", "new")));
+  EXPECT_LT(world_.mono_now() - blocked, 8s) << "simulated time";
+  wait(1min);
+  EXPECT_EQ(get("a"), "new");
+  EXPECT_TRUE(result_of(put("a", "newer")));
+  EXPECT_EQ(node("a").status().epoch, 2U);
+}
+
+TEST_P(OneWayPartitionTest, a_primary_that_one_node_cannot_call_stays) {
+  cluster_.network().block("b", "a", true);
+  wait(1min);
+  EXPECT_EQ(node("a").status().epoch, 1U);
+  EXPECT_TRUE(result_of(put("c", "1")));
+}
+
+INSTANTIATE_TEST_SUITE_P(Modes, OneWayPartitionTest,
+                         testing::Values(Mode::async, Mode::semi_sync, Mode::sync));
+
+/// The second parameter is the seed, and also shifts the crash relative to the heartbeats.
+class DistantCrashTest : public FencingTest,
+                         public testing::WithParamInterface<std::tuple<Mode, unsigned>> {
+ protected:
+  DistantCrashTest()
+      : FencingTest(distant_regions(std::get<Mode>(GetParam())), std::get<unsigned>(GetParam())) {}
+};
+
+TEST_P(DistantCrashTest, writes_resume_in_both_other_regions_within_two_and_a_half_seconds) {
+  ASSERT_TRUE(result_of(put("b", "old")));
+  wait(5s + std::get<unsigned>(GetParam()) * 65ms);
+  const MonoTime crashed = world_.mono_now();
+  run(cluster_.kill(cluster_.node_of("a"), Crash::process));
+  Result<Receipt> at_c;
+  background_.spawn(store_result(put("c", "new"), at_c));
+  EXPECT_TRUE(result_of(put("b", "new")));
+  run(background_.join());
+  EXPECT_TRUE(at_c);
+  EXPECT_LT((world_.mono_now() - crashed) / 1ms, 2500) << "simulated time";
+}
+
+INSTANTIATE_TEST_SUITE_P(ModesAndSeeds, DistantCrashTest,
+                         testing::Combine(testing::Values(Mode::async, Mode::semi_sync, Mode::sync),
+                                          testing::Range(0U, 8U)));
 
 }  // namespace
 }  // namespace godwit::sim

@@ -119,6 +119,10 @@ class Network::Way final : public http::Transport {
     const auto call = std::make_shared<Asked>();
     call->head = {.method = request.method, .target = request.target, .headers = request.headers};
     GODWIT_CO_TRY(call->body, co_await read_all(*request.body, request.body_size));
+    if (network_.blocked_[{from_, to}]) {
+      co_await network_.wait(context);
+      co_return broken();
+    }
     GODWIT_CO_CHECK(co_await network_.travel(context, from_, to));
     auto answer = co_await deliver(context, to, call);
     if (!answer) co_return fail(std::move(answer).error().with(godwit::Outcome::unknown));

@@ -3,6 +3,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "http/server.h"
 #include "world/signal.h"
@@ -21,6 +22,10 @@ class Network {
   void connect(const std::string& host, http::Handler handler);
   /// Partitions `host` from all other hosts, or heals the partition. Messages in flight are lost.
   void cut(const std::string& host, bool is_cut);
+  /// Sets whether a firewall drops the calls from `from` to `to`. Calls from `to` still work.
+  void block(const std::string& from, const std::string& to, bool is_blocked) {
+    blocked_[{from, to}] = is_blocked;
+  }
   /// Sets whether `host` refuses connections, as if no process were listening.
   void refuse(const std::string& host, bool refuses) { refusing_[host] = refuses; }
   /// Detaches `host` after its pending requests finish. The host must have no outgoing calls.
@@ -49,6 +54,7 @@ class Network {
   Duration round_trip_{};
   std::map<std::string, std::unique_ptr<Host>> hosts_;
   std::map<std::string, bool> refusing_;
+  std::map<std::pair<std::string, std::string>, bool> blocked_;
   std::map<std::string, std::unique_ptr<Way>> ways_;
 };
 
