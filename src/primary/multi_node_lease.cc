@@ -553,8 +553,8 @@ class MultiNodeLease final : public PrimaryLease {
   /// Returns true if the primary refuses connections, and has recently missed a heartbeat.
   bool expects_failover() const {
     const Neighbour* const primary = find(role_.primary());
-    return primary != nullptr && primary->refusals > 0 && silence() > 2 * kHeartbeatInterval &&
-           silence() < ttl_;
+    if (primary == nullptr || primary->refusals == 0) return false;
+    return silence() > 2 * kHeartbeatInterval && silence() < ttl_;
   }
 
   /// Returns true if the primary refuses this node's connections and is also silent. Refusals alone

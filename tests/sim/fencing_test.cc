@@ -339,7 +339,7 @@ class DistantCrashTest : public FencingTest,
       : FencingTest(distant_regions(std::get<Mode>(GetParam())), std::get<unsigned>(GetParam())) {}
 };
 
-TEST_P(DistantCrashTest, writes_resume_in_both_other_regions_within_two_and_a_half_seconds) {
+TEST_P(DistantCrashTest, writes_resume_in_both_other_regions_within_two_seconds) {
   ASSERT_TRUE(result_of(put("b", "old")));
   wait(5s + std::get<unsigned>(GetParam()) * 65ms);
   const MonoTime crashed = world_.mono_now();
@@ -349,7 +349,7 @@ TEST_P(DistantCrashTest, writes_resume_in_both_other_regions_within_two_and_a_ha
   EXPECT_TRUE(result_of(put("b", "new")));
   run(background_.join());
   EXPECT_TRUE(at_c);
-  EXPECT_LT((world_.mono_now() - crashed) / 1ms, 2500) << "simulated time";
+  EXPECT_LT((world_.mono_now() - crashed) / 1ms, 2000) << "simulated time";
 }
 
 INSTANTIATE_TEST_SUITE_P(ModesAndSeeds, DistantCrashTest,
