@@ -62,9 +62,7 @@ Error Lease::explain(std::string_view doing, const error_code& error) const {
     return Error(connection_->aborted->code(), where + connection_->aborted->message());
   }
   Error failure(Code::unavailable, where + error.message());
-  if (error == asio::error::connection_refused) {
-    return std::move(failure).with_hint(kConnectionRefused);
-  }
+  if (is_rejected_connection(error)) return std::move(failure).with_hint(kConnectionRefused);
   if (is_tls_error(error)) {
     return std::move(failure)
         .with(Retry::never)

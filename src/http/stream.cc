@@ -161,6 +161,8 @@ class ClientTlsStream final : public SecureStream {
               .with_hint(hint_for(verified)));
     }
     Error failure(Code::unavailable, who + error.message());
+    if (is_rejected_connection(error))
+      co_return fail(std::move(failure).with_hint(kConnectionRefused));
     if (!is_tls_error(error)) co_return fail(std::move(failure));
     co_return fail(std::move(failure)
                        .with(Retry::never)
@@ -296,6 +298,12 @@ void TlsSession::set(ssl_session_st* session) {
   const std::lock_guard lock(mutex_);
   SSL_SESSION_free(session_);
   session_ = session;
+}
+
+bool is_rejected_connection(const error_code& error) {
+  return error == asio::error::connection_refused || error == asio::error::connection_reset ||
+         error == asio::error::broken_pipe || error == asio::error::eof ||
+         error == asio::ssl::error::stream_truncated;
 }
 
 bool is_tls_error(const error_code& error) {

@@ -108,5 +108,7 @@ class TlsStream : public Stream {
 
 /// Returns true if `error` comes from the TLS layer, for example an alert from the peer.
 [[nodiscard]] bool is_tls_error(const boost::system::error_code& error);
+/// Returns true if the other side has refused, reset or closed the connection.
+[[nodiscard]] bool is_rejected_connection(const boost::system::error_code& error);
 
 }  // namespace godwit::http

@@ -110,7 +110,7 @@ struct Response {
   std::unique_ptr<Body> body;  ///< never null; empty for HEAD, 204, 304
 };
 
-/// The hint attached to "connection refused" errors.
+/// The hint for a connection that the server has refused, reset or closed early.
 inline constexpr const char* kConnectionRefused =
     "is the server up, and the endpoint's port right?";
 

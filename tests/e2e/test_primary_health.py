@@ -75,7 +75,9 @@ def test_a_primary_whose_writes_all_fail_is_replaced(daemon, bucket):
     daemon.put("k")
 
 
-def test_a_primary_that_reaches_only_etcd_steps_down(regions, etcd):
+@contextlib.contextmanager
+def primary_behind_relays(regions, etcd, group=""):
+    """Starts the regions, and yields the relays of all links to and from sgp1."""
     relays = {}
 
     def through_relays(region):
@@ -88,8 +90,21 @@ def test_a_primary_that_reaches_only_etcd_steps_down(regions, etcd):
         return lambda config: re.sub(r'node = "http://127.0.0.1:(\d+)"', replace, config)
 
     with contextlib.ExitStack() as stack:
-        regions.start(etcd, edit=through_relays)
+        regions.start(etcd, group=group, edit=through_relays)
         eventually(lambda: regions.put("nyc3", "k", b"old") == 200)
+        yield relays
+
+
+def test_a_crash_behind_a_proxy_is_detected_without_waiting_for_the_lease(regions, etcd):
+    with primary_behind_relays(regions, etcd, group='failover_detection_window = "1h"\n'):
+        regions.wait_healthy()
+        regions["sgp1"].kill()
+        eventually(lambda: regions.status("nyc3")["primary"] != "sgp1")
+        eventually(lambda: regions.put("nyc3", "k", b"new") == 200)
+
+
+def test_a_primary_that_reaches_only_etcd_steps_down(regions, etcd):
+    with primary_behind_relays(regions, etcd) as relays:
         for relay in relays.values():
             relay.hang()
         eventually(lambda: regions.status("nyc3")["primary"] != "sgp1")
