@@ -344,7 +344,7 @@ class MultiNodeLease final : public PrimaryLease {
             .is_serving = may_serve(),
             .finds_primary_dead = finds_primary_dead(),
             .is_stopping = is_stopping_,
-            .is_reconfiguring = role_.is_reconfiguring(),
+            .is_reconfiguring = role_.delays_large_writes(),
             .clock = {.process = process_, .time = world_.mono_now().time_since_epoch()},
             .forwards_streams = role_.forwarded_streams() > 0};
   }

@@ -26,7 +26,7 @@ struct Heartbeat {
   bool follows = false;
   bool finds_primary_dead = false;  ///< the primary refuses connections and sends no heartbeats
   bool is_stopping = false;
-  bool is_reconfiguring = false;  ///< see PrimaryRole::is_reconfiguring
+  bool is_reconfiguring = false;  ///< see PrimaryRole::delays_large_writes
   ClockReading clock = {};        ///< the sender's time
   bool forwards_streams = false;  ///< see PrimaryRole::forwarded_streams
 };

@@ -50,7 +50,7 @@ struct NodeView {
   bool knows_epoch = true;   ///< reported the current epoch in response to the last heartbeat
   bool can_use_coordinator = true;
   bool is_stopping = false;
-  bool is_reconfiguring = false;  ///< another node reports a switchover or failover in progress
+  bool is_reconfiguring = false;  ///< another node reports PrimaryRole::delays_large_writes
   bool forwards_streams = false;  ///< see PrimaryRole::forwarded_streams
   RemoteClock clock = {};
 };

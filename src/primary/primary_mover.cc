@@ -23,6 +23,8 @@ constexpr Duration kAbandonTimeout = std::chrono::milliseconds(500);
 /// Polling interval while waiting for catalog commits. Some awaited events cause no commit: a write
 /// of unknown outcome being resolved, or a target reporting its ID.
 constexpr Duration kRecheckInterval = std::chrono::milliseconds(50);
+/// How long a switchover delays new large writes before it lets them pass a slow upload.
+constexpr Duration kLargeWritePause = std::chrono::seconds(4);
 
 /// Waits for the next commit of a local `primary`, but at most for kRecheckInterval.
 Task<void> wait_for_progress(const Context& context, PrimaryLocation primary) {
@@ -56,15 +58,42 @@ Task<void> until_caught_up(const Context& context, PrimaryLocation primary,
 }
 
 /// Announces the switchover to the node of `store`, which then delays new streamed writes. Waits
-/// until the node has forwarded its current streams, or is unreachable, or `context` ends.
+/// until the node has forwarded its current streams, or is unreachable, but not beyond `latest`.
 asio::awaitable<void> await_forwarded_streams(Context context, PrimaryLease& lease,
-                                              std::string store) {
+                                              std::string store, MonoTime latest) {
   if (!lease.node_of(store).knows_epoch) co_return;
-  while (true) {
+  while (context.world().mono_now() < latest) {
     co_await lease.refresh(context, store);
     if (!lease.node_of(store).forwards_streams) co_return;
     if (!co_await context.sleep(kRecheckInterval)) co_return;
   }
+}
+
+/// Waits for a moment without large writes, and interrupts the uploads that outlast `deadline`.
+///
+/// New large writes pause meanwhile. If a pause does not suffice, they are admitted until the slow
+/// uploads have ended, and then pause again. An idle upload therefore delays no other key for long.
+Task<void> drain_uploads(const Context& context, PrimaryRole& role, PrimaryLease& lease,
+                         const ReplicaSet& replicas, MonoTime deadline) {
+  World& world = context.world();
+  const Context patient = context.with_deadline(deadline);
+  while (true) {
+    const bool is_last = world.mono_now() + 2 * kLargeWritePause >= deadline;
+    const MonoTime end = is_last ? deadline : world.mono_now() + kLargeWritePause;
+    TaskGroup nodes(world.executor());
+    for (const replica::RemoteReplica* const remote : replicas.options().remote) {
+      nodes.spawn(await_forwarded_streams(patient, lease, remote->name(), end));
+    }
+    if (nodes.running() > 0) co_await nodes.join();
+    if (is_last) break;
+    const Context pause = context.with_deadline(end);
+    Result<void> drained = pause.check();
+    if (drained) drained = co_await role.until_no_large_writes(pause);
+    if (drained) break;
+    GODWIT_CO_CHECK(co_await role.admit_large_writes(context, deadline - kLargeWritePause));
+  }
+  const Duration left = std::max(deadline - world.mono_now(), Duration());
+  co_return co_await role.drain_large_writes(context, left);
 }
 
 /// Returns the keys that `target` has not yet read from the primary's change feed, and the keys
@@ -255,13 +284,7 @@ Task<void> PrimaryMover::drain_to(const Context& context, const MoveOptions& opt
   // Large uploads and the backlog can take a long time, so do not block other calls yet.
   World& world = context.world();
   const MonoTime deadline = world.mono_now() + options.patience;
-  TaskGroup nodes(world.executor());
-  for (const replica::RemoteReplica* const remote : replicas_.options().remote) {
-    nodes.spawn(await_forwarded_streams(context.with_deadline(deadline), lease_, remote->name()));
-  }
-  if (nodes.running() > 0) co_await nodes.join();
-  const Duration left = std::max(deadline - world.mono_now(), Duration());
-  Result<void> drained = co_await role_.drain_large_writes(context, left);
+  Result<void> drained = co_await drain_uploads(context, role_, lease_, replicas_, deadline);
   if (!drained) co_return still_in_flight(drained.error());
   // The uploads may have used up the patience, so allow a little time to copy the last of them.
   const Duration extra = std::min<Duration>(options.patience, std::chrono::seconds(5));

@@ -117,34 +117,51 @@ void PrimaryRole::end_reconfiguration() {
 }
 
 PrimaryRole::WriteInFlight::WriteInFlight(PrimaryRole& role, const group::ClientWrite& write)
-    : role_(role), streamed_(write.is_large() ? &write.body()->rest : nullptr) {
+    : role_(role), number_(role.next_write_++) {
   ++role_.writes_;
-  if (streamed_ != nullptr) role_.streamed_.push_back(streamed_);
+  if (write.is_large()) role_.streamed_.emplace(number_, &write.body()->rest);
 }
 
 PrimaryRole::WriteInFlight::~WriteInFlight() {
   --role_.writes_;
-  std::erase(role_.streamed_, streamed_);
+  role_.streamed_.erase(number_);
   if (role_.blocks_writes_ && role_.writes_ == 0) role_.changed_.notify_all();
   if (role_.is_reconfiguring_) role_.availability_.notify_all();
+}
+
+Task<void> PrimaryRole::until_no_large_writes(const Context& context) {
+  return availability_.wait_until(context, [this] { return streamed_.empty(); });
+}
+
+Task<void> PrimaryRole::admit_large_writes(const Context& context, MonoTime latest) {
+  constexpr Duration kMinDuration = std::chrono::seconds(1);  // other nodes need a heartbeat
+  const auto have_ended = [this, first_new = next_write_] {
+    return streamed_.empty() || streamed_.begin()->first >= first_new;
+  };
+  admits_large_ = true;
+  availability_.notify_all();
+  const Context limited = context.with_deadline(latest);
+  Result<void> waited = co_await context.sleep(kMinDuration);
+  if (waited) waited = co_await availability_.wait_until(limited, have_ended);
+  admits_large_ = false;
+  co_return waited ? waited : context.check();  // reaching `latest` is no error
 }
 
 Task<void> PrimaryRole::drain_large_writes(const Context& context, Duration patience) {
   constexpr Duration kInterruptTimeout = std::chrono::seconds(5);
   is_draining_ = true;
-  const auto is_drained = [this] { return streamed_.empty(); };
   const Context patient = context.with_timeout(patience);
-  const Result<void> drained = co_await availability_.wait_until(patient, is_drained);
+  const Result<void> drained = co_await until_no_large_writes(patient);
   if (drained || !context.check()) co_return drained;
   bool has_interrupted = false;
-  for (const transfer::Incoming* const body : streamed_) {
+  for (const auto& [number, body] : streamed_) {
     if (!body->interrupt) continue;
     body->interrupt();
     has_interrupted = true;
   }
   if (!has_interrupted) co_return drained;
   const Context brief = context.with_timeout(kInterruptTimeout);
-  co_return co_await availability_.wait_until(brief, is_drained);
+  co_return co_await until_no_large_writes(brief);
 }
 
 Task<void> PrimaryRole::block_writes(const Context& context) {

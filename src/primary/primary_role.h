@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -68,6 +69,7 @@ class PrimaryRole {
   /// Ends the reconfiguration, and unblocks writes.
   void end_reconfiguration();
   [[nodiscard]] bool is_reconfiguring() const { return is_reconfiguring_; }
+  [[nodiscard]] bool delays_large_writes() const { return is_reconfiguring_ && !admits_large_; }
 
   /// Counts a local write as in flight during its lifetime. REQUIRES: writes are not blocked.
   class WriteInFlight {
@@ -78,7 +80,7 @@ class PrimaryRole {
 
    private:
     PrimaryRole& role_;
-    const transfer::Incoming* const streamed_;  ///< null unless the write is large
+    const std::uint64_t number_;
   };
   [[nodiscard]] bool has_writes() const { return writes_ > 0; }
   /// Counts the streamed writes that this node is forwarding. A stream cannot be sent again to the
@@ -86,7 +88,12 @@ class PrimaryRole {
   [[nodiscard]] std::size_t& forwarded_streams() { return forwarded_streams_; }
   /// Returns true from `drain_large_writes` until `end_reconfiguration`.
   [[nodiscard]] bool is_draining() const { return is_draining_; }
-  // The next two calls require a reconfiguration. Errors: cancelled, timed_out.
+  // The next four calls require a reconfiguration. Errors: cancelled, timed_out.
+  /// Waits until no large write is in flight.
+  [[nodiscard]] Task<void> until_no_large_writes(const Context& context);
+  /// Admits new large writes for a second, and then until those that were in flight at the call
+  /// have ended or `latest` has come.
+  [[nodiscard]] Task<void> admit_large_writes(const Context& context, MonoTime latest);
   /// Waits until no write with a streamed body is in flight. After `patience`, interrupts the
   /// bodies that clients are still sending, and waits a little longer.
   [[nodiscard]] Task<void> drain_large_writes(const Context& context, Duration patience);
@@ -104,10 +111,12 @@ class PrimaryRole {
   Options options_;
   GroupState state_;
   MonoTime since_;
-  std::size_t writes_ = 0;                           ///< local writes in flight
-  std::vector<const transfer::Incoming*> streamed_;  ///< the bodies of the large `writes_`
+  std::size_t writes_ = 0;        ///< local writes in flight
+  std::uint64_t next_write_ = 0;  ///< numbers the writes in the order of their start
+  std::map<std::uint64_t, const transfer::Incoming*> streamed_;  ///< the large `writes_`
   std::size_t forwarded_streams_ = 0;
   bool is_reconfiguring_ = false;
+  bool admits_large_ = false;
   bool is_draining_ = false;
   bool blocks_writes_ = false;
   CancelSource abandoned_;

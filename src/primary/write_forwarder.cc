@@ -31,8 +31,6 @@ asio::awaitable<WriteAttempt> WriteForwarder::forward(const Context& context, Ot
   Result<WriteAttempt> response = co_await send(context, primary, write, until_expiry.deadline());
   if (write.is_streamed()) --role_.forwarded_streams();
   if (response) {
-    // A streamed body has been consumed, whatever the primary's node did with the bytes.
-    response->should_retry = response->should_retry && !write.is_streamed();
     // Learn the new primary, or the clock of a restarted primary, before the next attempt.
     if (response->should_retry) co_await lease_.refresh(context, role_.primary());
     co_return *std::move(response);
@@ -43,7 +41,7 @@ asio::awaitable<WriteAttempt> WriteForwarder::forward(const Context& context, Ot
     // The wait fails at the expiry, which is one of its two intended ends.
     const auto has_epoch_ended = [&] { return role_.epoch() != epoch; };
     std::ignore = co_await role_.availability().wait_until(until_expiry, has_epoch_ended);
-  } else if (!write.is_streamed()) {
+  } else {
     attempt.should_retry = co_await locator_.should_retry(context, error, epoch);
   }
   co_return attempt;

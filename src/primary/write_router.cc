@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "primary/stream_watch.h"
 #include "primary/write_fence.h"
 
 namespace godwit::primary {
@@ -30,6 +31,9 @@ Task<Receipt> WriteRouter::write(const Context& context, group::ClientWrite& wri
   constexpr int kMaxRetries = 16;
   GODWIT_CO_CHECK(check_options(write.options));
   Outcome outcome = Outcome::not_applied;  // of all attempts so far
+  // A failed attempt waits for the failover even if it has consumed the stream, so that the
+  // client's own retry finds the next primary.
+  const StreamWatch stream(write);
   for (int retries = 0;; ++retries) {
     auto primary = co_await until_writable(context, write);
     if (!primary) co_return fail(std::move(primary).error().with(outcome));
@@ -42,7 +46,7 @@ Task<Receipt> WriteRouter::write(const Context& context, group::ClientWrite& wri
     }
     Error error = std::move(last.result).error();
     if (error.outcome() == Outcome::unknown) outcome = Outcome::unknown;
-    if (!last.should_retry || retries == kMaxRetries || !context.check()) {
+    if (!last.should_retry || stream.is_consumed() || retries == kMaxRetries || !context.check()) {
       const bool is_abandoned = error.code() == Code::cancelled && context.check();
       if (is_abandoned) error = Error(Code::unavailable, "the primary was lost during the write");
       co_return fail(std::move(error).with(outcome));
@@ -69,12 +73,12 @@ asio::awaitable<WriteAttempt> WriteRouter::write_forwarded(const Context& contex
   co_return co_await attempt(context, *primary->local, write, MonoTime(deadline.time));
 }
 
-/// Waits for a serving primary. A large write also waits for the end of a switchover, which would
-/// otherwise have to wait for the write.
+/// Waits for a serving primary. A large write also waits while a switchover delays such writes,
+/// because the switchover would otherwise have to wait for the write.
 Task<PrimaryLocation> WriteRouter::until_writable(const Context& context,
                                                   const group::ClientWrite& write) {
   while (write.is_large() &&
-         (role_.is_reconfiguring() || lease_.node_of(role_.primary()).is_reconfiguring)) {
+         (role_.delays_large_writes() || lease_.node_of(role_.primary()).is_reconfiguring)) {
     GODWIT_CO_CHECK(co_await role_.availability().wait(context));
   }
   co_return co_await locator_.until_serving(context);
@@ -96,9 +100,8 @@ asio::awaitable<WriteAttempt> WriteRouter::attempt(const Context& context, Membe
   // A retry supersedes a write of unknown outcome, but would evaluate a condition a second time.
   const bool is_harmless = error.outcome() == Outcome::not_applied ||
                            (error.outcome() == Outcome::unknown && !write.options.expected);
-  const bool has_body = !write.is_streamed() || !fence.has_started();
   attempt.should_retry = fence.has_rejected();
-  if (!attempt.should_retry && is_harmless && has_body) {
+  if (!attempt.should_retry && is_harmless) {
     attempt.should_retry = co_await locator_.should_retry(context, error, epoch);
   }
   co_return attempt;

@@ -128,6 +128,7 @@ def test_a_switchover_waits_for_a_large_upload_but_a_failover_does_not(regions):
                 eventually(lambda: f"large-{command}" in regions.cli(old, "failover", "--json"))
                 move = (start_switchover if command == "switchover" else run_failover)(pool, new)
                 assert regions.put("nyc3", "small") == 200
+                assert regions.put("nyc3", "another-large", bytes(9 * MIB)) == 200
                 assert move.done() == (command == "failover")
             finally:
                 finish_upload.set()
