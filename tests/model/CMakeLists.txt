@@ -10,3 +10,5 @@ set(write_path python3 ${CMAKE_CURRENT_SOURCE_DIR}/write_path)
 add_test(NAME write_path_model COMMAND ${write_path})
 add_test(NAME write_path_model_long COMMAND ${write_path} 300)
 set_tests_properties(write_path_model_long PROPERTIES LABELS long)
+
+add_test(NAME epochs_model COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/epochs)
