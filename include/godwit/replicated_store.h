@@ -54,6 +54,10 @@ struct WriteOptions {
   ObjectLock lock = {};
   /// Becomes ObjectInfo::attributes. Leave empty, or copy from an object with the same data.
   std::string attributes = {};
+  /// Set by the S3 layer: the bucket that the client addresses, and the bucket's incarnation. The
+  /// primary rejects the write if that bucket has been deleted.
+  std::string bucket = {};
+  std::string incarnation = {};
 };
 
 struct ReadOptions {

@@ -111,12 +111,23 @@ Task<FeedPage> Catalog::read_feed(FeedPosition after, std::size_t limit) {
   co_return page;
 }
 
+Task<FeedPage> Catalog::read_history(const Context& context, const std::string& key,
+                                     FeedPosition after, std::size_t limit) {
+  const auto page = std::make_shared<FeedPage>();
+  Read read = [page, key, after, limit](const CatalogTables& tables) -> Result<void> {
+    GODWIT_TRY(*page, tables.history_page(key, after, limit));
+    return {};
+  };
+  GODWIT_CO_CHECK(co_await commit(context, std::move(read)));
+  co_return std::move(*page);
+}
+
 Task<FeedEntry> Catalog::read_key(const Context& context, const std::string& key) {
   const auto offer = std::make_shared<FeedEntry>();
   Read read = [this, offer, key](const CatalogTables& tables) -> Result<void> {
     GODWIT_TRY(Entry entry, CatalogTables::find(RowBatch(*database_), key));
     entry.record.context.join(tables.self().clock);
-    *offer = {key, std::move(entry.record), entry.position, std::move(entry.stored)};
+    *offer = {key, std::move(entry.record), entry.position, std::move(entry.stored), entry.own};
     return {};
   };
   GODWIT_CO_CHECK(co_await commit(context, std::move(read)));

@@ -84,6 +84,10 @@ class Catalog {
   void write_behind(Step step, OnCommit on_commit);
   /// Returns up to `limit` changes after position `after`. Fsyncs first: peers see durable state.
   [[nodiscard]] Task<FeedPage> read_feed(FeedPosition after, std::size_t limit);
+  /// Like `read_feed`, for the older versions of `key`. See CatalogTables::history_page.
+  [[nodiscard]] Task<FeedPage> read_history(const Context& context, const std::string& key,
+                                            FeedPosition after, std::size_t limit);
+
   /// Returns the current versions of one key, for a peer. Fsyncs first, so the result is durable.
   /// With a `context`, stops waiting for a hung disk as `write` does.
   [[nodiscard]] Task<FeedEntry> read_key(const Context& context, const std::string& key);

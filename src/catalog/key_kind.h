@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <string_view>
@@ -64,6 +65,25 @@ inline constexpr std::array<KeyKind, 5> kKeyKinds{{
   const KeyKind* kind = kKeyKinds.data();
   while (!key.starts_with(kind->prefix)) ++kind;
   return *kind;
+}
+
+/// Returns the key of the object that `key` is an older version of, or else `key` itself.
+[[nodiscard]] constexpr std::string_view client_key_of(std::string_view key) {
+  if (!kind_of(key).is_in_history) return key;
+  key.remove_prefix(kVersionKeys.size());
+  return key.substr(0, key.rfind(kBeforeVersionId));
+}
+
+/// The folders of the records that protect data: access keys, buckets, their versioning, and locks.
+inline constexpr std::array<std::string_view, 4> kProtectionFolders{"keys/", "buckets/",
+                                                                    "versioning/", "locks/"};
+
+/// Returns true if a change of `key` must reach a second store in every mode.
+[[nodiscard]] constexpr bool is_protection(std::string_view key) {
+  if (!kind_of(key).has_value_in_catalog) return false;
+  key.remove_prefix(kSystemKeys.size());
+  return std::ranges::any_of(kProtectionFolders,
+                             [key](auto folder) { return key.starts_with(folder); });
 }
 
 /// Returns true if a listing of `prefix` includes `key`. REQUIRES: `key` starts with `prefix`.

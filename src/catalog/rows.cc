@@ -13,6 +13,7 @@ BOOST_DESCRIBE_STRUCT(LastComparison, (), (when, by, compared, differ, extra, pr
 namespace godwit::catalog {
 
 BOOST_DESCRIBE_STRUCT(Usage, (), (objects, bytes))
+BOOST_DESCRIBE_STRUCT(OwnWrite, (), (id, base))
 
 namespace {
 
@@ -112,6 +113,7 @@ std::string encode(const Entry& entry) {
   std::ranges::copy_if(record.context.dots(), std::back_inserter(beyond),
                        [&](const Dot& dot) { return !holds(record.versions, dot); });
   Packer packer;
+  pack_into(packer, entry.own);
   add_versions(packer, record.versions);
   pack_into(packer, beyond, entry.position, entry.stored.size, entry.stored.etag);
   const bool is_detailed = has_details(entry);
@@ -132,7 +134,8 @@ std::string encode(const Entry& entry) {
 
 std::string encode(const Intent& intent) {
   Packer packer;
-  pack_into(packer, intent.key, intent.number, intent.own.value_or(Dot{}));
+  pack_into(packer, intent.key, intent.number, intent.own.value_or(Dot{}),
+            static_cast<std::uint64_t>(intent.firmness));
   add_versions(packer, intent.change.versions);
   pack_into(packer, intent.change.context, intent.stored_dot);
   const StoredObject& expected_object = intent.expected_object;
@@ -168,7 +171,7 @@ Result<Entry> decode_entry(std::string_view text) {
   Entry entry;
   Record& record = entry.record;
   const bool is_read =
-      read_versions(row, record.versions) &&
+      unpack_from(row, entry.own) && read_versions(row, record.versions) &&
       unpack_from(row, record.context, entry.position, entry.stored.size, entry.stored.etag);
   for (const Version& version : record.versions) record.context.raise(version.dot);
   if (has_more(row)) entry.stored.gap = static_cast<Gap>(row.number());
@@ -189,10 +192,12 @@ Result<Intent> decode_intent(std::string_view text) {
   Unpacker row(text);
   Intent intent;
   Dot own;
-  const bool is_read = unpack_from(row, intent.key, intent.number, own) &&
+  std::uint64_t firmness = 0;
+  const bool is_read = unpack_from(row, intent.key, intent.number, own, firmness) &&
                        read_versions(row, intent.change.versions) &&
                        unpack_from(row, intent.change.context, intent.stored_dot);
   if (own.counter > 0) intent.own = own;
+  intent.firmness = static_cast<Firmness>(firmness);
   read_epochs(row, intent.change.versions);
   const bool has_rest = !has_more(row) || unpack_from(row, intent.expected_object.etag,
                                                       intent.expected_object.part_sizes);
@@ -246,6 +251,10 @@ std::string history_key(std::string_view version_key) {
   const std::string_view key = version_key.substr(0, version_key.rfind(kBeforeVersionId));
   version_key.remove_prefix(std::min(key.size() + kBeforeVersionId.size(), version_key.size()));
   return std::string("v").append(history_name(key, version_key));
+}
+
+std::string history_feed_key(std::string_view key, FeedPosition position) {
+  return std::string("w").append(key) + numbered('\0', position);
 }
 
 kv::Range rows_below(const std::string& prefix, const std::string& after) {

@@ -25,11 +25,12 @@
 ///   p              the progress and the result of the scrub: replica/scrubber.h
 ///   e KEY          abandoned writes that can still change the key: replica/exposed_keys.h
 ///   v NAME         a copy of the Entry of an older version that has a label: `history_name`
+///   w KEY POSITION the change feed of the older versions of one key: `history_feed_key`
 namespace godwit::catalog {
 
 /// The schema version. If this release and the previous one would misread each other's rows,
 /// increment the version and add a step to migrations.cc.
-inline constexpr std::uint32_t kFormat = 5;
+inline constexpr std::uint32_t kFormat = 6;
 
 /// The number and total size of user objects.
 struct Usage {
@@ -104,12 +105,31 @@ struct StoredObject {
   bool operator==(const StoredObject&) const = default;
 };
 
+/// How a local write counts if its store is replaced as the primary. See primary/rollback.h.
+enum class Firmness : std::uint8_t {
+  internal,  ///< not a client's write at a primary, and merged like any concurrent write
+  firm,      ///< may be acknowledged while no other store holds it
+  tentative  ///< is acknowledged only once another store holds it
+};
+
+/// Marks a row whose latest change is a client's write that this replica executed as the primary.
+struct OwnWrite {
+  Dot id;
+  /// The row can be rolled back without loss to any state that includes this write: the write that
+  /// a tentative write replaced, and otherwise `id` itself.
+  Dot base;
+
+  [[nodiscard]] bool is_tentative() const { return id != base; }
+  bool operator==(const OwnWrite&) const = default;
+};
+
 struct Entry {
   Record record;
   FeedPosition position = 0;
   StoredObject stored;  ///< size and ETag of the object in the store
   /// When the key was last created (not overwritten), as a timestamp-based change feed position.
   FeedPosition exists_since = 0;
+  std::optional<OwnWrite> own = {};
 };
 
 /// Returns the contribution of a key to the usage counts. Older S3 versions add only their size.
@@ -132,6 +152,7 @@ struct Intent {
   StoredObject expected_object = {};
   /// A cache of the key's catalog row, which cannot change until this write ends. Not persisted.
   std::optional<Entry> entry = {};
+  Firmness firmness = Firmness::internal;
 };
 
 [[nodiscard]] std::string encode(const ReplicaState& self, std::uint32_t format = kFormat);
@@ -157,6 +178,8 @@ inline const std::string kScrubKey = "p";
 [[nodiscard]] std::string history_name(std::string_view key, std::string_view id);
 /// Returns the key of the index row for the older version at `version_key`.
 [[nodiscard]] std::string history_key(std::string_view version_key);
+/// Returns the key of the row that lists a change of an older version of `key` at `position`.
+[[nodiscard]] std::string history_feed_key(std::string_view key, FeedPosition position);
 [[nodiscard]] std::string usage_key(std::string_view segment);
 [[nodiscard]] std::string intent_key(std::uint64_t number);
 [[nodiscard]] std::string feed_key(FeedPosition position);

@@ -30,11 +30,28 @@ void subtract_from_totals(ReplicaState& self, const Entry& entry) {
   self.bytes -= entry.stored.size;
 }
 
-/// Returns the key of the object that `key` is an older version of, or else `key` itself.
-std::string_view client_key_of(std::string_view key) {
-  if (!kind_of(key).is_in_history) return key;
-  key.remove_prefix(kVersionKeys.size());
-  return key.substr(0, key.rfind(kBeforeVersionId));
+/// Returns the mark of a row after the local write `intent` has replaced `old`.
+std::optional<OwnWrite> own_after_write(const Entry& old, const Intent& intent) {
+  if (intent.firmness == Firmness::internal) return std::nullopt;
+  if (intent.firmness == Firmness::firm) return OwnWrite{*intent.own, *intent.own};
+  if (old.own) return OwnWrite{*intent.own, old.own->id};
+  return OwnWrite{*intent.own,
+                  old.record.versions.empty() ? Dot() : old.record.versions.back().dot};
+}
+
+/// Returns the mark of the row `old` if its write is still in effect in the merged state `next`.
+std::optional<OwnWrite> own_after_merge(const Entry& old, const Record& next) {
+  if (!old.own) return std::nullopt;
+  const bool is_delete = !holds(old.record.versions, old.own->id);
+  const bool remains = is_delete ? next.versions.empty() : holds(next.versions, old.own->id);
+  return remains ? old.own : std::nullopt;
+}
+
+/// Deletes the change feed rows that list `key` at `position`.
+void unlist(RowBatch& changes, const std::string& key, FeedPosition position) {
+  changes.single_delete(feed_key(position));
+  if (kind_of(key).is_in_history)
+    changes.single_delete(history_feed_key(client_key_of(key), position));
 }
 
 PendingWrite pending_of(const Intent& intent) {
@@ -79,7 +96,8 @@ Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fres
 Result<Intent> CatalogTables::begin(RowBatch& changes, const std::string& key,
                                     std::optional<HybridTime> time,
                                     std::optional<VersionVector> context, std::uint32_t epoch,
-                                    StoredObject expected_object, const SharedContent& content) {
+                                    StoredObject expected_object, const SharedContent& content,
+                                    Firmness firmness) {
   GODWIT_TRY(Entry old, find(changes, key));
   epoch = std::max(epoch, epoch_of(old.record));
   if (!context) context = seen(old.record, self_.clock);
@@ -91,7 +109,8 @@ Result<Intent> CatalogTables::begin(RowBatch& changes, const std::string& key,
                 .change = std::move(change),
                 .stored_dot = time ? dot : Dot(),
                 .expected_object = std::move(expected_object),
-                .entry = std::move(old)};
+                .entry = std::move(old),
+                .firmness = firmness};
   in_flight_.insert(dot.counter);
   return open(changes, key, std::move(intent));
 }
@@ -159,7 +178,7 @@ Result<void> CatalogTables::finish_applied(RowBatch& changes, const Intent& inte
     if (kind_of(intent.key).has_value_in_catalog) content.replaced = intent.change.context;
     written->content = std::make_shared<const Content>(std::move(content));
   }
-  return replace(changes, intent.key, old, std::move(next), stored);
+  return replace(changes, intent.key, old, std::move(next), stored, own_after_write(old, intent));
 }
 
 Result<void> CatalogTables::set_stored(RowBatch& changes, const std::string& key,
@@ -188,7 +207,8 @@ Result<void> CatalogTables::take(RowBatch& changes, const std::string& key, cons
   if (!is_news) return {};
   Record next{std::move(merged.versions), old.record.context, std::move(merged.hidden)};
   next.context.join(offer.context);
-  return replace(changes, key, old, std::move(next), old.stored);
+  const std::optional<OwnWrite> own = own_after_merge(old, next);
+  return replace(changes, key, old, std::move(next), old.stored, own);
 }
 
 void CatalogTables::advance(ReplicaId peer, FeedPosition position, const VersionVector* clock) {
@@ -245,7 +265,7 @@ Result<FeedPosition> CatalogTables::collect(RowBatch& changes, const std::vector
     }
     update_gap(changes, key, entry.stored, {});
     changes.erase(record_key(key));
-    changes.single_delete(feed_key(entry.position));
+    unlist(changes, key, entry.position);
     changes.single_delete(row.key);
     return {};
   };
@@ -270,10 +290,30 @@ Result<FeedPage> CatalogTables::page(FeedPosition after, std::size_t limit) cons
       values += version.content->value.size() + version.content->attributes.size();
     }
     page.end = number_of(row.key);
-    page.offers.push_back({row.value, std::move(entry.record), page.end, std::move(entry.stored)});
+    page.offers.push_back(
+        {row.value, std::move(entry.record), page.end, std::move(entry.stored), entry.own});
   }
   page.is_last = rows.size() < limit;
   if (page.is_last) page.end = self_.last;
+  return page;
+}
+
+Result<FeedPage> CatalogTables::history_page(const std::string& key, FeedPosition after,
+                                             std::size_t limit) const {
+  const kv::Range range{.first = history_feed_key(key, after + 1),
+                        .end = history_feed_key(key, kEndOfFeed),
+                        .max_rows = limit,
+                        .max_bytes = 2 * limit * kMaxRowSize};
+  GODWIT_TRY(const auto rows, database_->scan(range));
+  FeedPage page{.end = after, .is_last = rows.size() < limit};
+  const RowBatch none(*database_);
+  for (const kv::Row& row : rows) {
+    GODWIT_TRY(Entry entry, find(none, row.value));
+    entry.record.context.join(self_.clock);
+    page.end = entry.position;
+    page.offers.push_back(
+        {row.value, std::move(entry.record), page.end, std::move(entry.stored), entry.own});
+  }
   return page;
 }
 
@@ -295,7 +335,8 @@ void CatalogTables::cover(const Dot& dot) {
 
 Result<void> CatalogTables::keep(RowBatch& changes, const std::string& key, Record record) {
   GODWIT_TRY(const Entry old, find(changes, key));
-  return replace(changes, key, old, std::move(record), old.stored);
+  const std::optional<OwnWrite> own = own_after_merge(old, record);
+  return replace(changes, key, old, std::move(record), old.stored, own);
 }
 
 /// Updates the rows and the count of the external deletes that await review.
@@ -312,9 +353,10 @@ void CatalogTables::update_gap(RowBatch& changes, const std::string& key,
 }
 
 Result<void> CatalogTables::replace(RowBatch& changes, const std::string& key, const Entry& old,
-                                    Record record, const StoredObject& stored) {
+                                    Record record, const StoredObject& stored,
+                                    std::optional<OwnWrite> own) {
   if (old.position != 0) {
-    changes.single_delete(feed_key(old.position));
+    unlist(changes, key, old.position);
     if (old.record.versions.empty()) changes.single_delete(removed_key(old.position));
   }
   update_gap(changes, key, old.stored, stored);
@@ -328,12 +370,15 @@ Result<void> CatalogTables::replace(RowBatch& changes, const std::string& key, c
   for (const auto& [peer, read_by] : self_.read_by) self_.missing.try_emplace(peer, self_.last);
   if (record.versions.empty()) changes.put(removed_key(self_.last), key);
   changes.put(feed_key(self_.last), key);
+  if (kind_of(key).is_in_history)
+    changes.put(history_feed_key(client_key_of(key), self_.last), key);
   const bool still_exists = !old.record.versions.empty() && !record.versions.empty();
   record.context = std::move(beyond);
   const Entry entry{.record = std::move(record),
                     .position = self_.last,
                     .stored = stored,
-                    .exists_since = still_exists ? old.exists_since : self_.last};
+                    .exists_since = still_exists ? old.exists_since : self_.last,
+                    .own = own};
   return put_entry(changes, key, old, entry);
 }
 

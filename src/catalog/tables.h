@@ -17,6 +17,7 @@ struct FeedEntry {
   Record record;  ///< the key's versions; in a FeedPage, `context` omits IDs in the page's `clock`
   FeedPosition position = 0;
   StoredObject stored;
+  std::optional<OwnWrite> own = {};
 };
 
 /// A page of a change feed, with the replica's version vector (`clock`) at the time of the read.
@@ -55,7 +56,8 @@ class CatalogTables {
                                      std::optional<VersionVector> context,
                                      std::uint32_t epoch = kFirstEpoch,
                                      StoredObject expected_object = {},
-                                     const SharedContent& content = {});
+                                     const SharedContent& content = {},
+                                     Firmness firmness = Firmness::internal);
   /// Logs the intent to copy version `stored_dot` of a peer's change `offer` to the store.
   void begin_copy(RowBatch& changes, const std::string& key, Record offer, const Dot& stored_dot);
   /// Sets the checksums in the Content of the key's pending local put. Only `finish` stores them.
@@ -92,6 +94,10 @@ class CatalogTables {
   /// Returns up to `limit` change feed rows after position `after`. Sees only committed rows.
   [[nodiscard]] Result<FeedPage> page(FeedPosition after, std::size_t limit) const;
 
+  /// Like `page`, for the older versions of `key` alone. Each `context` includes the clock.
+  [[nodiscard]] Result<FeedPage> history_page(const std::string& key, FeedPosition after,
+                                              std::size_t limit) const;
+
   [[nodiscard]] const ReplicaState& self() const { return self_; }
   [[nodiscard]] const std::map<std::string, Intent>& intents() const { return intents_; }
   /// Returns, in order, the store writes that began or ended since the last call or since `load`.
@@ -119,7 +125,8 @@ class CatalogTables {
   [[nodiscard]] Result<void> put_entry(RowBatch& changes, const std::string& key, const Entry& old,
                                        const Entry& entry);
   [[nodiscard]] Result<void> replace(RowBatch& changes, const std::string& key, const Entry& old,
-                                     Record record, const StoredObject& stored);
+                                     Record record, const StoredObject& stored,
+                                     std::optional<OwnWrite> own);
   const Intent& open(RowBatch& changes, const std::string& key, Intent intent);
   [[nodiscard]] Result<void> find_first_unread(ReplicaId peer);
   void update_gap(RowBatch& changes, const std::string& key, const StoredObject& before,

@@ -23,13 +23,14 @@ Result<void> check_succession(const GroupState& before, const GroupState& after)
         Code::invalid_argument,
         fmt::format("{}: a new primary ('{}') requires a higher epoch", step, after.primary));
   }
-  if (after.fenced.size() > kMaxTargets || after.paused.size() > kMaxTargets) {
-    return fail(Code::invalid_argument,
-                fmt::format("a group cannot have more than {} targets", kMaxTargets));
-  }
   if (!after.primary.empty()) GODWIT_CHECK(check_name("a target", after.primary));
-  for (const std::string& target : after.fenced) GODWIT_CHECK(check_name("a target", target));
-  for (const std::string& target : after.paused) GODWIT_CHECK(check_name("a target", target));
+  for (const auto* const targets : {&after.fenced, &after.paused, &after.behind}) {
+    if (targets->size() > kMaxTargets) {
+      return fail(Code::invalid_argument,
+                  fmt::format("a group cannot have more than {} targets", kMaxTargets));
+    }
+    for (const std::string& target : *targets) GODWIT_CHECK(check_name("a target", target));
+  }
   return {};
 }
 

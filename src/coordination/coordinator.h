@@ -35,6 +35,11 @@ struct GroupState {
   std::set<std::string> paused = {};
   /// A target that offers to replace the primary, because the primary's node has become silent.
   std::string successor = {};
+  /// Stores that may lack an acknowledged protection, and so are not promoted automatically.
+  std::set<std::string> behind = {};
+  /// Only a former primary may hold some committed writes, because an operator has promoted a store
+  /// that was behind, or a target was lost too. Reset once the primary has merged all stores.
+  bool is_forced = false;
   bool operator==(const GroupState&) const = default;
 };
 
@@ -44,7 +49,7 @@ struct GroupSnapshot {
   bool operator==(const GroupSnapshot&) const = default;
 };
 
-inline constexpr std::size_t kMaxTargets = 64;  ///< maximum size of `fenced` and of `paused`
+inline constexpr std::size_t kMaxTargets = 64;  ///< maximum size of each set in GroupState
 
 /// The service through which the nodes of a group agree on the primary, the epoch and the fenced
 /// stores. Which node may write is decided by a lease (primary/primary_lease.h), or, if one node
@@ -91,7 +96,7 @@ class Coordinator {
 // Helpers for implementations.
 
 /// Validates a state transition: the epoch never decreases, a new primary needs a higher epoch, all
-/// names are valid, and at most kMaxTargets stores are fenced or paused.
+/// names are valid, and at most kMaxTargets stores are fenced, paused or behind.
 /// Errors: invalid_argument.
 [[nodiscard]] Result<void> check_succession(const GroupState& before, const GroupState& after);
 /// Validates a name. `what`, such as "a group", is used in the message. Errors: invalid_argument.

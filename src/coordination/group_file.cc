@@ -9,7 +9,7 @@ namespace {
 
 using Json = nlohmann::json;
 
-constexpr TextKind kKind{.name = "godwit-group", .format = 3};
+constexpr TextKind kKind{.name = "godwit-group", .format = 4};
 
 Json to_json(WallTime time) { return time.time_since_epoch().count(); }
 WallTime to_time(const Json& json) { return WallTime(Duration(json.get<Duration::rep>())); }
@@ -26,7 +26,9 @@ Json to_json(const GroupState& state) {
           {"lease", state.lease},
           {"changes", state.changes},
           {"paused", state.paused},
-          {"successor", state.successor}};
+          {"successor", state.successor},
+          {"behind", state.behind},
+          {"is_forced", state.is_forced}};
 }
 
 GroupState to_state(const Json& json) {
@@ -43,6 +45,8 @@ GroupState to_state(const Json& json) {
   json.at("changes").get_to(state.changes);
   json.at("paused").get_to(state.paused);
   json.at("successor").get_to(state.successor);
+  json.at("behind").get_to(state.behind);
+  json.at("is_forced").get_to(state.is_forced);
   return state;
 }
 

@@ -45,10 +45,10 @@ TEST(GroupFile, is_rejected_when_truncated_or_corrupted) {
 }
 
 TEST(GroupFile, another_format_is_reported_before_the_checksum_is_checked) {
-  const auto newer = decode_group("godwit-group 4 whatever comes here\n");
+  const auto newer = decode_group("godwit-group 5 whatever comes here\n");
   ASSERT_FALSE(newer);
   EXPECT_EQ(newer.error().code(), Code::unsupported);
-  EXPECT_NE(newer.error().message().find("format 4"), std::string::npos);
+  EXPECT_NE(newer.error().message().find("format 5"), std::string::npos);
   EXPECT_EQ(decode_group("godwit-group 2 00000000\n").error().code(), Code::unsupported);
 }
 

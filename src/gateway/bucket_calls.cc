@@ -136,7 +136,6 @@ Reply create_bucket(const Call& call) {
   if (wants_lock) {
     const Action action = iam("PutBucketObjectLockConfiguration");
     GODWIT_CO_CHECK(co_await call.authorize(action, call.request.bucket, ""));
-    GODWIT_CO_CHECK(call.buckets.check_lock_support(call.request.bucket));
   }
   // Discard the body, which names a region: a bucket exists in every region that has a replica.
   GODWIT_CO_CHECK(co_await read_document(call));
@@ -144,17 +143,12 @@ Reply create_bucket(const Call& call) {
   // even with a key that may write only below a prefix.
   S3Result<void> created = co_await call.authorize(iam("CreateBucket"), call.request.bucket, "");
   if (created) {
-    created = co_await call.buckets.create(call.request.bucket, call.id);
+    created = co_await call.buckets.create(call.request.bucket, call.id, {.has_lock = wants_lock});
   } else if (co_await call.bucket()) {
     created = refuse(kBucketExists, "the bucket already exists");
   }
   if (!created && created.error().code != kBucketExists) co_return std::unexpected(created.error());
-  if (wants_lock) {
-    GODWIT_CO_CHECK(created);  // success would claim that an existing bucket has object lock
-    GODWIT_CO_TRY(const Bucket bucket, co_await call.bucket());
-    GODWIT_CO_CHECK(co_await set_versioning(bucket, Versioning::enabled));
-    GODWIT_CO_CHECK(co_await enable_object_lock(bucket, {}));
-  }
+  if (wants_lock) GODWIT_CO_CHECK(created);  // success would claim that an existing bucket has lock
   http::ServerResponse response = call.response();
   response.headers.add("Location", "/" + call.request.bucket);
   co_return response;

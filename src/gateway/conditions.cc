@@ -7,6 +7,8 @@
 namespace godwit::gateway {
 namespace {
 
+constexpr S3Code kConditionalConflict{409, "ConditionalRequestConflict"};
+
 constexpr std::size_t kRequestTokenSize = 16;
 
 /// Returns the current version whatever the read preference, or nullopt if the object is absent.
@@ -55,13 +57,21 @@ std::string request_token(const Call& call) {
 
 S3Task<WrittenObject> find_earlier_attempt(const Call& call, const Object& object, S3Error error) {
   const std::string token = request_token(call);
-  if (error.code != kPreconditionFailed || token.empty())
+  const auto match = call.request.headers.find("if-match");
+  if (error.code != kPreconditionFailed || (token.empty() && !match))
     co_return std::unexpected(std::move(error));
   GODWIT_CO_TRY(const auto current, co_await head_for_condition(object));
   if (!current) co_return std::unexpected(std::move(error));
   const ObjectInfo& info = current->object.info;
   Attributes attributes = Attributes::decode(info.attributes);
-  if (attributes.request != token) co_return std::unexpected(std::move(error));
+  if (token.empty() || attributes.request != token) {
+    // The primary compares versions, and a concurrent write can create a version with the same
+    // ETag.
+    const bool has_raced = error.cause && match && matches_etag(*match, info.etag);
+    if (has_raced)
+      co_return refuse(kConditionalConflict, "a concurrent write replaced the object: retry");
+    co_return std::unexpected(std::move(error));
+  }
   // Many clients read the response only after they have sent the whole body.
   std::vector<std::byte> discarded(64 * kKiB);
   for (std::size_t count = 1; count > 0;) {

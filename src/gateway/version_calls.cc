@@ -29,6 +29,7 @@ S3Task<void> require_object_lock(const Object& object) {
     GODWIT_CO_TRY(policy, co_await versioning_of(object.bucket));
   }
   if (policy.has_lock) co_return S3Result<void>();
+  GODWIT_CO_CHECK(co_await object.bucket.check_incarnation());
   co_return refuse(kInvalidRequest, "object lock is not enabled for the bucket");
 }
 
@@ -65,7 +66,14 @@ S3Task<void> failed_read(const Call& call, const Object& object, Error error) {
   std::optional<VersionEntry> found;
   if (has_id || policy.state != Versioning::off) {
     // The object is absent even if its history cannot be listed now, as during a rebuild.
-    found = (co_await find_version(object)).value_or(std::nullopt);
+    const auto listed = co_await find_version(object);
+    // Only the history can tell a delete marker from a version that does not exist.
+    if (!listed && has_id) co_return std::unexpected(listed.error());
+    found = listed.value_or(std::nullopt);
+  }
+  if (found && !found->version.is_marker && object.version_id == kNullVersion &&
+      policy.state == Versioning::suspended) {
+    co_return refuse(kUnavailable, "the null version was replaced during the read");
   }
   const bool is_marker = found && found->version.is_marker;
   call.headers.add("x-amz-delete-marker", is_marker ? "true" : "false");

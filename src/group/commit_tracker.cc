@@ -11,10 +11,27 @@ namespace {
 constexpr std::size_t kMinRecentKeys = 1024;
 constexpr std::size_t kMaxRecentKeys = 100'000;
 
-asio::awaitable<void> find_row(const Context& context, const Member& primary,
-                               const std::string& key, Result<catalog::Entry>& row) {
-  row = co_await primary.replica->entry_of(context, key);
+asio::awaitable<void> find_feed_end(const Context& context, const Member& primary,
+                                    Result<catalog::FeedPosition>& end) {
+  const auto step = [](catalog::CatalogTables& tables, catalog::RowBatch& /*changes*/) {
+    return Result<catalog::FeedPosition>(tables.self().last);
+  };
+  end = co_await primary.replica->catalog().write(context, step, kv::Durability::later);
 }
+
+/// Returns `voters` as a read needs them. A former primary is never needed, so that a group of two
+/// stores stays readable after a failover.
+Voters without_former(const ReplicaSet& replicas, Voters voters) {
+  const auto has_rejoined = [&](const replica::Peer* target) {
+    return !replicas.is_fenced(target->name());
+  };
+  const auto rejoined =
+      static_cast<std::size_t>(std::ranges::count_if(voters.targets, has_rejoined));
+  voters.needed = std::min(voters.needed, rejoined);
+  return voters;
+}
+
+std::string unit_of(const std::string& key) { return std::string(catalog::client_key_of(key)); }
 
 }  // namespace
 
@@ -53,23 +70,28 @@ bool CommitTracker::is_enabled() const {
          options.on_insufficient_acks == OnInsufficientAcks::fail;
 }
 
+Voters CommitTracker::voters(const Member& primary) const {
+  if (is_enabled()) return voters_of(replicas_, primary, replicas_.options().mode);
+  Voters any = voters_of(replicas_, primary, Mode::semi_sync);
+  any.needed = std::min<std::size_t>(any.targets.size(), 1);
+  return any;
+}
+
 Task<Receipt> CommitTracker::track(const Context& context, const Member& primary,
                                    const std::string& key, Task<Receipt> acks) {
-  if (!is_enabled()) co_return co_await std::move(acks);
   Feed& feed = feeds_[&primary];
   if (feed.recent.size() >= feed.next_eviction) evict(updated_feed(primary));
-  RecentKey& recent = feed.recent[key];  // stays valid: keys in flight are not evicted
+  RecentKey& recent = feed.recent[unit_of(key)];  // stays valid: keys in flight are not evicted
   ++recent.in_flight;
-  // Queue the lookup before `acks` starts, so that the acknowledgements cover the row that it
-  // finds.
-  Result<catalog::Entry> row;
+  // Queue the lookup before `acks` starts, so that the acknowledgements cover that position.
+  Result<catalog::FeedPosition> end;
   TaskGroup lookup(world_.executor());
-  lookup.spawn(find_row(context, primary, key, row));
+  lookup.spawn(find_feed_end(context, primary, end));
   Result<Receipt> receipt = co_await std::move(acks);
   co_await lookup.join();
   // If the lookup failed, the change counts as uncommitted until the next read commits it.
-  if (row) recent.written = std::max(recent.written, row->position);
-  if (row && receipt) recent.committed = std::max(recent.committed, row->position);
+  if (end) recent.written = std::max(recent.written, *end);
+  if (end && receipt) recent.committed = std::max(recent.committed, *end);
   --recent.in_flight;
   finished_.notify_all();
   co_return receipt;
@@ -79,38 +101,44 @@ bool CommitTracker::is_committed(const Member& primary, const std::string& key,
                                  catalog::FeedPosition position) {
   const Feed& feed = updated_feed(primary);
   if (position <= feed.committed) return true;
-  const auto recent = feed.recent.find(key);
+  const auto recent = feed.recent.find(unit_of(key));
   if (recent != feed.recent.end()) return position <= recent->second.committed;
-  Voters synced = voters_of(replicas_, primary, replicas_.options().mode);
+  Voters synced = voters(primary);
   std::erase_if(synced.targets, [](const replica::Peer* target) {
     return target->self().id != 0 && !target->self().has_synced;
   });
-  return position <= applied_by(synced, primary);
+  return position <= applied_by(without_former(replicas_, std::move(synced)), primary);
+}
+
+catalog::FeedPosition CommitTracker::committed_position(const Member& primary,
+                                                        const std::string& key) {
+  const Feed& feed = updated_feed(primary);
+  const auto recent = feed.recent.find(unit_of(key));
+  return std::max(feed.shared, recent == feed.recent.end() ? 0 : recent->second.committed);
 }
 
 bool CommitTracker::is_committing(const Member& primary, const std::string& key) {
   const auto& recent = feeds_[&primary].recent;
-  const auto found = recent.find(key);
+  const auto found = recent.find(unit_of(key));
   return found != recent.end() && found->second.in_flight > 0;
 }
 
 CommitTracker::Feed& CommitTracker::updated_feed(const Member& primary) {
   Feed& feed = feeds_[&primary];
-  const Voters voters = voters_of(replicas_, primary, replicas_.options().mode);
-  feed.committed = std::max(feed.committed, applied_by(voters, primary));
+  const Voters all = voters(primary);
+  feed.committed = std::max(feed.committed, applied_by(without_former(replicas_, all), primary));
+  feed.shared = std::max(feed.shared, applied_by(all, primary));
   return feed;
 }
 
-/// Returns the position up to which enough of `voters` have applied the primary's change feed. A
-/// former primary is never needed, so that a group of two stores stays readable after a failover.
+/// Returns the position up to which enough of `voters` have applied the primary's change feed.
 catalog::FeedPosition CommitTracker::applied_by(const Voters& voters, const Member& primary) const {
   std::vector<catalog::FeedPosition> positions;
-  std::size_t unfenced = 0;
+
   for (const replica::Peer* const target : voters.targets) {
     positions.push_back(applied_position(replicas_, primary, *target));
-    if (!replicas_.is_fenced(target->name())) ++unfenced;
   }
-  const std::size_t needed = std::min(voters.needed, unfenced);
+  const std::size_t needed = std::min(voters.needed, positions.size());
   if (needed == 0) return primary.replica->self().last;
   std::ranges::sort(positions, std::greater());
   return positions[needed - 1];

@@ -5,6 +5,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include <algorithm>
 #include "group/replica_set.h"
 #include "world/condition.h"
 
@@ -27,6 +28,7 @@ struct Voters {
 
 /// Knows which changes of a primary are committed, that is, held by as many stores as the group's
 /// mode requires. A change is identified by its key and its position in the primary's change feed.
+/// A key and its older versions are committed together.
 ///
 /// The durable evidence is the position up to which each target has applied the feed, so this class
 /// needs no recovery after a restart or a promotion. Those positions lag, so the class also
@@ -43,13 +45,31 @@ class CommitTracker {
   /// Returns true if reads must return only committed versions: the group has a primary, its mode
   /// is not `async`, and writes may not degrade.
   [[nodiscard]] bool is_enabled() const;
-  /// Runs `acks`, which waits for the acknowledgements of the current state of `key`, and returns
-  /// its result. After a success, that state counts as committed.
+  /// Returns the stores whose acknowledgements commit a write. Unless `is_enabled`, only
+  /// protections are committed, and any one target suffices.
+  [[nodiscard]] Voters voters(const Member& primary) const;
+
+  /// Runs `acks`, which waits for the acknowledgements of the current state of `key` and of its
+  /// history, and returns its result. After a success, that state counts as committed.
   [[nodiscard]] Task<Receipt> track(const Context& context, const Member& primary,
                                     const std::string& key, Task<Receipt> acks);
   /// Returns true if the change of `key` at `position`, or a later change of `key`, is committed.
   [[nodiscard]] bool is_committed(const Member& primary, const std::string& key,
                                   catalog::FeedPosition position);
+  /// Returns a position up to which enough targets hold all changes of `key` and of its history.
+  [[nodiscard]] catalog::FeedPosition committed_position(const Member& primary,
+                                                         const std::string& key);
+
+  /// Returns a position up to which all changes of all keys are committed.
+  [[nodiscard]] catalog::FeedPosition committed_position(const Member& primary) {
+    return updated_feed(primary).committed;
+  }
+  /// Counts all changes up to `position` as committed, because no target that lacks one of them is
+  /// promoted automatically.
+  void commit_alone(const Member& primary, catalog::FeedPosition position) {
+    feeds_[&primary].committed = std::max(feeds_[&primary].committed, position);
+  }
+
   /// Returns true while a call of `track` for `key` is in flight.
   [[nodiscard]] bool is_committing(const Member& primary, const std::string& key);
   /// Notified whenever a call of `track` ends.
@@ -65,6 +85,8 @@ class CommitTracker {
   struct Feed {
     /// All changes up to here are committed. Does not decrease when a lagging target joins.
     catalog::FeedPosition committed = 0;
+    /// Like `committed`, but without the changes that count only because no target is required.
+    catalog::FeedPosition shared = 0;
     std::unordered_map<std::string, RecentKey> recent;
     std::size_t next_eviction = 0;  ///< the size of `recent` at which `evict` runs
   };

@@ -86,13 +86,14 @@ void count_applied(Member& member, Events& events, WallTime now, const catalog::
 }  // namespace
 
 Follower::Follower(World& world, Member& member, replica::Peer& peer, Events& events,
-                   FailureLog& failures, BusyTime& copy_time)
+                   FailureLog& failures, BusyTime& copy_time, const Arbiter& arbiter)
     : world_(world),
       member_(member),
       peer_(peer),
       events_(events),
       failures_(failures),
       copy_time_(copy_time),
+      arbiter_(arbiter),
       queue_(member.part_size, member.limits),
       wakeup_(world.executor()),
       tasks_(world.executor()) {}
@@ -398,18 +399,25 @@ Task<void> Follower::save(const Context& context) {
 }
 
 Task<replica::Holding> Follower::accept(const Context& context, const replica::Push& push) {
+  if (push.history) {
+    GODWIT_CO_TRY(const auto rows,
+                  co_await applier_.missing_history(context, peer_, push.entry.key, push.history));
+    for (const catalog::FeedEntry& row : rows)
+      GODWIT_CO_CHECK(co_await replicate_now(context, row));
+  }
   const replica::PushInbox::Listed listed(applier_.pushes(), push);
-  GODWIT_CO_CHECK(co_await replicate_now(context, push.entry));
+  GODWIT_CO_CHECK(co_await replicate_now(context, push.entry, replica::KeyHistory::applied));
   co_return co_await applier_.holding_of(push);
 }
 
-Task<void> Follower::replicate_now(const Context& context, const catalog::FeedEntry& entry) {
+Task<void> Follower::replicate_now(const Context& context, const catalog::FeedEntry& entry,
+                                   replica::KeyHistory history) {
   if (urgent_calls_ >= kMaxUrgent) {
     co_return fail(Code::limit_exceeded,
                    member_.name() + " already has too many urgent writes queued");
   }
   ++urgent_calls_;
-  auto applied = co_await apply(context, entry);
+  auto applied = co_await apply(context, entry, history);
   // If a later write replaced the version during the copy, copying that write is sufficient.
   catalog::FeedPosition tried = entry.position;
   for (Duration pause = kFirstRetryDelay; !applied; pause *= 2) {
@@ -427,13 +435,17 @@ Task<void> Follower::replicate_now(const Context& context, const catalog::FeedEn
                  "the object was replaced while it was copied: " + applied.error().to_string());
 }
 
-Task<void> Follower::apply(const Context& context, const catalog::FeedEntry& offer) {
+Task<void> Follower::apply(const Context& context, const catalog::FeedEntry& offer,
+                           replica::KeyHistory history) {
   if (member_.is_stopping || is_retired_) {
     co_return fail(Code::unavailable, member_.name() + " is stopping");
   }
   const auto transfer_time = std::chrono::seconds(offer.stored.size / kMinBytesPerSecond);
   const Context bounded = context.with_timeout(kKeyTimeout + transfer_time);
-  const auto applied = co_await applier_.apply(bounded, peer_, offer);
+  const bool needs_verdict = arbiter_ && applier_.is_inherited(offer);
+  auto applying = needs_verdict ? arbiter_(bounded, member_, peer_, offer)
+                                : applier_.apply(bounded, peer_, offer, history);
+  const auto applied = co_await std::move(applying);
   // The statistics omit godwit's internal keys, and keys that another follower has already copied.
   const bool is_client_key = catalog::kind_of(offer.key).is_user_data;
   const bool was_tried = !applied || applied->has_changed_store;

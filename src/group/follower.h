@@ -10,6 +10,11 @@
 
 namespace godwit::group {
 
+/// Accepts or rolls back `offer`, a change of an earlier epoch at `peer`, and applies the result at
+/// `primary`. Implemented in primary/rollback.h.
+using Arbiter = std::function<Task<replica::Applied>(
+    const Context&, Member& primary, replica::Peer& peer, const catalog::FeedEntry& offer)>;
+
 /// Replicates from one peer to one local replica (the member): reads the peer's change feed from
 /// the saved position, applies each change to the member's store, and saves its progress.
 ///
@@ -20,14 +25,16 @@ namespace godwit::group {
 class Follower {
  public:
   Follower(World& world, Member& member, replica::Peer& peer, Events& events, FailureLog& failures,
-           BusyTime& copy_time);
+           BusyTime& copy_time, const Arbiter& arbiter);
 
   /// Replicates until `context` is cancelled. After cancelling, call the peer's `wake`.
   [[nodiscard]] asio::awaitable<void> run(Context context);
   /// Applies the peer's change `entry` to the local store now, without waiting for the change feed.
   /// Errors: as for Applier::apply; limit_exceeded if 1000 such calls are in flight, in which case
   /// the feed delivers the write later.
-  [[nodiscard]] Task<void> replicate_now(const Context& context, const catalog::FeedEntry& entry);
+  [[nodiscard]] Task<void> replicate_now(
+      const Context& context, const catalog::FeedEntry& entry,
+      replica::KeyHistory history = replica::KeyHistory::to_fetch);
   /// Applies a write that the peer has pushed, and returns what the local replica then durably
   /// holds. Errors: as for `replicate_now` and Applier::holding_of.
   [[nodiscard]] Task<replica::Holding> accept(const Context& context, const replica::Push& push);
@@ -76,7 +83,8 @@ class Follower {
   [[nodiscard]] asio::awaitable<void> wake_for_retry(Context context);
   [[nodiscard]] asio::awaitable<void> work(Context context);
   [[nodiscard]] Task<void> apply(const Context& context, const ReplicationQueue::Attempt& attempt);
-  [[nodiscard]] Task<void> apply(const Context& context, const catalog::FeedEntry& offer);
+  [[nodiscard]] Task<void> apply(const Context& context, const catalog::FeedEntry& offer,
+                                 replica::KeyHistory history = replica::KeyHistory::to_fetch);
   void record_failure(const ReplicationQueue::Attempt& attempt, const Error& error, Fault fault);
   void begin_feed();
   void clear();
@@ -86,7 +94,8 @@ class Follower {
   [[nodiscard]] Task<void> save(const Context& context);
 
   [[nodiscard]] bool is_paused() const {
-    return is_retired_ || member_.is_stopping || member_.is_paused() || peer_.self().is_paused;
+    return is_retired_ || member_.is_stopping || member_.is_paused() || peer_.self().is_paused ||
+           !applier_.knows_roles();
   }
   [[nodiscard]] bool is_reading() const;
   [[nodiscard]] bool may_start() const;
@@ -103,6 +112,7 @@ class Follower {
   Events& events_;
   FailureLog& failures_;
   BusyTime& copy_time_;
+  const Arbiter& arbiter_;
   ReplicationQueue queue_;
   catalog::ReplicaId feed_id_ = 0;           ///< the peer's replica ID when reading began
   std::uint64_t lost_results_ = 0;           ///< `Applier::lost_results` when reading began

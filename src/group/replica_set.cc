@@ -25,6 +25,15 @@ Result<void> check_metadata(const ReplicaStore& added) {
   return fail(Code::invalid_argument, added.name + ": the store does not support object metadata");
 }
 
+/// Returns true if `member` may have missed deletes, as another replica kept no tombstones for it.
+bool was_forgotten(const Member& member, const std::vector<Member*>& members) {
+  const catalog::ReplicaId id = member.replica->self().id;
+  return std::ranges::any_of(members, [&](const Member* other) {
+    const catalog::ReplicaState& state = other->replica->self();
+    return other != &member && state.may_vote && !state.read_by.contains(id);
+  });
+}
+
 auto is_follower_of(const Member& member, const replica::Peer& peer) {
   return [&member, &peer](const Follower& follower) {
     return &follower.member() == &member && &follower.peer() == &peer;
@@ -197,7 +206,8 @@ void ReplicaSet::connect_members() {
     std::erase(others, member->replica.get());
     for (replica::Peer* const peer : others) {
       if (std::ranges::none_of(all_followers_, is_follower_of(*member, *peer))) {
-        all_followers_.emplace_back(world_, *member, *peer, events_, failures_, copy_time_);
+        all_followers_.emplace_back(world_, *member, *peer, events_, failures_, copy_time_,
+                                    arbiter_);
       }
       followers_.push_back(&follower(*member, *peer));
     }
@@ -228,22 +238,13 @@ Task<void> ReplicaSet::forget_former_peers() {
   const std::vector<Member*> members = members_;
   for (Member* const member : members) {
     Result<void> result;
-    if (was_forgotten(*member)) result = co_await member->replica->trust().stop_voting();
+    if (was_forgotten(*member, members_)) result = co_await member->replica->trust().stop_voting();
     if (result) result = co_await member->replica->applier().forget_former_peers();
     if (result) continue;
     has_forgotten_ = false;  // the next call tries again
     co_return result;
   }
   co_return Result<void>();
-}
-
-/// Returns true if `member` may have missed deletes, as another replica kept no tombstones for it.
-bool ReplicaSet::was_forgotten(const Member& member) const {
-  const catalog::ReplicaId id = member.replica->self().id;
-  return std::ranges::any_of(members_, [&](const Member* other) {
-    const catalog::ReplicaState& state = other->replica->self();
-    return other != &member && state.may_vote && !state.read_by.contains(id);
-  });
 }
 
 asio::awaitable<void> ReplicaSet::renew_ids(replica::Outdated outdated, const Member* except) {
@@ -262,6 +263,8 @@ void ReplicaSet::set_primary(const std::string& store, std::uint32_t epoch) {
   if (former && roles_.primary != store) (*former)->replica->record_demotion();
   roles_.primary = store;
   roles_.epoch = epoch;
+  if (std::exchange(roles_.is_known, true)) return;
+  for (Follower* const follower : followers_) follower->wake();
 }
 
 TargetRole ReplicaSet::role_of(const std::string& store) const {

@@ -64,6 +64,8 @@ class ReplicaSet {
   /// Sets the primary. Other programs' writes to the other stores are then not replicated.
   void set_primary(const std::string& store, std::uint32_t epoch);
 
+  void set_arbiter(Arbiter arbiter) { arbiter_ = std::move(arbiter); }
+
   [[nodiscard]] const GroupOptions& options() const { return options_; }
   [[nodiscard]] const replica::Roles& roles() const { return roles_; }
   /// Sets the former primaries that have not rejoined. `sync` writes do not wait for these stores.
@@ -114,7 +116,6 @@ class ReplicaSet {
  private:
   [[nodiscard]] Task<Member*> open_member(ReplicaStore store);
   void connect_members();
-  [[nodiscard]] bool was_forgotten(const Member& member) const;
 
   World& world_;
   kv::Engine& engine_;
@@ -125,6 +126,7 @@ class ReplicaSet {
   mutable FailureLog failures_{world_, *options_.log};
   std::unique_ptr<LastMarkers> markers_;
   replica::Roles roles_;
+  Arbiter arbiter_;
   std::set<std::string> fenced_;
   std::map<std::string, Standing> standings_;
   std::vector<replica::RemoteReplica*> removed_remote_;  ///< retired followers still wait on these

@@ -199,6 +199,13 @@ bool ReplicationQueue::has_tried_up_to(catalog::FeedPosition end) const {
   });
 }
 
+bool ReplicationQueue::awaits(std::string_view prefix) const {
+  return std::ranges::any_of(items_, [prefix](const auto& item) {
+    const bool is_dead = item.second.failure && item.second.failure->dead_since;
+    return !is_dead && catalog::client_key_of(item.second.offer.key).starts_with(prefix);
+  });
+}
+
 void ReplicationQueue::clear() {
   ++generation_;
   items_.clear();

@@ -111,6 +111,9 @@ class ReplicationQueue {
     const auto found = positions_.find(key);
     return found == positions_.end() ? nullptr : &items_.at(found->second).offer;
   }
+  /// Returns true if a key below `prefix`, or an older version of one, is queued and no dead
+  /// letter.
+  [[nodiscard]] bool awaits(std::string_view prefix) const;
   [[nodiscard]] std::size_t size() const { return items_.size(); }
   [[nodiscard]] bool empty() const { return items_.empty(); }
   [[nodiscard]] bool has_failures() const { return failing_ > 0; }

@@ -55,6 +55,9 @@ Task<void> fetch_upload(const Context& context, const ReplicaSet& replicas, cons
   std::vector<std::string> keys{replica::upload_record_key(upload.id)};
   for (const auto& part : upload.parts) keys.push_back(replica::part_key(upload.id, part));
   for (const std::string& key : keys) {
+    // The catalog may have failed to record a write that it has acknowledged.
+    if (to.replica->status().pending.contains(key))
+      GODWIT_CO_CHECK(co_await to.replica->read_resolved_key(context, key));
     GODWIT_CO_TRY(const catalog::Entry own, co_await to.replica->entry_of(context, key));
     if (!own.record.versions.empty() && own.stored.gap == catalog::Gap::none) continue;
     Result<void> result = no_such_object();
@@ -142,8 +145,14 @@ Task<Receipt> WritePath::execute(const Context& context, const std::vector<Membe
     if (written) {
       lock.release();
       ++counts_.writes_to_primary;
+      // Reads need not wait for a write that requests `async` mode. Later pushes must still
+      // include its history, though.
+      const bool has_history = !written->stamp.label.empty() || write.is_protection();
+      const bool counts = commits_.is_enabled() && (options.mode != Mode::async || !has_history);
       auto acks = await_acks(context, *order[i], key, *std::move(written), options);
-      auto receipt = co_await commits_.track(context, *order[i], key, std::move(acks));
+      auto tracked =
+          counts ? commits_.track(context, *order[i], key, std::move(acks)) : std::move(acks);
+      auto receipt = co_await std::move(tracked);
       if (is_put) counts_.write_time.add(world_.mono_now() - begun);
       co_return receipt;
     }
@@ -161,18 +170,11 @@ Task<Receipt> WritePath::execute(const Context& context, const std::vector<Membe
   }
 }
 
-Task<void> WritePath::commit_key(const Context& context, const Member& primary,
-                                 const std::string& key) {
-  GODWIT_CO_CHECK(co_await commits_.track(context, primary, key, resend(context, primary, key)));
-  co_return Result<void>();
-}
-
-/// Implements `commit_key`. Returns an empty receipt.
-Task<Receipt> WritePath::resend(const Context& context, const Member& primary,
-                                const std::string& key) {
-  GODWIT_CO_TRY(auto requests, co_await ack_requests(context, primary, key, options_.mode));
-  const std::size_t needed =
-      options_.mode == Mode::sync ? requests.size() : options_.min_sync_replicas;
+Task<Receipt> WritePath::resend(const Context& context, const Member& primary, std::string key) {
+  key = std::string(catalog::client_key_of(key));
+  const Mode mode = commits_.is_enabled() ? options_.mode : Mode::semi_sync;
+  GODWIT_CO_TRY(auto requests, co_await ack_requests(context, primary, key, mode));
+  const std::size_t needed = mode == Mode::sync ? requests.size() : commits_.voters(primary).needed;
   const auto acks = std::make_shared<AckCollector>(needed, std::move(requests));
   AckCollector::start(acks, tasks_, context.with_cancel(background_.cancel()));
   GODWIT_CO_CHECK(co_await acks->wait(context));
@@ -224,31 +226,19 @@ Task<catalog::VersionVector> WritePath::versions_to_replace(const Context& conte
 }
 
 /// Describes to the store `to` how its write will be replicated.
-replica::Replication WritePath::replication_of(const Context& context, const Member& to,
-                                               const ClientWrite& write) {
+replica::Replication WritePath::replication_of(const Member& to, const ClientWrite& write) const {
   const Mode mode = write.options.mode.value_or(options_.mode);
   replica::Replication replication{.is_pushed = options_.mode != Mode::async ||
                                                 mode != Mode::async ||
                                                 write.options.priority == Priority::urgent};
-  if (needs_history(write.operation)) {
-    const auto is_fenced = [this](const auto* peer) { return replicas_.is_fenced(peer->name()); };
-    replication.has_former_primary = std::ranges::any_of(replicas_.peers(), is_fenced);
-  }
-  if (mode == Mode::async) return replication;
-  replication.commit = [this, &context, &to, mode](const std::string& key) {
-    return commit_step(context, to, key, mode);
-  };
+  // No reader finds a part without the record that names it.
+  if (!replicas_.roles().has_primary || catalog::kind_of(write.key).has_draft) return replication;
+  const bool needs_target =
+      commits_.is_enabled()
+          ? voters_of(replicas_, to, write.is_protection() ? options_.mode : mode).needed > 0
+          : write.is_protection();
+  replication.firmness = needs_target ? catalog::Firmness::tentative : catalog::Firmness::firm;
   return replication;
-}
-
-/// Waits for the acknowledgements of one step of a write that changes several keys.
-Task<Receipt> WritePath::commit_step(const Context& context, const Member& writer,
-                                     const std::string& key, Mode mode) {
-  const WriteOptions options{.mode = mode};
-  auto acks = await_acks(context, writer, key, replica::Written(), options);
-  auto receipt = co_await commits_.track(context, writer, key, std::move(acks));
-  if (!receipt) co_return fail(std::move(receipt).error().with_hint("repeat the request"));
-  co_return receipt;
 }
 
 /// Tries the write at the store `to`. REQUIRES: the key is locked.
@@ -269,7 +259,7 @@ Task<replica::Written> WritePath::attempt(const Context& context, const Member& 
   if (options.expected && !replicas_.roles().has_primary) {
     GODWIT_CO_CHECK(co_await catch_up(context, to, write.key));
   }
-  const replica::Replication replication = replication_of(context, to, write);
+  const replica::Replication replication = replication_of(to, write);
   co_return co_await to.replica->apply(context, write, replication);
 }
 
@@ -354,29 +344,40 @@ Task<Receipt> WritePath::await_acks(const Context& context, const Member& writer
           .with_hint(hint));
 }
 
-/// Returns a request for each store that can acknowledge a write of `writer` and counts for `mode`.
-/// If `written` has no write ID, the requests push the key's current state.
-Task<std::vector<AckCollector::Request>> WritePath::ack_requests(
-    const Context& context, const Member& writer, const std::string& key, Mode mode,
-    const replica::Written& written) const {
+/// Returns the push of `written`, or of the key's current state if `written` has no write ID.
+Task<replica::Push> WritePath::push_of(const Context& context, const Member& writer,
+                                       const std::string& key, const replica::Written& written) {
   // `read_key` syncs the catalog: a target must never hold a write that its writer could forget.
-  auto synced = co_await writer.replica->read_key(context, key);
-  // The writer's store has the write already, and the write survives if the catalog recovers.
-  if (!synced) co_return fail(std::move(synced).error().with(Outcome::unknown));
-  catalog::FeedEntry entry = *std::move(synced);
+  GODWIT_CO_TRY(catalog::FeedEntry entry, co_await writer.replica->read_key(context, key));
   const catalog::Version* const current = chosen(options_.policy, entry.record.versions);
   const bool has_id = written.stamp.dot.counter != 0;
   const catalog::Dot write = has_id || current == nullptr ? written.stamp.dot : current->dot;
   auto object = holds(entry.record.versions, write) ? written.object : nullptr;
-  const auto change = std::make_shared<const replica::Push>(replica::Push{
-      writer.name(), replicas_.roles().epoch, write, std::move(entry), std::move(object)});
+  replica::Push push{writer.name(), replicas_.roles().epoch, write, std::move(entry),
+                     std::move(object)};
+  GODWIT_CO_TRY(const bool is_versioned, co_await writer.replica->is_versioned(key));
+  if (!is_versioned) co_return push;
+  const catalog::FeedPosition committed = commits_.committed_position(writer, key);
+  GODWIT_CO_TRY(push.history, co_await writer.replica->read_history(context, key, committed));
+  co_return push;
+}
+
+/// Returns a request for each store that can acknowledge a write of `writer` and counts for `mode`.
+Task<std::vector<AckCollector::Request>> WritePath::ack_requests(const Context& context,
+                                                                 const Member& writer,
+                                                                 const std::string& key, Mode mode,
+                                                                 const replica::Written& written) {
+  auto push = co_await push_of(context, writer, key, written);
+  // The writer's store has the write already, and the write survives if the catalog recovers.
+  if (!push) co_return fail(std::move(push).error().with(Outcome::unknown));
+  const auto change = std::make_shared<const replica::Push>(*std::move(push));
   std::vector<AckCollector::Request> requests;
   const auto add = [&](const std::string& store, bool seems_unreachable, auto send, auto progress) {
     const TargetRole role = replicas_.role_of(store);
     if (mode == Mode::semi_sync && role.is_read_replica) return;
     if (mode == Mode::sync && replicas_.is_fenced(store)) return;
     requests.push_back({store, seems_unreachable, std::move(send), role.sync_timeout});
-    if (!change->is_self_contained()) requests.back().progress = std::move(progress);
+    if (change->may_copy()) requests.back().progress = std::move(progress);
   };
   for (Follower* const follower : replicas_.followers()) {
     const Member& to = follower->member();

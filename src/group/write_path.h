@@ -36,25 +36,30 @@ class WritePath {
   /// `write.replaced` includes any version that this call may have stored, so a retry replaces it.
   [[nodiscard]] Task<Receipt> write_to(const Context& context, const std::vector<Member*>& order,
                                        ClientWrite& write);
-  /// Sends the current state of `key` from `primary` to the targets, and waits for as many
-  /// acknowledgements as the group's mode requires. Errors: unavailable, timed_out, cancelled.
-  [[nodiscard]] Task<void> commit_key(const Context& context, const Member& primary,
-                                      const std::string& key);
+  /// Sends the current state of `key` and of its history from `primary` to the targets, and waits
+  /// for the acknowledgements of CommitTracker::voters. Returns an empty receipt.
+  /// Errors: unavailable, timed_out, cancelled.
+  [[nodiscard]] Task<Receipt> resend(const Context& context, const Member& primary,
+                                     std::string key);
+
+  /// Announces that a write of `key` is waiting. See StreamedPuts.
+  void announce(const std::string& key) { streamed_.announce(key); }
+
   [[nodiscard]] CommitTracker& commits() { return commits_; }
 
  private:
   [[nodiscard]] Task<Receipt> execute(const Context& context, const std::vector<Member*>& order,
                                       ClientWrite& write);
-  [[nodiscard]] Task<Receipt> resend(const Context& context, const Member& primary,
-                                     const std::string& key);
+
   [[nodiscard]] Result<std::vector<Member*>> candidates(const WriteOptions& options) const;
   [[nodiscard]] Task<KeyRwLocks::Held> lock_key(const Context& context, const ClientWrite& write);
   [[nodiscard]] Task<catalog::VersionVector> versions_to_replace(const Context& context,
                                                                  const std::string& key) const;
-  [[nodiscard]] replica::Replication replication_of(const Context& context, const Member& to,
-                                                    const ClientWrite& write);
-  [[nodiscard]] Task<Receipt> commit_step(const Context& context, const Member& writer,
-                                          const std::string& key, Mode mode);
+  [[nodiscard]] replica::Replication replication_of(const Member& to,
+                                                    const ClientWrite& write) const;
+  [[nodiscard]] Task<replica::Push> push_of(const Context& context, const Member& writer,
+                                            const std::string& key,
+                                            const replica::Written& written);
   [[nodiscard]] Task<replica::Written> attempt(const Context& context, const Member& to,
                                                const ClientWrite& write);
   [[nodiscard]] Task<void> catch_up(const Context& context, const Member& to,
@@ -64,7 +69,7 @@ class WritePath {
                                          const WriteOptions& options);
   [[nodiscard]] Task<std::vector<AckCollector::Request>> ack_requests(
       const Context& context, const Member& writer, const std::string& key, Mode mode,
-      const replica::Written& written = {}) const;
+      const replica::Written& written = {});
   [[nodiscard]] Receipt receipt_of(const Member& writer, replica::Written written) const;
 
   ReplicaSet& replicas_;

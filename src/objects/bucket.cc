@@ -11,6 +11,7 @@
 #include "objects/cors.h"
 #include "objects/lifecycle.h"
 #include "objects/policy.h"
+#include "replica/bucket_record.h"
 #include "store/objects.h"
 
 namespace godwit::objects {
@@ -104,6 +105,21 @@ Context Bucket::operation_context(Bytes size) const {
   return context.with_timeout(timeout + std::chrono::seconds(size / kMinBytesPerSecond));
 }
 
+Task<Receipt> Bucket::apply(const Context& call, const std::string& key,
+                            replica::Operation operation, WriteOptions options) const {
+  options.bucket = name;
+  options.incarnation = incarnation;
+  Result<Receipt> written = co_await group->apply(call, key, std::move(operation), options);
+  if (!written && state && replica::is_bucket_gone(written.error())) state->is_outdated = true;
+  co_return written;
+}
+
+Task<Receipt> Bucket::put(const Context& call, const std::string& key,
+                          const transfer::Incoming& body, const WriteOptions& options) const {
+  GODWIT_CO_TRY(transfer::PrefetchedBody begun, co_await transfer::prefetch_body(body));
+  co_return co_await apply(call, key, replica::Put{&begun}, options);
+}
+
 Task<ListPage> Bucket::list(PageQuery query) const {
   query.prefix.insert(0, prefix);
   // Starting after the prefix also skips the bucket's marker, whose S3 key would be empty.
@@ -156,11 +172,19 @@ Task<std::optional<std::string>> Bucket::read_record(std::string key) const {
   co_return co_await read_all(*read->object.body, replica::kMaxSystemRecordSize);
 }
 
+Task<void> Bucket::check_incarnation() const {
+  if (incarnation.empty()) co_return Result<void>();
+  GODWIT_CO_TRY(const auto record, co_await read_record(replica::bucket_key(name)));
+  if (record && replica::incarnation_in(*record) == incarnation) co_return Result<void>();
+  state->is_outdated = true;
+  co_return replica::bucket_is_gone(record ? Code::unavailable : Code::not_found);
+}
+
 Task<void> Bucket::put_marker() const {
   const Context put_context = operation_context();
   ViewBody empty({});
   const transfer::Incoming marker{.body = &empty, .size = 0, .s3_etag = true};
-  GODWIT_CO_CHECK(co_await group->put(put_context, prefix, marker, {}));
+  GODWIT_CO_CHECK(co_await put(put_context, prefix, marker, {}));
   if (state) state->is_implicit = false;
   co_return Result<void>();
 }

@@ -72,6 +72,7 @@ struct BucketState {
   group::Usage reserved;         ///< by writes in flight
   MonoTime exists_until{};       ///< when the existence of a folder must be checked again
   bool is_implicit = false;      ///< the bucket is a folder without a marker (see `Buckets`)
+  bool is_outdated = false;  ///< the primary has reported that the bucket of `settings` is deleted
 };
 
 /// Holds a write's share of a quota until destroyed. Null if the bucket has no quota.
@@ -88,6 +89,18 @@ struct Bucket {
   bool has_primary = false;
   /// Null if this value stands for a whole group, as in the HTTP API, instead of an S3 bucket.
   std::shared_ptr<BucketState> state = {};
+  /// The name and the incarnation of a bucket that clients can delete; see WriteOptions.
+  std::string name = {};
+  std::string incarnation = {};
+
+  /// Executes `operation` on `key`, which includes the prefix, if this bucket still exists.
+  /// Errors: those of the group; those of replica::bucket_is_gone.
+  [[nodiscard]] Task<Receipt> apply(const Context& call, const std::string& key,
+                                    replica::Operation operation, WriteOptions options) const;
+  /// Buffers the beginning of `body`, and applies a replica::Put.
+  [[nodiscard]] Task<Receipt> put(const Context& call, const std::string& key,
+                                  const transfer::Incoming& body,
+                                  const WriteOptions& options) const;
 
   /// Prepends the bucket's prefix to an S3 key. Rejects invalid, reserved and overlong keys.
   [[nodiscard]] S3Result<std::string> key_of(const std::string& key) const;
@@ -103,6 +116,10 @@ struct Bucket {
                                             std::optional<Bytes> size) const;
   /// Reads a system record of the group, from the primary if any. Returns nullopt if it is absent.
   [[nodiscard]] Task<std::optional<std::string>> read_record(std::string key) const;
+  /// Checks at the primary that this bucket has not been deleted since the request found it.
+  /// Errors: those of `read_record` and of replica::bucket_is_gone.
+  [[nodiscard]] Task<void> check_incarnation() const;
+
   /// Writes the empty object named `prefix`, which keeps an empty bucket in existence.
   [[nodiscard]] Task<void> put_marker() const;
 };

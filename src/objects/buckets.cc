@@ -9,6 +9,7 @@
 #include "objects/uploads.h"
 #include "objects/uploads_table.h"
 #include "objects/versions.h"
+#include "replica/bucket_record.h"
 #include "world/signal.h"
 
 namespace godwit::objects {
@@ -20,6 +21,10 @@ constexpr Bytes kMaxBucketRecordSize = 64 * kKiB;
 
 std::unexpected<S3Error> no_bucket(const std::string& name) {
   return refuse(kNoSuchBucket, fmt::format("there is no bucket '{}'", name));
+}
+
+std::unexpected<S3Error> bucket_exists(const std::string& name) {
+  return refuse(kBucketExists, fmt::format("the bucket '{}' already exists", name));
 }
 
 RecordFolder::Edit field_edit(Buckets::Edit change) {
@@ -38,7 +43,8 @@ RecordFolder::Edit field_edit(Buckets::Edit change) {
 
 Buckets::Buckets(World& world, const Config& config, const Groups& groups)
     : world_(world), config_(config), groups_(groups) {
-  for (const auto& [name, group] : groups) records_.try_emplace(name, group, "buckets");
+  for (const auto& [name, group] : groups)
+    records_.try_emplace(name, group, std::string(replica::kBucketFolder));
 }
 
 asio::awaitable<void> Buckets::run() {
@@ -98,11 +104,19 @@ Result<BucketInfo> Buckets::describe(const std::string& name) const {
   return info;
 }
 
-S3Task<void> Buckets::check_folder(const std::string& name, const Bucket& bucket) {
+/// Checks that a bucket has a record or a folder. Asks the group unless this node knows the bucket.
+S3Task<void> Buckets::check_exists(const std::string& name, const Bucket& bucket,
+                                   RecordFolder& records) {
   const auto known = states_.find(name);
-  if (known != states_.end() && world_.mono_now() < known->second->exists_until) {
-    co_return S3Result<void>();
-  }
+  const bool is_outdated = known != states_.end() && known->second->is_outdated;
+  const bool is_folder = known != states_.end() && world_.mono_now() < known->second->exists_until;
+  if (!is_outdated && (is_folder || records.values().contains(name))) co_return S3Result<void>();
+  const Result<void> reloaded = co_await records.reload(name);
+  if (!reloaded && states_.contains(name)) co_return S3Result<void>();
+  GODWIT_CO_CHECK(reloaded);
+  if (states_.contains(name)) state_of(name)->is_outdated = false;
+  if (records.values().contains(name)) co_return S3Result<void>();
+
   const Context context = bucket.operation_context();
   const auto listing = bucket.group->list({.prefix = bucket.prefix, .page_size = 1},
                                           groups_.at(config_.new_buckets_in).latest_reads());
@@ -126,10 +140,14 @@ S3Task<Bucket> Buckets::find(const std::string& name, const std::string& request
   GODWIT_CO_TRY(Bucket bucket, resolve(location, request_id));
   RecordFolder& records = records_.at(location.group);
   if (!records.is_loaded()) GODWIT_CO_CHECK(co_await records.wait_until_loaded());
-  if (!config_.buckets.contains(name) && !records.values().contains(name)) {
-    GODWIT_CO_CHECK(co_await check_folder(name, bucket));
-  }
+  const bool is_configured = config_.buckets.contains(name);
+  if (!is_configured) GODWIT_CO_CHECK(co_await check_exists(name, bucket, records));
   GODWIT_CO_TRY(bucket.state, current_state(name, records));
+  if (is_configured) co_return bucket;
+  const Fields& fields = bucket.state->settings->fields;
+  bucket.name = name;
+  if (fields.contains(replica::kIncarnationField))
+    bucket.incarnation = fields.at(replica::kIncarnationField);
   co_return bucket;
 }
 
@@ -188,11 +206,8 @@ std::map<std::string, std::string> Buckets::documents_in(const std::string& grou
   return documents;
 }
 
-std::string Buckets::record_key(const std::string& name) {
-  return fmt::format("{}buckets/{}", replica::kSystemKeys, name);
-}
-
-S3Task<void> Buckets::create(const std::string& name, const std::string& request_id) {
+S3Task<void> Buckets::create(const std::string& name, const std::string& request_id,
+                             replica::CreateBucket request) {
   GODWIT_CO_CHECK(map_error(check_bucket_name(name), Code::invalid_argument, kInvalidBucketName));
   const BucketLocation location = config_.location_of(name);
   if (location.group.empty()) {
@@ -202,13 +217,23 @@ S3Task<void> Buckets::create(const std::string& name, const std::string& request
                                  name));
   }
   GODWIT_CO_TRY(const Bucket bucket, resolve(location, request_id));
+  if (request.has_lock) GODWIT_CO_CHECK(check_versioning_support(bucket));
   RecordFolder& records = records_.at(location.group);
-  if (!config_.buckets.contains(name) && states_.contains(name)) state_of(name)->exists_until = {};
+  if (config_.buckets.contains(name)) co_return bucket_exists(name);
+  if (bucket.has_primary) {
+    const Context context = bucket.operation_context();
+    const Result<Receipt> created = co_await bucket.apply(context, bucket.prefix, request, {});
+    if (states_.contains(name)) state_of(name)->is_outdated = true;
+    if (!created && created.error().code() == Code::precondition_failed)
+      co_return bucket_exists(name);
+    GODWIT_CO_CHECK(created);
+    co_return S3Result<void>();
+  }
+
   // Another node may just have deleted the bucket.
-  if (!config_.buckets.contains(name)) GODWIT_CO_CHECK(co_await records.refresh());
+  if (states_.contains(name)) state_of(name)->is_outdated = true;
   const auto existing = co_await find(name, request_id);
-  if (existing)
-    co_return refuse(kBucketExists, fmt::format("the bucket '{}' already exists", name));
+  if (existing) co_return bucket_exists(name);
   if (existing.error().code != kNoSuchBucket) co_return std::unexpected(existing.error());
   GODWIT_CO_CHECK(co_await bucket.put_marker());
   const auto now = std::chrono::floor<std::chrono::seconds>(world_.wall_now().time_since_epoch());
@@ -217,22 +242,18 @@ S3Task<void> Buckets::create(const std::string& name, const std::string& request
   co_return S3Result<void>();
 }
 
-S3Result<void> Buckets::check_lock_support(const std::string& name) const {
-  const BucketLocation location = config_.location_of(name);
-  if (location.group.empty()) return {};  // `create` explains why the bucket cannot exist
-  GODWIT_TRY(const Bucket bucket, resolve(location, ""));
-  return check_versioning_support(bucket);
-}
-
 S3Task<void> Buckets::remove(const std::string& name, const std::string& request_id) {
   if (config_.buckets.contains(name)) {
     co_return refuse(kAccessDenied, "the bucket is defined in the config: remove it there");
   }
   GODWIT_CO_TRY(Bucket bucket, co_await find(name, request_id));
   bucket.reads = groups_.at(config_.new_buckets_in).latest_reads();
-  GODWIT_CO_TRY(const ListPage page, co_await bucket.list({.max_entries = 1}));
-  if (!page.entries.empty()) co_return refuse(kBucketNotEmpty, "the bucket is not empty");
-  GODWIT_CO_CHECK(co_await reset_versioning(bucket));
+  // A primary checks again. This check spares the uploads of a bucket that is not empty.
+  const PageQuery first{.max_entries = 1};
+  GODWIT_CO_TRY(const VersionPage page, co_await list_versions(bucket, first));
+  if (!page.entries.empty())
+    co_return refuse(kBucketNotEmpty,
+                     "the bucket is not empty: it has objects, versions or delete markers");
   // The next owner of the name must not find these uploads. The sweep deletes their parts.
   GODWIT_CO_TRY(const auto uploads, co_await Uploads::list(bucket, bucket.prefix));
   const UploadTable table(bucket);
@@ -240,20 +261,30 @@ S3Task<void> Buckets::remove(const std::string& name, const std::string& request
     GODWIT_CO_CHECK(co_await table.remove(replica::upload_record_key(upload.id)));
   }
   const Context context = bucket.operation_context();
-  GODWIT_CO_CHECK(co_await bucket.group->remove(context, bucket.prefix, {}));
-  const auto erase = [](std::optional<std::string>& record) {
-    record.reset();
-    return Result<void>();
-  };
-  GODWIT_CO_CHECK(co_await records_.at(config_.new_buckets_in).update(name, erase));
+  RecordFolder& records = records_.at(config_.new_buckets_in);
+  if (bucket.has_primary) {
+    auto deleted = co_await bucket.apply(context, bucket.prefix, replica::DeleteBucket(), {});
+    GODWIT_CO_CHECK(map_error(std::move(deleted), Code::precondition_failed, kBucketNotEmpty));
+    records.set(name, std::nullopt);
+  } else {
+    GODWIT_CO_CHECK(co_await bucket.group->remove(context, bucket.prefix, {}));
+    const auto erase = [](std::optional<std::string>& record) {
+      record.reset();
+      return Result<void>();
+    };
+    GODWIT_CO_CHECK(co_await records.update(name, erase));
+  }
   states_.erase(name);
   co_return S3Result<void>();
 }
 
 S3Task<void> Buckets::edit(const std::string& name, const std::string& request_id, Edit change) {
-  GODWIT_CO_CHECK(co_await find(name, request_id));
+  GODWIT_CO_TRY(const Bucket bucket, co_await find(name, request_id));
   RecordFolder& records = records_.at(config_.location_of(name).group);
-  GODWIT_CO_CHECK(co_await records.update(name, field_edit(std::move(change))));
+  const WriteOptions options{.bucket = bucket.name, .incarnation = bucket.incarnation};
+  const Result<void> edited = co_await records.update(name, field_edit(std::move(change)), options);
+  if (!edited && replica::is_bucket_gone(edited.error())) bucket.state->is_outdated = true;
+  GODWIT_CO_CHECK(edited);
   co_return S3Result<void>();
 }
 

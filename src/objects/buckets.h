@@ -22,9 +22,10 @@ struct BucketInfo {
 /// The set of buckets: those in the config, and the top-level folders of `new_buckets_in`.
 ///
 /// A folder is a bucket while it has any object, so existing data needs no import. The empty object
-/// `NAME/`, the marker, keeps an empty bucket in existence. A write that races with the deletion of
-/// its bucket makes the bucket exist again, and so is never hidden. A bucket's settings are a
-/// system record in the bucket's own group.
+/// `NAME/`, the marker, keeps an empty bucket in existence. A bucket's settings are a system record
+/// in the bucket's own group. A primary creates and deletes buckets atomically, and rejects writes
+/// to a deleted bucket (primary/bucket_guard.h). In other groups, a write that races with the
+/// deletion makes the bucket exist again, and so is never hidden.
 ///
 /// Errors of all calls: 503 if the bucket's group is not open; those of the group.
 /// Thread safety: event loop thread only.
@@ -52,14 +53,12 @@ class Buckets {
   /// Returns this node's copies of `setting` for the buckets of an open group, by bucket name.
   [[nodiscard]] std::map<std::string, std::string> documents_in(const std::string& group,
                                                                 BucketSetting setting) const;
-  /// Returns the key of the system record with a bucket's settings.
-  [[nodiscard]] static std::string record_key(const std::string& name);
 
   /// Creates a bucket. Errors: InvalidBucketName; BucketAlreadyOwnedByYou; AccessDenied without
-  /// `new_buckets_in`.
-  [[nodiscard]] S3Task<void> create(const std::string& name, const std::string& request_id);
-  /// Checks that a new bucket could have object lock. Errors: NotImplemented.
-  [[nodiscard]] S3Result<void> check_lock_support(const std::string& name) const;
+  /// `new_buckets_in`; NotImplemented for object lock in a group without a primary.
+  [[nodiscard]] S3Task<void> create(const std::string& name, const std::string& request_id,
+                                    replica::CreateBucket request = {});
+
   /// Deletes a bucket and its settings. Errors: NoSuchBucket; BucketNotEmpty; AccessDenied for a
   /// configured bucket.
   [[nodiscard]] S3Task<void> remove(const std::string& name, const std::string& request_id);
@@ -79,7 +78,8 @@ class Buckets {
  private:
   [[nodiscard]] S3Result<Bucket> resolve(const BucketLocation& location,
                                          const std::string& request_id) const;
-  [[nodiscard]] S3Task<void> check_folder(const std::string& name, const Bucket& bucket);
+  [[nodiscard]] S3Task<void> check_exists(const std::string& name, const Bucket& bucket,
+                                          RecordFolder& records);
   [[nodiscard]] Result<BucketInfo> describe(const std::string& name) const;
   [[nodiscard]] std::shared_ptr<BucketState> state_of(const std::string& name);
   /// Returns the bucket's state, with the settings that `records` now holds.

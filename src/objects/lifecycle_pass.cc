@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "replica/bucket_record.h"
 #include "replica/replica_core.h"
 #include "world/for_each.h"
 
@@ -42,7 +43,7 @@ asio::awaitable<void> LifecyclePass::step() {
 
 /// Ends the pass unless its rules are still the bucket's rules, and this node may execute them.
 Task<void> LifecyclePass::confirm_rules() {
-  const auto record = co_await bucket_.read_record(Buckets::record_key(options_.name));
+  const auto record = co_await bucket_.read_record(replica::bucket_key(options_.name));
   const auto confirm = [&]() -> Result<void> {
     GODWIT_TRY(const auto value, record);
     GODWIT_TRY(Fields fields, value ? decode_fields(*value) : Fields());

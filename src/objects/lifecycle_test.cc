@@ -5,6 +5,7 @@
 #include <boost/asio/use_awaitable.hpp>
 
 #include "objects/lifecycle_pass.h"
+#include "replica/bucket_record.h"
 #include "replica/version_attributes.h"
 #include "support/primary_fixture.h"
 
@@ -84,7 +85,7 @@ class BucketWithRules : public group::PrimaryReplicaTest {
   }
   void set_rules(const std::string& document) {
     pass_.document = document;
-    ASSERT_TRUE(put(Buckets::record_key("b"), encode_fields({{kLifecycle.field, document}})));
+    ASSERT_TRUE(put(replica::bucket_key("b"), encode_fields({{kLifecycle.field, document}})));
   }
 
   Task<void> whole_pass() {
@@ -226,7 +227,7 @@ TEST_F(BucketWithRules, does_not_apply_rules_that_were_deleted) {
   set_rules(lifecycle_with(kExpireCurrent));
   add("k");
   wait(kDay);
-  ASSERT_TRUE(put(Buckets::record_key("b"), encode_fields({})));
+  ASSERT_TRUE(put(replica::bucket_key("b"), encode_fields({})));
   EXPECT_FALSE(run(whole_pass()));
   EXPECT_EQ(remaining(), "k ");
 }

@@ -75,14 +75,15 @@ Task<group::ReadResult> Object::open(const Context& context,
 S3Task<Receipt> Object::put(const Context& context, const transfer::Incoming& body,
                             const WriteOptions& options) const {
   GODWIT_CO_TRY(const Reservation space, co_await bucket.reserve(key, body.size));
-  co_return map_write_error(co_await bucket.group->put(context, key, body, options), options);
+  co_return map_write_error(co_await bucket.put(context, key, body, options), options);
 }
 
 S3Task<Receipt> Object::remove(const Context& context, const WriteOptions& options) const {
   // A bucket that exists only through its objects must outlive the last object.
   if (bucket.state && bucket.state->is_implicit) GODWIT_CO_CHECK(co_await bucket.put_marker());
   if (!version_id.empty()) co_return co_await remove_version(context, *this, options);
-  co_return map_write_error(co_await bucket.group->remove(context, key, options), options);
+  co_return map_write_error(co_await bucket.apply(context, key, replica::Delete(), options),
+                            options);
 }
 
 }  // namespace godwit::objects

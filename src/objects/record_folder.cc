@@ -78,6 +78,12 @@ Task<void> RecordFolder::refresh() {
       if (current.value) listed[name] = *std::move(current.value);
     }
   }
+  // Unlike a read, the listing can show a delete that is not committed.
+  for (const auto& [name, value] : before) {
+    if (listed.contains(name)) continue;
+    GODWIT_CO_TRY(Current current, co_await read(name));
+    if (current.value) listed[name] = *std::move(current.value);
+  }
   // A record that has changed in the copy meanwhile may be newer than the listing.
   for (const auto& [name, value] : before) {
     if (!values_.contains(name)) listed.erase(name);
@@ -92,6 +98,23 @@ Task<void> RecordFolder::refresh() {
   }
   set_loaded();
   co_return Result<void>();
+}
+
+Task<void> RecordFolder::reload(std::string name) {
+  const auto value = [&] {
+    return values_.contains(name) ? std::optional(values_.at(name)) : std::nullopt;
+  };
+  const std::optional<std::string> before = value();
+  GODWIT_CO_TRY(Current current, co_await read(name));
+  // A record that has changed in the copy meanwhile may be newer than the response.
+  if (value() == before && current.value != before) set(name, std::move(current.value));
+  co_return Result<void>();
+}
+
+void RecordFolder::set(const std::string& name, std::optional<std::string> value) {
+  values_.erase(name);
+  if (value) values_[name] = *std::move(value);
+  ++generation_;
 }
 
 void RecordFolder::set_loaded() {
@@ -122,19 +145,19 @@ Task<Receipt> RecordFolder::write(const std::string& name, const std::optional<s
   co_return co_await group_.replicas->put(context, prefix_ + name, body, options);
 }
 
-Task<void> RecordFolder::update(std::string name, Edit edit) {
+Task<void> RecordFolder::update(std::string name, Edit edit, WriteOptions options) {
   for (int attempt = 0; attempt < kMaxEditAttempts; ++attempt) {
     GODWIT_CO_TRY(Current current, co_await read(name));
     GODWIT_CO_CHECK(edit(current.value));
-    auto written = co_await write(name, current.value, {.expected = current.version});
+    options.expected = current.version;
+    auto written = co_await write(name, current.value, options);
     if (!written && written.error().code() == Code::unsupported) {
-      written = co_await write(name, current.value, {});
+      options.expected.reset();
+      written = co_await write(name, current.value, options);
     }
     if (!written && written.error().code() == Code::precondition_failed) continue;
     GODWIT_CO_CHECK(written);
-    values_.erase(name);
-    if (current.value) values_[name] = *std::move(current.value);
-    ++generation_;
+    set(name, std::move(current.value));
     co_return Result<void>();
   }
   co_return fail(Code::unavailable, fmt::format("'{}' is being changed concurrently", name));

@@ -42,7 +42,12 @@ class RecordFolder {
   /// Applies `edit` to the current value of a record by compare-and-swap. In a group that has no
   /// conditional writes, the last of several concurrent edits wins.
   /// Errors: those of `edit` and of the group's reads and writes.
-  [[nodiscard]] Task<void> update(std::string name, Edit edit);
+  [[nodiscard]] Task<void> update(std::string name, Edit edit, WriteOptions options = {});
+  /// Reads one record now. Errors: those of the group's reads.
+  [[nodiscard]] Task<void> reload(std::string name);
+
+  /// Changes the copy, after the caller has changed the record.
+  void set(const std::string& name, std::optional<std::string> value);
 
   [[nodiscard]] bool is_loaded() const { return is_loaded_; }
   /// Returns the values by record name. References are valid until the caller suspends.

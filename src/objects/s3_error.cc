@@ -3,12 +3,14 @@
 #include <fmt/format.h>
 
 #include <cctype>
+#include "replica/bucket_record.h"
 
 namespace godwit::objects {
 namespace {
 
-S3Code s3_code_of(Code code) {
-  switch (code) {
+S3Code s3_code_of(const Error& error) {
+  if (error.code() == Code::not_found && replica::is_bucket_gone(error)) return kNoSuchBucket;
+  switch (error.code()) {
     case Code::invalid_argument: return kInvalidRequest;
     case Code::limit_exceeded: return kEntityTooLarge;
     case Code::unsupported: return kNotImplemented;
@@ -52,7 +54,7 @@ std::string client_message(S3Code code, const Error& error) {
 
 }  // namespace
 
-S3Error::S3Error(const Error& error) : S3Error(s3_code_of(error.code()), error) {}
+S3Error::S3Error(const Error& error) : S3Error(s3_code_of(error), error) {}
 
 S3Error::S3Error(S3Code s3_code, const Error& error)
     : code(s3_code), message(client_message(s3_code, error)), cause(error) {}

@@ -136,7 +136,8 @@ S3Task<Receipt> commit_upload(const Bucket& bucket, const std::string& key, Uplo
   const Context context = bucket.operation_context(upload.size());
   const Object object{bucket, key};
   S3Result<Receipt> written = co_await object.put(context, body, options);
-  if (!written && written.error().to_error().code() == Code::not_found) {
+  if (!written && written.error().code != kNoSuchBucket &&
+      written.error().to_error().code() == Code::not_found) {
     co_return refuse(kInvalidPart, "no store holds one of the parts: upload the parts again");
   }
   GODWIT_CO_TRY(Receipt receipt, std::move(written));

@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "replica/bucket_record.h"
 #include "replica/replica_core.h"
 
 namespace godwit::objects {
@@ -84,11 +85,11 @@ S3Task<void> edit_versioning(const Bucket& bucket,
     VersioningPolicy policy = VersioningPolicy::parse(stored.value);
     GODWIT_CO_CHECK(edit(policy));
     const std::string value = policy.to_text();
-    if (value == stored.value) co_return S3Result<void>();
+    // Write an unchanged value too, to replace any failed change that a former primary holds.
     ViewBody body(as_bytes(value));
     const transfer::Incoming record{.body = &body, .size = value.size()};
-    const WriteOptions options{.expected = stored.version, .priority = Priority::urgent};
-    const auto written = co_await bucket.group->put(context, key, record, options);
+    const WriteOptions options{.expected = stored.version};
+    const auto written = co_await bucket.put(context, key, record, options);
     if (written) co_return S3Result<void>();
     const bool has_raced = written.error().code() == Code::precondition_failed;
     if (!has_raced || attempt == replica::kMaxAttempts) GODWIT_CO_CHECK(written);
@@ -179,6 +180,7 @@ Task<group::ReadResult> read_version(const Context& context, const Object& objec
   if (is_wanted(read) && open) read = co_await open(current);
   if (is_wanted(read) || (!read && !is_not_found(read))) co_return read;
   if (!object.bucket.has_primary) co_return no_such_object();
+
   if (id == kNullVersion) {
     GODWIT_CO_TRY(const auto null, co_await find_version(object));
     if (!null) co_return no_such_object();
@@ -187,6 +189,13 @@ Task<group::ReadResult> read_version(const Context& context, const Object& objec
   const Object older{object.bucket, replica::version_key(object.key, id)};
   auto reading = open ? open(older) : older.head(context);
   read = co_await std::move(reading);
+  if (is_not_found(read)) {
+    // The version may have become current meanwhile.
+    read = co_await current.head(context);
+    if (is_wanted(read) && open) read = co_await open(current);
+    if (is_wanted(read) || (!read && !is_not_found(read))) co_return read;
+    co_return no_such_object();
+  }
   if (!read) co_return read;
   // A copy without a label belongs to `keep_versions`, and may predate the bucket's owner.
   if (!is_wanted(read) || read->object.info.label.empty()) co_return no_such_object();
@@ -203,7 +212,7 @@ S3Task<Receipt> remove_version(const Context& context, const Object& object,
     if (object.version_id != kNullVersion) co_return Receipt();
     operation = replica::Delete();
   }
-  auto removed = co_await object.bucket.group->apply(context, object.key, operation, options);
+  auto removed = co_await object.bucket.apply(context, object.key, operation, options);
   if (options.expected) {
     co_return map_error(std::move(removed), Code::precondition_failed, kPreconditionFailed);
   }
@@ -252,22 +261,6 @@ S3Task<void> enable_object_lock(const Bucket& bucket, replica::DefaultRetention 
   });
 }
 
-S3Task<void> reset_versioning(const Bucket& bucket) {
-  GODWIT_CO_TRY(const VersioningPolicy current, co_await versioning_of(bucket));
-  if (current.state == Versioning::off) co_return S3Result<void>();
-  const PageQuery first{.max_entries = 1};
-  GODWIT_CO_TRY(const VersionPage page, co_await list_versions(bucket, first));
-  if (!page.entries.empty()) {
-    co_return refuse(kBucketNotEmpty, "the bucket still has versions or delete markers");
-  }
-  // The record stays, so that the primary still protects the version of a put that is in flight.
-  const auto reset = [](VersioningPolicy& policy) {
-    policy = {};
-    return S3Result<void>();
-  };
-  co_return co_await edit_versioning(bucket, reset);
-}
-
 replica::VersionAttributes attributes_of(const Object& object, HybridTime written) {
   return {std::bind_front(&Bucket::read_record, &object.bucket), object.key, written};
 }
@@ -287,7 +280,11 @@ S3Task<void> set_lock(const Object& object, replica::SetLock change) {
   change.version = object.version_id;
   const WriteOptions options;
   const Context context = object.bucket.operation_context();
-  auto changed = co_await object.bucket.group->apply(context, object.key, change, options);
+  auto changed = co_await object.bucket.apply(context, object.key, change, options);
+  if (is_not_found(changed) && !replica::is_bucket_gone(changed.error())) {
+    co_return refuse(change.version.empty() ? kNoSuchKey : kNoSuchVersion,
+                     "there is no such version");
+  }
   GODWIT_CO_CHECK(map_error(std::move(changed), Code::precondition_failed, kAccessDenied));
   co_return S3Result<void>();
 }

@@ -80,8 +80,6 @@ using ReadBody = std::function<Task<group::ReadResult>(const Object& holder)>;
 /// Errors: also those of `check_versioning_support`; InvalidBucketState without versioning.
 [[nodiscard]] S3Task<void> enable_object_lock(const Bucket& bucket,
                                               replica::DefaultRetention retention);
-/// Turns off versioning for a bucket that is being deleted. Errors: also BucketNotEmpty.
-[[nodiscard]] S3Task<void> reset_versioning(const Bucket& bucket);
 
 /// Returns the lookup for the attributes of the version of `object` from the time `written`.
 /// `object` must outlive the result.

@@ -90,6 +90,11 @@ class VersionedBucket : public group::PrimaryReplicaTest {
     co_return Result<void>();
   }
 
+  bool delete_bucket() {
+    const Bucket own = bucket();
+    return run(own.apply(context_, own.prefix, replica::DeleteBucket(), {})).has_value();
+  }
+
   const std::string key_ = "b/k";
 };
 
@@ -101,7 +106,7 @@ TEST_F(VersionedBucket, deleting_the_latest_version_promotes_the_previous_one_un
   const std::string second = add("2");
   const std::string marker = add_marker();
   EXPECT_EQ(history() + get(key_), "x*21not_found");
-  EXPECT_EQ(outcome(reset_versioning(bucket())), "BucketNotEmpty");
+  EXPECT_FALSE(delete_bucket());
   EXPECT_EQ(destroy(marker), "ok");
   EXPECT_EQ(history(), "2*1");
   EXPECT_EQ(destroy(second), "ok");
@@ -114,7 +119,7 @@ TEST_F(VersionedBucket, deleting_the_latest_version_promotes_the_previous_one_un
   EXPECT_EQ(destroy(first), "ok");
   wait(1min);
   EXPECT_EQ(history() + held(key_) + held(replica::version_key(key_, first)), "-|-|--|-|-");
-  EXPECT_EQ(outcome(reset_versioning(bucket())), "ok");
+  EXPECT_TRUE(delete_bucket());
 }
 
 TEST_F(VersionedBucket, a_suspended_bucket_replaces_only_the_null_version) {

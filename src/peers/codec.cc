@@ -34,7 +34,9 @@ GODWIT_MAP(catalog::Content, Content,
 GODWIT_MAP(catalog::Version, KeyVersion, (dot, time, epoch, content));
 GODWIT_MAP(catalog::Record, Record, (versions, context, hidden));
 GODWIT_MAP(catalog::StoredObject, StoredObject, (size, etag, gap, part_sizes));
-GODWIT_MAP(catalog::FeedEntry, FeedEntry, (key, record, position, stored));
+GODWIT_MAP(catalog::OwnWrite, OwnWrite, (id, base));
+GODWIT_MAP(catalog::FeedEntry, FeedEntry, (key, record, position, stored, own));
+GODWIT_MAP(HistoryRequest, HistoryRequest, (key, after));
 GODWIT_MAP(FeedRequest, FeedRequest, (after, max_rows));
 GODWIT_MAP(catalog::FeedPage, FeedPage, (offers, end, is_last, clock));
 GODWIT_MAP(FeedAck, FeedAck, (reader, position));
@@ -43,7 +45,7 @@ GODWIT_MAP(WriterRequest, WriterRequest, (replica));
 GODWIT_MAP(Counter, Counter, (value));
 
 GODWIT_MAP(replica::PushedObject, PushedObject, (metadata, md5, modified, body));
-GODWIT_MAP(replica::Push, Push, (from, epoch, write, entry, object));
+GODWIT_MAP(replica::Push, Push, (from, epoch, write, entry, object, history));
 GODWIT_MAP(PushResult, PushResult, (error, holding));
 
 GODWIT_MAP(http::ProtocolRange, ProtocolRange, (oldest, newest));
@@ -63,11 +65,11 @@ GODWIT_MAP(ReplicaReport, ReplicaReport,
 GODWIT_MAP(FailoverCount, FailoverCount, (last, day, that_day));
 GODWIT_MAP(GroupState, GroupState,
            (epoch, primary, fenced, failovers, failover_is_paused, lease, changes, paused,
-            successor));
+            successor, behind, is_forced));
 GODWIT_MAP(primary::ClockReading, ClockReading, (process, time));
 GODWIT_MAP(primary::Heartbeat, Heartbeat,
            (store, state, store_is_reachable, coordinator_is_reachable, is_serving, follows,
-            finds_primary_dead, is_stopping, is_reconfiguring, clock, forwards_streams));
+            finds_primary_dead, is_stopping, is_reconfiguring, clock, forwards_streams, time));
 
 GODWIT_MAP(Version, Version, (epoch, time, region));
 GODWIT_MAP(Expected, Expected, (version));
@@ -75,7 +77,9 @@ GODWIT_MAP(Retention, Retention, (mode, until));
 GODWIT_MAP(ObjectLock, ObjectLock, (retention, legal_hold));
 GODWIT_MAP(replica::DeleteVersion, DeleteVersion, (version, bypasses_governance));
 GODWIT_MAP(replica::SetLock, SetLock, (version, retention, legal_hold, bypasses_governance));
-GODWIT_MAP_PART(WriteOptions, WriteOptions, (metadata, expected, mode, priority, lock, attributes),
+GODWIT_MAP(replica::CreateBucket, CreateBucket, (has_lock));
+GODWIT_MAP_PART(WriteOptions, WriteOptions,
+                (metadata, expected, mode, priority, lock, attributes, bucket, incarnation),
                 /*not sent:*/ (region, time, merge, timeout, receipt, request_id));
 GODWIT_MAP_PART(ReadOptions, ReadOptions, (at_least, from, range),
                 /*not sent:*/ (preference, region, max_bytes, timeout, request_id));
@@ -83,7 +87,7 @@ GODWIT_MAP_PART(MoveOptions, MoveOptions, (kind, to, dry_run, patience),
                 /*not sent:*/ (automatic, request_id));
 GODWIT_MAP(Forwarded, Forwarded,
            (state, timeout, key, write, replaced, read, list, move, s3_etag, etag, deadline,
-            keeps_replaced, delete_version, set_lock));
+            keeps_replaced, delete_version, set_lock, create_bucket, deletes_bucket));
 GODWIT_MAP_PART(transfer::UploadedPart, UploadedPart, (number, size, etag, token, modified),
                 /*not sent:*/ (attributes));
 GODWIT_MAP(transfer::Uploaded, Uploaded, (id, token, etag, parts));
@@ -167,6 +171,7 @@ GODWIT_INSTANTIATE(FeedRequest);
 GODWIT_INSTANTIATE(Forwarded);
 GODWIT_INSTANTIATE(GetRequest);
 GODWIT_INSTANTIATE(Head);
+GODWIT_INSTANTIATE(HistoryRequest);
 GODWIT_INSTANTIATE(KeyRequest);
 GODWIT_INSTANTIATE(ListOptions);
 GODWIT_INSTANTIATE(MoveReport);

@@ -194,6 +194,10 @@ Task<std::string> PeerServer::execute(const Context& context, replica::Replica& 
     const std::size_t max_rows = std::clamp<std::uint64_t>(request.max_rows, 1, kMaxRows);
     co_return encoded(co_await replica.read_feed(context, request.after, max_rows));
   }
+  if (call == "history") {
+    GODWIT_CO_TRY(const auto request, decode<HistoryRequest>(arguments));
+    co_return encoded(co_await replica.read_history(context, request.key, request.after));
+  }
   if (call == "read") {
     GODWIT_CO_TRY(const auto ack, decode<FeedAck>(arguments));
     co_return encoded(co_await replica.acknowledge_feed(context, ack.reader, ack.position));

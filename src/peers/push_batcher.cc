@@ -19,7 +19,8 @@ constexpr Duration kBatchTimeout = std::chrono::seconds(2);
 /// Returns the approximate size of `push`, in memory and in a request.
 Bytes size_of(const replica::Push& push) {
   constexpr Bytes kOverhead = 2 * kKiB;  // key, versions and metadata
-  Bytes size = kOverhead + (push.object ? push.object->body.size() : 0);
+  Bytes size = kOverhead * (1 + (push.history ? push.history->offers.size() : 0)) +
+               (push.object ? push.object->body.size() : 0);
   for (const catalog::Version& version : push.entry.record.versions) {
     if (version.content) size += version.content->value.size() + version.content->attributes.size();
   }
@@ -43,7 +44,7 @@ Task<replica::Holding> PushBatcher::send(const Context& context, const replica::
   }
   in_flight_ += size;
   std::optional<PushResult> shared;
-  if (push.is_self_contained()) shared = co_await send_shared(context, push);
+  if (!push.may_copy()) shared = co_await send_shared(context, push);
   Result<PushResult> result;
   if (shared) {
     result = *std::move(shared);

@@ -66,8 +66,8 @@ Task<primary::Heartbeat> RemoteNode::exchange(const Context& context,
 Task<primary::WriteAttempt> RemoteNode::write(const Context& context, const GroupState& state,
                                               primary::ClockReading deadline,
                                               group::ClientWrite& write) {
-  // Name every member, so that a new member cannot be forgotten. The primary sets its own guard.
-  const auto& [key, operation, options, replaced, guard, keeps_replaced] = write;
+  // Name every member, so that a new member cannot be forgotten. The primary sets the others.
+  const auto& [key, operation, options, replaced, guard, keeps_replaced, may_miss_versions] = write;
   Forwarded call{.state = state,
                  .key = key,
                  .write = options,
@@ -77,6 +77,9 @@ Task<primary::WriteAttempt> RemoteNode::write(const Context& context, const Grou
   if (const auto* const own = std::get_if<replica::DeleteVersion>(&operation))
     call.delete_version = *own;
   if (const auto* const own = std::get_if<replica::SetLock>(&operation)) call.set_lock = *own;
+  if (const auto* const own = std::get_if<replica::CreateBucket>(&operation))
+    call.create_bucket = *own;
+  call.deletes_bucket = replica::is_any<replica::DeleteBucket>(operation);
   GODWIT_CO_TRY(const std::string response,
                 co_await send_write(context, calls_, call, write.body()));
   Result<WriteResult> result = decode<WriteResult>(response);

@@ -143,6 +143,13 @@ Task<catalog::FeedPage> RemotePeer::read_feed(const Context& context, catalog::F
   return call<catalog::FeedPage>(context, "feed", encode(FeedRequest{after, max_rows}));
 }
 
+Task<catalog::FeedPage> RemotePeer::read_history(const Context& context, const std::string& key,
+                                                 catalog::FeedPosition after) {
+  if (is_unresponsive_) co_return fail(Code::unavailable, client_.url() + " is not responding");
+  co_return co_await call<catalog::FeedPage>(context, "history",
+                                             encode(HistoryRequest{key, after}));
+}
+
 Task<catalog::FeedEntry> RemotePeer::read_key(const Context& context, const std::string& key) {
   // Fail fast, because the caller may hold the key's lock and so block writes of the key.
   if (is_unresponsive_) co_return fail(Code::unavailable, client_.url() + " is not responding");

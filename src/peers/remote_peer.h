@@ -55,6 +55,8 @@ class RemotePeer final : public replica::RemoteReplica {
   [[nodiscard]] Task<catalog::FeedPage> read_feed(const Context& context,
                                                   catalog::FeedPosition after,
                                                   std::size_t max_rows) override;
+  [[nodiscard]] Task<catalog::FeedPage> read_history(const Context& context, const std::string& key,
+                                                     catalog::FeedPosition after) override;
   [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,
                                                   const std::string& key) override;
   [[nodiscard]] Task<replica::Vote> state_of(const Context& context,

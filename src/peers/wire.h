@@ -17,7 +17,7 @@ namespace godwit::peers {
 
 /// The protocol versions that this release supports. Two nodes cooperate if their ranges overlap.
 /// See docs/internals/protocol.md.
-inline constexpr http::ProtocolRange kProtocols{.oldest = 13, .newest = 13};
+inline constexpr http::ProtocolRange kProtocols{.oldest = 14, .newest = 14};
 
 /// Checks a caller's http::kProtocolHeader. Errors: unsupported unless the range overlaps `own`.
 [[nodiscard]] Result<void> check_protocols(std::string_view header, http::ProtocolRange own);
@@ -95,6 +95,8 @@ struct Forwarded {
   // The call "remove" has at most one of these operations, and without one is a replica::Delete.
   std::optional<replica::DeleteVersion> delete_version = {};
   std::optional<replica::SetLock> set_lock = {};
+  std::optional<replica::CreateBucket> create_bucket = {};
+  bool deletes_bucket = false;
 };
 
 /// The result of a forwarded write. A write with too few acknowledgements sets both fields.
@@ -126,6 +128,10 @@ struct GetRequest {
 struct FeedRequest {
   catalog::FeedPosition after = 0;
   std::uint64_t max_rows = 0;
+};
+struct HistoryRequest {
+  std::string key;
+  catalog::FeedPosition after = 0;
 };
 struct FeedAck {
   catalog::ReplicaId reader = 0;

@@ -29,6 +29,19 @@ bool saw_pending_write(const catalog::KeyState& state, const CommitGate::Observa
   return has_version(state.change) && !has_version(state.record);
 }
 
+/// Returns the position of the latest change of `key`, or of its history after `after`.
+Task<catalog::FeedPosition> last_change(const Context& context, replica::Replica& primary,
+                                        const std::string& key, catalog::FeedPosition after) {
+  if (primary.uncommitted_writes() > 0) GODWIT_CO_CHECK(co_await primary.catalog().drain(context));
+  GODWIT_CO_TRY(const catalog::KeyState entry, co_await primary.committed_state(key));
+  GODWIT_CO_TRY(const bool is_versioned, co_await primary.is_versioned(key));
+  catalog::FeedPage page{.end = after, .is_last = !is_versioned};
+  while (!page.is_last) {
+    GODWIT_CO_TRY(page, co_await primary.read_history(context, key, page.end));
+  }
+  co_return std::max(entry.position, page.end);
+}
+
 /// Returns a position in the primary's change feed that includes the `observed` state of `key`.
 Task<catalog::FeedPosition> observed_position(const Context& context, replica::Replica& primary,
                                               const std::string& key,
@@ -95,7 +108,7 @@ Result<void> CommitGate::check_reachable(const Member& primary, Mode mode) const
 
 Task<void> CommitGate::confirm_read(const Context& context, const Member& primary,
                                     const std::string& key, Observation observed) const {
-  if (!is_enabled()) co_return Result<void>();
+  if (!covers(key)) co_return Result<void>();
   const auto position = co_await observed_position(context, *primary.replica, key, observed);
   Result<void> committed;
   if (!position) committed = std::unexpected(position.error());
@@ -106,6 +119,59 @@ Task<void> CommitGate::confirm_read(const Context& context, const Member& primar
   }
   if (committed) co_return committed;
   co_return fail(std::move(committed).error().with(Outcome::not_applied));
+}
+
+Task<void> CommitGate::confirm_key(const Context& context, const Member& primary,
+                                   const std::string& key, catalog::FeedPosition end) const {
+  const catalog::FeedPosition committed = commits_.committed_position(primary, key);
+  if (committed >= end) co_return Result<void>();
+  const auto position = co_await last_change(context, *primary.replica, key, committed);
+  if (!position) co_return fail(Error(position.error()).with(Outcome::not_applied));
+  Result<void> confirmed =
+      co_await until_committed(context, primary, key, std::min(*position, end));
+  if (!confirmed) co_return fail(std::move(confirmed).error().with(Outcome::not_applied));
+  co_return confirmed;
+}
+
+Task<void> CommitGate::confirm_below(const Context& context, const Member& primary,
+                                     const std::string& prefix) const {
+  for (std::string after;;) {
+    GODWIT_CO_CHECK(context.check());
+    GODWIT_CO_TRY(const auto rows, co_await primary.replica->catalog().rows(prefix, after));
+    if (rows.empty()) co_return Result<void>();
+    for (const catalog::CatalogRow& row : rows) {
+      if (commits_.is_committed(primary, row.key, row.entry.position)) continue;
+      GODWIT_CO_CHECK(co_await confirm_key(context, primary, row.key));
+    }
+    after = rows.back().key;
+  }
+}
+
+Task<void> CommitGate::confirm_listing(const Context& context, const Member& primary,
+                                       const ListOptions& range,
+                                       const std::vector<ListEntry>& page) const {
+  const bool has_versions = range.prefix.starts_with(replica::kHistoryKeys);
+  if (!is_enabled() || (!has_versions && !catalog::kind_of(range.prefix).is_user_data))
+    co_return Result<void>();
+  const auto key_in = [has_versions](std::string name) {
+    if (has_versions) name.erase(0, replica::kHistoryKeys.size());
+    return name.substr(0, name.find('\0'));
+  };
+  const std::string prefix = key_in(range.prefix);
+  std::string last = range.prefix.contains('\0') ? prefix : prefix + '\xff';
+  if (!page.empty() && page.size() >= range.page_size) last = key_in(page.back().key);
+  const std::string first = std::max(prefix, key_in(range.start_after));
+
+  const catalog::FeedPosition end = primary.replica->self().last;
+  GODWIT_CO_TRY(const auto keys, co_await committer_.unconfirmed(context, primary, first, last));
+  for (const std::string& key : keys) {
+    // One failed write must not make a whole bucket unlistable for the length of an outage.
+    if (!has_versions && refusal(primary)) break;
+    Result<void> confirmed = co_await confirm_key(context, primary, key, end);
+    if (!confirmed && (has_versions || !context.check())) co_return confirmed;
+    if (!confirmed) break;
+  }
+  co_return Result<void>();
 }
 
 Task<void> CommitGate::until_committed(const Context& context, const Member& primary,
@@ -131,7 +197,7 @@ Task<void> CommitGate::until_committed(const Context& context, const Member& pri
       continue;
     }
     world.mark("a read commits the write that it saw");
-    const auto committed = co_await node_.group.writes().commit_key(context, primary, key);
+    const auto committed = co_await committer_.commit(context, primary, key);
     if (!committed) cause = committed.error().message();
     next_attempt = world.mono_now() + kCommitRetryDelay;
   }

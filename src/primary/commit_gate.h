@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "primary/primary_lease.h"
+#include "primary/committer.h"
 
 namespace godwit::primary {
 
@@ -25,11 +25,18 @@ class CommitGate {
   };
 
   /// All arguments must outlive this object.
-  CommitGate(const LocalNode& node, const PrimaryLease& lease)
-      : node_(node), lease_(lease), commits_(node.group.writes().commits()) {}
+  CommitGate(const LocalNode& node, const PrimaryLease& lease, Committer& committer)
+      : node_(node),
+        lease_(lease),
+        committer_(committer),
+        commits_(node.group.writes().commits()) {}
 
   /// Returns true if reads must wait for commits. See CommitTracker::is_enabled.
   [[nodiscard]] bool is_enabled() const { return commits_.is_enabled(); }
+  /// Returns true if reads of `key` must wait for commits, as those of protections always do.
+  [[nodiscard]] bool covers(const std::string& key) const {
+    return is_enabled() || catalog::is_protection(key);
+  }
 
   /// Checks that enough targets are reachable to commit a write in `mode`, unless writes may
   /// degrade. Waits a few seconds for targets that are starting or recovering.
@@ -48,6 +55,22 @@ class CommitGate {
   [[nodiscard]] Task<void> confirm_read(const Context& context, const Member& primary,
                                         const std::string& key, Observation observed) const;
 
+  // The remaining calls have the errors of `confirm_read`.
+
+  /// Waits until the current state of `key` and of its history is committed, in every mode. Changes
+  /// after the position `end` need not be committed.
+  [[nodiscard]] Task<void> confirm_key(const Context& context, const Member& primary,
+                                       const std::string& key,
+                                       catalog::FeedPosition end = catalog::kEndOfFeed) const;
+  /// Like `confirm_key`, for all keys and tombstones below `prefix`. Cost: a walk over their rows.
+  [[nodiscard]] Task<void> confirm_below(const Context& context, const Member& primary,
+                                         const std::string& prefix) const;
+  /// Waits until the writes that `page`, a page of the listing `range`, can reflect are committed.
+  /// While too few targets are available, only a listing of versions waits.
+  [[nodiscard]] Task<void> confirm_listing(const Context& context, const Member& primary,
+                                           const ListOptions& range,
+                                           const std::vector<ListEntry>& page) const;
+
  private:
   [[nodiscard]] Task<void> until_committed(const Context& context, const Member& primary,
                                            const std::string& key,
@@ -57,6 +80,7 @@ class CommitGate {
 
   const LocalNode& node_;
   const PrimaryLease& lease_;
+  Committer& committer_;
   group::CommitTracker& commits_;
 };
 

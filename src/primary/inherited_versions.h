@@ -20,8 +20,8 @@ class InheritedVersions {
  public:
   /// All arguments must outlive this object.
   InheritedVersions(const LocalNode& node, const PrimaryLease& lease, Takeover& takeover,
-                    const CommitGate& gate)
-      : node_(node), lease_(lease), takeover_(takeover), gate_(gate) {}
+                    Committer& committer, const CommitGate& gate)
+      : node_(node), lease_(lease), takeover_(takeover), committer_(committer), gate_(gate) {}
 
   /// Writes the current state of `key` again in this epoch, if a former primary may hold a write
   /// that would replace that state. Does no I/O before the second change of primary, or once all
@@ -37,6 +37,7 @@ class InheritedVersions {
   const LocalNode& node_;
   const PrimaryLease& lease_;
   Takeover& takeover_;
+  Committer& committer_;
   const CommitGate& gate_;
 };
 

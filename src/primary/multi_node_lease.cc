@@ -51,6 +51,11 @@ struct Neighbour {
     newest = heartbeat.clock;
     is_reconfiguring = heartbeat.is_reconfiguring;
   }
+  /// Extrapolates the node's hybrid clock.
+  [[nodiscard]] HybridTime time_at(MonoTime now) const {
+    return response.time == HybridTime() ? response.time
+                                         : HybridTime::at(response.time.wall() + (now - responded));
+  }
   [[nodiscard]] const std::string& store() const { return node->replica().name(); }
 };
 
@@ -101,7 +106,8 @@ class MultiNodeLease final : public PrimaryLease {
             .is_stopping = other->response.is_stopping,
             .is_reconfiguring = !other->failure && other->is_reconfiguring,
             .forwards_streams = !other->failure && other->response.forwards_streams,
-            .clock = {.reading = other->response.clock, .arrival = other->responded}};
+            .clock = {.reading = other->response.clock, .arrival = other->responded},
+            .time = other->time_at(world_.mono_now())};
   }
 
   asio::awaitable<void> refresh(const Context& context, const std::string& store) override {
@@ -337,16 +343,18 @@ class MultiNodeLease final : public PrimaryLease {
   }
 
   Heartbeat own_heartbeat() const {
-    return {.store = own_.name(),
-            .state = role_.state(),
-            .store_is_reachable = store_is_reachable_,
-            .coordinator_is_reachable = !coordinator_error_,
-            .is_serving = may_serve(),
-            .finds_primary_dead = finds_primary_dead(),
-            .is_stopping = is_stopping_,
-            .is_reconfiguring = role_.delays_large_writes(),
-            .clock = {.process = process_, .time = world_.mono_now().time_since_epoch()},
-            .forwards_streams = role_.forwarded_streams() > 0};
+    return {
+        .store = own_.name(),
+        .state = role_.state(),
+        .store_is_reachable = store_is_reachable_,
+        .coordinator_is_reachable = !coordinator_error_,
+        .is_serving = may_serve(),
+        .finds_primary_dead = finds_primary_dead(),
+        .is_stopping = is_stopping_,
+        .is_reconfiguring = role_.delays_large_writes(),
+        .clock = {.process = process_, .time = world_.mono_now().time_since_epoch()},
+        .forwards_streams = role_.forwarded_streams() > 0,
+        .time = std::max(node_.group.replicas().clock().last(), HybridTime::at(world_.wall_now()))};
   }
 
   /// Adopts the sender's group state. If that names an unknown primary, `renew` reports the error.

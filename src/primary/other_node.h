@@ -29,6 +29,7 @@ struct Heartbeat {
   bool is_reconfiguring = false;  ///< see PrimaryRole::delays_large_writes
   ClockReading clock = {};        ///< the sender's time
   bool forwards_streams = false;  ///< see PrimaryRole::forwarded_streams
+  HybridTime time = {};           ///< the timestamp that the sender would give a write
 };
 
 /// The result of one attempt at a write.

@@ -31,4 +31,11 @@ std::optional<Result<void>> LocalNode::assess(const Member& primary) const {
   return Result<void>(fail(Code::unavailable, primary.health.last_error()));
 }
 
+catalog::VersionVector begun_writes(const Member& store) {
+  const catalog::ReplicaState& own = store.replica->self();
+  catalog::VersionVector writes = own.clock;
+  if (own.counter > 0) writes.raise({.replica = own.id, .counter = own.counter});
+  return writes;
+}
+
 }  // namespace godwit::primary

@@ -53,6 +53,7 @@ struct NodeView {
   bool is_reconfiguring = false;  ///< another node reports PrimaryRole::delays_large_writes
   bool forwards_streams = false;  ///< see PrimaryRole::forwarded_streams
   RemoteClock clock = {};
+  HybridTime time = {};  ///< at least the timestamp of any write that the node has made; 0: unknown
 };
 
 /// Decides which node may serve the primary, when the primary is lost, and when it may be replaced.
@@ -139,6 +140,9 @@ struct LocalNode {
   /// Returns whether the local `primary` works, or nullopt before the detector's first check.
   [[nodiscard]] std::optional<Result<void>> assess(const Member& primary) const;
 };
+
+/// Returns the IDs of all writes that `store` has seen or begun.
+[[nodiscard]] catalog::VersionVector begun_writes(const Member& store);
 
 /// The rest of a group with one node per store. The referenced objects must outlive the lease.
 struct Cluster {

@@ -43,7 +43,7 @@ asio::awaitable<bool> PrimaryLocator::should_retry(const Context& context, const
   const Duration timeout = node_.failover.check_timeout;
   if (co_await group::ping(until_abandoned.context(), *primary, timeout)) co_return is_moving();
   const MonoTime failed = node_.world.mono_now();
-  while (!is_moving() && node_.detector.last_success() < failed) {
+  while (!is_moving() && node_.detector.last_success() <= failed) {
     if (monitor_.is_failover_held() || !node_.failover.automatic) co_return false;
     if (!co_await role_.availability().wait(context)) co_return false;
   }

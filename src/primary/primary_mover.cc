@@ -243,6 +243,8 @@ std::string PrimaryMover::objection_to(const replica::Peer& target, const MoveOp
   // A former primary cannot know how many writes its successor has acknowledged without it.
   if (role_.state().fenced.contains(target.name()))
     return "has not caught up since it was replaced";
+  if (role_.state().behind.contains(target.name()))
+    return "may lack a change of an access key, a bucket or a lock";
   const bool is_complete = target.self().id != 0 && !group::sync_progress_of(replicas_, target);
   if (!is_complete) return "is still syncing";
   const auto is_out_of_space = [](const group::Follower* follower) {

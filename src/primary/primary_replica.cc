@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <tuple>
 #include <utility>
 
@@ -53,13 +54,15 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
                  ? make_single_node_lease(node_)
                  : make_multi_node_lease(node_, {options_.nodes, coordinator, options_.has_etcd})),
       takeover_(world, group_->replicas(), role_, *lease_),
-      gate_(node_, *lease_),
+
       monitor_(node_, *lease_, gate_),
       mover_(node_, *lease_, [this](const MoveReport& move) { monitor_.record_move(move); }),
       locator_(node_, *lease_, monitor_),
-      writes_(node_, *lease_, locator_, takeover_, gate_, monitor_),
-      reads_(node_, *lease_, locator_, takeover_, gate_, options_.read_preference),
-      tasks_(world.executor()) {}
+      writes_(node_, *lease_, locator_, takeover_, gate_, inherited_, executor_, monitor_),
+      reads_(node_, *lease_, locator_, takeover_, gate_, inherited_, options_.read_preference),
+      tasks_(world.executor()) {
+  group_->replicas().set_arbiter(std::bind_front(&Rollback::judge, &rollback_));
+}
 
 Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& context,
                                                            Coordinator& coordinator,
@@ -83,6 +86,7 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
       Context(world).with_cancel(opened->stopped_.token()).with_request_id("watch");
   opened->tasks_.spawn(opened->lease_->run(background));
   opened->tasks_.spawn(opened->takeover_.run(background));
+  opened->tasks_.spawn(opened->stale_.run(background));
   opened->tasks_.spawn(opened->monitor_.run(background, opened->mover_));
   co_return opened;
 }
@@ -132,7 +136,13 @@ GroupStatus PrimaryReplica::status() const {
     if (target == status.targets.end()) continue;
     const bool primary_lacks_writes = local != nullptr && !peer->self().is_paused &&
                                       !group_->replicas().follower(*local, *peer).has_all();
-    const bool has_rejoined = !role_.state().fenced.contains(peer->name());
+    if (primary_lacks_writes) {
+      const group::Follower& from_target = group_->replicas().follower(*local, *peer);
+      const bool is_former = role_.state().fenced.contains(peer->name());
+      if (is_former) target->tasks = std::max(target->tasks, from_target.backlog());
+    }
+    const bool has_rejoined = !role_.state().fenced.contains(peer->name()) &&
+                              !role_.state().behind.contains(peer->name());
     target->caught_up =
         target->caught_up && are_contents_known && !primary_lacks_writes && has_rejoined;
   }
@@ -238,6 +248,7 @@ Task<void> PrimaryReplica::forget_store(const Context& context, const std::strin
   const PrimaryRole::Edit forget = [&store](GroupState& state) -> Result<void> {
     state.paused.erase(store);
     state.fenced.erase(store);
+    state.behind.erase(store);
     return {};
   };
   co_return co_await role_.change(context, forget);

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "primary/read_router.h"
+#include "primary/rollback.h"
 #include "primary/saved_epoch.h"
 #include "primary/write_router.h"
 
@@ -24,9 +25,9 @@ struct PrimaryReplicaOptions {
 /// facade over the parts that README.md lists.
 ///
 /// Any target can therefore be promoted at any time. Writes that only the former primary holds stay
-/// there. When it returns as a target, those writes are resolved like concurrent multi-primary
-/// writes. No write is lost even if two stores act as primary. primary_lease.h prevents that case,
-/// and takeover.h keeps reads fresh after a promotion.
+/// there. When it returns as a target, rollback.h decides about those writes. No acknowledged write
+/// is lost even if two stores act as primary. primary_lease.h prevents that case, and takeover.h
+/// keeps reads fresh after a promotion.
 ///
 /// Either one node serves all stores, or each store has its own node. Any node accepts any call,
 /// and forwards the call to the primary's node if it cannot serve it.
@@ -136,7 +137,12 @@ class PrimaryReplica final : public group::GroupInterface {
   const LocalNode node_;
   const std::unique_ptr<PrimaryLease> lease_;
   Takeover takeover_;
-  CommitGate gate_;
+  StaleTargets stale_{node_, *lease_, takeover_};
+  Committer committer_{node_, *lease_, stale_};
+  CommitGate gate_{node_, *lease_, committer_};
+  InheritedVersions inherited_{node_, *lease_, takeover_, committer_, gate_};
+  Executor executor_{node_, committer_, gate_};
+  Rollback rollback_{node_, *lease_, takeover_, executor_};
   PrimaryMonitor monitor_;
   PrimaryMover mover_;
   PrimaryLocator locator_;

@@ -19,7 +19,8 @@ void count_failover(FailoverCount& failovers, WallTime now) {
 /// Orders states totally, so that nodes without etcd agree on the winner of concurrent changes.
 auto rank_of(const GroupState& state) {
   return std::tie(state.epoch, state.changes, state.failover_is_paused, state.primary, state.lease,
-                  state.fenced, state.failovers.last, state.paused, state.successor);
+                  state.fenced, state.failovers.last, state.paused, state.successor, state.behind,
+                  state.is_forced);
 }
 
 }  // namespace
@@ -93,7 +94,10 @@ Task<void> PrimaryRole::move(const Context& context, GroupState from, const std:
     if (kind == MoveKind::failover) {
       count_failover(state.failovers, world_.wall_now());
       state.fenced = {state.primary};
+      state.behind.insert(state.primary);
+      state.is_forced = state.is_forced || state.behind.contains(to);
     }
+    state.behind.erase(to);
     state.fenced.erase(to);
     ++state.epoch;
     state.primary = to;

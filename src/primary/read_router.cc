@@ -136,7 +136,7 @@ Task<T> ReadRouter::read_committed(const Context& context, Member& primary, cons
     GODWIT_CO_CHECK(co_await takeover_.fetch(context, primary, key));
     result = co_await local(context, primary);
   }
-  if (!gate_.is_enabled() || !is_final(result)) co_return result;
+  if (!gate_.covers(key) || !is_final(result)) co_return result;
   // A returning store may have delivered the version during the read.
   GODWIT_CO_CHECK(co_await inherited_.secure(context, primary, key));
   const CommitGate::Observation observed{
@@ -291,13 +291,18 @@ class ReadRouter::RoutedListing final : public Listing {
     if (std::exchange(epoch_, epoch) != epoch) local_.reset();
     auto listing = local_ ? local_->next(context) : start(context, primary);
     Result<Entries> page = co_await std::move(listing);
+    if (page) {
+      Result<void> confirmed =
+          co_await router_.gate_.confirm_listing(context, primary, range_, *page);
+      if (!confirmed) page = std::unexpected(std::move(confirmed).error());
+    }
     if (!page) local_.reset();
     co_return page;
   }
 
   /// Chooses the local stores that serve the rest of the listing, and returns the next page.
   Task<Entries> start(const Context& context, Member& primary) {
-    GODWIT_CO_CHECK(co_await router_.takeover_.prepare_listing(context, primary));
+    GODWIT_CO_CHECK(co_await router_.takeover_.prepare_listing(context, primary, range_));
     replica::Replica& source = *primary.replica;
     // If a mirror tool has deleted the marker, the targets lack that tool's latest changes.
     if (source.readiness().is_refilling) {

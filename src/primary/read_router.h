@@ -19,12 +19,14 @@ class ReadRouter {
  public:
   /// `preference` applies to reads that specify none. All references must outlive this object.
   ReadRouter(const LocalNode& node, const PrimaryLease& lease, PrimaryLocator& locator,
-             Takeover& takeover, CommitGate& gate, ReadPreference preference)
+             Takeover& takeover, CommitGate& gate, InheritedVersions& inherited,
+             ReadPreference preference)
       : node_(node),
         lease_(lease),
         locator_(locator),
         takeover_(takeover),
         gate_(gate),
+        inherited_(inherited),
         default_preference_(preference) {}
 
   [[nodiscard]] Task<group::ReadResult> get(const Context& context, const std::string& key,
@@ -60,7 +62,7 @@ class ReadRouter {
   PrimaryLocator& locator_;
   Takeover& takeover_;
   CommitGate& gate_;
-  InheritedVersions inherited_{node_, lease_, takeover_, gate_};
+  InheritedVersions& inherited_;
   const ReadPreference default_preference_;
   HedgeCounts hedges_;
   std::size_t round_robin_ = 0;

@@ -3,10 +3,14 @@
 #include <algorithm>
 #include <tuple>
 #include <utility>
+#include "replica/bucket_record.h"
 #include "replica/upload_state.h"
 
 namespace godwit::primary {
 namespace {
+
+/// How long a listing or the deletion of a bucket waits for the primary to catch up.
+constexpr Duration kMaxCatchUpTime = std::chrono::seconds(5);
 
 constexpr Duration kSourceTimeout = std::chrono::seconds(1);
 /// Minimum interval between polls of a store that the new primary has yet to catch up with.
@@ -18,12 +22,19 @@ constexpr Duration kPollInterval = std::chrono::milliseconds(20);
 /// store added during an epoch is not a source, because it has acknowledged no earlier write.
 std::deque<Takeover::Source>& Takeover::sources() {
   if (std::exchange(epoch_, role_.epoch()) == role_.epoch()) return sources_;
-  fetched_policies_.clear();
+  fetched_settings_.clear();
   const bool is_primary_remote = lease_.locate_primary().remote != nullptr;
   for (replica::Peer* const peer : replicas_.peers()) add_source(peer);
   for (Source& source : sources_) {
     const bool is_caught_up = is_primary_remote || source.peer->name() == role_.primary();
     source = {.peer = source.peer, .member = source.member, .is_caught_up = is_caught_up};
+    source.is_required = !is_removed(source) && !role_.state().behind.contains(source.peer->name());
+    // Version IDs sort by time, so this epoch's writes must be later than the former primary's. A
+    // clock that is ahead by more than max_clock_drift is ignored.
+    if (!is_primary_remote && role_.state().fenced.contains(source.peer->name())) {
+      std::ignore =
+          replicas_.clock().observe(lease_.node_of(source.peer->name()).time, world_.wall_now());
+    }
   }
   return sources_;
 }
@@ -41,7 +52,14 @@ bool Takeover::is_removed(const Source& source) const {
 /// Returns true if the store `source` may hold an acknowledged write missing from the primary.
 bool Takeover::is_pending(const Source& source) const {
   return !source.is_caught_up && !is_removed(source) &&
-         !role_.state().fenced.contains(source.peer->name());
+         (source.is_back || !role_.state().fenced.contains(source.peer->name()));
+}
+
+/// Returns true if a former primary may have acknowledged writes without a target that is in sync.
+bool Takeover::acknowledges_alone() const {
+  const group::GroupOptions& options = replicas_.options();
+  return options.mode == Mode::async || role_.state().is_forced ||
+         options.on_insufficient_acks == OnInsufficientAcks::degrade;
 }
 
 bool Takeover::is_queried(const Source& source) const {
@@ -64,12 +82,81 @@ std::vector<const replica::Peer*> Takeover::unqueried() {
   return peers;
 }
 
-Task<void> Takeover::prepare_listing(const Context& context, const Member& primary) {
-  constexpr Duration kMaxCatchUpTime = std::chrono::seconds(5);
+std::vector<replica::Peer*> Takeover::unmerged() {
+  std::vector<replica::Peer*> peers;
+  for (const Source& source : sources()) {
+    if (!source.is_caught_up && !is_removed(source)) peers.push_back(source.peer);
+  }
+  return peers;
+}
+
+bool Takeover::is_forced() {
+  if (role_.state().is_forced) return true;
+  // A target that was removed or emptied may have held the only other copy of a write.
+  const auto is_lost = [this](const Source& source) {
+    return source.was_incomplete ||
+           (source.is_required && is_removed(source) && !source.is_caught_up);
+  };
+  return role_.epoch() > catalog::kFirstEpoch && !role_.state().behind.empty() &&
+         std::ranges::any_of(sources(), is_lost);
+}
+
+bool Takeover::may_miss_writes() {
+  if (role_.state().behind.empty() || !acknowledges_alone()) return false;
+  const auto is_former = [this](const replica::Peer* peer) {
+    return role_.state().behind.contains(peer->name());
+  };
+  return role_.epoch() > catalog::kFirstEpoch && std::ranges::any_of(unmerged(), is_former);
+}
+
+void Takeover::record_return(const replica::Peer& former) {
+  constexpr Duration kHealthCheckDelay = std::chrono::seconds(5);
+  for (Source& source : sources()) {
+    if (source.peer != &former || !acknowledges_alone()) continue;
+    source.is_back = role_.state().fenced.contains(former.name());
+    source.works_until = world_.mono_now() + kHealthCheckDelay;
+  }
+}
+
+/// Waits a few seconds until the primary has tried to copy the sources' changes below `prefix`.
+Task<void> Takeover::until_copied(const Context& context, const Member& primary,
+                                  const std::string& prefix) {
+  const auto is_awaited = [&](const Source& source) {
+    if (!is_queried(source) || source.peer->self().is_paused) return false;
+    // Without G1, the writes in a failed store stay hidden like those of a former primary.
+    if (acknowledges_alone() && !source.is_back && replicas_.is_unavailable(*source.peer))
+      return false;
+    if (source.feed == 0) return true;
+    const group::Follower& follower = replicas_.follower(primary, *source.peer);
+    if (follower.has_tried_up_to(source.end)) return false;
+    return !follower.has_read(std::max(source.end, source.peer->self().last)) ||
+           follower.queue().awaits(prefix);
+  };
+  const Context limited = context.with_timeout(kMaxCatchUpTime);
+  while (std::ranges::any_of(sources(), is_awaited)) {
+    if (co_await advanced_.wait(limited, world_.mono_now() + kPollInterval)) continue;
+    if (context.cancel().cancelled()) co_return context.check();
+    co_return fail(
+        Error(Code::unavailable, "the new primary is still copying the other stores' writes")
+            .with(Retry::later));
+  }
+  co_return Result<void>();
+}
+
+Task<void> Takeover::prepare_listing(const Context& context, const Member& primary,
+                                     const ListOptions& range) {
   const Context limited = context.with_deadline(role_.since() + kMaxCatchUpTime);
   while (!is_done() && limited.check()) {
     // Poll, because nothing signals when a silent node times out and counts as unreachable.
     std::ignore = co_await advanced_.wait(limited, world_.mono_now() + kPollInterval);
+  }
+  // The settings are listed every second, and a restart or an initial sync hides no write.
+  const bool has_objects = catalog::kind_of(range.prefix).is_user_data ||
+                           range.prefix.starts_with(replica::kHistoryKeys);
+  if (has_objects && !primary.lacks_keys && role_.epoch() > catalog::kFirstEpoch) {
+    std::string prefix = range.prefix.substr(0, range.prefix.find('\0'));
+    if (prefix.starts_with(replica::kHistoryKeys)) prefix.erase(0, replica::kHistoryKeys.size());
+    GODWIT_CO_CHECK(co_await until_copied(context, primary, prefix));
   }
   GODWIT_CO_CHECK(co_await primary.replica->until(context, replica::Ready::open));
   const auto is_rebuilding = [this](const Source& source) {
@@ -108,12 +195,12 @@ Task<std::optional<catalog::FeedEntry>> Takeover::query(const Context& context,
     Result<catalog::FeedEntry> entry =
         fail(Error(Code::unavailable, source.peer->name() + " has not learned of the new primary")
                  .with(Retry::later));
-    if (lease_.node_of(source.peer->name()).knows_epoch) {
+    if (source.is_back || lease_.node_of(source.peer->name()).knows_epoch) {
       entry = co_await source.peer->read_key(limited, key);
     }
     if (entry) co_return *std::move(entry);
     std::ignore = co_await world_.sleep_until(begun + kPollInterval, context.cancel());
-    if (entry.error().retry() == Retry::later && context.check()) continue;
+    if (entry.error().retry() == Retry::later && !source.is_back && context.check()) continue;
     co_return fail(std::move(entry).error().with(Outcome::not_applied));
   }
   const catalog::FeedEntry* const queued =
@@ -126,46 +213,73 @@ Task<std::vector<catalog::Version>> Takeover::fetch(const Context& context, cons
                                                     const std::string& key, Bytes max_size) {
   std::vector<catalog::Version> skipped;
   const std::deque<Source> snapshot = sources();
-  for (const Source& source : snapshot) {
-    GODWIT_CO_TRY(const auto entry, co_await query(context, primary, source, key));
-    if (!entry) continue;
-    GODWIT_CO_TRY(const auto own,
-                  co_await primary.replica->record_of(key, replica::Pending::left_out));
-    // Apply a delete even if the primary has no such object: a copy of the object may be in flight.
-    const bool is_removal = entry->position != 0 && entry->record.versions.empty();
-    if (!is_removal && !is_news(entry->record, own)) continue;
-    if (!is_removal && primary.lacks_keys && own.versions.empty() &&
-        entry->stored.size > max_size) {
-      skipped.insert(skipped.end(), entry->record.versions.begin(), entry->record.versions.end());
-      continue;
+  for (std::size_t i = 0; i < snapshot.size(); ++i) {
+    const Source& source = snapshot[i];
+    const auto entry = co_await query(context, primary, source, key);
+    if (entry && !*entry) continue;
+    Result<void> fetched;
+    if (!entry) fetched = std::unexpected(entry.error());
+    if (entry) fetched = co_await fetch_from(context, primary, source, **entry, max_size, skipped);
+    if (fetched) continue;
+    // A new primary never depends on a former primary that has failed again.
+    bool has_failed = source.is_back && context.check();
+    if (has_failed && entry) {
+      const Context limited = context.with_timeout(kSourceTimeout);
+      has_failed = !co_await is_working(limited, *source.peer);
     }
-    world_.mark("a new primary fetches a key ahead of the feed");
-    auto fetched =
-        co_await replicas_.follower(primary, *source.peer).replicate_now(context, *entry);
-    if (!fetched) co_return fail(std::move(fetched).error().with(Outcome::not_applied));
+    if (!has_failed) co_return fail(std::move(fetched).error().with(Outcome::not_applied));
+    sources_[i].is_back = false;
   }
   co_return skipped;
 }
 
-/// Fetches the versioning policies for the key of `write`. If the key has versions, also fetches
-/// those that `write` depends on, which for older versions and locks means waiting for all changes.
+/// Implements `fetch` for `entry`, the state of the key at `source`.
+Task<void> Takeover::fetch_from(const Context& context, const Member& primary, const Source& source,
+                                const catalog::FeedEntry& entry, Bytes max_size,
+                                std::vector<catalog::Version>& skipped) {
+  const std::string& key = entry.key;
+  group::Follower& follower = replicas_.follower(primary, *source.peer);
+  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(key));
+  if (is_versioned && is_queried(source) && !primary.lacks_keys) {
+    const Context limited = context.with_timeout(kSourceTimeout);
+    GODWIT_CO_TRY(const auto rows,
+                  co_await primary.replica->applier().missing_history(limited, *source.peer, key));
+    for (const catalog::FeedEntry& row : rows)
+      GODWIT_CO_CHECK(co_await follower.replicate_now(context, row));
+  }
+  GODWIT_CO_TRY(const auto own,
+                co_await primary.replica->record_of(key, replica::Pending::left_out));
+  // Apply a delete even if the primary has no such object: a copy of the object may be in flight.
+  const bool is_removal = entry.position != 0 && entry.record.versions.empty();
+  if (!is_removal && !is_news(entry.record, own)) co_return Result<void>();
+  if (!is_removal && primary.lacks_keys && own.versions.empty() && entry.stored.size > max_size) {
+    skipped.insert(skipped.end(), entry.record.versions.begin(), entry.record.versions.end());
+    co_return Result<void>();
+  }
+  world_.mark("a new primary fetches a key ahead of the feed");
+  co_return co_await follower.replicate_now(context, entry);
+}
+
+/// Fetches the settings of the bucket of `write`. If the key has versions, also fetches those that
+/// `write` depends on, which for older versions and locks means waiting for all changes.
 Task<void> Takeover::fetch_history(const Context& context, const Member& primary,
                                    const group::ClientWrite& write) {
   const std::string& key = write.key;
-  constexpr std::size_t kMaxRememberedPolicies = 10'000;
+  constexpr std::size_t kMaxRememberedSettings = 10'000;
   const std::uint32_t epoch = role_.epoch();
-  const std::vector<std::string> policies = replica::policy_keys_of(key);
-  for (const std::string& policy : policies) {
-    if (fetched_policies_.contains(policy)) continue;
-    GODWIT_CO_CHECK(co_await fetch(context, primary, policy));
-    if (fetched_policies_.size() == kMaxRememberedPolicies) fetched_policies_.clear();
-    if (epoch == role_.epoch()) fetched_policies_.insert(policy);
+  std::vector<std::string> settings = replica::policy_keys_of(key);
+  if (!write.options.bucket.empty()) settings.push_back(replica::bucket_key(write.options.bucket));
+  for (const std::string& setting : settings) {
+    if (fetched_settings_.contains(setting)) continue;
+    GODWIT_CO_CHECK(co_await fetch(context, primary, setting));
+    if (fetched_settings_.size() == kMaxRememberedSettings) fetched_settings_.clear();
+    if (epoch == role_.epoch()) fetched_settings_.insert(setting);
   }
   GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(key));
   if (!is_versioned && !needs_history(write.operation)) co_return Result<void>();
   GODWIT_CO_CHECK(co_await fetch(context, primary, key));
   const auto is_awaited = [this](const Source& source) {
-    return is_queried(source) && !source.peer->self().is_paused;
+    return is_queried(source) && !source.is_back && !source.peer->self().is_paused;
   };
   while (is_versioned && needs_history(write.operation) &&
          std::ranges::any_of(sources(), is_awaited)) {
@@ -177,6 +291,11 @@ Task<void> Takeover::fetch_history(const Context& context, const Member& primary
 Task<void> Takeover::prepare_write(const Context& context, const Member& primary,
                                    group::ClientWrite& write) {
   const std::string& key = write.key;
+  if (replica::is_any<replica::CreateBucket, replica::DeleteBucket>(write.operation)) {
+    const std::string record = replica::bucket_key(key.substr(0, key.find('/')));
+    GODWIT_CO_CHECK(co_await fetch(context, primary, record));
+    co_return co_await until_copied(context, primary, key);
+  }
   if (write.upload() != nullptr) {
     const std::string record = replica::upload_record_key(write.upload()->id);
     GODWIT_CO_CHECK(co_await fetch(context, primary, record));
@@ -188,6 +307,8 @@ Task<void> Takeover::prepare_write(const Context& context, const Member& primary
   }
   const std::deque<Source> snapshot = sources();
   for (const Source& source : snapshot) {
+    // The epoch suffices against a former primary, whose write is then archived.
+    if (source.is_back) continue;
     GODWIT_CO_TRY(const auto entry, co_await query(context, primary, source, key));
     if (!entry) continue;
     write.replaced.join(entry->record.context);
@@ -234,14 +355,22 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
     if (!lease_.node_of(peer.name()).knows_epoch) co_return Result<void>();
     GODWIT_CO_TRY(const auto end, co_await peer.read_feed(limited, catalog::kEndOfFeed, 1));
     if (epoch != role_.epoch()) co_return Result<void>();
-    source = {.peer = &peer, .member = member, .feed = feed, .end = end.end};
+    source.feed = feed;
+    source.end = end.end;
+    source.was_incomplete = source.is_required && !peer.self().has_synced;
   }
   GODWIT_CO_TRY(const Member* const primary, replicas_.find(role_.primary()));
-  if (!replicas_.follower(*primary, peer).has_all_up_to(source.end)) co_return Result<void>();
+  const bool has_all = replicas_.follower(*primary, peer).has_all_up_to(source.end);
   // `sync` writes will wait for a former primary, and its catalog can outlive the store.
   const bool is_fenced = role_.state().fenced.contains(peer.name());
+  if (world_.mono_now() >= source.works_until && replicas_.is_unavailable(peer))
+    source.is_back = false;
+  const bool may_ask = is_fenced && !source.is_back && acknowledges_alone();
+  if (!has_all && !may_ask) co_return Result<void>();
   if (is_fenced && !co_await is_working(limited, peer)) co_return Result<void>();
-  if (epoch == role_.epoch()) source.is_caught_up = true;
+  if (epoch != role_.epoch()) co_return Result<void>();
+  source.is_caught_up = has_all;
+  source.is_back = !has_all;
   co_return Result<void>();
 }
 
@@ -261,9 +390,7 @@ Task<void> Takeover::rejoin(const Context& context, Source& source) {
                   [&](const auto& store) { return store == name || !replicas_.is_fenced(store); });
     replicas_.set_fenced(std::move(omitted));
     // A feed position would not do, because an overwrite moves its key to the end of the feed.
-    const catalog::ReplicaState& own = primary->replica->self();
-    source.missed = own.clock;
-    if (own.counter > 0) source.missed.raise({.replica = own.id, .counter = own.counter});
+    source.missed = begun_writes(*primary);
   }
   if (!source.peer->self().clock.covers(source.missed)) co_return Result<void>();
   const PrimaryRole::Edit record = [&](GroupState& state) -> Result<void> {

@@ -21,7 +21,7 @@ namespace godwit::primary {
 ///
 /// A restarted primary does the same, because its machine may have been restored from a snapshot.
 /// For an unreachable node, only the changes already received are used. A former primary that has
-/// not rejoined (GroupState::fenced) is ignored.
+/// not rejoined (GroupState::fenced) is asked only while it works and may hold acknowledged writes.
 /// Errors of all calls: those of the queried stores. Thread safety: engine executor only.
 class Takeover {
  public:
@@ -35,10 +35,24 @@ class Takeover {
   [[nodiscard]] bool is_done();
   /// Returns the stores that may hold writes that the primary lacks, but that `fetch` does not ask.
   [[nodiscard]] std::vector<const replica::Peer*> unqueried();
-  /// Before a listing, waits a few seconds for a new primary to copy its missing writes.
-  /// Additional errors: unavailable if the primary has not caught up with a local store whose
-  /// catalog was lost, and so may lack any number of objects.
-  [[nodiscard]] Task<void> prepare_listing(const Context& context, const Member& primary);
+  /// Returns the stores that the primary has not caught up with in this epoch.
+  [[nodiscard]] std::vector<replica::Peer*> unmerged();
+
+  /// Returns true if the primary and the stores that it can ask may all lack a committed write: see
+  /// GroupState::is_forced.
+  [[nodiscard]] bool is_forced();
+
+  /// Returns true if only a former primary may hold some acknowledged writes.
+  [[nodiscard]] bool may_miss_writes();
+
+  /// Records that an object has just been copied from `former`, which therefore works again.
+  void record_return(const replica::Peer& former);
+
+  /// Before a listing of `range`, waits a few seconds for a new primary to copy its missing writes.
+  /// Additional errors: unavailable if the primary is still copying objects then, or has not caught
+  /// up with a local store whose catalog was lost.
+  [[nodiscard]] Task<void> prepare_listing(const Context& context, const Member& primary,
+                                           const ListOptions& range);
   /// Copies newer versions of `key` from the other stores to the primary. Call before a read.
   /// A primary in initial sync that has no version of `key` skips objects larger than `max_size`.
   /// Returns the skipped versions.
@@ -58,11 +72,21 @@ class Takeover {
     catalog::ReplicaId feed = 0;     ///< the store's replica ID when `end` was read; 0: unknown
     catalog::FeedPosition end = 0;
     bool is_caught_up = false;
+    bool is_required = false;  ///< the store was in the group and not behind when the epoch began
+    bool was_incomplete = false;  ///< the store was in initial sync when `end` was read
+    bool is_back = false;         ///< a former primary that is asked
+    MonoTime works_until{};       ///< until when a copy from the store outweighs its health checks
     /// For a former primary: the writes that had begun when commits began to require the store.
     catalog::VersionVector missed = {};
   };
   [[nodiscard]] std::deque<Source>& sources();
   void add_source(replica::Peer* peer);
+  [[nodiscard]] Task<void> fetch_from(const Context& context, const Member& primary,
+                                      const Source& source, const catalog::FeedEntry& entry,
+                                      Bytes max_size, std::vector<catalog::Version>& skipped);
+  [[nodiscard]] Task<void> until_copied(const Context& context, const Member& primary,
+                                        const std::string& prefix);
+  [[nodiscard]] bool acknowledges_alone() const;
   [[nodiscard]] Task<void> fetch_history(const Context& context, const Member& primary,
                                          const group::ClientWrite& write);
   [[nodiscard]] Task<void> reconcile_if_renewed(const Context& context, const Member& primary,
@@ -85,7 +109,7 @@ class Takeover {
   std::optional<std::uint32_t> epoch_;      ///< the epoch that `sources_` describes
   std::deque<Source> sources_;              ///< one per store ever seen; addresses are stable
   ConditionVariable advanced_;              ///< notified after each step of `run`
-  std::set<std::string> fetched_policies_;  ///< in this epoch
+  std::set<std::string> fetched_settings_;  ///< in this epoch
 };
 
 }  // namespace godwit::primary

@@ -22,6 +22,12 @@ Result<void> WriteFence::check(replica::WriteStage stage) const {
   return lease_.check_serving();
 }
 
+replica::WriteGuard later_step(replica::WriteGuard guard) {
+  return [guard = std::move(guard)](replica::WriteStage stage) {
+    return guard && stage == replica::WriteStage::starting ? guard(stage) : Result<void>();
+  };
+}
+
 Error primary_changed() {
   return Error(Code::unavailable, "the primary changed before the write could start")
       .with_hint("retry the write");

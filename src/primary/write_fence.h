@@ -39,6 +39,9 @@ class WriteFence {
   bool has_started_ = false;
 };
 
+/// Returns `guard` for a further step of an operation that has already met its deadline.
+[[nodiscard]] replica::WriteGuard later_step(replica::WriteGuard guard);
+
 /// Returns the error for a write that was routed in an epoch that has ended.
 [[nodiscard]] Error primary_changed();
 

@@ -4,9 +4,19 @@
 
 #include "primary/stream_watch.h"
 #include "primary/write_fence.h"
+#include "replica/bucket_record.h"
 
 namespace godwit::primary {
 namespace {
+
+/// Returns true if a retry supersedes an attempt of unknown outcome. Otherwise, the retry would
+/// evaluate a condition a second time, or add a second version.
+asio::awaitable<bool> is_idempotent(const Member& primary, const group::ClientWrite& write) {
+  if (write.options.expected || !replica::is_any<replica::Put, replica::Delete>(write.operation))
+    co_return false;
+  const Result<bool> is_versioned = co_await primary.replica->is_versioned(write.key);
+  co_return is_versioned && !*is_versioned;
+}
 
 Result<void> check_options(const WriteOptions& options) {
   if (!options.region.empty()) {
@@ -97,10 +107,12 @@ asio::awaitable<WriteAttempt> WriteRouter::attempt(const Context& context, Membe
     attempt.result = fail(Error(attempt.result.error()).with(Outcome::not_applied));
   }
   const Error& error = attempt.result.error();
-  // A retry supersedes a write of unknown outcome, but would evaluate a condition a second time.
-  const bool is_harmless = error.outcome() == Outcome::not_applied ||
-                           (error.outcome() == Outcome::unknown && !write.options.expected);
-  attempt.should_retry = fence.has_rejected();
+
+  if (replica::is_bucket_gone(error)) co_return attempt;
+  bool is_harmless = error.outcome() == Outcome::not_applied;
+  if (error.outcome() == Outcome::unknown) is_harmless = co_await is_idempotent(primary, write);
+
+  attempt.should_retry = fence.has_rejected() && is_harmless;
   if (!attempt.should_retry && is_harmless) {
     attempt.should_retry = co_await locator_.should_retry(context, error, epoch);
   }
@@ -117,10 +129,10 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
   GODWIT_CO_CHECK(co_await gate_.admit_write(context, primary, mode));
   if (!takeover_.is_done())
     GODWIT_CO_CHECK(co_await takeover_.prepare_write(context, primary, write));
-  const std::vector<Member*> order{&primary};
+  write.may_miss_versions = takeover_.may_miss_writes();
   const bool is_watched = !write.is_large();
   if (is_watched) node_.detector.client_writes().begin();
-  auto written = co_await node_.group.writes().write_to(context, order, write);
+  auto written = co_await executor_.execute(context, primary, write);
   if (is_watched) node_.detector.client_writes().end(written);
   node_.detector.record_write(primary, written);
   // A store that refuses parts may still have room for other writes.

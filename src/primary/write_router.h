@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "primary/commit_gate.h"
+#include "primary/executor.h"
 #include "primary/inherited_versions.h"
 #include "primary/takeover.h"
 #include "primary/write_forwarder.h"
@@ -15,13 +15,16 @@ class WriteRouter {
  public:
   /// All arguments must outlive this object.
   WriteRouter(const LocalNode& node, PrimaryLease& lease, PrimaryLocator& locator,
-              Takeover& takeover, CommitGate& gate, PrimaryMonitor& monitor)
+              Takeover& takeover, CommitGate& gate, InheritedVersions& inherited,
+              Executor& executor, PrimaryMonitor& monitor)
       : node_(node),
         role_(node.role),
         lease_(lease),
         locator_(locator),
         takeover_(takeover),
         gate_(gate),
+        inherited_(inherited),
+        executor_(executor),
         monitor_(monitor) {}
 
   /// Writes to the primary. If the primary fails during the call, retries at the next primary.
@@ -47,7 +50,8 @@ class WriteRouter {
   WriteForwarder forwarder_{node_, lease_, locator_};
   Takeover& takeover_;
   CommitGate& gate_;
-  InheritedVersions inherited_{node_, lease_, takeover_, gate_};
+  InheritedVersions& inherited_;
+  Executor& executor_;
   PrimaryMonitor& monitor_;
 };
 

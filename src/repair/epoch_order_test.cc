@@ -87,7 +87,8 @@ TEST_F(EpochOrder, a_delayed_offer_does_not_bring_back_a_write_after_the_tombsto
   strand_a_write();
   replica::Replica& former = replica_of("sgp1");
   const std::string key = "k";
-  const catalog::FeedEntry delayed = run(former.read_key(context_, key)).value();
+  catalog::FeedEntry delayed = run(former.read_key(context_, key)).value();
+  delayed.own.reset();  // as if the primary had adopted the write
   set_paused("sgp1", true);
   ASSERT_TRUE(remove("k"));
   rejoin();

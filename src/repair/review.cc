@@ -62,10 +62,14 @@ Task<void> add_removals(const Member& member, const ReviewQuery& query, ReviewPa
 /// Returns true if another program wrote the object to a target, shown by a timestamp of 0 or 1.
 bool is_unmanaged(const replica::Archived& archived) { return archived.version.time.value <= 1; }
 
-std::string reason_of(const replica::Archived& archived) {
+std::string reason_of(const replica::Archived& archived, const replica::Roles& roles) {
   if (replica::is_damaged(archived.name)) return "damaged, and replaced by a good copy";
   if (replica::is_resolved(archived.name)) return "replaced by a restore or a repair";
   if (is_unmanaged(archived)) return "written externally, then replaced by the group's version";
+  if (archived.version.epoch > 0 && archived.version.epoch < roles.epoch) {
+    return "rolled back after a failover: the request failed, or its key or bucket has changed "
+           "since";
+  }
   return "superseded by another version";
 }
 
@@ -85,8 +89,8 @@ Task<std::vector<replica::Archived>> conflicts_of(const Context& context, Member
   co_return co_await replica::list_archive(context, member.replica->store(), after, limit);
 }
 
-asio::awaitable<void> add_conflicts(const Context& context, Member& member,
-                                    const ReviewQuery& query, ReviewPage& page) {
+asio::awaitable<void> add_conflicts(const Context& context, const replica::Roles& roles,
+                                    Member& member, const ReviewQuery& query, ReviewPage& page) {
   const auto after = resume_point(query, ReviewKind::conflict, "");
   if (!after) co_return;
   const auto losers = co_await conflicts_of(context, member, *after, query.most);
@@ -96,10 +100,10 @@ asio::awaitable<void> add_conflicts(const Context& context, Member& member,
     page.items.push_back(
         {.id = id_of(ReviewKind::conflict, archived.name),
          .kind = ReviewKind::conflict,
-         .key = archived.key,
+         .key = std::string(catalog::client_key_of(archived.key)),
          .store = member.name(),
          .region = archived.version.region,
-         .reason = reason_of(archived),
+         .reason = reason_of(archived, roles),
          .size = archived.size,
          .written = is_unmanaged(archived) ? archived.kept_since : archived.version.time.wall(),
          .since = archived.kept_since});
@@ -170,13 +174,12 @@ Task<void> restore_conflict(const Context& context, group::GroupInterface& group
   const auto read = [&](std::string record) {
     return local_record(context, group, std::move(record));
   };
-  const replica::VersionAttributes attributes{read, entry.info.key, archived.version.time};
+  const std::string key(catalog::client_key_of(entry.info.key));
+  const replica::VersionAttributes attributes{read, key, archived.version.time};
   WriteOptions options;
   GODWIT_CO_TRY(options.metadata, co_await attributes.for_copy(entry.info.metadata));
-  group::ClientWrite write{.key = entry.info.key,
-                           .operation = replica::Put{&body},
-                           .options = options,
-                           .keeps_replaced = true};
+  group::ClientWrite write{
+      .key = key, .operation = replica::Put{&body}, .options = options, .keeps_replaced = true};
   GODWIT_CO_CHECK(check_user_key(write.key));
   GODWIT_CO_CHECK(co_await group.write_at(context, keeper.name(), write));
   co_return co_await replica::drop_archived(context, archive, name);
@@ -218,7 +221,7 @@ Task<ReviewPage> review(const Context& context, const Group& stores, const Revie
   }
   ReviewPage page;
   for (Member* const member : members) {
-    co_await add_conflicts(context, *member, query, page);
+    co_await add_conflicts(context, stores.replicas().roles(), *member, query, page);
     GODWIT_CO_CHECK(co_await add_removals(*member, query, page));
     if (query.kind.value_or(ReviewKind::dead_letter) != ReviewKind::dead_letter) continue;
     for (ReviewItem& item : dead_letters(context.world(), stores.replicas(), *member)) {

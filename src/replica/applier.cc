@@ -9,6 +9,11 @@
 namespace godwit::replica {
 namespace {
 
+/// Returns true if `peer` wrote `offer` as the primary of an epoch that has ended.
+bool is_from_former_primary(const Roles& roles, const Peer& peer, const catalog::FeedEntry& offer) {
+  return offer.own && predates(offer.record, roles.epoch) && peer.name() != roles.primary;
+}
+
 /// Returns true if `before` is a null version with a lock record, and `after` is another program's
 /// object. An object with the same time is the same version, imported again.
 Task<bool> replaces_locked_null(ReplicaCore& core, const std::string& key,
@@ -42,6 +47,7 @@ struct Applier::Effect {
   StoredObject stored;         ///< size and ETag of the object that the store holds now
   bool is_peer_loser = false;  ///< a peer wrote `loser`, so that peer reports the conflict
   bool hides_before = false;   ///< `before` loses to a concurrent write of a later epoch
+  std::optional<catalog::OwnWrite> own = {};  ///< of the local row
 };
 
 Applier::Effect Applier::effect_of(const Record& offer, const catalog::Entry& old,
@@ -55,6 +61,7 @@ Applier::Effect Applier::effect_of(const Record& offer, const catalog::Entry& ol
   };
   Effect effect{core_.winner(old.record.versions), core_.winner(merged.versions), std::nullopt,
                 old.stored};
+  effect.own = old.own;
   effect.hides_before = contains(merged.hidden, effect.before);
   if (effect.before != effect.after && is_concurrent(effect.before)) effect.loser = effect.before;
   const auto offered = core_.winner(offer.versions);
@@ -68,6 +75,8 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
                                                           std::vector<FeedEntry> offers) {
   GODWIT_CO_CHECK(co_await trust_.until_known(context));
   const bool has_unmanaged = reconciler_.has_unmanaged();
+  const std::uint32_t epoch = core_.roles.epoch;
+  const bool is_primary = !core_.is_target();
   auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<std::vector<FeedEntry>> {
     std::vector<FeedEntry> remaining;
     for (FeedEntry& offer : offers) {
@@ -76,7 +85,12 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
       // The delete of an unknown key must also remove an unmanaged object from the store.
       const bool needs_store =
           effect.before != effect.after || effect.loser || (old.position == 0 && has_unmanaged);
-      if (!needs_store && !tables.intents().contains(offer.key)) {
+      // The primary may have crashed after it applied an older version, and before it settled it.
+      const bool may_be_unsettled = is_primary && kind_of(offer.key).is_in_history;
+      const bool may_be_leftover =
+          offer.own && predates(offer.record, epoch) &&
+          (may_be_unsettled || !seen(old.record, tables.self().clock).covers(offer.own->id));
+      if (!needs_store && !may_be_leftover && !tables.intents().contains(offer.key)) {
         GODWIT_CHECK(tables.take(changes, offer.key, offer.record));
       } else {
         remaining.push_back(std::move(offer));
@@ -90,8 +104,12 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
 /// If the peer overwrote the key while its change `offer` was queued, applies the newer version
 /// under the same key lock. Requeuing would never finish on a key that is overwritten constantly.
 /// A newer version that has been pushed is preferred, because it needs no request to the peer.
-Task<Applied> Applier::apply(const Context& context, Peer& peer, const FeedEntry& offer) {
+Task<Applied> Applier::apply(const Context& context, Peer& peer, const FeedEntry& offer,
+                             KeyHistory history) {
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
+  if (offer.own) GODWIT_CO_CHECK(co_await check_admitted(context, peer, offer));
+  if (history == KeyHistory::to_fetch)
+    GODWIT_CO_CHECK(co_await fetch_history(context, peer, offer));
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, offer.key));
   std::optional<FeedEntry> successor = core_.pushes.successor_of(offer);
   const FeedEntry& first = successor ? *successor : offer;
@@ -107,8 +125,88 @@ Task<Applied> Applier::apply(const Context& context, Peer& peer, const FeedEntry
     auto latest = co_await peer.read_key(context, offer.key);
     if (!latest || !latest->record.context.covers(tried.record.context)) co_return applied;
     if (latest->record.versions == tried.record.versions) co_return applied;
+    GODWIT_CO_TRY(const bool must_wait, co_await is_leftover(peer, *latest));
+    if (must_wait) co_return applied;
+    GODWIT_CO_CHECK(co_await fetch_history(context, peer, *latest));
     successor = *std::move(latest);
   }
+}
+
+Task<bool> Applier::is_leftover(const Peer& peer, const FeedEntry& offer) const {
+  if (!is_from_former_primary(core_.roles, peer, offer)) co_return false;
+  GODWIT_CO_TRY(const catalog::Entry own, co_await core_.catalog.find_latest(offer.key));
+  co_return !seen(own.record, core_.catalog.self().clock).covers(offer.own->id);
+}
+
+/// Fails if `offer` is a leftover. A target first copies the key from the primary, which has
+/// usually accepted or rolled back the write already.
+Task<void> Applier::check_admitted(const Context& context, const Peer& peer,
+                                   const FeedEntry& offer) {
+  GODWIT_CO_TRY(bool must_wait, co_await is_leftover(peer, offer));
+  const auto primary = std::ranges::find(core_.peers, core_.roles.primary, &Peer::name);
+  if (must_wait && primary != core_.peers.end()) {
+    Peer& source = **primary;
+    GODWIT_CO_TRY(const FeedEntry verdict, co_await source.read_key(context, offer.key));
+    if (verdict.record.context.covers(offer.own->id))
+      GODWIT_CO_CHECK(co_await apply(context, source, verdict));
+    GODWIT_CO_TRY(must_wait, co_await is_leftover(peer, offer));
+  }
+  if (!must_wait) co_return Result<void>();
+  co_return fail(
+      Error(
+          Code::unavailable,
+          fmt::format("the primary has yet to accept or roll back a write of the former primary {}",
+                      peer.name()))
+          .with(Retry::later));
+}
+
+/// Applies the peer's changes of the key's history, if `offer` changes a key with versions.
+Task<void> Applier::fetch_history(const Context& context, Peer& peer, const FeedEntry& offer) {
+  if (!kind_of(offer.key).is_user_data) co_return Result<void>();
+  const bool has_label = labelled(offer.record) != nullptr;
+  if (!has_label && core_.policies.is_empty()) co_return Result<void>();
+  GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(offer.key));
+  if (!has_label && !is_versioned) co_return Result<void>();
+  GODWIT_CO_TRY(catalog::Entry own, co_await core_.catalog.find_latest(offer.key));
+  own.record.context.join(core_.catalog.self().clock);
+  if (!is_news(offer.record, own.record)) co_return Result<void>();
+  GODWIT_CO_TRY(const std::vector<FeedEntry> rows,
+                co_await missing_history(context, peer, offer.key));
+  // A delete must reach a full store, and the feed delivers the history when the store has room. In
+  // the other modes, this store's object may be a copy on which a commit has counted.
+  const bool frees_space = offer.record.versions.empty() && core_.options.mode == Mode::async;
+  for (const FeedEntry& row : rows) {
+    const Result<Applied> applied = co_await apply(context, peer, row);
+    if (!frees_space || !is_out_of_space(applied)) GODWIT_CO_CHECK(applied);
+  }
+  co_return Result<void>();
+}
+
+Task<std::vector<FeedEntry>> Applier::missing_history(const Context& context, Peer& peer,
+                                                      const std::string& key,
+                                                      std::optional<catalog::FeedPage> page) {
+  if (!page) page = {.end = catalog::position_of(core_.catalog.self().read_from, peer.self().id)};
+  std::vector<FeedEntry> missing;
+  while (true) {
+    for (FeedEntry& row : page->offers) {
+      const catalog::VersionVector clock = core_.catalog.self().clock;
+      GODWIT_CO_TRY(catalog::KeyState own, co_await core_.catalog.find(row.key));
+      own.record.context.join(clock);
+      // A delete matters even without an object here, because a third store may offer the object.
+      const bool is_new_delete = row.record.versions.empty() && own.position == 0;
+      const bool is_unseen = row.own && !own.record.context.covers(row.own->id);
+      if (is_unseen || is_new_delete || is_news(row.record, own.record))
+        missing.push_back(std::move(row));
+    }
+    if (page->is_last) co_return missing;
+    GODWIT_CO_TRY(page, co_await peer.read_history(context, key, page->end));
+  }
+}
+
+Task<void> Applier::archive(const Context& context, const FeedEntry& offer) {
+  const auto version = core_.winner(offer.record.versions);
+  if (!version) co_return Result<void>();
+  co_return co_await fetcher_.archive_version(context, offer.key, *version);
 }
 
 Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer& peer,
@@ -183,6 +281,9 @@ Task<bool> Applier::adopt_if_equal(const Context& context, const Effect& effect,
   GODWIT_CO_TRY(const bool is_locked,
                 co_await replaces_locked_null(core_, offer.key, *effect.before, *effect.after));
   if (is_locked) co_return false;  // the lock would not apply to the adopted version
+  // The object's metadata would keep the ID of the wrong version.
+  if (kind_of(offer.key).is_user_data && effect.before->label() != effect.after->label())
+    co_return false;
   // A saved copy of an old version needs no comparison: its key contains the version's unique ID.
   // The exception is another program's object, which Importer records in epoch 0.
   const bool is_foreign =
@@ -269,6 +370,9 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
   // Between two objects without labels, the write may predate the bucket's versioning.
   bool is_plain =
       version.label().empty() && !has_successor_label && (effect.after || !is_versioned);
+  // Outside versioned buckets, a null label only preserves the attributes of a rewritten object.
+  const auto is_null = [](const auto& other) { return !other || Label::of(*other).is_null; };
+  if (!is_versioned && is_null(effect.before) && is_null(effect.after)) is_plain = true;
   if (is_plain && is_versioned && effect.after) {
     GODWIT_CO_TRY(const bool is_locked,
                   co_await replaces_locked_null(core_, offer.key, version, *effect.after));
@@ -283,24 +387,25 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
   const std::string copy_key = version_key(offer.key, version_id(version));
   GODWIT_CO_TRY(const catalog::Entry own_copy, co_await core_.catalog.find_latest(copy_key));
   if (own_copy.position != 0) co_return Result<void>();
-  GODWIT_CO_TRY(const FeedEntry peer_copy, co_await peer.read_key(context, copy_key));
-  if (peer_copy.position != 0) {
-    const Result<Applied> fetched = co_await apply(context, peer, peer_copy);
-    // In the other modes, this store's object may be a copy on which a commit has counted.
-    if (!effect.after && is_out_of_space(fetched) && core_.options.mode == Mode::async) {
-      co_return Result<void>();  // the feed delivers the peer's copy when the store has room
-    }
-    GODWIT_CO_CHECK(fetched);
-    co_return Result<void>();
-  }
+
   // The primary has saved or deleted the version, unless the primary never saw the version, or
   // another program overwrote the object there.
-  const bool was_unseen = effect.loser == effect.before && !version.label().empty();
+  // A tentative version that the primary never saw belongs to a failed request.
+  const bool may_be_acknowledged =
+      effect.own ? !effect.own->is_tentative() : !version.label().empty();
+  const bool is_replaced_null =
+      is_null(effect.before) && (!is_versioned || (effect.after && is_null(effect.after)));
+  const bool was_unseen = effect.loser == effect.before && may_be_acknowledged && !is_replaced_null;
   const bool is_external = is_versioned && effect.after && !has_successor_label;
   if (!was_unseen && !is_external) co_return Result<void>();
-  const HybridTime replaced{offer.position};
-  auto kept = co_await history_.keep(context, held, version, effect.stored.etag, replaced,
-                                     Audience::tenants);
+  LocalWrite write{.time = HybridTime{offer.position}};
+  if (was_unseen && effect.hides_before) {
+    // The primary decides about the copy as it would have about the version.
+    write.firmness = catalog::Firmness::firm;
+    write.epoch = version.epoch;
+  }
+  auto kept =
+      co_await history_.keep(context, held, version, effect.stored.etag, write, Audience::tenants);
   co_return is_not_found(kept) ? Result<void>() : kept;
 }
 
@@ -335,7 +440,8 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
     }
   }
   if (history_.has_expired(replaced)) co_return Result<void>();
-  auto kept = co_await history_.keep(context, held, version, effect.stored.etag, replaced,
+  const LocalWrite write{.time = replaced};
+  auto kept = co_await history_.keep(context, held, version, effect.stored.etag, write,
                                      Audience::operators);
   if (may_copy_later && is_out_of_space(kept)) co_return Result<void>();
   // If the old version is gone or the store rejects its copy, skip the copy: no retry can succeed.

@@ -5,6 +5,9 @@
 
 namespace godwit::replica {
 
+/// Whether the caller has already applied the history that belongs to a key's change.
+enum class KeyHistory : std::uint8_t { to_fetch, applied };
+
 /// Applies peers' changes (offers) to this replica, and records the progress in each change feed.
 class Applier {
  public:
@@ -23,9 +26,35 @@ class Applier {
   [[nodiscard]] Task<std::vector<catalog::FeedEntry>> apply_metadata_only(
       const Context& context, std::vector<catalog::FeedEntry> offers);
   /// Applies a change from `peer` to the store and then to the catalog. A version that loses a
-  /// conflict is archived first.
+  /// conflict is archived first. A key with versions follows the peer's changes of its history.
+  /// Errors: also unavailable if the change is a leftover (`is_leftover`).
   [[nodiscard]] Task<Applied> apply(const Context& context, Peer& peer,
-                                    const catalog::FeedEntry& offer);
+                                    const catalog::FeedEntry& offer,
+                                    KeyHistory history = KeyHistory::to_fetch);
+
+  /// Returns the peer's changes of the history of `key` that this replica may lack. Begins with
+  /// `page` if that is set, and otherwise after the saved position in the peer's change feed.
+  [[nodiscard]] Task<std::vector<catalog::FeedEntry>> missing_history(
+      const Context& context, Peer& peer, const std::string& key,
+      std::optional<catalog::FeedPage> page = {});
+
+  /// Returns true if `offer` is a write of a former primary that this replica has not seen. Only
+  /// the primary decides about such a write (primary/rollback.h), and applies it without
+  /// `offer.own`.
+  [[nodiscard]] Task<bool> is_leftover(const Peer& peer, const catalog::FeedEntry& offer) const;
+
+  /// Returns true if this replica is the primary, and `offer` is a change of an earlier epoch.
+  [[nodiscard]] bool is_inherited(const catalog::FeedEntry& offer) const {
+    return !core_.is_target() && predates(offer.record, core_.roles.epoch);
+  }
+
+  /// Copies the version in `offer` to the conflict archive.
+  [[nodiscard]] Task<void> archive(const Context& context, const catalog::FeedEntry& offer);
+
+  /// Returns false until this node knows which store is the primary, if the group has a primary.
+  [[nodiscard]] bool knows_roles() const {
+    return !core_.roles.has_primary || core_.roles.is_known;
+  }
   /// Returns what the replica durably holds of the write in `push`. Call this after `apply`.
   /// Errors: unsupported if the store rejected the object; unavailable if the store lacks the
   /// object for another reason, or a repair may have replaced the write.
@@ -53,6 +82,10 @@ class Applier {
 
   [[nodiscard]] Effect effect_of(const catalog::Record& offer, const catalog::Entry& old,
                                  const catalog::VersionVector& clock) const;
+  [[nodiscard]] Task<void> check_admitted(const Context& context, const Peer& peer,
+                                          const catalog::FeedEntry& offer);
+  [[nodiscard]] Task<void> fetch_history(const Context& context, Peer& peer,
+                                         const catalog::FeedEntry& offer);
   [[nodiscard]] Task<Applied> apply_once(const Context& context, const Held& held, Peer& peer,
                                          const catalog::FeedEntry& offer);
   [[nodiscard]] Task<Effect> begin_apply(const Held& held, const catalog::Record& offer,

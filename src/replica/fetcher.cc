@@ -65,13 +65,15 @@ Task<void> check_replaced(const Context& context, Store& store, const std::strin
                      .at(location_of(store, "put", key)));
 }
 
-/// Builds the object of a system record from its version. REQUIRES: the version has content.
+/// Builds the object of a system record or of a delete marker from its version.
+/// REQUIRES: the version has content.
 PushedObject record_object(const ReplicaOptions& options, const Fetcher::CopyRequest& request) {
   const catalog::Version& version = request.version;
   const catalog::Content& content = *version.content;
   PushedObject object{.modified = version.time.wall(), .body = content.value};
-  put_stamp(object.metadata, options.owner_of(request.key),
-            {version.dot, public_version(version, content.region), content.replaced});
+  put_stamp(
+      object.metadata, options.owner_of(request.key),
+      {version.dot, public_version(version, content.region), content.replaced, content.label});
   return object;
 }
 
@@ -190,7 +192,9 @@ Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyReques
 
 Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyRequest& request,
                                            const Source& first) {
-  if (kind_of(request.key).has_value_in_catalog && request.version.content) {
+  const bool is_marker =
+      kind_of(request.key).is_in_history && !request.stamp && Label::of(request.version).is_marker;
+  if (is_marker || (kind_of(request.key).has_value_in_catalog && request.version.content)) {
     const PushedObject record = record_object(core_.options, request);
     auto stored = co_await put_pushed(context, core_.store, request, record);
     if (!is_not_found(stored)) co_return stored;

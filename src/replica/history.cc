@@ -39,8 +39,9 @@ Task<void> History::keep_current(const Context& context, const Held& held, Hybri
   GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(held.key()));
   const auto current = core_.winner(entry.record.versions);
   if (!current || entry.stored.gap != catalog::Gap::none) co_return Result<void>();
+  const LocalWrite write{.time = time};
   auto retained =
-      co_await keep(context, held, *current, entry.stored.etag, time, Audience::operators);
+      co_await keep(context, held, *current, entry.stored.etag, write, Audience::operators);
   if (retained) co_return retained;
   Error error = std::move(retained).error().with_context("keep_versions");
   // Saving the old version failed. Hide not_found, which a client would attribute to its own key.
@@ -49,17 +50,19 @@ Task<void> History::keep_current(const Context& context, const Held& held, Hybri
 }
 
 Task<void> History::keep(const Context& context, const Held& held, const catalog::Version& version,
-                         const std::string& etag, HybridTime replaced, Audience audience) {
-  catalog::SharedContent content;
-  if (audience == Audience::tenants) {
-    GODWIT_CO_TRY(content, co_await labelled_content(held.key(), version));
+                         const std::string& etag, LocalWrite write, Audience audience) {
+  if (audience == Audience::tenants && write.epoch) {
+    write.content =
+        content_of_copy(version, Label::of(version));  // the primary settles the history
+  } else if (audience == Audience::tenants) {
+    GODWIT_CO_TRY(write.content, co_await labelled_content(held.key(), version));
   } else if (version.content) {
-    content =
+    write.content =
         std::make_shared<const catalog::Content>(catalog::Content{.crc = version.content->crc});
   }
   const std::string copy_key = version_key(held.key(), version_id(version));
   GODWIT_CO_TRY(const Held copy, co_await core_.locks.acquire(context, copy_key));
-  const LocalWrite write{.time = replaced, .content = std::move(content)};
+
   Fetcher::CopyRequest request{held.key(), version, copy_key, {}};
   const IntentLog::Send send = [&](const catalog::Intent& intent) {
     request.stamp = intents_.stamp(intent);
@@ -81,11 +84,40 @@ Task<void> History::keep(const Context& context, const Held& held, const catalog
   co_return Result<void>();
 }
 
+Task<void> History::join(const Context& context, Peer& former, const catalog::FeedEntry& offer) {
+  const auto version = core_.winner(offer.record.versions);
+  if (!version) co_return Result<void>();
+  const std::string copy_key = version_key(offer.key, version_id(*version));
+  GODWIT_CO_TRY(const Held copy, co_await core_.locks.acquire(context, copy_key));
+  GODWIT_CO_TRY(const catalog::Entry known, co_await core_.catalog.find_latest(context, copy_key));
+  if (known.position != 0) co_return Result<void>();
+  GODWIT_CO_TRY(const catalog::Entry own, co_await core_.catalog.find_latest(context, offer.key));
+  const auto current = core_.winner(own.record.versions);
+  // A null version replaces the previous null version.
+  if (current && Label::of(*current).is_null && Label::of(*version).is_null)
+    co_return Result<void>();
+
+  const LocalWrite write{.time = core_.clock.tick(core_.world.wall_now()),
+                         .content = content_of_copy(*version, Label::of(*version)),
+                         .firmness = catalog::Firmness::firm};
+  Fetcher::CopyRequest request{offer.key, *version, copy_key, {}};
+  const Fetcher::Source source = Fetcher::Source::of(former, offer);
+  const IntentLog::Send send = [&](const catalog::Intent& intent) {
+    request.stamp = intents_.stamp(intent);
+    return fetcher_.fetch(context, request, source);
+  };
+  const auto joined =
+      co_await intents_.execute(context, copy, write, send, IntentLog::Resend::if_in_doubt);
+  // A former primary that has replaced the object has copied it to the history itself.
+  if (!joined && !is_not_found(joined)) co_return std::unexpected(joined.error());
+  co_return Result<void>();
+}
+
 /// Returns the content for the copy of `version` that tenants can see.
 Task<catalog::SharedContent> History::labelled_content(const std::string& key,
                                                        const catalog::Version& version) const {
   Label label = Label::of(version);
-  if (label.is_null) {
+  if (version.label().empty()) {
     // Every write of another program is a null version, but only one version can have that name.
     const catalog::Catalog::EntryVisitor visit = [&label](std::string_view, catalog::Entry& entry) {
       const Label older = Label::of(*labelled(entry.record));

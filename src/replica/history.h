@@ -30,11 +30,16 @@ class History {
 
   /// Returns the settings of the buckets with S3 versioning.
   [[nodiscard]] PolicyCache& policies() { return core_.policies; }
-  /// Adds `version`, whose object has `etag`, to the history. The copy gets the timestamp
-  /// `replaced`.
+  /// Adds `version`, whose object has `etag`, to the history. `write.time` is when the
+  /// version was replaced.
   [[nodiscard]] Task<void> keep(const Context& context, const Held& held,
                                 const catalog::Version& version, const std::string& etag,
-                                HybridTime replaced, Audience audience);
+                                LocalWrite write, Audience audience);
+  /// Adds the version in `offer`, which a former primary has acknowledged, to the history. Does
+  /// nothing if the history has, or has had, that version.
+  [[nodiscard]] Task<void> join(const Context& context, Peer& former,
+                                const catalog::FeedEntry& offer);
+
   /// With `keep_versions`, keeps the key's current version before a write at `time` replaces it.
   [[nodiscard]] Task<void> keep_current(const Context& context, const Held& held, HybridTime time);
 

@@ -12,6 +12,12 @@ namespace {
 
 std::string_view key_in(std::string_view name) { return name.substr(0, name.find('\0')); }
 
+/// Returns true if readers skip `older`, given the key's `latest` entry. See versioned_write.h.
+bool is_leftover(const Label& older, const Label& latest) {
+  if (older.id > latest.id) return older.is_marker;
+  return older.id < latest.id && older.is_null && latest.is_null;
+}
+
 /// Merges current and older versions by catalog::history_name. Runs on the catalog's threads.
 struct HistoryPage {
   const ListOptions& range;
@@ -44,7 +50,7 @@ Task<std::vector<ListEntry>> list_history(const ReplicaCore& core, ListOptions r
   range.start_after.erase(0, kHistoryKeys.size());
   HistoryPage page{range};
   const std::string first_key(key_in(range.start_after));
-  std::set<std::string, std::less<>> has_latest{first_key};
+  std::map<std::string, Label, std::less<>> latest;  // by key
   // Read the current versions first. A version that is replaced meanwhile is then in the history.
   const catalog::Catalog::EntryVisitor add_current = [&](std::string_view key,
                                                          catalog::Entry& row) {
@@ -54,8 +60,9 @@ Task<std::vector<ListEntry>> list_history(const ReplicaCore& core, ListOptions r
     }
     const auto version = core.winner(row.record.versions);
     if (!version || (row.stored.is_removed() && core.is_source())) return kv::WalkStep();
-    has_latest.emplace(key);
     Label label = Label::of(*version);
+    latest.emplace(key,
+                   Label{.id = label.id, .is_null = label.is_null && !version->label().empty()});
     label.is_latest = true;
     const std::string name = catalog::history_name(key, label.id);
     return name.starts_with(range.prefix) ? page.add(name, row, *version, label) : kv::WalkStep();
@@ -63,10 +70,15 @@ Task<std::vector<ListEntry>> list_history(const ReplicaCore& core, ListOptions r
   const std::string key_prefix(key_in(range.prefix));
   GODWIT_CO_CHECK(co_await core.catalog.walk(key_prefix, first_key, add_current));
   page.visited = 0;
+  // The key in which the page starts has had its latest entry.
+  latest.try_emplace(first_key, Label{.id = "~"});
   const catalog::Catalog::EntryVisitor add_older = [&](std::string_view name, catalog::Entry& row) {
     const catalog::Version& version = *labelled(row.record);
     Label label = Label::of(version);
-    label.is_latest = label.is_marker && has_latest.emplace(key_in(name)).second;
+    label.is_latest =
+        label.is_marker && latest.try_emplace(std::string(key_in(name)), label).second;
+    const auto top = latest.find(key_in(name));
+    if (top != latest.end() && is_leftover(label, top->second)) return kv::WalkStep();
     return page.add(name, row, version, label);
   };
   GODWIT_CO_CHECK(co_await core.catalog.walk_history(range.prefix, range.start_after, add_older));

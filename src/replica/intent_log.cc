@@ -48,7 +48,7 @@ Result<Intent> begin_local(CatalogTables& tables, RowBatch& changes, const std::
     replaced->join(write.replaced);
   }
   return tables.begin(changes, key, time, std::move(replaced), epoch, write.expected_object,
-                      write.content);
+                      write.content, write.firmness);
 }
 
 Task<StoredObject> send_removal(const Context& context, Store& store, const std::string& key) {
@@ -129,7 +129,7 @@ Task<Intent> IntentLog::remove(const Context& context, const Held& held, const L
 Task<Intent> IntentLog::begin_write(const Context& context, const Held& held,
                                     const LocalWrite& write) {
   const std::string& key = held.key();
-  const std::uint32_t epoch = core_.write_epoch();
+  const std::uint32_t epoch = write.epoch.value_or(core_.write_epoch());
   while (true) {
     GODWIT_CO_CHECK(co_await until_resolved(context, held));
     auto begun = co_await log_intent(context, held, write, epoch);

@@ -17,6 +17,8 @@ struct LocalWrite {
   catalog::StoredObject expected_object = {};  ///< the part sizes
   WriteGuard guard = {};                       ///< consulted at WriteStage::starting
   catalog::SharedContent content = {};         ///< the attributes that are known in advance
+  catalog::Firmness firmness = catalog::Firmness::internal;
+  std::optional<std::uint32_t> epoch = {};  ///< default: ReplicaCore::write_epoch
 };
 
 /// A write-ahead log for store writes. A `begin_` function logs an intent in the catalog before the

@@ -38,6 +38,11 @@ class LocalPeer : public Peer {
                                                   std::size_t limit) override {
     return catalog_->read_feed(after, limit);
   }
+  [[nodiscard]] Task<catalog::FeedPage> read_history(const Context& context, const std::string& key,
+                                                     catalog::FeedPosition after) override {
+    constexpr std::size_t kPageSize = 100;  // a page must fit into a push
+    return catalog_->read_history(context, key, after, kPageSize);
+  }
   [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,
                                                   const std::string& key) override {
     return catalog_->read_key(context, key);

@@ -31,8 +31,8 @@ struct DeleteVersion {
 };
 
 /// Changes the retention or the legal hold of a version.
-/// Errors: precondition_failed if the change would weaken an active retention; invalid_argument if
-/// there is no such version, or the bucket has no object lock.
+/// Errors: precondition_failed if the change would weaken an active retention; not_found if there
+/// is no such version; invalid_argument if the bucket has no object lock.
 struct SetLock {
   std::string version = {};  ///< empty: the current version
   std::optional<Retention> retention = {};
@@ -40,16 +40,44 @@ struct SetLock {
   bool bypasses_governance = false;
 };
 
-/// Writes the key's state again in this epoch, without changing its history. Only the primary
-/// itself creates this operation (primary/inherited_versions.h), so it is never forwarded.
-struct Rewrite {};
+/// Creates the bucket whose folder is the key, such as "photos/". Needs a group with a primary.
+/// Errors: precondition_failed if the bucket exists.
+struct CreateBucket {
+  bool has_lock = false;  ///< enables versioning and object lock
+};
 
-using Operation = std::variant<Put, Delete, DeleteVersion, SetLock, Rewrite>;
+/// Deletes the bucket whose folder is the key, with its settings. Needs a group with a primary.
+/// Errors: precondition_failed if the bucket has an object, a version or a delete marker.
+struct DeleteBucket {};
+
+// Only the primary itself creates the next three operations, so they are never forwarded.
+
+/// Writes the state of the key, or of one older version, again in this epoch. Clients see no
+/// change.
+struct Rewrite {
+  std::string version = {};  ///< empty: the key itself
+};
+
+/// Deletes the rows that a committed operation has made invisible (versioned_write.h).
+struct Tidy {
+  std::string deleted = {};  ///< the ID of the version that the operation deleted, if any
+};
+
+/// Makes the newest version or marker current, after a former primary has added to the history.
+struct Settle {};
+
+using Operation = std::variant<Put, Delete, DeleteVersion, SetLock, CreateBucket, DeleteBucket,
+                               Rewrite, Tidy, Settle>;
+
+/// Returns true if `operation` is one of `Kinds`.
+template <class... Kinds>
+[[nodiscard]] bool is_any(const Operation& operation) {
+  return (std::holds_alternative<Kinds>(operation) || ...);
+}
 
 /// Returns true if the result of `operation` depends on the key's older versions or their locks.
 [[nodiscard]] inline bool needs_history(const Operation& operation) {
-  return std::holds_alternative<DeleteVersion>(operation) ||
-         std::holds_alternative<SetLock>(operation);
+  return is_any<DeleteVersion, SetLock>(operation);
 }
 
 }  // namespace godwit::replica

@@ -66,6 +66,10 @@ class Peer {
   [[nodiscard]] virtual Task<catalog::FeedPage> read_feed(const Context& context,
                                                           catalog::FeedPosition after,
                                                           std::size_t limit) = 0;
+  /// Like `read_feed`, for the older versions of `key`. Each row has the form of `read_key`.
+  [[nodiscard]] virtual Task<catalog::FeedPage> read_history(const Context& context,
+                                                             const std::string& key,
+                                                             catalog::FeedPosition after) = 0;
   /// Returns the peer's versions of `key`, and the IDs of all writes that the peer has seen.
   [[nodiscard]] virtual Task<catalog::FeedEntry> read_key(const Context& context,
                                                           const std::string& key) = 0;

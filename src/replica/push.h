@@ -32,10 +32,17 @@ struct Push {
   catalog::Dot write;        ///< the write's ID
   catalog::FeedEntry entry;  ///< the key's state at `from`, which includes or has replaced `write`
   std::shared_ptr<const PushedObject> object = {};  ///< the object of `write`; may be null
+  /// If the key has versions: the uncommitted changes of its history, which are applied first. The
+  /// receiver reads any further pages itself.
+  std::optional<catalog::FeedPage> history = {};
 
   /// Returns true if the receiver can apply the push without downloading anything.
   [[nodiscard]] bool is_self_contained() const {
     return object || entry.record.versions.empty() || kind_of(entry.key).has_value_in_catalog;
+  }
+  /// Returns true if the receiver may have to copy an object of any size.
+  [[nodiscard]] bool may_copy() const {
+    return !is_self_contained() || (history && !history->offers.empty());
   }
 };
 

@@ -41,6 +41,10 @@ class SilentPeer final : public Peer {
     if (is_silent) co_return fail(Code::timed_out, "no answer");
     co_return co_await replica_.read_key(context, key);
   }
+  [[nodiscard]] Task<catalog::FeedPage> read_history(const Context& context, const std::string& key,
+                                                     catalog::FeedPosition after) override {
+    return replica_.read_history(context, key, after);
+  }
   [[nodiscard]] Task<Vote> state_of(const Context& context, const std::string& key) override {
     return replica_.state_of(context, key);
   }

@@ -48,6 +48,7 @@ struct Roles {
   bool has_primary = false;  ///< false: all stores accept writes
   std::string primary = {};  ///< empty if not known yet
   std::uint32_t epoch = catalog::kFirstEpoch;
+  bool is_known = false;  ///< `primary` and `epoch` come from the group state
 };
 
 /// State shared by the replicas of one node. All referents outlive the replicas.
@@ -105,6 +106,13 @@ struct ClientWrite {
   catalog::VersionVector replaced = {};
   WriteGuard guard = {};
   bool keeps_replaced = false;  ///< move the object that a put replaces to the conflict archive
+  /// A former primary may hold acknowledged versions that the primary lacks. Set by the primary.
+  bool may_miss_versions = false;
+
+  /// Returns true if the write must reach a second store in every mode (primary/committer.h).
+  [[nodiscard]] bool is_protection() const {
+    return needs_history(operation) || catalog::is_protection(key);
+  }
 
   /// Returns the body of a put, and null for other operations.
   [[nodiscard]] transfer::PrefetchedBody* body() const {
@@ -124,10 +132,7 @@ struct ClientWrite {
 /// How the group replicates a write.
 struct Replication {
   bool is_pushed = false;  ///< the write will be pushed; see Written::object
-  /// Waits until as many stores as the write's mode requires hold the state of a key. A write of
-  /// several keys calls this after each step (VersionedWrite). May be null.
-  std::function<Task<Receipt>(const std::string& key)> commit = {};
-  bool has_former_primary = false;  ///< a former primary may hold writes that this store lacks
+  catalog::Firmness firmness = catalog::Firmness::internal;  ///< of every step of the write
 };
 
 /// How far a replica has applied a peer's change feed.

@@ -10,11 +10,15 @@
 
 namespace godwit::replica {
 
+std::string lock_records_of(std::string_view key) {
+  return fmt::format(".godwit/system/locks/{}-", to_hex(sha256(as_bytes(key))));
+}
+
 std::string attribute_key(Attribute attribute, std::string_view key, HybridTime written) {
-  const Sha256Digest hash = sha256(as_bytes(key));
-  return fmt::format("{}{}-{:016x}{}",
-                     attribute == Attribute::lock ? ".godwit/system/locks/" : kTagRecords,
-                     to_hex(hash), written.value, attribute == Attribute::acl ? ".acl" : "");
+  if (attribute == Attribute::lock)
+    return fmt::format("{}{:016x}", lock_records_of(key), written.value);
+  return fmt::format("{}{}-{:016x}{}", kTagRecords, to_hex(sha256(as_bytes(key))), written.value,
+                     attribute == Attribute::acl ? ".acl" : "");
 }
 
 std::string AttributeRecord::encode() const { return pack(key, version_id, fields); }

@@ -27,6 +27,9 @@ inline constexpr const char* kAclMetadata = "godwit-acl";
 [[nodiscard]] std::string attribute_key(Attribute attribute, std::string_view key,
                                         HybridTime written);
 
+/// Returns the common prefix of the lock records of all versions of `key`.
+[[nodiscard]] std::string lock_records_of(std::string_view key);
+
 /// The value of a record of tags or of an ACL.
 struct AttributeRecord {
   std::string key;

@@ -12,10 +12,9 @@ namespace {
 /// A version ID ends in 12 hexadecimal digits, which are normally the ID of the replica.
 constexpr std::uint64_t kVersionSuffixMask = 0xffff'ffff'ffff;
 
-/// Converts the error of a step that follows a visible change.
-Result<void> after_change(Result<void> step) {
-  if (step) return step;
-  return fail(std::move(step).error().with(Outcome::applied));
+/// Returns true if a client wrote `version` while versioning was suspended.
+bool is_written_as_null(const catalog::Version& version) {
+  return !version.label().empty() && Label::of(version).is_null;
 }
 
 Task<catalog::StoredObject> put_value(const Context& context, const ReplicaCore& core,
@@ -47,22 +46,39 @@ Task<void> VersionedWrite::load() {
   if (sets_lock && !policy_.has_lock) {
     co_return fail(Code::invalid_argument, "object lock is not enabled for the bucket");
   }
-  const bool is_plain =
-      request_.body() != nullptr || std::holds_alternative<Delete>(request_.operation);
-  if (!policy && is_plain) co_return Result<void>();
+  if (policy_.state == Versioning::off && is_any<Put, Delete>(request_.operation))
+    co_return Result<void>();
   if (policy && needs_history(request_.operation)) {
     GODWIT_CO_CHECK(co_await replica_.trust.until_known(context_));
   }
-  auto resolved = co_await resolve_in_doubt();
-  if (!resolved) co_return fail(std::move(resolved).error().with(Outcome::not_applied));
-  GODWIT_CO_TRY(catalog::Entry entry, co_await core_.catalog.find_latest(context_, key_));
-  if (entry.stored.gap == catalog::Gap::none) current_ = core_.winner(entry.record.versions);
-  current_etag_ = std::move(entry.stored.etag);
-  // A put that raced with the deletion of its bucket keeps its protection.
-  if (policy_.state == Versioning::off && current_ && !current_->label().empty()) {
-    policy_.state = Versioning::enabled;
+  // Tidy follows a successful write, so the catalog agrees with the store.
+  if (!is_any<Tidy>(request_.operation)) {
+    auto resolved = co_await resolve_in_doubt();
+    if (!resolved) co_return fail(std::move(resolved).error().with(Outcome::not_applied));
   }
+  GODWIT_CO_CHECK(co_await find_current());
+  if (policy_.state == Versioning::off || !is_any<Put, Delete, DeleteVersion>(request_.operation))
+    co_return Result<void>();
+  auto recovered = co_await recover();
+  if (!recovered) co_return fail(std::move(recovered).error().with(Outcome::not_applied));
+  co_return recovered;
+}
+
+Task<void> VersionedWrite::find_current() {
+  GODWIT_CO_TRY(catalog::Entry entry, co_await core_.catalog.find_latest(context_, key_));
+  current_ =
+      entry.stored.gap == catalog::Gap::none ? core_.winner(entry.record.versions) : std::nullopt;
+  current_etag_ = std::move(entry.stored.etag);
   co_return Result<void>();
+}
+
+/// Finishes or undoes an interrupted operation, whose rows this write could make visible.
+Task<void> VersionedWrite::recover() {
+  // A former primary may have acknowledged an operation of which only the history has arrived.
+  if (request_.may_miss_versions && current_ && current_->epoch < core_.roles.epoch) {
+    GODWIT_CO_CHECK(co_await settle(core_.clock.tick(core_.world.wall_now())));
+  }
+  co_return co_await tidy("");
 }
 
 /// Makes the catalog agree with the store on the key, and ends in-doubt writes of its versions.
@@ -114,9 +130,7 @@ Task<std::optional<ObjectLock>> VersionedWrite::find_lock_record(const Label& ve
   GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context_, key));
   const auto record = core_.winner(entry.record.versions);
   if (!record || !record->content) co_return std::nullopt;
-  // A change that failed must not release the version now and be lost in a failover later.
-  auto committed = co_await commit(key);
-  if (!committed) co_return fail(std::move(committed).error().with(Outcome::not_applied));
+
   co_return parse_lock(record->content->value);
 }
 
@@ -139,9 +153,8 @@ Task<Label> VersionedWrite::begin_version(HybridTime time) {
         Code::invalid_argument,
         fmt::format("the key is {} bytes too long to have versions", size - kLongestKey));
   }
-  if (next.is_null) {
-    GODWIT_CO_TRY(replaced_null_, co_await newest_older(&Label::is_null));
-  }
+
+  if (next.is_null) GODWIT_CO_CHECK(co_await remove_unseen_nulls());
   if (!current_) co_return next;
   const Label replaced = Label::of(*current_);
   const std::string copy_key = version_key(key_, replaced.id);
@@ -154,9 +167,7 @@ Task<Label> VersionedWrite::begin_version(HybridTime time) {
       saved = co_await remove(copy_key);
     }
   } else {
-    saved = co_await replica_.history.keep(context_, held_, *current_, current_etag_, time,
-                                           Audience::tenants);
-    if (saved) saved = co_await commit(copy_key);
+    saved = co_await keep_current(time);
   }
   if (saved) co_return next;
   // Hide not_found, which a client would attribute to its own key.
@@ -181,12 +192,6 @@ Task<void> VersionedWrite::begin_put() {
   co_return Result<void>();
 }
 
-Task<void> VersionedWrite::end_put() {
-  if (!replaced_null_) co_return Result<void>();
-  GODWIT_CO_CHECK(after_change(co_await commit(key_)));
-  co_return after_change(co_await remove(version_key(key_, replaced_null_->id)));
-}
-
 Task<Written> VersionedWrite::execute() {
   GODWIT_CO_CHECK(co_await load());
   const HybridTime time = core_.clock.tick(core_.world.wall_now());
@@ -195,8 +200,17 @@ Task<Written> VersionedWrite::execute() {
     co_return co_await delete_version(*deletion, time);
   if (const auto* const change = std::get_if<SetLock>(&operation))
     co_return co_await set_lock(*change, time);
-  if (std::holds_alternative<Rewrite>(operation)) co_return co_await rewrite(time);
-  co_return co_await delete_current(time);
+  if (is_any<Delete>(operation)) co_return co_await delete_current(time);
+  if (const auto* const again = std::get_if<Rewrite>(&operation)) {
+    GODWIT_CO_CHECK(co_await rewrite(again->version));
+  } else if (const auto* const after = std::get_if<Tidy>(&operation)) {
+    GODWIT_CO_CHECK(co_await tidy(after->deleted));
+  } else if (is_any<Settle>(operation)) {
+    GODWIT_CO_CHECK(co_await settle(time));
+  } else {
+    co_return fail(Code::unsupported, "the operation needs a group with a primary");
+  }
+  co_return unchanged_key(time, std::nullopt);
 }
 
 Task<Written> VersionedWrite::delete_current(HybridTime time) {
@@ -209,24 +223,106 @@ Task<Written> VersionedWrite::delete_version(const DeleteVersion& request, Hybri
   GODWIT_CO_TRY(const std::optional<Label> version, co_await find_version(request.version));
   if (version && is_current(*version) && policy_.state == Versioning::off)
     co_return co_await delete_current(time);
+  if (request.version == kNullVersion && policy_.state != Versioning::off)
+    GODWIT_CO_CHECK(co_await remove_unseen_nulls());
   if (version) {
     GODWIT_CO_CHECK(co_await remove_version(*version, request));
-  } else if (is_version_id(request.version)) {
-    // An earlier attempt may have deleted the version without a commit.
-    const std::string older = version_key(key_, request.version);
-    GODWIT_CO_CHECK(co_await commit(older));
+  } else {
+    GODWIT_CO_CHECK(check_absence_is_known());
+    // The tombstone defeats the version if a former primary returns with it.
+    const bool may_return = core_.roles.epoch > catalog::kFirstEpoch;
+    if (may_return && policy_.state == Versioning::off) {
+      if (!current_ && request.version == kNullVersion) GODWIT_CO_CHECK(co_await remove_key(time));
+    } else if (may_return && is_version_id(request.version)) {
+      GODWIT_CO_CHECK(co_await remove(version_key(key_, request.version)));
+    }
   }
   co_return unchanged_key(time, version);
 }
 
-Task<Written> VersionedWrite::rewrite(HybridTime time) {
-  if (!current_) co_return co_await remove_key(time);
-  GODWIT_CO_CHECK(co_await copy(held_, held_));
-  co_return unchanged_key(time, std::nullopt);
+/// Fails if a version that this store lacks may exist elsewhere, and may be locked there.
+Result<void> VersionedWrite::check_absence_is_known() const {
+  if (!request_.may_miss_versions || !policy_.has_lock) return {};
+  return fail(Code::unavailable, "only a former primary may hold the version, which may be locked");
 }
 
-/// Returns the result of an operation on `version` whose steps are all committed. The result has no
-/// write ID, so the caller commits the key's current state.
+Task<void> VersionedWrite::rewrite(const std::string& id) {
+  if (id.empty()) {
+    if (!current_) {
+      GODWIT_CO_CHECK(co_await replica_.intents.remove(context_, held_, write_));
+      co_return Result<void>();
+    }
+    if (!kind_of(key_).has_value_in_catalog) co_return co_await copy(held_, held_);
+    const catalog::Content content{.value = current_->content ? current_->content->value : "",
+                                   .region = core_.options.region};
+    co_return co_await put_record(held_, content, current_->time);
+  }
+  const std::string key = version_key(key_, id);
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context_, key));
+  if (entry.record.versions.empty()) {
+    if (current_ && version_id(*current_) == id) co_return co_await keep_current(current_->time);
+    co_return co_await remove(key);
+  }
+  GODWIT_CO_TRY(const Held older, co_await core_.locks.acquire(context_, key));
+  co_return co_await copy(older, older);
+}
+
+/// Deletes the rows that readers skip, and the lock record of the version `deleted`.
+Task<void> VersionedWrite::tidy(const std::string& deleted) {
+  GODWIT_CO_TRY(std::optional<Label> newest, co_await newest_older(nullptr));
+  while (current_ && newest && newest->is_marker && newest->id > version_id(*current_)) {
+    core_.world.mark("a marker above the current version is deleted");
+    GODWIT_CO_CHECK(co_await remove(version_key(key_, newest->id)));
+    GODWIT_CO_TRY(newest, co_await newest_older(nullptr));
+  }
+  if (current_ ? is_written_as_null(*current_) : newest && newest->is_null) {
+    GODWIT_CO_CHECK(co_await remove_nulls_below(current_ ? version_id(*current_) : newest->id));
+  }
+  if (deleted.empty() || !policy_.has_lock) co_return Result<void>();
+  const Label version{.id = deleted};
+  GODWIT_CO_TRY(const auto record, co_await find_lock_record(version));
+  if (!record) co_return Result<void>();
+  co_return co_await remove(attribute_key(Attribute::lock, key_, version.written()));
+}
+
+Task<void> VersionedWrite::remove_unseen_nulls() {
+  // A null version in a bucket with object lock may be locked.
+  if (!request_.may_miss_versions || policy_.has_lock) co_return Result<void>();
+  co_return co_await remove(version_key(key_, kAnyNullVersion));
+}
+
+/// Deletes the null versions and markers that the null version or marker `id` has replaced.
+Task<void> VersionedWrite::remove_nulls_below(const std::string& id) {
+  const Filter is_replaced = [&id](const Label& label) { return label.is_null && label.id < id; };
+  while (true) {
+    GODWIT_CO_TRY(const std::optional<Label> replaced, co_await newest_older(is_replaced));
+    if (!replaced) co_return Result<void>();
+    GODWIT_CO_CHECK(co_await remove(version_key(key_, replaced->id)));
+  }
+}
+
+Task<void> VersionedWrite::settle(HybridTime time) {
+  // The ID of another program's object comes from that program's clock, and proves no order.
+  if (current_ && current_->label().empty()) co_return Result<void>();
+  GODWIT_CO_TRY(const std::optional<Label> newest, co_await newest_older(nullptr));
+  const bool is_replaced = current_ && newest && newest->id > version_id(*current_);
+  if (is_replaced) GODWIT_CO_CHECK(co_await keep_current(time));
+  if (newest && !newest->is_marker && (is_replaced || !current_)) {
+    GODWIT_CO_CHECK(co_await promote(*newest));
+  } else if (is_replaced) {
+    const LocalWrite removal = step();
+    GODWIT_CO_CHECK(co_await replica_.intents.remove(context_, held_, removal));
+  }
+  GODWIT_CO_CHECK(co_await find_current());
+  if (current_ && is_written_as_null(*current_))
+    co_return co_await remove_nulls_below(version_id(*current_));
+  GODWIT_CO_TRY(const std::optional<Label> null, co_await newest_older(&Label::is_null));
+  if (null) co_return co_await remove_nulls_below(null->id);
+  co_return Result<void>();
+}
+
+/// Returns the result of an operation on `version` . The result has no write ID, so the caller
+/// commits the current state of the key and its history.
 Written VersionedWrite::unchanged_key(HybridTime time, const std::optional<Label>& version) const {
   return {.stamp = {.version = {core_.roles.epoch, time, core_.options.region},
                     .label = version ? version->to_text() : ""}};
@@ -240,11 +336,16 @@ Task<Written> VersionedWrite::remove_key(HybridTime time) {
 Task<Written> VersionedWrite::add_marker(HybridTime time) {
   GODWIT_CO_TRY(Label marker, co_await begin_version(time));
   marker.is_marker = true;
-  const catalog::Content content{.label = marker.to_text()};
-  GODWIT_CO_CHECK(co_await put_record(version_key(key_, marker.id), content, marker.written()));
-  GODWIT_CO_TRY(Written written, co_await remove_key(marker.written()));
-  GODWIT_CO_CHECK(co_await end_put());
-  written.stamp.label = content.label;
+  const catalog::Content content{.region = core_.options.region, .label = marker.to_text()};
+  {
+    GODWIT_CO_TRY(const Held held,
+                  co_await core_.locks.acquire(context_, version_key(key_, marker.id)));
+    GODWIT_CO_CHECK(co_await put_record(held, content, marker.written()));
+  }
+  Result<Written> written = co_await remove_key(marker.written());
+  // The marker counts already if the key has no current version.
+  if (!written) co_return fail(std::move(written).error().with(Outcome::unknown));
+  written->stamp.label = content.label;
   co_return written;
 }
 
@@ -254,46 +355,43 @@ Task<void> VersionedWrite::remove_version(const Label& version, const DeleteVers
   const Filter is_other = [&version](const Label& label) { return label.id != version.id; };
   GODWIT_CO_TRY(auto previous, co_await newest_older(is_other));
   if (previous && previous->is_marker) previous.reset();
-  if (!current_ && previous) GODWIT_CO_CHECK(co_await promote(*previous));
+  if (!current_ && previous) {
+    GODWIT_CO_CHECK(co_await promote(*previous));
+    if (version.is_marker && version.id > previous->id) co_return Result<void>();
+  }
   // Even if there is no copy, the tombstone defeats a copy that only a former primary holds.
   GODWIT_CO_CHECK(co_await remove(version_key(key_, version.id)));
   if (is_current(version) && previous) {
     GODWIT_CO_CHECK(co_await promote(*previous));
   } else if (is_current(version)) {
     GODWIT_CO_CHECK(co_await replica_.intents.remove(context_, held_, write_));
-    GODWIT_CO_CHECK(co_await commit(key_));
   }
-  if (record)
-    co_return after_change(
-        co_await remove(attribute_key(Attribute::lock, key_, version.written())));
   co_return Result<void>();
 }
 
 Task<Written> VersionedWrite::set_lock(const SetLock& request, HybridTime time) {
   GODWIT_CO_TRY(const std::optional<Label> found, co_await find_version(request.version));
+  if (!found) GODWIT_CO_CHECK(check_absence_is_known());
   if (!found || found->is_marker) {
-    co_return fail(Code::invalid_argument, "the version to lock does not exist");
+    co_return fail(Code::not_found, "the version to lock does not exist");
   }
   const Label& version = *found;
   GODWIT_CO_TRY(const auto record, co_await find_lock_record(version));
   const WallTime now = core_.world.wall_now();
   GODWIT_CO_TRY(const ObjectLock lock, changed_lock(record.value_or(version.lock), request, now));
-  const std::string location = is_current(version) ? key_ : version_key(key_, version.id);
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(location));
-  // A former primary may return with a delete of the version. Only a write in this epoch beats it.
-  if (replication_.has_former_primary && predates(state.record, core_.roles.epoch)) {
-    if (is_current(version)) {
-      GODWIT_CO_CHECK(co_await copy(held_, held_));
-    } else {
-      GODWIT_CO_TRY(const Held older, co_await core_.locks.acquire(context_, location));
-      GODWIT_CO_CHECK(co_await copy(older, older));
-    }
-  }
   const catalog::Content content{.value = lock_text(lock), .region = core_.options.region};
   const std::string key = attribute_key(Attribute::lock, key_, version.written());
-  GODWIT_CO_CHECK(co_await put_record(key, content, core_.clock.tick(now)));
-  GODWIT_CO_CHECK(co_await core_.catalog.read_key(context_, key));  // readers use the row
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context_, key));
+  GODWIT_CO_CHECK(co_await put_record(held, content, core_.clock.tick(now)));
+  auto recorded = co_await core_.catalog.read_key(context_, key);  // readers use the row
+  if (!recorded) co_return fail(std::move(recorded).error().with(Outcome::unknown));
   co_return unchanged_key(time, version);
+}
+
+/// Copies the current version to the history, as replaced at `time`.
+Task<void> VersionedWrite::keep_current(HybridTime time) {
+  return replica_.history.keep(context_, held_, *current_, current_etag_, step(time),
+                               Audience::tenants);
 }
 
 /// Makes an older version current. Its copy stays, so that a read by ID cannot miss the version.
@@ -309,10 +407,10 @@ Task<void> VersionedWrite::copy(const Held& from, const Held& to) {
   GODWIT_CO_TRY(const auto entry, co_await core_.catalog.find_latest(context_, from.key()));
   const auto version = core_.winner(entry.record.versions);
   if (!version) co_return core_.in_doubt_error(key_);
-  LocalWrite write{.time = version->time, .guard = write_.guard};
+  LocalWrite write = step(version->time);
   if (const catalog::Version* const original = labelled(entry.record)) {
     write.content = content_of_copy(*original, Label::of(*original));
-  } else if (!kind_of(from.key()).is_in_history) {
+  } else if (kind_of(from.key()).is_user_data) {
     write.content = content_of_copy(*version, Label::of(*version));
   }
   Fetcher::CopyRequest request{from.key(), *version, to.key(), {}};
@@ -324,34 +422,26 @@ Task<void> VersionedWrite::copy(const Held& from, const Held& to) {
       co_await replica_.intents.execute(context_, to, write, send, IntentLog::Resend::if_in_doubt);
   if (is_not_found(copied)) co_return core_.in_doubt_error(key_);
   GODWIT_CO_CHECK(copied);
-  co_return co_await commit(to.key());
+  co_return Result<void>();
 }
 
-/// Writes a delete marker or a lock record, whose body is `content.value`.
-Task<void> VersionedWrite::put_record(std::string key, catalog::Content content, HybridTime time) {
-  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context_, key));
-  const LocalWrite write{.time = time,
-                         .guard = write_.guard,
-                         .content = std::make_shared<const catalog::Content>(std::move(content))};
+/// Writes a delete marker or a system record, whose body is `content.value`.
+Task<void> VersionedWrite::put_record(const Held& held, catalog::Content content, HybridTime time) {
+  LocalWrite write = step(time);
+  write.content = std::make_shared<const catalog::Content>(std::move(content));
   const IntentLog::Send send = [&](const catalog::Intent& intent) {
-    return put_value(context_, core_, key, write.content->value, replica_.intents.stamp(intent));
+    return put_value(context_, core_, held.key(), write.content->value,
+                     replica_.intents.stamp(intent));
   };
   GODWIT_CO_CHECK(co_await replica_.intents.execute(context_, held, write, send,
                                                     IntentLog::Resend::if_in_doubt));
-  co_return co_await commit(key);
+  co_return Result<void>();
 }
 
 Task<void> VersionedWrite::remove(std::string key) {
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context_, key));
-  const LocalWrite removal{.guard = write_.guard};
+  const LocalWrite removal = step();
   GODWIT_CO_CHECK(co_await replica_.intents.remove(context_, held, removal));
-  co_return co_await commit(key);
-}
-
-Task<void> VersionedWrite::commit(const std::string& key) const {
-  if (!replication_.commit) co_return Result<void>();
-  auto committed = co_await replication_.commit(key);
-  if (!committed) co_return fail(std::move(committed).error().with(Outcome::unknown));
   co_return Result<void>();
 }
 

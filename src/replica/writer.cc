@@ -18,8 +18,6 @@ using catalog::StoredObject;
 
 Result<void> check_writable_key(const ClientWrite& request) {
   const catalog::KeyKind& kind = kind_of(request.key);
-  // A rewrite changes nothing that a client can see, so it may also address an older version.
-  if (kind.is_in_history && std::holds_alternative<Rewrite>(request.operation)) return {};
   return kind.is_addressable && !kind.is_user_data ? check_key(request.key)
                                                    : check_user_key(request.key);
 }
@@ -168,7 +166,8 @@ Task<Written> Writer::put(const Context& context, const ClientWrite& request,
   transfer::PrefetchedBody& body = *request.body();
   const transfer::Uploaded* const upload = request.upload();
   PutOptions options{.metadata = is_record ? Metadata() : request.options.metadata};
-  LocalWrite write{.replaced = request.replaced, .guard = request.guard};
+  LocalWrite write{
+      .replaced = request.replaced, .guard = request.guard, .firmness = replication.firmness};
   if (request.options.merge) {
     GODWIT_CO_TRY(write.merged, co_await merge_stored(context, held, body, options.metadata));
   }
@@ -180,7 +179,7 @@ Task<Written> Writer::put(const Context& context, const ClientWrite& request,
     const Version version{.epoch = 1, .time = *write.time, .region = core_.options.region};
     if (is_late) co_return Written{.stamp = {.version = version}, .is_superseded = true};
   }
-  VersionedWrite versions(components_, context, held, request, replication, write);
+  VersionedWrite versions(components_, context, held, request, write);
   GODWIT_CO_CHECK(co_await versions.begin_put());
   write.expected_object.part_sizes = transfer::part_sizes_of(body);
   const IntentLog::Send send = [&](const catalog::Intent& intent) {
@@ -200,7 +199,7 @@ Task<Written> Writer::put(const Context& context, const ClientWrite& request,
   }
   GODWIT_CO_TRY(auto done, std::move(executed));
   Written written{.stamp = intents_.stamp(done.intent), .etag = std::move(done.stored.etag)};
-  GODWIT_CO_CHECK(co_await versions.end_put());
+
   if (replication.is_pushed && !is_record)
     written.object = object_to_push(core_, body, std::move(options.metadata), written);
   if (!kind_of(key).is_user_data) GODWIT_CO_CHECK(co_await publish(context, held));
@@ -211,8 +210,9 @@ Task<Written> Writer::put(const Context& context, const ClientWrite& request,
 Task<Written> Writer::change(const Context& context, const ClientWrite& request,
                              const Replication& replication) {
   GODWIT_CO_TRY(const Held held, co_await prepare(context, request));
-  LocalWrite write{.replaced = request.replaced, .guard = request.guard};
-  VersionedWrite versions(components_, context, held, request, replication, write);
+  LocalWrite write{
+      .replaced = request.replaced, .guard = request.guard, .firmness = replication.firmness};
+  VersionedWrite versions(components_, context, held, request, write);
   GODWIT_CO_TRY(Written written, co_await versions.execute());
   GODWIT_CO_CHECK(co_await publish(context, held));
   co_return written;

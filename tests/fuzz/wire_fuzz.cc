@@ -28,9 +28,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   using namespace godwit;
   using namespace godwit::peers;
   const std::string_view text(reinterpret_cast<const char*>(data), size);
-  check_round_trips<Counter, FeedAck, FeedRequest, Forwarded, GetRequest, Head, KeyRequest,
-                    ListOptions, MoveReport, Newest, NodeInfo, RemoteObjectInfo, ReplicaReport,
-                    ReportRequest, WriteResult, WriterRequest, catalog::FeedEntry,
+  check_round_trips<Counter, FeedAck, FeedRequest, Forwarded, GetRequest, Head, HistoryRequest,
+                    KeyRequest, ListOptions, MoveReport, Newest, NodeInfo, RemoteObjectInfo,
+                    ReplicaReport, ReportRequest, WriteResult, WriterRequest, catalog::FeedEntry,
                     catalog::FeedPage, primary::Heartbeat, replica::Vote, transfer::Uploaded,
                     std::vector<ListEntry>, std::vector<PushResult>, std::vector<replica::Push>>(
       text);

@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include <stdexcept>
 #include "node/settings.h"
 #include "sim/region.h"
 #include "store/memory/memory_store.h"
@@ -271,7 +272,8 @@ asio::awaitable<void> Cluster::start_primary_role(Node& node,
   }
   auto group = co_await primary::PrimaryReplica::open(context, *node.coordinator, std::move(roles),
                                                       std::move(stores));
-  node.group = std::move(group).value();
+  if (!group) throw std::runtime_error("a node cannot start: " + group.error().to_string());
+  node.group = *std::move(group);
   node.group->events().subscribe([this](const Event& event) {
     if (event.type == EventType::primary_moved) moves_.emplace(world_.mono_now(), event.message);
     if (event.type == EventType::failover_triggered) has_failed_over_ = true;

@@ -254,7 +254,7 @@ HISTORY, LOCKS = "src/replica/versioned_write.cc", "src/replica/versioning.cc"
 SWARM_MUTANTS = [
     ("legal_hold_ignored", LOCKS, "if (lock.legal_hold.value_or(false)) {", "if (!BUG && lock.legal_hold.value_or(false)) {"),
     ("lock_change_forgets_hold", LOCKS, "request.legal_hold ? request.legal_hold", "BUG || request.legal_hold ? request.legal_hold"),
-    ("marker_delete_uncovers_nothing", HISTORY, "if (!current_ && previous) GODWIT", "if (!BUG && !current_ && previous) GODWIT"),
+    ("marker_delete_uncovers_nothing", HISTORY, "if (!current_ && previous) {", "if (!BUG && !current_ && previous) {"),
     ("overwrite_keeps_no_version", HISTORY, "if (!current_) co_return next;", "if (BUG || !current_) co_return next;"),
     ("lifecycle_ignores_filter", "src/objects/lifecycle.cc", "if (!rule.filter.matches(subject)) continue;",
      "if (!BUG && !rule.filter.matches(subject)) continue;"),

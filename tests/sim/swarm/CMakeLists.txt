@@ -6,9 +6,15 @@ target_precompile_headers(godwit_s3_model REUSE_FROM godwit_base)
 
 godwit_add_test(s3_model_test SOURCES judge_test.cc DEPS s3_model)
 
+add_library(godwit_swarm_client STATIC client.cc story.cc)
+target_link_libraries(godwit_swarm_client PUBLIC godwit_s3_model godwit_simulation)
+target_precompile_headers(godwit_swarm_client REUSE_FROM godwit_base)
+
+godwit_add_test(epochs_test SOURCES epochs_test.cc script_fixture.cc DEPS swarm_client)
+
 godwit_add_program(godwit_swarm
-  SOURCES client.cc main.cc member_change.cc nemesis.cc plan.cc run.cc story.cc workload.cc
-  DEPS s3_model simulation allocator)
+  SOURCES main.cc member_change.cc nemesis.cc plan.cc run.cc workload.cc
+  DEPS swarm_client allocator)
 
 # An unoptimised run takes seconds, so `scripts/test swarm` runs the fixed seeds in the release build.
 # The address sanitizer runs a few of them, which also shows that the results hold in another build.

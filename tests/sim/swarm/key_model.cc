@@ -121,6 +121,7 @@ class KeyStep {
     if (is_refused()) {
       // BucketModel checks InvalidRequest. The source of a copy is not checked.
       if (operation_.got("InvalidRequest") || request_.verb != Verb::put) return done();
+      if (expected && operation_.got("ConditionalRequestConflict")) return done();
       const bool is_mismatch = operation_.got("PreconditionFailed") || operation_.got("NoSuchKey");
       if (!expected || !is_mismatch) return impossible_error();
       const std::string current = state_.empty() ? "" : state_.front().content;

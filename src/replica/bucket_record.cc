@@ -1,0 +1,45 @@
+#include "replica/bucket_record.h"
+
+#include <fmt/format.h>
+
+#include <chrono>
+#include <map>
+
+#include "base/integer.h"
+#include "base/packing.h"
+#include "base/text.h"
+#include "catalog/key_kind.h"
+
+namespace godwit::replica {
+namespace {
+
+constexpr const char* kBucketIsGone = "the bucket has been deleted";
+
+}  // namespace
+
+std::string bucket_key(std::string_view name) {
+  return fmt::format("{}{}/{}", catalog::kSystemKeys, kBucketFolder, name);
+}
+
+std::string new_bucket_record(std::uint32_t epoch, HybridTime time) {
+  const auto created = std::chrono::floor<std::chrono::seconds>(time.wall().time_since_epoch());
+  Packer packer;
+  packer.add(std::map<std::string, std::string>{
+      {"created", std::to_string(created.count())},
+      {kIncarnationField, fmt::format("{}-{:x}", epoch, time.value)}});
+  return packer.take();
+}
+
+std::string incarnation_in(std::string_view record) {
+  return Unpacker(record).pairs()[kIncarnationField];
+}
+
+std::uint32_t epoch_of_incarnation(std::string_view incarnation) {
+  return parse_integer<std::uint32_t>(take_until(incarnation, '-')).value_or(0);
+}
+
+std::unexpected<Error> bucket_is_gone(Code code) { return fail(code, kBucketIsGone); }
+
+bool is_bucket_gone(const Error& error) { return error.message().ends_with(kBucketIsGone); }
+
+}  // namespace godwit::replica

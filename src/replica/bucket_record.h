@@ -1,0 +1,37 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "base/result.h"
+#include "godwit/version.h"
+
+/// What the primary knows about the system record of a bucket (objects/buckets.h). The record is a
+/// map of fields. Writing it creates the bucket, and deleting it deletes the bucket.
+namespace godwit::replica {
+
+inline constexpr std::string_view kBucketFolder = "buckets";
+
+/// The field that distinguishes a bucket from earlier and later buckets of the same name. A folder
+/// that no client has created as a bucket has the incarnation "".
+inline constexpr const char* kIncarnationField = "incarnation";
+
+[[nodiscard]] std::string bucket_key(std::string_view name);
+
+/// Returns the record of a bucket that is created at `time` in `epoch`.
+[[nodiscard]] std::string new_bucket_record(std::uint32_t epoch, HybridTime time);
+
+[[nodiscard]] std::string incarnation_in(std::string_view record);
+
+/// Returns the epoch in which a bucket was created, or 0 for the incarnation "".
+[[nodiscard]] std::uint32_t epoch_of_incarnation(std::string_view incarnation);
+
+/// Returns the error for a write whose bucket has been deleted: not_found, or unavailable if the
+/// name belongs to a new bucket.
+[[nodiscard]] std::unexpected<Error> bucket_is_gone(Code code);
+
+/// Returns true if `error` comes from `bucket_is_gone`, even at another node.
+[[nodiscard]] bool is_bucket_gone(const Error& error);
+
+}  // namespace godwit::replica

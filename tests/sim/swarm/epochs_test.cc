@@ -1,0 +1,460 @@
+// What becomes of a former primary's writes: failed requests stay failed, protections survive a
+// failover, and acknowledged `async` writes return.
+
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+
+#include <utility>
+
+#include "repair/review.h"
+#include "replica/bucket_record.h"
+#include "sim/swarm/script_fixture.h"
+
+namespace godwit::swarm {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::AnyOf;
+using testing::Contains;
+using testing::ElementsAre;
+using testing::Field;
+using testing::PrintToStringParamName;
+using testing::Values;
+
+constexpr bool kOneNode = false;
+constexpr const char* kSecret = "the-secret-of-the-leaked-key";
+
+const Request kListVersions{Verb::list_versions, "docs", "k"};
+const Request kRevoke{Verb::revoke_key, "", "leaked"};
+const Request kUseKey{Verb::use_key, "", "leaked", "", kSecret};
+
+Request remove_version(const std::string& id) { return {Verb::remove_version, "docs", "k", id}; }
+Request get_version(const std::string& id) { return {Verb::get_version, "docs", "k", id}; }
+
+std::vector<std::string> ids_of(const Response& listing) {
+  std::vector<std::string> ids;
+  for (const ShownVersion& version : listing.versions) ids.push_back(version.id);
+  return ids;
+}
+
+// Changes of versions and of bucket settings, which need a second store in every mode.
+
+class FailedChange : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, FailedChange,
+                         Values(Variant{.mode = Mode::semi_sync, .versioning = "Enabled"},
+                                Variant{.mode = Mode::sync, .stores = 2, .versioning = "Enabled"},
+                                Variant{.mode = Mode::async, .versioning = "Enabled"}),
+                         PrintToStringParamName());
+
+TEST_P(FailedChange, a_version_that_was_deleted_after_the_failover_stays_deleted) {
+  const std::string leaked = put("leaked");
+  const std::string clean = put("clean");
+  settle();
+  interrupt(remove_version(clean), "leaked");
+  must(remove_version(leaked));
+  const std::string before = read();
+  bring_back();
+  EXPECT_EQ(send(get_version(leaked)).error, "NoSuchVersion");
+  EXPECT_EQ(read(), before);
+}
+
+TEST_P(FailedChange, a_failed_suspension_does_not_override_a_later_enabling) {
+  settle();
+  interrupt({Verb::set_versioning, "docs", "", "", "Suspended"});
+  must({Verb::set_versioning, "docs", "", "", "Enabled"});
+  bring_back();
+  EXPECT_EQ(must({Verb::get_versioning, "docs"}).value, "Enabled");
+  put("first");
+  put("second");
+  EXPECT_EQ(must(kListVersions).versions.size(), 2U);
+}
+
+// Buckets with object lock.
+
+class LockedBucket : public ScriptedTest {
+ protected:
+  /// Creates a bucket with object lock and a default retention.
+  void create_vault(const std::string& bucket) {
+    must({Verb::create_bucket, bucket, "", "", kWithLock});
+    const std::string retention =
+        "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>"
+        "<DefaultRetention><Mode>GOVERNANCE</Mode><Days>30</Days></DefaultRetention>"
+        "</Rule></ObjectLockConfiguration>";
+    EXPECT_EQ(send_unjudged({"PUT", "/" + bucket + "?object-lock", retention}).summary(), "200");
+  }
+  std::string lock_mode_of(const std::string& path) {
+    return send_unjudged({"HEAD", path}).header("x-amz-object-lock-mode");
+  }
+};
+INSTANTIATE_TEST_SUITE_P(, LockedBucket,
+                         Values(Variant{Mode::semi_sync}, Variant{Mode::sync},
+                                Variant{Mode::async}),
+                         PrintToStringParamName());
+
+TEST_P(LockedBucket, a_failed_deletion_of_the_bucket_leaves_object_lock_on) {
+  create_vault("vault");
+  settle();
+  interrupt({Verb::delete_bucket, "vault"});
+  must({Verb::put, "vault", "monday", "", "backup"});
+  bring_back();
+  EXPECT_EQ(send({Verb::get_lock, "vault"}).error, "");
+  must({Verb::put, "vault", "tuesday", "", "backup"});
+  EXPECT_EQ(lock_mode_of("/vault/tuesday"), "GOVERNANCE");
+}
+
+class ThirdEpoch : public ScriptedTest {
+ protected:
+  /// Interrupts the deletion of a noncurrent version, and replaces the successor of "a" as well.
+  /// Returns the ID of the version.
+  std::string interrupt_delete_and_fail_over_twice() {
+    must({Verb::create_bucket, "vault", "", "", kWithLock});
+    std::string id = must({Verb::put, "vault", "k", "", "evidence"}).versions.at(0).id;
+    must({Verb::put, "vault", "k", "", "later"});
+    settle();
+    interrupt({Verb::remove_version, "vault", "k", id});
+    must({Verb::put, "vault", "other", "", "in the second epoch"});
+    wait(5s);
+
+    sim::Cluster::Node& second = primary_node();
+    sim::Cluster::Node& third = cluster_.node_of(second.name == "b" ? "c" : "b");
+    run(cluster_.kill(second, Crash::process));
+    const MoveOptions forced{.kind = MoveKind::failover, .to = third.name};
+    EXPECT_TRUE(until([&] {
+      return cluster_.primary() == third.name ||
+             result_of(third.group->move_primary(context_, forced));
+    }));
+    run(cluster_.start(second));
+    wait(5s);
+    must({Verb::put, "vault", "other", "", "in the third epoch"});
+    wait(5s);
+    return id;
+  }
+};
+INSTANTIATE_TEST_SUITE_P(, ThirdEpoch, Values(Variant{Mode::semi_sync}, Variant{Mode::async}),
+                         PrintToStringParamName());
+
+TEST_P(ThirdEpoch, a_retention_protects_a_version_from_a_failed_delete_of_the_first_epoch) {
+  const std::string id = interrupt_delete_and_fail_over_twice();
+  must({Verb::set_retention, "vault", "k", id});
+  bring_back();
+  EXPECT_EQ(send({Verb::get_version, "vault", "k", id}).error, "");
+}
+
+TEST_P(ThirdEpoch, a_legal_hold_protects_a_version_from_a_failed_delete_of_the_first_epoch) {
+  const std::string id = interrupt_delete_and_fail_over_twice();
+  must({Verb::set_hold, "vault", "k", id, "ON"});
+  bring_back();
+  EXPECT_EQ(send({Verb::get_version, "vault", "k", id}).error, "");
+}
+
+class BucketRace : public LockedBucket {};
+INSTANTIATE_TEST_SUITE_P(, BucketRace,
+                         Values(Variant{Mode::semi_sync, 3, kOneNode}, Variant{Mode::sync, 2},
+                                Variant{Mode::async}),
+                         PrintToStringParamName());
+
+TEST_P(BucketRace, either_the_deletion_of_a_bucket_or_a_put_succeeds) {
+  for (const auto delay : {0ms, 2ms, 50ms, 150ms, 300ms}) {
+    for (const char* const store : {"a", "b"}) {
+      const std::string bucket = fmt::format("vault-{}-{}", store, delay.count());
+      SCOPED_TRACE(bucket);
+      create_vault(bucket);
+      wait(2s);
+      start({Verb::delete_bucket, bucket});
+      wait(delay);
+      const Response written = send({Verb::put, bucket, "monday", "", "backup"}, store);
+      const Response deleted = finish();
+      if (written.status != Status::ok) {
+        EXPECT_EQ(written.error, "NoSuchBucket");
+        EXPECT_EQ(deleted.error, "");
+        continue;
+      }
+      EXPECT_EQ(deleted.error, "BucketNotEmpty");
+      EXPECT_EQ(send({Verb::get_lock, bucket}).error, "");
+      EXPECT_EQ(lock_mode_of("/" + bucket + "/monday"), "GOVERNANCE");
+    }
+  }
+}
+
+// Puts that only the former primary holds.
+
+class FailedPut : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, FailedPut,
+                         Values(Variant{Mode::semi_sync},
+                                Variant{.mode = Mode::sync, .versioning = "Suspended"},
+                                Variant{Mode::semi_sync, 3, kOneNode, "Enabled"}),
+                         PrintToStringParamName());
+
+TEST_P(FailedPut, never_appears_but_can_be_restored_from_the_review_list) {
+  put("good");
+  settle();
+  interrupt({Verb::put, "docs", "k", "", "failed"}, "failed");
+  ASSERT_EQ(read(), "good");
+  bring_back();
+  EXPECT_EQ(read(), "good");
+  EXPECT_EQ(must(kListVersions).versions.size(), 1U);
+  EXPECT_TRUE(holds("a", "docs/k", "good"));
+
+  sim::Cluster::Node& former = cluster_.node_of("a");
+  const auto items = result_of(repair::review(context_, former.stores(), {})).value().items;
+  ASSERT_THAT(items, ElementsAre(Field(&ReviewItem::key, "docs/k")));
+  ASSERT_TRUE(result_of(repair::resolve(context_, former.replicas(), former.stores(), items[0].id,
+                                        ReviewAction::restore)));
+  EXPECT_EQ(send_unjudged({"GET", "/docs/k"}).body, "failed");
+}
+
+class DeletedBucket : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, DeletedBucket,
+                         Values(Variant{Mode::semi_sync},
+                                Variant{.mode = Mode::sync, .stores = 2, .versioning = "Enabled"},
+                                Variant{Mode::async}),
+                         PrintToStringParamName());
+
+TEST_P(DeletedBucket, stays_deleted_when_the_former_primary_returns_with_a_put) {
+  settle();
+  interrupt({Verb::put, "docs", "k", "", "secret"}, "secret");
+  must({Verb::delete_bucket, "docs"});
+  bring_back();
+  EXPECT_THAT(send_unjudged({"GET", "/"}).elements("Name"), testing::IsEmpty());
+  EXPECT_EQ(read(), "NoSuchBucket");
+  const auto page = result_of(repair::review(context_, cluster_.node_of("a").stores(), {}));
+  EXPECT_THAT(page.value().items, Contains(Field(&ReviewItem::key, "docs/k")));
+  must({Verb::create_bucket, "docs"});
+  EXPECT_EQ(read(), "NoSuchKey");
+}
+
+class AdoptedFolder : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, AdoptedFolder,
+                         Values(Variant{Mode::async}, Variant{Mode::async, 2, kOneNode}),
+                         PrintToStringParamName());
+
+TEST_P(AdoptedFolder, keeps_its_acknowledged_writes_when_its_first_setting_is_rolled_back) {
+  const std::string folder = "adopted/";
+  ViewBody empty({});
+  const transfer::Incoming nothing{.body = &empty, .size = 0};
+  ASSERT_TRUE(result_of(primary_node().replicas().put(context_, folder, nothing, {})));
+  settle();
+  isolate_targets();
+  ASSERT_EQ(send_unjudged({.method = "PUT", .target = "/adopted/k", .body = "acknowledged"}).status,
+            200);
+  fail_over();
+  // Rolling back the creation of the bucket's record has this effect.
+  const std::string record = replica::bucket_key("adopted");
+  ASSERT_TRUE(result_of(primary_node().replicas().remove(context_, record, {})));
+  bring_back();
+  EXPECT_EQ(send_unjudged({"GET", "/adopted/k"}).body, "acknowledged");
+}
+
+class ReturningTarget : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, ReturningTarget,
+                         Values(Variant{Mode::semi_sync, 2, kOneNode, "Enabled"}),
+                         PrintToStringParamName());
+
+TEST_P(ReturningTarget, acknowledges_a_version_only_with_its_history) {
+  const std::string first = put("first");
+  settle();
+  interrupt({Verb::put, "docs", "other", "", "failed"});
+  // The former primary stays fenced, and receives only pushes, while neither feed is applied.
+  for (const char* const store : {"a", "b"})
+    ASSERT_TRUE(primary_node().stores().set_workers(store, 0));
+  reconnect_all();
+  ASSERT_TRUE(
+      until([this] { return send({Verb::put, "docs", "k", "", "second"}).status == Status::ok; }));
+  EXPECT_TRUE(holds("a", replica::version_key("docs/k", first), "first"));
+  for (const char* const store : {"a", "b"})
+    ASSERT_TRUE(primary_node().stores().set_workers(store, 1));
+}
+
+class VersionedKey : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, VersionedKey,
+                         Values(Variant{.mode = Mode::semi_sync, .versioning = "Enabled"},
+                                Variant{.mode = Mode::sync, .stores = 2, .versioning = "Enabled"},
+                                Variant{Mode::semi_sync, 3, kOneNode, "Enabled"}),
+                         PrintToStringParamName());
+
+TEST_P(VersionedKey, a_failed_version_does_not_overtake_a_later_delete_by_id) {
+  const std::string good = put("good");
+  const std::string draft = put("draft");
+  settle();
+  interrupt({Verb::put, "docs", "k", "", "failed"}, "failed");
+  must(remove_version(draft));
+  ASSERT_EQ(read(), "good");
+  bring_back();
+  EXPECT_THAT(ids_of(must(kListVersions)), ElementsAre(good));
+  must(remove_version(put("mistake")));
+  EXPECT_EQ(read(), "good");
+}
+
+TEST_P(VersionedKey, a_delete_is_finished_or_undone_after_a_crash_at_any_step) {
+  for (int steps = 1; steps <= 3; ++steps) {
+    SCOPED_TRACE(fmt::format("a crash after {} changes of the store", steps));
+    put(fmt::format("good {}", steps));
+    settle();
+    const std::string primary = cluster_.primary();
+    start({Verb::remove, "docs", "k"});
+    for (int step = 0; step < steps && until_changed(primary);) ++step;
+    run(cluster_.kill(cluster_.node_of(primary), Crash::process));
+    run(cluster_.start(cluster_.node_of(primary)));
+    finish();
+    settle();
+    const std::string before = read();
+    EXPECT_TRUE(must(kListVersions).versions.at(0).is_latest);
+    must(remove_version(put(fmt::format("mistake {}", steps))));
+    EXPECT_EQ(read(), before);
+  }
+}
+
+// The cost of a versioned write. A round trip takes 100 to 120 ms of simulated time.
+
+class VersionedCommit : public ScriptedTest {
+ protected:
+  /// Keeps the network's latency, but opens the stores without their own latency of up to 20 ms.
+  void SetUp() override {
+    const Duration round_trip = std::exchange(cluster_.options().round_trip, 0s);
+    ScriptedTest::SetUp();
+    cluster_.options().round_trip = round_trip;
+  }
+  double milliseconds_for(const Request& request) {
+    put("first");
+    settle();
+    const MonoTime sent = world_.mono_now();
+    must(request);
+    return std::chrono::duration<double, std::milli>(world_.mono_now() - sent).count();
+  }
+};
+INSTANTIATE_TEST_SUITE_P(, VersionedCommit,
+                         Values(Variant{.mode = Mode::semi_sync, .versioning = "Enabled"},
+                                Variant{
+                                    .mode = Mode::semi_sync, .stores = 2, .versioning = "Enabled"},
+                                Variant{.mode = Mode::sync, .versioning = "Enabled"}),
+                         PrintToStringParamName());
+
+TEST_P(VersionedCommit, an_overwrite_takes_one_round_trip) {
+  EXPECT_LT(milliseconds_for({Verb::put, "docs", "k", "", "second"}), 200);
+}
+
+TEST_P(VersionedCommit, a_delete_takes_one_round_trip) {
+  EXPECT_LT(milliseconds_for({Verb::remove, "docs", "k"}), 200);
+}
+
+// Acknowledged `async` writes that only the former primary holds.
+
+class AsyncHistory : public ScriptedTest {
+ protected:
+  /// Writes one replicated version, and then a version, a marker, a version and a marker that only
+  /// "a" holds. Fails over, and returns the IDs, newest first.
+  std::vector<std::string> write_history_and_fail_over() {
+    std::vector<std::string> ids{put("replicated")};
+    settle();
+    isolate_targets();
+    for (const char* const content : {"second", "third"}) {
+      ids.insert(ids.begin(), put(content));
+      ids.insert(ids.begin(), must({Verb::remove, "docs", "k"}).versions.at(0).id);
+    }
+    fail_over();
+    return ids;
+  }
+};
+INSTANTIATE_TEST_SUITE_P(, AsyncHistory,
+                         Values(Variant{.mode = Mode::async, .versioning = "Enabled"},
+                                Variant{.mode = Mode::async, .stores = 2, .versioning = "Enabled"},
+                                Variant{Mode::async, 2, kOneNode, "Enabled"}),
+                         PrintToStringParamName());
+
+TEST_P(AsyncHistory, versions_and_markers_return_in_order) {
+  const std::vector<std::string> ids = write_history_and_fail_over();
+  bring_back();
+  ASSERT_EQ(ids_of(must(kListVersions)), ids);
+  EXPECT_EQ(read(), "NoSuchKey");
+  must(remove_version(ids.front()));
+  EXPECT_EQ(read(), "third");
+}
+
+TEST_P(AsyncHistory, versions_and_markers_return_below_a_version_of_the_new_primary) {
+  std::vector<std::string> ids = write_history_and_fail_over();
+  ids.insert(ids.begin(), put("meanwhile"));
+  bring_back();
+  ASSERT_EQ(ids_of(must(kListVersions)), ids);
+  EXPECT_EQ(read(), "meanwhile");
+  must(remove_version(ids[0]));
+  EXPECT_EQ(read(), "NoSuchKey");
+  must(remove_version(ids[1]));
+  EXPECT_EQ(read(), "third");
+}
+
+class AsyncBacklog : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, AsyncBacklog,
+                         Values(Variant{Mode::async, 2, kOneNode}, Variant{Mode::async, 3},
+                                Variant{.mode = Mode::async, .stores = 2, .versioning = "Enabled"}),
+                         PrintToStringParamName());
+
+TEST_P(AsyncBacklog, is_visible_as_soon_as_the_former_primary_is_reachable) {
+  constexpr int kBacklog = 40;
+  put("old");
+  settle();
+  isolate_targets();
+  for (int i = 0; i < kBacklog; ++i) must({Verb::put, "docs", fmt::format("n{}", i), "", "new"});
+  put("new");
+  for (const char* const key : {"listed", "lock"}) must({Verb::put, "docs", key, "", "first"});
+  fail_over();
+  ASSERT_EQ(read(), "old");
+
+  ASSERT_TRUE(primary_node().stores().set_workers(cluster_.primary(), 1));  // slows the copying
+  reconnect_all();
+  ASSERT_TRUE(until([this] { return holds(cluster_.primary(), "docs/n1", "new"); }));
+  start({.verb = Verb::put, .bucket = "docs", .key = "lock", .value = "second", .expected = ""});
+  EXPECT_THAT(read(), AnyOf("new", "ServiceUnavailable"));
+  const test::S3Response listing = send_unjudged({"GET", "/docs?list-type=2&prefix=listed"});
+  EXPECT_TRUE(listing.status == 503 || listing.element("Key") == "listed") << listing.body;
+  EXPECT_THAT(finish().error, AnyOf("PreconditionFailed", "ServiceUnavailable"));
+  bring_back();
+  EXPECT_EQ(read(), "new");
+  EXPECT_EQ(read("lock"), "first");
+}
+
+// Access keys in `async` groups.
+
+class Revocation : public ScriptedTest {
+ protected:
+  void SetUp() override {
+    ScriptedTest::SetUp();
+    must({Verb::create_key, "", "leaked", "", kSecret});
+    must({Verb::set_right, "", "leaked", "", kAllow});
+    settle();
+  }
+};
+INSTANTIATE_TEST_SUITE_P(, Revocation,
+                         Values(Variant{Mode::async, 3}, Variant{Mode::async, 2},
+                                Variant{Mode::async, 2, kOneNode}),
+                         PrintToStringParamName());
+
+TEST_P(Revocation, survives_a_failover_and_a_later_change_of_the_rights) {
+  must(kRevoke);
+  fail_over();
+  EXPECT_EQ(send({Verb::set_right, "", "leaked"}).error, "InvalidAccessKeyId");
+  bring_back();
+  EXPECT_EQ(send(kUseKey).error, "InvalidAccessKeyId");
+}
+
+TEST_P(Revocation, succeeds_without_targets_which_are_then_promoted_only_after_catching_up) {
+  isolate_targets();
+  wait(10s);
+  must(kRevoke);
+  EXPECT_EQ(send(kUseKey).error, "InvalidAccessKeyId");
+  isolate_only_a();
+  if (!GetParam().has_node_per_store) {
+    // The target copies the record from the primary's catalog, which the same node holds.
+    ASSERT_TRUE(until([this] { return cluster_.primary() != "a"; }, 1min));
+    EXPECT_EQ(send(kUseKey).error, "InvalidAccessKeyId");
+    return;
+  }
+  ASSERT_FALSE(until([this] { return cluster_.primary() != "a"; }, 1min))
+      << "a target without the revocation was promoted";
+  bring_back();
+  ASSERT_EQ(cluster_.primary(), "a");
+  fail_over();
+  EXPECT_EQ(send(kUseKey).error, "InvalidAccessKeyId");
+}
+
+}  // namespace
+}  // namespace godwit::swarm

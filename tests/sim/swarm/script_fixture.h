@@ -1,0 +1,106 @@
+#pragma once
+
+#include <gtest/gtest.h>
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <ostream>
+#include <string>
+
+#include "sim/swarm/client.h"
+#include "support/run_task.h"
+#include "world/signal.h"
+
+namespace godwit::swarm {
+
+/// The group that a scripted test runs on. The stores are 100 ms apart.
+struct Variant {
+  Mode mode = Mode::semi_sync;
+  std::size_t stores = 3;
+  bool has_node_per_store = true;
+  std::string versioning = {};  ///< of the bucket "docs": "", "Enabled" or "Suspended"
+};
+
+/// Prints a name such as "semi_sync_3_nodes".
+std::ostream& operator<<(std::ostream& out, const Variant& variant);
+
+/// A fixture for tests that script requests and faults, with default timeouts on simulated time.
+/// The group starts with the primary "a" and the empty bucket "docs". After the test, the judge
+/// checks every response. A failed test prints all responses and the logs of the nodes.
+class ScriptedTest : public testing::TestWithParam<Variant> {
+ protected:
+  using Condition = std::function<bool()>;
+
+  ScriptedTest();
+  void SetUp() override;
+  void TearDown() override;
+
+  // Requests go to the primary's node, unless `store` selects another node.
+
+  Response send(Request request, const std::string& store = {});
+  /// Sends a request, and fails the test unless the request succeeds.
+  Response must(const Request& request);
+  /// Writes "docs/k", and returns the ID of the new version.
+  std::string put(const std::string& content);
+  /// Returns the content of a key in "docs", or else the error code.
+  std::string read(const std::string& key = "k");
+  /// Sends a request that has no Verb. The judge does not see the request.
+  test::S3Response send_unjudged(test::S3Request request);
+  /// Starts a request, whose response `finish` returns. Only one such request can be in flight.
+  void start(Request request);
+  Response finish();
+
+  // Faults.
+
+  /// Makes all stores but "a" unreachable. An isolated node reaches neither other nodes nor etcd.
+  void isolate_targets();
+  /// Isolates "a", and makes the other stores reachable.
+  void isolate_only_a();
+  /// Isolates "a" and its unreplicated writes, and waits until another store is the primary.
+  void fail_over();
+  /// Sends a write that reaches only "a", and fails over. The partition begins with the first
+  /// change of that store, or with the change that gives "docs/k" the body `content`.
+  Response interrupt(Request request, const std::string& content = {});
+  void reconnect_all();
+  /// Calls `reconnect_all` and `settle`. All later reads must see all acknowledged writes.
+  void bring_back();
+
+  // Waiting.
+
+  void wait(Duration duration);
+  /// Returns false if `condition` does not become true within `limit`.
+  [[nodiscard]] bool until(const Condition& condition, Duration limit = std::chrono::minutes(3));
+  /// Returns at the instant of the next change of `store`, before any target can have that change.
+  /// Returns false if the started request ends first.
+  [[nodiscard]] bool until_changed(const std::string& store);
+  /// Waits until all targets have caught up, and all nodes have refreshed their settings.
+  void settle();
+
+  /// Returns true if `store` holds `content` under `path`. Bypasses the nodes.
+  [[nodiscard]] bool holds(const std::string& store, const std::string& path,
+                           const std::string& content);
+  [[nodiscard]] sim::Cluster::Node& primary_node() { return cluster_.node_of(cluster_.primary()); }
+  void run(asio::awaitable<void> work) { EXPECT_TRUE(world_.run(std::move(work))); }
+  template <class T>
+  Result<T> result_of(Task<T> task) {
+    return test::run_task(world_, std::move(task));
+  }
+
+  SimWorld world_{1};
+  const Context context_{world_};
+  Story story_{world_, Detail::everything};
+  sim::Cluster cluster_;
+
+ private:
+  void set_reachable(const std::string& store, bool is_reachable);
+  asio::awaitable<void> send_in_background(Request request);
+
+  Client client_{world_, cluster_, story_};
+  TaskGroup background_{world_.executor()};
+  std::optional<Response> response_;  ///< of the started request
+  std::map<std::string, std::size_t> changes_;
+  ConditionVariable progressed_;  ///< a store has changed, or the started request has ended
+};
+
+}  // namespace godwit::swarm
