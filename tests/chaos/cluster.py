@@ -60,17 +60,17 @@ url = "{url}"
 KEYS = """access_key = "key"
 secret_key = "secret"
 """
+SECRET_KEY = "the-secret-of-the-key"
 GATEWAY = """[s3]
 listen = "127.0.0.1:{port}"
-[s3.buckets.bucket]
-group = "g"
+{buckets}
 [s3.keys.key]
-secret_key = "the-secret-of-the-key"
-read = ["bucket"]
-write = ["bucket"]
-delete = ["bucket"]
-list = ["bucket"]
+secret_key = "{secret}"
+all = ["bucket*"]
 """
+ONE_BUCKET = '[s3.buckets.bucket]\ngroup = "g"'
+NEW_BUCKETS = 'new_buckets_in = "g"'
+CLUSTER_SECRET = f'cluster_secret = "{"5e" * 32}"'
 
 
 def gateway_mode(options):
@@ -137,7 +137,7 @@ class Cluster:
     def url(self, daemon, other=None):
         """Returns the URL at which `daemon` reaches `other`, or etcd if `other` is None."""
         port = other.peer_port if other else self.etcd.port
-        if self.may_inject("cut_off") or self.may_inject("one_way") or self.options.round_trip:
+        if any(map(self.may_inject, ("cut_off", "one_way", "strand"))) or self.options.round_trip:
             if (daemon, other) not in self.relays:
                 self.relays[daemon, other] = Relay(port, round_trip=self.options.round_trip / 1000)
             port = self.relays[daemon, other].port
@@ -293,10 +293,11 @@ class Daemon:
         group, region = options.group, ""
         if options.gateway:
             group = re.sub(r"(?m)^\s*mode\s*=.*", "", group) + f'\nmode = "{self.mode}"\n'
-            group += GATEWAY.format(port=self.s3_port)
+            buckets = NEW_BUCKETS if options.new_buckets else ONE_BUCKET
+            group += GATEWAY.format(port=self.s3_port, buckets=buckets, secret=SECRET_KEY)
             # Place the daemon in the last store's region, so that multipart uploads go to that
             # store. With one store of each kind, the last store is the S3 bucket.
-            region = f'region = "{self.names[-1]}"'
+            region = f'region = "{self.names[-1]}"\n' + CLUSTER_SECRET * options.new_buckets
         stores = "".join(STORE.format(name=store.name, url=store.url)
                          + (KEYS if store.kind == "s3" else "") for store in self.stores)
         timeouts = "" if options.guarantees else SHORT_TIMEOUTS.format(window=options.window)

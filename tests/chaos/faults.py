@@ -275,6 +275,27 @@ def cut_off(round_, seconds, rng):
     round_.cluster.disconnect(daemon, set())
 
 
+@fault(lambda options: options.guarantees and with_etcd(options))
+def strand(round_, seconds, rng):
+    """Cuts off the primary's daemon, so that its next writes reach no other store. Often kills the
+    daemon afterwards, so that its clients continue in another region before the daemon returns.
+    """
+    cluster = round_.cluster
+    daemon = cluster.daemon_of(cluster.primary)
+    with daemon.lock:
+        cluster.disconnect(daemon, {"nodes", "etcd"})
+        cluster.log(f"{daemon} is cut off for {seconds:.1f} s")
+        delay = min(seconds, rng.choice([1, 4, seconds]))
+        time.sleep(delay)
+        if delay < seconds:
+            daemon.kill()
+            cluster.log(f"{daemon} was killed")
+            time.sleep(seconds - delay)
+        cluster.disconnect(daemon, set())
+        if delay < seconds:
+            restart(daemon)
+
+
 @fault(with_etcd)
 def one_way(round_, seconds, rng):
     """Silently stops the connections from other daemons to a daemon, or those that it opens."""

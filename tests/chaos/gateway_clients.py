@@ -17,7 +17,7 @@ import time
 import urllib.parse
 
 from chaos.checker import Operation
-from chaos.cluster import NAMES
+from chaos.cluster import NAMES, SECRET_KEY
 from chaos.load import REQUIRED_ACKS, HOT, Client, make_body, name_of
 from chaos.primaries import LeaderlessRound, MultiPrimaryRound, writers
 from chaos.rounds import PrimaryRound
@@ -28,7 +28,7 @@ REFUSALS = {"NoSuchKey", "NoSuchUpload", "PreconditionFailed", "RequestTimeTooSk
             "RequestTimeout"}
 
 
-def sign(method, path, query, headers):
+def sign(method, path, query, headers, access_key="key"):
     """Returns `headers` with a SigV4 signature. Requires lower-case names and a sorted `query`."""
     now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
     scope = f"{now[:8]}/us-east-1/s3/aws4_request"
@@ -38,11 +38,11 @@ def sign(method, path, query, headers):
     request = "\n".join([method, path, query, *map(":".join, headers.items()), "", names,
                          "UNSIGNED-PAYLOAD"])
     text = "\n".join(["AWS4-HMAC-SHA256", now, scope, hashlib.sha256(request.encode()).hexdigest()])
-    key = b"AWS4the-secret-of-the-key"
+    key = f"AWS4{SECRET_KEY}".encode()
     for each in [*scope.split("/"), text]:
         key = hmac.digest(key, each.encode(), "sha256")
     return {**headers, "authorization":
-            f"AWS4-HMAC-SHA256 Credential=key/{scope}, SignedHeaders={names}, "
+            f"AWS4-HMAC-SHA256 Credential={access_key}/{scope}, SignedHeaders={names}, "
             f"Signature={key.hex()}"}
 
 
@@ -75,7 +75,7 @@ def classify(response):
 class GatewayClient(Client):
     """A client for groups that behave as one register per key. Uses any daemon."""
 
-    refusals = REFUSALS
+    bucket, refusals = "bucket", REFUSALS
 
     def __init__(self, load, name):
         super().__init__(load, name)
@@ -99,7 +99,8 @@ class GatewayClient(Client):
     def send(self, region, method, key, query=(), body=None, headers=()):
         """Sends a signed request. Returns and raises the same as Client.request."""
         daemon = self.clone or self.cluster.daemon_of(region)
-        path, query = f"/bucket/{key}", urllib.parse.urlencode(sorted(dict(query).items()))
+        path = f"/{self.bucket}/{key}"
+        query = urllib.parse.urlencode(sorted(dict(query).items()))
         headers = sign(method, path, query,
                        {"host": f"127.0.0.1:{daemon.s3_port}", **dict(headers)})
         if daemon not in self.connections:

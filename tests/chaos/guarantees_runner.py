@@ -11,6 +11,7 @@ examples:
   python3 tests/chaos guarantees GODWIT --rounds 150 --jobs 4
   python3 tests/chaos guarantees GODWIT --rounds 100 --jobs 4 --partial
   python3 tests/chaos guarantees GODWIT --rounds 60 --jobs 4 --versions
+  python3 tests/chaos guarantees GODWIT --rounds 100 --jobs 4 --protections
   python3 tests/chaos guarantees GODWIT --rounds 1 --seed 17 -v
   python3 tests/chaos guarantees GODWIT --daemons 3 --mode sync --plan 2:stop:7
 
@@ -31,10 +32,11 @@ from chaos import runner
 from chaos.cluster import NAMES, Clock, Cluster
 from chaos.guarantees import GuaranteesRound, prefill
 from chaos.locked_versions import VersionsRound
+from chaos.protections import ProtectionsRound
 from support.linearizability import Outcome
 from support.sick_disk import SickDisk
 
-LOAD_SECONDS = 13
+LOAD_SECONDS = 13  # The load of --protections ends with the last fault instead.
 RECOVERY_SECONDS = 100  # Longer than the default late_write_window plus a health check interval.
 ROUND_TRIPS = (0, 70, 0, 230)  # Milliseconds.
 SKEWS = (-240, -20, 20, 240)  # Seconds. The gateway rejects signatures that are 15 minutes off.
@@ -67,6 +69,7 @@ class Scenario:
     has_direct_writer: bool = False
     has_sick_disks: bool = False
     has_versions: bool = False
+    has_protections: bool = False
 
     def __str__(self):
         words = [f"seed {self.seed:<3}", "1 daemon " if self.daemons == 1 else "3 daemons",
@@ -88,6 +91,8 @@ class Report:
 def choose_scenario(seed, options):
     """Returns the Scenario of a seed, with the settings that the command line fixes."""
     rng = random.Random(f"{seed} scenario")
+    if options.protections:
+        return choose_protections_scenario(seed, rng, options)
     daemons = options.daemons or (1, 3)[seed % 2]
     round_trip = options.round_trip
     if round_trip is None:
@@ -111,6 +116,18 @@ def choose_scenario(seed, options):
                     has_sick_disks=options.partial, has_versions=options.versions)
 
 
+def choose_protections_scenario(seed, rng, options):
+    """Odd seeds use async mode. No fault destroys a store, which would lose async writes."""
+    daemons = options.daemons or (1 if seed // 2 % 5 == 4 else 3)
+    mode = options.mode or ("async" if seed % 2 else rng.choice(["sync", *["semi_sync"] * 3]))
+    faults = (*NODE_FAULTS, *["strand"] * 16) if daemons == 3 else ("kill", "target_gone")
+    plan = options.plan or choose_plan(rng, [*faults, "primary_gone"])
+    round_trip = rng.choice([0, 70]) if options.round_trip is None else options.round_trip
+    has_skew = daemons == 3 and rng.random() < 0.3 and Clock.is_installed()
+    return Scenario(seed, daemons, mode, plan, round_trip if daemons == 3 else 0,
+                    skews=tuple(rng.sample(SKEWS, 3)) if has_skew else (), has_protections=True)
+
+
 def choose_plan(rng, faults):
     """Returns a fault that lasts long enough for a failover, and often a second, shorter fault."""
     first = rng.choice(faults)
@@ -128,10 +145,12 @@ def make_cluster(scenario, godwit, home, is_verbose):
     options = runner.parse_options(
         [godwit, "--gateway", "--keep-versions=0", f"--seed={scenario.seed}", f"--group={group}",
          f"--stores={scenario.stores}", f"--round-trip={scenario.round_trip}",
-         f"--load={LOAD_SECONDS}", f"--recovery={RECOVERY_SECONDS}",
+         f"--load={0 if scenario.has_protections else LOAD_SECONDS}",
+         f"--recovery={RECOVERY_SECONDS}",
          *["--nodes"] * (scenario.daemons == 3), *["--verbose"] * is_verbose])
     options.guarantees, options.direct_writer = True, scenario.has_direct_writer
     options.plan, options.home, options.sick_disks = scenario.plan, home, scenario.has_sick_disks
+    options.new_buckets = scenario.has_protections
     cluster = Cluster(options)
     for daemon, skew in zip(cluster.daemons, scenario.skews):
         daemon.environment = Clock.skewed(skew)
@@ -147,6 +166,7 @@ def run_round(scenario, godwit, directory=None, is_verbose=False):
         if not cluster.start():
             raise RuntimeError("the daemons did not start")
         kind = VersionsRound if scenario.has_versions else GuaranteesRound
+        kind = ProtectionsRound if scenario.has_protections else kind
         round_ = kind(cluster, scenario.seed, scenario.plan, initial)
         round_.run()
         report = report_round(scenario, round_)
@@ -173,7 +193,8 @@ def report_round(scenario, round_):
     if cluster.violations:
         lines.append("\n    ".join(["\nEvents:", *cluster.events]))
     known = ("G1", "G2", "unreadable", "diverged", "direct write lost", "version lost",
-             "locked version removed", "deleted version returned")
+             "locked version removed", "deleted version returned", "deleted subject returned",
+             "subject lost", "object lock lost", "no single latest version")
     labels = {message.partition(":")[0] for message, _ in cluster.violations}
     return Report(verdict, "\n".join(lines),
                   frozenset(label if label in known else "other" for label in labels),
@@ -218,10 +239,15 @@ def parse_options(arguments):
         help="inject hung, slow, failing, full and throttling stores, and one-way partitions")
     add("--versions", action="store_true",
         help="check S3 versioning and object lock instead of G1 and G2")
+    add("--protections", action="store_true",
+        help="check buckets, versions, locks and access keys; half of the rounds use async mode")
     add("--daemons", type=int, choices=(1, 3), help="three daemons also run etcd")
-    add("--mode", choices=("sync", "semi_sync"))
+    add("--mode", choices=("sync", "semi_sync", "async"), help="async needs --protections")
     add("--round-trip", type=int, metavar="MS", help="latency between the regions")
     add("--plan", type=runner.parse_plan, metavar="START:FAULT:SECONDS,...")
     add("--dir", metavar="DIR", help="parent of the temporary directories")
     add("-v", "--verbose", action="store_true", help="print events as they occur")
-    return parser.parse_args(arguments)
+    options = parser.parse_args(arguments)
+    if options.mode == "async" and not options.protections:
+        parser.error("--mode async needs --protections")
+    return options

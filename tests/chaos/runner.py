@@ -205,7 +205,8 @@ def parse_options(arguments):
     add("--port", type=int, help="API port of the first daemon (default: a free port)")
     add("--keep", action="store_true", help="keep the temporary directory even after success")
     add("-v", "--verbose", action="store_true", help="print events as they occur")
-    parser.set_defaults(guarantees=False, sick_disks=False)  # Set by guarantees_runner.py.
+    # guarantees_runner.py sets these options.
+    parser.set_defaults(guarantees=False, new_buckets=False, sick_disks=False)
     options = parser.parse_args(arguments)
     options.stores = options.stores or ("file" if options.topology == "primary_replica" else "each")
     return options

@@ -1,4 +1,4 @@
-"""Three rounds of `python3 tests/chaos guarantees`, and unit tests of that command."""
+"""A few rounds of `python3 tests/chaos guarantees`, and unit tests of that command."""
 import collections
 
 import pytest
@@ -16,6 +16,8 @@ SCENARIOS = {
     "lost-store": Scenario(32, daemons=1, mode="semi_sync", plan=[(2, "primary_unmounted", 7)]),
     "locked-versions": Scenario(31, daemons=3, mode="semi_sync", plan=[(2, "down", 7)],
                                 round_trip=70, has_versions=True),
+    **{f"protections-{mode}": Scenario(5, daemons=3, mode=mode, plan=[(2, "strand", 7)],
+                                       has_protections=True) for mode in ("async", "semi_sync")},
 }
 
 
@@ -37,7 +39,7 @@ def test_consecutive_seeds_cover_both_topologies_and_half_have_latency():
         (1, 0): 2, (1, 70): 1, (1, 230): 1, (3, 0): 2, (3, 70): 1, (3, 230): 1}
 
 
-@pytest.mark.parametrize("arguments", [[], ["--partial"]])
+@pytest.mark.parametrize("arguments", [[], ["--partial"], ["--protections"]])
 def test_random_plans_name_only_applicable_faults(arguments):
     for seed in range(200):
         scenario = choose_scenario(seed, parse_options(["godwit", *arguments]))
