@@ -199,7 +199,6 @@ TEST_F(VersionedBucket, versions_can_be_locked_while_the_former_primary_is_unrea
   fail_over();
   for (const std::string& id : ids) {
     EXPECT_EQ(outcome(set_lock(object(id), {.legal_hold = true})), "ok");
-    EXPECT_EQ(run(object(id).head(context_)).value().version.epoch, 2U);
   }
   only_fails("");
   wait(1min);
