@@ -96,6 +96,9 @@ struct ReplicationConfig {
   std::vector<StoreConfig> replicas;   ///< multi_primary and leaderless: all stores
   NodeLink nodes;                      ///< only if several nodes serve the stores
   EtcdConfig etcd = {};                ///< only for primary_replica with several nodes
+  /// The witness, which replaces `etcd`: a bucket at another location than the nodes, with
+  /// conditional writes. Only `url` and `secrets` apply. An empty `url` means no witness.
+  StoreConfig coordinator = {};
 
   Mode mode = Mode::async;  ///< default for writes that specify no mode
   /// Number of targets that must acknowledge a Mode::semi_sync write: at least 1, and at most the

@@ -82,9 +82,11 @@ struct TargetStatus {
   bool is_known = true;
   Health health = Health::unknown;
   State state = State::active;
-  std::string why_failed;  ///< the reason for State::failed
-  std::string last_error;  ///< the most recent error while not healthy; otherwise empty
-  bool is_full = false;    ///< out of disk space: puts are held back, but deletes continue
+  Standing standing = Standing::in_sync;
+  bool is_leaving = false;  ///< no longer configured, but kept until the group can do without it
+  std::string why_failed;   ///< the reason for State::failed
+  std::string last_error;   ///< the most recent error while not healthy; otherwise empty
+  bool is_full = false;     ///< out of disk space: puts are held back, but deletes continue
   TargetCounts counts;
   /// When `counts` started: when the group was opened, or when the store became a target.
   WallTime counted_since{};
@@ -184,7 +186,10 @@ struct GroupStatus {
   std::optional<FailoverHold> failover_hold;  ///< set while the primary is down
   std::optional<WallTime> last_failover;      ///< absent if there was no failover
   bool failover_is_paused = false;            ///< an operator has disabled automatic failover
-  std::string etcd_error;  ///< why this node cannot use etcd; empty if it can, or without etcd
+  /// The number of stores that receive a new write before it is acknowledged, if the mode requires
+  /// targets. 1 means that only the primary does. Absent in `async` mode and without a primary.
+  std::optional<std::size_t> copies_written;
+  std::string coordinator_error;  ///< why this node cannot use etcd or the witness; usually empty
   std::vector<EtcdMember> etcd_members;  ///< empty without etcd
   /// A node that started after the move reports only a failover whose old primary has not rejoined.
   std::optional<LastMove> last_move;

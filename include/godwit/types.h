@@ -27,11 +27,21 @@ enum class Mode : std::uint8_t {
   async       ///< when the primary holds the write; targets catch up in the background
 };
 
-/// What a write returns if too few targets acknowledge it in time. The write is kept, except that
-/// `fail` refuses a write (unavailable, not applied) if too few targets are known to be reachable.
+/// What happens to a write while the mode lacks targets.
 enum class OnInsufficientAcks : std::uint8_t {
-  fail,    ///< the call fails with timed_out, Outcome::applied
-  degrade  ///< the call succeeds, counted in `writes_degraded`; waits only for active targets
+  /// The write is refused (unavailable, not applied) if too few targets are known to be reachable.
+  /// Otherwise the write is kept, and the call fails with timed_out, Outcome::applied.
+  fail,
+  /// The primary records the missing targets as Standing::behind, and then acknowledges the write
+  /// without them. Such writes are counted in `writes_degraded`.
+  degrade
+};
+
+/// The place of a store among the members of its group.
+enum class Standing : std::uint8_t {
+  joining,  ///< has never been in sync
+  in_sync,  ///< commits count on the store, and an automatic failover may promote it
+  behind    ///< may lack committed writes
 };
 
 /// Which store serves a read. A store is skipped if it lacks the key's latest write or lags too

@@ -14,6 +14,7 @@ namespace godwit {
 BOOST_DESCRIBE_ENUM(Topology, primary_replica, multi_primary, leaderless)
 BOOST_DESCRIBE_ENUM(Mode, sync, semi_sync, async)
 BOOST_DESCRIBE_ENUM(OnInsufficientAcks, fail, degrade)
+BOOST_DESCRIBE_ENUM(Standing, joining, in_sync, behind)
 BOOST_DESCRIBE_ENUM(ReadPreference, primary, secondary, nearest, any, secondary_only)
 BOOST_DESCRIBE_ENUM(Health, unknown, healthy, degraded, unhealthy)
 BOOST_DESCRIBE_ENUM(State, active, paused, syncing, failed, removed)

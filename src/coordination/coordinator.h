@@ -71,6 +71,10 @@ class Coordinator {
  public:
   virtual ~Coordinator() = default;
 
+  /// Returns true if every call costs money, so that an idle group should make few calls. A lease
+  /// then outlasts its period until another node checks the lease.
+  [[nodiscard]] virtual bool is_billed() const { return false; }
+
   /// Returns the latest durable state. No later read returns an older state.
   [[nodiscard]] virtual Task<GroupSnapshot> read(const Context& context,
                                                  const std::string& group) = 0;

@@ -164,8 +164,9 @@ std::vector<Attention> group_problems(const GroupStatus& status,
   if (status.failover_is_paused) {
     add("failover_paused", "failovers are paused: no store takes over if the primary is lost");
   }
-  if (!status.etcd_error.empty()) {
-    add("etcd", "automatic failover is unavailable because etcd fails: " + status.etcd_error);
+  if (!status.coordinator_error.empty()) {
+    add("etcd",
+        "automatic failover is unavailable because etcd fails: " + status.coordinator_error);
   }
   if (auto problem = quorum_problem(status)) problems.push_back(*std::move(problem));
   if (status.targets.empty()) add("one_copy", status.primary + " has the only copy");
@@ -219,7 +220,7 @@ std::vector<Attention> review_problems(const GroupStatus& status, const Replicat
 std::vector<Attention> latent_problems(const GroupStatus& status) {
   std::vector<Attention> problems;
   for (const EtcdMember& member : status.etcd_members) {
-    if (member.error.empty() || !status.etcd_error.empty()) continue;
+    if (member.error.empty() || !status.coordinator_error.empty()) continue;
     problems.push_back(
         {.kind = "etcd_member",
          .message = fmt::format("etcd member {} fails: {}", member.endpoint, member.error),
@@ -257,7 +258,7 @@ std::string describe_failover_hold(const FailoverHold& hold, WallTime now) {
 std::string group_remedy(const std::string& kind, const GroupStatus& status,
                          const ReplicationConfig& config) {
   const std::string group = " --group " + config.name;
-  const bool has_not_started = status.epoch == 0 && !status.etcd_error.empty();
+  const bool has_not_started = status.epoch == 0 && !status.coordinator_error.empty();
   if (has_not_started && (kind == "primary_away" || kind == "etcd")) {
     return "start etcd: a new group accepts no requests until etcd responds";
   }
@@ -274,7 +275,7 @@ std::string group_remedy(const std::string& kind, const GroupStatus& status,
       return fmt::format("{}; to fail over now: {} --yes", describe_failover_hold(*hold, status.at),
                          failover);
     }
-    if (!status.etcd_error.empty()) return "make the primary or etcd reachable again";
+    if (!status.coordinator_error.empty()) return "make the primary or etcd reachable again";
     return "automatic failover should follow within seconds; otherwise run: " + failover;
   }
   if (kind == "writes_refused") {

@@ -43,7 +43,7 @@ TEST(Attention, reports_a_store_after_its_first_failed_check) {
 TEST(Attention, says_that_a_new_group_needs_etcd_to_begin) {
   GroupStatus status{.primary = "a", .primary_health = Health::unhealthy};
   status.targets = {target("b")};
-  status.etcd_error = "refused";
+  status.coordinator_error = "refused";
   EXPECT_TRUE(attention_of(status, group_config()).front().todo.starts_with("start etcd"));
   status.epoch = 1;
   EXPECT_EQ(attention_of(status, group_config()).front().todo,

@@ -76,7 +76,7 @@ const std::vector<GroupMetric>& group_metrics() {
        [](G g) { return double(g.status.primary_sync.has_value()); }},
       {"godwit_etcd_failing", Kind::gauge,
        "1 if this node cannot use etcd, which prevents failover.",
-       [](G g) { return double(!g.status.etcd_error.empty()); }},
+       [](G g) { return double(!g.status.coordinator_error.empty()); }},
       {"godwit_etcd_members_failing", Kind::gauge,
        "etcd members that keep failing this node's health checks.",
        [](G g) {

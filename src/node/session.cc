@@ -108,7 +108,7 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
                                        .read_preference = config.read_preference,
                                        .failover = config.failover,
                                        .nodes = links_->nodes(),
-                                       .has_etcd = !config.etcd.endpoints.empty()};
+                                       .has_shared_coordinator = !config.etcd.endpoints.empty()};
   GODWIT_CO_TRY(auto group, co_await primary::PrimaryReplica::open(
                                 context, *coordinator_, std::move(roles), std::move(base)));
   with_primary_ = group.get();

@@ -69,7 +69,7 @@ class MultiNodeLease final : public PrimaryLease {
         replicas_(node.group.replicas()),
         own_(*replicas_.members().front()),
         coordinator_(cluster.coordinator),
-        has_etcd_(cluster.has_etcd),
+        has_shared_coordinator_(cluster.has_shared_coordinator),
         ttl_(std::max(kMinTtl,
                       std::chrono::ceil<std::chrono::seconds>(node.failover.detection_window))) {
     for (OtherNode* const other : cluster.nodes) others_.push_back({.node = other});
@@ -183,8 +183,8 @@ class MultiNodeLease final : public PrimaryLease {
            replicas_.check_membership();
   }
 
-  std::optional<Error> etcd_error() const override {
-    return has_etcd_ ? coordinator_error_ : std::nullopt;
+  std::optional<Error> coordinator_error() const override {
+    return has_shared_coordinator_ ? coordinator_error_ : std::nullopt;
   }
 
   // Failure detection. The primary's node watches its store, and the other nodes watch that node.
@@ -215,7 +215,7 @@ class MultiNodeLease final : public PrimaryLease {
   // Changing the primary.
 
   Result<void> check_automatic_failover() const override {
-    if (!has_etcd_) return fail(Code::precondition_failed, "the group has no etcd");
+    if (!has_shared_coordinator_) return fail(Code::precondition_failed, "the group has no etcd");
     // The nodes of a new group start one by one, so the primary may simply not be up yet.
     if (!is_first_start(role_.state())) return {};
     return fail(Code::precondition_failed, "the group has not finished its first start");
@@ -426,7 +426,7 @@ class MultiNodeLease final : public PrimaryLease {
     }
     GODWIT_CO_TRY(const LeaseId lease, std::move(granted));
     const PrimaryRole::Edit record_lease = [&](GroupState& state) -> Result<void> {
-      if (has_etcd_ && is_first_start(state)) node_.group.replicas().set_new_group();
+      if (has_shared_coordinator_ && is_first_start(state)) node_.group.replicas().set_new_group();
       if (!wants_lease()) return {};
       state.lease = lease;
       state.successor.clear();
@@ -624,7 +624,7 @@ class MultiNodeLease final : public PrimaryLease {
   const ReplicaSet& replicas_;
   Member& own_;  ///< the store that this node serves
   Coordinator& coordinator_;
-  const bool has_etcd_;
+  const bool has_shared_coordinator_;
   const std::chrono::seconds ttl_;  ///< the lease period
   std::list<Neighbour> others_;
   std::list<Neighbour> removed_;    ///< kept, because an exchange may still be in flight

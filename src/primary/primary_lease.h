@@ -88,7 +88,7 @@ class PrimaryLease {
   /// Returns true if the primary is local and may be read without waiting for a role change.
   [[nodiscard]] virtual bool may_read_primary() const = 0;
   /// Returns the error of the last etcd operation, or nullopt if it succeeded or there is no etcd.
-  [[nodiscard]] virtual std::optional<Error> etcd_error() const = 0;
+  [[nodiscard]] virtual std::optional<Error> coordinator_error() const = 0;
 
   // Failure detection.
 
@@ -148,7 +148,7 @@ struct LocalNode {
 struct Cluster {
   std::vector<OtherNode*> nodes;
   Coordinator& coordinator;
-  bool has_etcd = false;  ///< false: `coordinator` is local to this node
+  bool has_shared_coordinator = false;  ///< false: `coordinator` is local to this node
 };
 
 /// Creates the lease for a node that serves all stores. The node may always serve, because no other

@@ -132,7 +132,7 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
   }
   if (status.last_move) status.last_move->is_fenced = fenced.contains(status.last_move->from);
   status.failover_is_paused = role_.state().failover_is_paused;
-  if (const auto error = lease_.etcd_error()) status.etcd_error = error->to_string();
+  if (const auto error = lease_.coordinator_error()) status.coordinator_error = error->to_string();
 }
 
 /// Updates the health of the primary and of etcd, and decides whether the primary is lost.
@@ -184,7 +184,7 @@ Result<void> PrimaryMonitor::check_speed() const {
 
 void PrimaryMonitor::check_etcd() {
   const bool was_failing = etcd_health_.health() == Health::unhealthy;
-  const std::optional<Error> error = lease_.etcd_error();
+  const std::optional<Error> error = lease_.coordinator_error();
   etcd_health_.record(error ? std::unexpected(*error) : Result<void>());
   if (was_failing || etcd_health_.health() != Health::unhealthy) return;
   emit(EventType::failover_failed, role_.primary(),

@@ -137,7 +137,7 @@ Task<MoveReport> PrimaryMover::move(const Context& context, const MoveOptions& o
     }
   }
   if (options.dry_run) co_return co_await move_locally(context, options);
-  if (const auto error = lease_.etcd_error()) {
+  if (const auto error = lease_.coordinator_error()) {
     co_return fail(Code::unavailable, "etcd is unreachable: " + error->to_string());
   }
   if (role_.is_reconfiguring()) {

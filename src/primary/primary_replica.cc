@@ -52,7 +52,8 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
       node_{world, *group_, role_, detector_, options_.failover},
       lease_(options_.nodes.empty()
                  ? make_single_node_lease(node_)
-                 : make_multi_node_lease(node_, {options_.nodes, coordinator, options_.has_etcd})),
+                 : make_multi_node_lease(
+                       node_, {options_.nodes, coordinator, options_.has_shared_coordinator})),
       takeover_(world, group_->replicas(), role_, *lease_),
 
       monitor_(node_, *lease_, gate_),
@@ -72,7 +73,7 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
   auto opened = std::unique_ptr<PrimaryReplica>(
       new PrimaryReplica(world, coordinator, std::move(options), std::move(stores)));
   Result<void> synced;
-  if (opened->options_.has_etcd) {
+  if (opened->options_.has_shared_coordinator) {
     const std::string directory = opened->group_->options().data_dir + "/coordinator";
     synced = co_await opened->saved_epoch_.open(context, directory);
   } else {
@@ -188,7 +189,7 @@ Task<void> PrimaryReplica::pause_failover(const Context& context, bool is_paused
     return {};
   };
   auto changed = co_await role_.change(context, pause);
-  if (changed || !options_.has_etcd) co_return changed;
+  if (changed || !options_.has_shared_coordinator) co_return changed;
   co_return fail(std::move(changed).error().with_context("etcd"));
 }
 

@@ -17,7 +17,7 @@ struct PrimaryReplicaOptions {
   FailoverConfig failover = {};
   /// The other nodes, if each store has its own node. They must outlive the group.
   std::vector<OtherNode*> nodes = {};
-  bool has_etcd = false;  ///< required for automatic failover between nodes
+  bool has_shared_coordinator = false;  ///< required for automatic failover between nodes
 };
 
 /// The primary-replica topology: one store accepts writes and the others follow it. Built on a

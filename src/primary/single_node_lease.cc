@@ -39,7 +39,7 @@ class SingleNodeLease final : public PrimaryLease {
   }
   bool is_own(const ClockReading& /*reading*/) const override { return false; }
   bool may_read_primary() const override { return true; }
-  std::optional<Error> etcd_error() const override { return std::nullopt; }
+  std::optional<Error> coordinator_error() const override { return std::nullopt; }
 
   std::optional<Result<void>> assess_primary() override { return node_.assess(primary()); }
   Health provisional_health() const override {

@@ -254,16 +254,16 @@ asio::awaitable<void> Cluster::start(Node& node) {
 asio::awaitable<void> Cluster::start_primary_role(Node& node,
                                                   std::unique_ptr<group::Group> stores) {
   const Context context(*node.world);
-  const bool has_etcd = options_.nodes && options_.etcd;
+  const bool has_shared_coordinator = options_.nodes && options_.etcd;
   node.coordinator = std::make_unique<WayToEtcd>(*this, node);
-  if (!has_etcd) {
+  if (!has_shared_coordinator) {
     auto local = co_await LocalCoordinator::open(context, data_dir_of(node));
     node.coordinator = std::move(local).value();
   }
   primary::PrimaryReplicaOptions roles{.first = options_.stores.front(),
                                        .failover = {.cooldown = 0s, .most_per_day = 1000},
                                        .nodes = node.links->nodes(),
-                                       .has_etcd = has_etcd};
+                                       .has_shared_coordinator = has_shared_coordinator};
   if (options_.s3) {
     // S3 requests cannot carry a read preference, so vary the node's default preference at random.
     constexpr std::array kPreferences{ReadPreference::primary, ReadPreference::secondary,

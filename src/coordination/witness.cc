@@ -1,0 +1,244 @@
+#include "coordination/witness.h"
+
+#include <fmt/format.h>
+
+#include <functional>
+#include <optional>
+#include <sstream>
+#include <utility>
+
+#include "coordination/checked_text.h"
+#include "coordination/group_file.h"
+
+namespace godwit {
+namespace {
+
+constexpr TextKind kWitnessKind{.name = "godwit-witness", .format = 1};
+
+/// The content of the witness's object, and its ETag.
+struct WitnessRecord {
+  std::uint64_t nonce = 0;
+  std::uint64_t renewal = 0;    ///< changes when the lease is acquired or renewed
+  std::chrono::seconds ttl{0};  ///< of the lease that the state names; 0: the lease has ended
+  GroupSnapshot snapshot = {};
+  std::string etag = {};  ///< empty if the object does not exist
+
+  [[nodiscard]] Result<void> check_holds(LeaseId lease) const {
+    if (snapshot.state.lease == lease && ttl.count() > 0) return {};
+    return fail(Code::not_found, "the lease has ended");
+  }
+};
+
+std::string encode_witness(const std::string& group, const WitnessRecord& record) {
+  return with_checksum(kWitnessKind,
+                       fmt::format("{} {} {}\n{}", record.nonce, record.renewal, record.ttl.count(),
+                                   encode_group({.group = group, .snapshot = record.snapshot})));
+}
+
+Result<WitnessRecord> decode_witness(std::string_view text) {
+  GODWIT_TRY(const std::string_view body, check_text(kWitnessKind, text));
+  const std::size_t end = body.find('\n');
+  std::istringstream line{std::string(body.substr(0, end))};
+  WitnessRecord record;
+  std::chrono::seconds::rep ttl = 0;
+  if (end == std::string_view::npos || !(line >> record.nonce >> record.renewal >> ttl)) {
+    return damaged_group("the lease is unreadable");
+  }
+  record.ttl = std::chrono::seconds(ttl);
+  GODWIT_TRY(GroupRecord group, decode_group(body.substr(end + 1)));
+  record.snapshot = std::move(group.snapshot);
+  return record;
+}
+
+class Witness final : public Coordinator {
+ public:
+  Witness(std::unique_ptr<Store> store, std::string group)
+      : store_(std::move(store)), group_(std::move(group)) {}
+
+  bool is_billed() const override { return true; }
+
+  Task<GroupSnapshot> read(const Context& context, const std::string& group) override {
+    GODWIT_CO_CHECK(check_group(group));
+    GODWIT_CO_TRY(WitnessRecord record, co_await load(context));
+    co_return std::move(record.snapshot);
+  }
+
+  Task<std::uint64_t> compare_and_swap(const Context& context, const std::string& group,
+                                       const GroupSnapshot& next) override {
+    GODWIT_CO_CHECK(check_group(group));
+    const Edit swap = [&](WitnessRecord& record) -> Result<void> {
+      if (record.snapshot.revision != next.revision) {
+        return fail(Code::precondition_failed,
+                    "another node changed the group's state concurrently");
+      }
+      GODWIT_CHECK(check_succession(record.snapshot.state, next.state));
+      if (next.state.lease != record.snapshot.state.lease) {
+        record.renewal = record.nonce;
+        record.ttl = next.state.lease == granted_ ? granted_ttl_ : std::chrono::seconds(0);
+      }
+      record.snapshot = {.state = next.state, .revision = next.revision + 1};
+      return {};
+    };
+    GODWIT_CO_CHECK(co_await update(context, swap));
+    co_return next.revision + 1;
+  }
+
+  Task<LeaseId> grant_lease(const Context& context, std::chrono::seconds ttl) override {
+    granted_ = static_cast<LeaseId>(1 + (context.world().random() >> 2U));
+    granted_ttl_ = ttl;
+    co_return granted_;
+  }
+
+  Task<void> renew_lease(const Context& context, LeaseId lease) override {
+    const Edit renew = [lease](WitnessRecord& record) {
+      record.renewal = record.nonce;
+      return record.check_holds(lease);
+    };
+    co_return co_await update(context, renew);
+  }
+
+  Task<void> check_lease(const Context& context, LeaseId lease) override {
+    const MonoTime requested = context.world().mono_now();
+    GODWIT_CO_TRY(const WitnessRecord seen, co_await load(context));
+    GODWIT_CO_CHECK(seen.check_holds(lease));
+    const bool has_expired = seen.renewal == renewal_ && requested >= renewal_seen_ + seen.ttl;
+    if (lease == granted_ || !has_expired) co_return Result<void>();
+    bool is_renewed = false;
+    const Edit expire = [&](WitnessRecord& record) -> Result<void> {
+      GODWIT_CHECK(record.check_holds(lease));
+      is_renewed = record.renewal != seen.renewal;
+      if (is_renewed) return fail(Code::precondition_failed, "the lease was renewed");
+      record.ttl = {};
+      return {};
+    };
+    const Result<void> expired = co_await update(context, expire);
+    if (is_renewed) co_return Result<void>();
+    co_return expired ? fail(Code::not_found, "the lease has expired") : expired;
+  }
+
+  Task<void> revoke_lease(const Context& context, LeaseId lease) override {
+    const Edit revoke = [lease](WitnessRecord& record) -> Result<void> {
+      GODWIT_CHECK(record.check_holds(lease));
+      record.ttl = {};
+      return {};
+    };
+    co_return co_await update(context, revoke);
+  }
+
+  Task<void> close() override { return store_->close(); }
+
+ private:
+  /// Changes a record whose nonce is already the new one, or fails to prevent the change.
+  using Edit = std::function<Result<void>(WitnessRecord&)>;
+
+  Result<void> check_group(const std::string& group) const {
+    if (group == group_) return check_name("a group", group);
+    return fail(Code::invalid_argument, fmt::format("the witness serves only '{}'", group_));
+  }
+
+  Task<WitnessRecord> load(const Context& context) {
+    if (!is_probed_) GODWIT_CO_CHECK(co_await probe(context));
+    const GetOptions whole;
+    Result<GetResult> object = co_await store_->get(context, key_, whole);
+    if (!object && object.error().code() != Code::not_found) co_return fail(Error(object.error()));
+    WitnessRecord record;
+    if (object) {
+      GODWIT_CO_TRY(const std::string text, co_await read_all(*object->body, kMaxGroupFileSize));
+      Result<WitnessRecord> decoded = decode_witness(text);
+      if (!decoded) {
+        co_return fail(std::move(decoded).error().with_context(key_).with_hint(
+            "if no other program uses the object, delete it: the running nodes recreate it"));
+      }
+      record = *std::move(decoded);
+      record.etag = object->info.etag;
+    }
+    if (std::exchange(renewal_, record.renewal) != record.renewal) {
+      renewal_seen_ = context.world().mono_now();
+    }
+    last_ = record;
+    co_return record;
+  }
+
+  /// Applies `edit` to the stored record. Starts from the last known record to save a request.
+  Task<void> update(const Context& context, const Edit& edit) {
+    constexpr int kMaxAttempts = 4;
+    const std::uint64_t nonce = context.world().random();
+    Outcome outcome = Outcome::not_applied;
+    for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
+      const bool is_cached = attempt == 0 && last_;
+      Result<WitnessRecord> record = last_.value_or(WitnessRecord());
+      if (!is_cached) record = co_await load(context);
+      if (!record) co_return fail(std::move(record).error().with(outcome));
+      // The store repeats a put whose response is lost, and the repetition fails its condition.
+      if (std::exchange(record->nonce, nonce) == nonce) co_return Result<void>();
+      Result<void> edited = edit(*record);
+      if (!edited && is_cached) continue;
+      if (!edited) co_return fail(std::move(edited).error().with(outcome));
+
+      const Condition condition = record->etag.empty() ? Condition::absent : Condition::matches;
+      auto written =
+          co_await put(context, key_, encode_witness(group_, *record), condition, record->etag);
+      if (written) {
+        record->etag = std::move(written->etag);
+        last_ = *std::move(record);
+        co_return Result<void>();
+      }
+      outcome = Outcome::unknown;
+      if (!is_refusal(written)) co_return fail(std::move(written).error().with(outcome));
+    }
+    co_return fail(
+        Error(Code::unavailable, "other nodes keep changing the group's state").with(outcome));
+  }
+
+  /// Checks that the store refuses puts whose condition does not hold.
+  Task<void> probe(const Context& context) {
+    constexpr std::size_t kEtagSize = 32;
+    const std::string key = group_ + ".probe";
+    const std::string text = "godwit tests conditional writes with this object.\n";
+    GODWIT_CO_CHECK(co_await put(context, key, text, Condition::none, ""));
+    for (const Condition condition : {Condition::absent, Condition::matches}) {
+      const std::string etag(condition == Condition::matches ? kEtagSize : 0, '0');
+      const auto written = co_await put(context, key, text, condition, etag);
+      if (is_refusal(written)) continue;
+      if (!written && written.error().code() != Code::unsupported) {
+        co_return fail(Error(written.error()));
+      }
+      co_return fail(Error(Code::unsupported,
+                           fmt::format("{} cannot be a witness: it lacks conditional writes",
+                                       store_->identity().url))
+                         .with_hint("choose a service that supports If-Match on PUT, or use etcd"));
+    }
+    is_probed_ = true;
+    co_return Result<void>();
+  }
+
+  Task<PutResult> put(const Context& context, const std::string& key, std::string text,
+                      Condition condition, std::string etag) {
+    const Bytes size = text.size();
+    MemoryBody body(std::move(text));
+    const PutOptions options{.condition = condition, .etag = std::move(etag)};
+    co_return co_await store_->put(context, key, {&body, size}, options);
+  }
+
+  static bool is_refusal(const Result<PutResult>& written) {
+    return !written && written.error().code() == Code::precondition_failed;
+  }
+
+  const std::unique_ptr<Store> store_;
+  const std::string group_;
+  const std::string key_ = group_ + ".state";
+  bool is_probed_ = false;
+  std::optional<WitnessRecord> last_;  ///< may be outdated
+  LeaseId granted_ = 0;                ///< the last lease that this process has requested
+  std::chrono::seconds granted_ttl_{0};
+  std::uint64_t renewal_ = 0;  ///< of the last record that was read
+  MonoTime renewal_seen_{};    ///< when that renewal was first read
+};
+
+}  // namespace
+
+std::unique_ptr<Coordinator> make_witness(std::unique_ptr<Store> store, std::string group) {
+  return std::make_unique<Witness>(std::move(store), std::move(group));
+}
+
+}  // namespace godwit
