@@ -132,10 +132,9 @@ Keys<GroupDraft> make_write_keys() {
       key("min_sync_replicas", GODWIT_FIELD(config.min_sync_replicas),
           "number of targets that a `semi_sync` write waits for"),
       key("on_insufficient_acks", GODWIT_FIELD(config.on_insufficient_acks),
-          "what a write does without enough targets: `fail` returns an error, and refuses the "
-          "write "
-          "if the targets are known to be down; `degrade` succeeds, but a failover can lose the "
-          "write"),
+          "what a write does without enough targets: `fail` returns an error; `degrade` records "
+          "the missing targets as behind, which keeps them from being promoted automatically, and "
+          "succeeds"),
       key("read_preference", GODWIT_FIELD(config.read_preference), "which stores serve reads")};
 }
 

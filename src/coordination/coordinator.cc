@@ -2,9 +2,26 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include "clock/version.h"
 
 namespace godwit {
+
+bool GroupState::has(const std::string& store) const {
+  return std::ranges::count(members, store, &MemberState::name) > 0;
+}
+
+const MemberState& GroupState::member(const std::string& store) const {
+  static const MemberState unlisted;
+  const auto found = std::ranges::find(members, store, &MemberState::name);
+  return found == members.end() ? unlisted : *found;
+}
+
+MemberState& GroupState::edit(const std::string& store) {
+  const auto place = std::ranges::lower_bound(members, store, {}, &MemberState::name);
+  if (place != members.end() && place->name == store) return *place;
+  return *members.insert(place, {.name = store});
+}
 
 Result<void> check_name(std::string_view what, std::string_view name) {
   const Result<void> checked = check_region(name);
@@ -24,13 +41,11 @@ Result<void> check_succession(const GroupState& before, const GroupState& after)
         fmt::format("{}: a new primary ('{}') requires a higher epoch", step, after.primary));
   }
   if (!after.primary.empty()) GODWIT_CHECK(check_name("a target", after.primary));
-  for (const auto* const targets : {&after.fenced, &after.paused, &after.behind}) {
-    if (targets->size() > kMaxTargets) {
-      return fail(Code::invalid_argument,
-                  fmt::format("a group cannot have more than {} targets", kMaxTargets));
-    }
-    for (const std::string& target : *targets) GODWIT_CHECK(check_name("a target", target));
+  if (after.members.size() > kMaxTargets + 1) {
+    return fail(Code::invalid_argument,
+                fmt::format("a group cannot have more than {} targets", kMaxTargets));
   }
+  for (const MemberState& member : after.members) GODWIT_CHECK(check_name("a target", member.name));
   return {};
 }
 

@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include <vector>
+#include "godwit/types.h"
 #include "world/context.h"
 
 namespace godwit {
@@ -22,24 +24,41 @@ struct FailoverCount {
 /// The ID of a lease; 0 means none.
 using LeaseId = std::int64_t;
 
+/// One store in the state of its group. See primary/members.h.
+struct MemberState {
+  std::string name;
+  Standing standing = Standing::joining;
+  bool is_leaving = false;  ///< the primary's config no longer lists the store
+  bool is_paused = false;   ///< by an operator, through another node than the store's own
+  bool is_former = false;   ///< the primary that the last failover replaced, until it is in sync
+
+  [[nodiscard]] bool is_in_sync() const { return standing == Standing::in_sync; }
+  [[nodiscard]] bool is_behind() const { return standing == Standing::behind; }
+  auto operator<=>(const MemberState&) const = default;
+};
+
 /// The state on which the nodes of a group agree.
 struct GroupState {
-  std::uint32_t epoch = 0;       ///< never decreases; 0 until the group has had a primary
-  std::string primary;           ///< the name of the store that accepts writes
-  std::set<std::string> fenced;  ///< former primaries that have not rejoined
-  FailoverCount failovers;
+  std::uint32_t epoch = 0;                ///< never decreases; 0 until the group has had a primary
+  std::string primary;                    ///< the name of the store that accepts writes
+  std::vector<MemberState> members = {};  ///< ordered by name; includes the primary
+  FailoverCount failovers = {};
   bool failover_is_paused = false;  ///< an operator has disabled automatic failover
   LeaseId lease = 0;                ///< held by the primary's node, if each store has a node
   std::uint64_t changes = 0;        ///< change counter; orders states within one epoch
-  /// Targets that an operator has paused through another node than the target's own.
-  std::set<std::string> paused = {};
   /// A target that offers to replace the primary, because the primary's node has become silent.
   std::string successor = {};
-  /// Stores that may lack an acknowledged protection, and so are not promoted automatically.
-  std::set<std::string> behind = {};
   /// Only a former primary may hold some committed writes, because an operator has promoted a store
   /// that was behind, or a target was lost too. Reset once the primary has merged all stores.
   bool is_forced = false;
+  /// Set from a failover until the in-sync targets hold the writes of earlier epochs.
+  bool inherits_commits = false;
+
+  [[nodiscard]] bool has(const std::string& store) const;
+  /// Returns the member `store`. A store that is not listed counts as joining.
+  [[nodiscard]] const MemberState& member(const std::string& store) const;
+  /// Returns the member `store`, which is added if it is not listed. Invalidates other references.
+  [[nodiscard]] MemberState& edit(const std::string& store);
   bool operator==(const GroupState&) const = default;
 };
 
@@ -49,10 +68,10 @@ struct GroupSnapshot {
   bool operator==(const GroupSnapshot&) const = default;
 };
 
-inline constexpr std::size_t kMaxTargets = 64;  ///< maximum size of each set in GroupState
+inline constexpr std::size_t kMaxTargets = 64;  ///< of one group
 
-/// The service through which the nodes of a group agree on the primary, the epoch and the fenced
-/// stores. Which node may write is decided by a lease (primary/primary_lease.h), or, if one node
+/// The service through which the nodes of a group agree on the primary, the epoch and the
+/// members. Which node may write is decided by a lease (primary/primary_lease.h), or, if one node
 /// serves all stores, by an ownership marker object in each store.
 ///
 /// Changing the primary is a `compare_and_swap` to a higher epoch, made before the new primary
@@ -100,7 +119,7 @@ class Coordinator {
 // Helpers for implementations.
 
 /// Validates a state transition: the epoch never decreases, a new primary needs a higher epoch, all
-/// names are valid, and at most kMaxTargets stores are fenced, paused or behind.
+/// names are valid, and the group has at most kMaxTargets targets.
 /// Errors: invalid_argument.
 [[nodiscard]] Result<void> check_succession(const GroupState& before, const GroupState& after);
 /// Validates a name. `what`, such as "a group", is used in the message. Errors: invalid_argument.

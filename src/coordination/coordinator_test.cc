@@ -21,12 +21,12 @@ TEST(Succession, rejects_a_lower_epoch_and_a_new_primary_in_the_same_epoch) {
 TEST(Succession, rejects_invalid_names_and_too_many_targets) {
   EXPECT_FALSE(check_succession({}, state(1, "../sgp1")));
   GroupState bad = state(1, "sgp1");
-  bad.fenced = {"A"};
+  bad.members = {{.name = "A"}};
   EXPECT_FALSE(check_succession({}, bad));
   GroupState many = state(1, "sgp1");
-  for (std::size_t i = 0; i < kMaxTargets; ++i) many.fenced.insert("t" + std::to_string(i));
+  for (std::size_t i = 0; i <= kMaxTargets; ++i) many.members.push_back({"t" + std::to_string(i)});
   EXPECT_TRUE(check_succession({}, many));
-  many.fenced.insert("one-more");
+  many.members.push_back({"one-more"});
   EXPECT_FALSE(check_succession({}, many));
 }
 

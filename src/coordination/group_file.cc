@@ -5,19 +5,32 @@
 #include "coordination/checked_text.h"
 
 namespace godwit {
+
+// An unknown word counts as the first standing, which is the safe one.
+NLOHMANN_JSON_SERIALIZE_ENUM(Standing, {{Standing::behind, "behind"},
+                                        {Standing::in_sync, "in_sync"},
+                                        {Standing::joining, "joining"}})
+
 namespace {
 
 using Json = nlohmann::json;
 
-constexpr TextKind kKind{.name = "godwit-group", .format = 4};
+constexpr TextKind kKind{.name = "godwit-group", .format = 5};
 
 Json to_json(WallTime time) { return time.time_since_epoch().count(); }
 WallTime to_time(const Json& json) { return WallTime(Duration(json.get<Duration::rep>())); }
 
 Json to_json(const GroupState& state) {
+  Json members = Json::object();
+  for (const MemberState& member : state.members) {
+    members[member.name] = {{"standing", member.standing},
+                            {"is_leaving", member.is_leaving},
+                            {"is_paused", member.is_paused},
+                            {"is_former", member.is_former}};
+  }
   return {{"epoch", state.epoch},
           {"primary", state.primary},
-          {"fenced", state.fenced},
+          {"members", std::move(members)},
           {"failovers",
            {{"last_ns", to_json(state.failovers.last)},
             {"day_ns", to_json(state.failovers.day)},
@@ -25,9 +38,9 @@ Json to_json(const GroupState& state) {
           {"failover_is_paused", state.failover_is_paused},
           {"lease", state.lease},
           {"changes", state.changes},
-          {"paused", state.paused},
+
           {"successor", state.successor},
-          {"behind", state.behind},
+          {"inherits_commits", state.inherits_commits},
           {"is_forced", state.is_forced}};
 }
 
@@ -35,7 +48,13 @@ GroupState to_state(const Json& json) {
   GroupState state;
   json.at("epoch").get_to(state.epoch);
   json.at("primary").get_to(state.primary);
-  json.at("fenced").get_to(state.fenced);
+  for (const auto& [name, fields] : json.at("members").items()) {
+    MemberState& member = state.edit(name);
+    fields.at("standing").get_to(member.standing);
+    fields.at("is_leaving").get_to(member.is_leaving);
+    fields.at("is_paused").get_to(member.is_paused);
+    fields.at("is_former").get_to(member.is_former);
+  }
   const Json& failovers = json.at("failovers");
   state.failovers = {.last = to_time(failovers.at("last_ns")),
                      .day = to_time(failovers.at("day_ns")),
@@ -43,9 +62,9 @@ GroupState to_state(const Json& json) {
   json.at("failover_is_paused").get_to(state.failover_is_paused);
   json.at("lease").get_to(state.lease);
   json.at("changes").get_to(state.changes);
-  json.at("paused").get_to(state.paused);
+
   json.at("successor").get_to(state.successor);
-  json.at("behind").get_to(state.behind);
+  json.at("inherits_commits").get_to(state.inherits_commits);
   json.at("is_forced").get_to(state.is_forced);
   return state;
 }

@@ -13,13 +13,17 @@ GroupRecord full_record() {
   record.snapshot.state = {
       .epoch = 4'000'000'000,
       .primary = "sgp1",
-      .fenced = {"ams3", "nyc3"},
+      .members =
+          {{.name = "ams3", .standing = Standing::behind, .is_paused = true, .is_former = true},
+           {.name = "nyc3", .is_leaving = true},
+           {.name = "sgp1", .standing = Standing::in_sync}},
       .failovers = {.last = WallTime(123ns), .day = WallTime(-24h), .that_day = 2},
       .failover_is_paused = true,
       .lease = 5,
       .changes = 9,
-      .paused = {"ams3"},
-      .successor = "fra1"};
+      .successor = "fra1",
+      .is_forced = true,
+      .inherits_commits = true};
   return record;
 }
 
@@ -45,10 +49,10 @@ TEST(GroupFile, is_rejected_when_truncated_or_corrupted) {
 }
 
 TEST(GroupFile, another_format_is_reported_before_the_checksum_is_checked) {
-  const auto newer = decode_group("godwit-group 5 whatever comes here\n");
+  const auto newer = decode_group("godwit-group 6 whatever comes here\n");
   ASSERT_FALSE(newer);
   EXPECT_EQ(newer.error().code(), Code::unsupported);
-  EXPECT_NE(newer.error().message().find("format 5"), std::string::npos);
+  EXPECT_NE(newer.error().message().find("format 6"), std::string::npos);
   EXPECT_EQ(decode_group("godwit-group 2 00000000\n").error().code(), Code::unsupported);
 }
 

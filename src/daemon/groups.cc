@@ -40,6 +40,12 @@ ReplicationConfig with_target(ReplicationConfig config, ReplicaTarget target) {
   return config;
 }
 
+void forget_target(ServedGroup& group, const std::string& target) {
+  auto config = std::make_shared<ReplicationConfig>(*group.config);
+  std::erase_if(config->targets, [&](const ReplicaTarget& other) { return other.name == target; });
+  group.config = std::move(config);
+}
+
 /// Adds and removes the remote entries of `stores`, so that their names are those in `wanted`.
 template <class S>
 void match_remote(std::vector<S>& stores, const std::vector<S>& wanted) {
@@ -217,9 +223,13 @@ Task<void> Groups::add_target(ServedGroup& group, ReplicaTarget target) {
 
 Task<void> Groups::remove_target(ServedGroup& group, const std::string& target) {
   GODWIT_CO_CHECK(co_await group.host->call(node::remove_target, target));
-  auto config = std::make_shared<ReplicationConfig>(*group.config);
-  std::erase_if(config->targets, [&](const ReplicaTarget& other) { return other.name == target; });
-  group.config = std::move(config);
+  forget_target(group, target);
+  co_return Result<void>();
+}
+
+Task<void> Groups::retire_target(ServedGroup& group, const std::string& target) {
+  GODWIT_CO_CHECK(co_await group.host->call(node::retire_target, target));
+  forget_target(group, target);
   co_return Result<void>();
 }
 

@@ -65,6 +65,8 @@ class Groups {
   // in node/admin.h; `add_target` also those of `check_places`.
   [[nodiscard]] Task<void> add_target(ServedGroup& group, ReplicaTarget target);
   [[nodiscard]] static Task<void> remove_target(ServedGroup& group, const std::string& target);
+  /// Like `remove_target`, but the store stays until the mode is satisfied without it.
+  [[nodiscard]] static Task<void> retire_target(ServedGroup& group, const std::string& target);
   /// Adds and removes other nodes' stores to match `wanted`. See node::Membership::change_to.
   [[nodiscard]] static Task<void> set_remote_stores(ServedGroup& group,
                                                     const ReplicationConfig& wanted);

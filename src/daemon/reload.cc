@@ -233,7 +233,7 @@ asio::awaitable<void> Reload::apply_targets(ServedGroup& group, const Replicatio
     } else if (!missing.empty()) {
       mark_refused(path, fmt::format("the target is kept until '{}' is a target", missing));
     } else {
-      const auto removed = co_await perform(Groups::remove_target(group, name));
+      const auto removed = co_await perform(Groups::retire_target(group, name));
       mark_result(path, removed);
     }
   }

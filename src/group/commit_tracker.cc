@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 #include <utility>
+#include "coordination/coordinator.h"
 
 namespace godwit::group {
 namespace {
@@ -19,15 +20,19 @@ asio::awaitable<void> find_feed_end(const Context& context, const Member& primar
   end = co_await primary.replica->catalog().write(context, step, kv::Durability::later);
 }
 
-/// Returns `voters` as a read needs them. A former primary is never needed, so that a group of two
-/// stores stays readable after a failover.
-Voters without_former(const ReplicaSet& replicas, Voters voters) {
-  const auto has_rejoined = [&](const replica::Peer* target) {
-    return !replicas.is_fenced(target->name());
-  };
-  const auto rejoined =
-      static_cast<std::size_t>(std::ranges::count_if(voters.targets, has_rejoined));
-  voters.needed = std::min(voters.needed, rejoined);
+/// Returns the voters that the roster counts, of which a commit needs `wanted`.
+Voters counted_voters(const ReplicaSet& replicas, const Member& primary, std::size_t wanted) {
+  const Roster& roster = replicas.roster();
+  const bool is_sync = replicas.options().mode == Mode::sync;
+  Voters voters;
+  std::size_t counted = 0;
+  for (const auto& [name, seat] : roster.seats) {
+    if (!seat.is_counted || name == primary.name()) continue;
+    if (!is_sync && replicas.role_of(name).is_read_replica) continue;
+    ++counted;
+    if (const replica::Peer* const peer = replicas.peer(name)) voters.targets.push_back(peer);
+  }
+  voters.needed = roster.requires_all ? counted : std::min(wanted, counted);
   return voters;
 }
 
@@ -38,14 +43,25 @@ std::string unit_of(const std::string& key) { return std::string(catalog::client
 Voters voters_of(const ReplicaSet& replicas, const Member& primary, Mode mode) {
   Voters voters;
   if (mode == Mode::async) return voters;
+  const GroupOptions& options = replicas.options();
+  const Roster& roster = replicas.roster();
+  if (roster.keeper != nullptr && mode == options.mode) {
+    if (mode == Mode::sync) return counted_voters(replicas, primary, kMaxTargets);
+    voters = counted_voters(replicas, primary, options.min_sync_replicas);
+    if (options.on_insufficient_acks == OnInsufficientAcks::fail) {
+      voters.needed = std::max(voters.needed, options.min_sync_replicas);
+    }
+    return voters;
+  }
   for (const replica::Peer* const peer : replicas.peers()) {
-    if (replicas.standing_of(peer->name()) != Standing::member) continue;
+    const Seat seat = roster.of(peer->name());
+    if (!seat.is_counted && roster.keeper == nullptr) continue;
     const bool is_omitted = mode == Mode::sync
-                                ? peer->self().is_paused || replicas.is_fenced(peer->name())
+                                ? peer->self().is_paused || (seat.is_former && !seat.is_counted)
                                 : replicas.role_of(peer->name()).is_read_replica;
     if (peer != primary.replica.get() && !is_omitted) voters.targets.push_back(peer);
   }
-  voters.needed = mode == Mode::sync ? voters.targets.size() : replicas.options().min_sync_replicas;
+  voters.needed = mode == Mode::sync ? voters.targets.size() : options.min_sync_replicas;
   return voters;
 }
 
@@ -65,16 +81,12 @@ catalog::FeedPosition applied_position(const ReplicaSet& replicas, const Member&
 }
 
 bool CommitTracker::is_enabled() const {
-  const GroupOptions& options = replicas_.options();
-  return replicas_.roles().has_primary && options.mode != Mode::async &&
-         options.on_insufficient_acks == OnInsufficientAcks::fail;
+  return replicas_.roles().has_primary && replicas_.options().mode != Mode::async;
 }
 
 Voters CommitTracker::voters(const Member& primary) const {
   if (is_enabled()) return voters_of(replicas_, primary, replicas_.options().mode);
-  Voters any = voters_of(replicas_, primary, Mode::semi_sync);
-  any.needed = std::min<std::size_t>(any.targets.size(), 1);
-  return any;
+  return counted_voters(replicas_, primary, 1);
 }
 
 Task<Receipt> CommitTracker::track(const Context& context, const Member& primary,
@@ -107,7 +119,7 @@ bool CommitTracker::is_committed(const Member& primary, const std::string& key,
   std::erase_if(synced.targets, [](const replica::Peer* target) {
     return target->self().id != 0 && !target->self().has_synced;
   });
-  return position <= applied_by(without_former(replicas_, std::move(synced)), primary);
+  return position <= applied_by(synced, primary);
 }
 
 catalog::FeedPosition CommitTracker::committed_position(const Member& primary,
@@ -126,8 +138,9 @@ bool CommitTracker::is_committing(const Member& primary, const std::string& key)
 CommitTracker::Feed& CommitTracker::updated_feed(const Member& primary) {
   Feed& feed = feeds_[&primary];
   const Voters all = voters(primary);
-  feed.committed = std::max(feed.committed, applied_by(without_former(replicas_, all), primary));
-  feed.shared = std::max(feed.shared, applied_by(all, primary));
+  const catalog::FeedPosition applied = applied_by(all, primary);
+  feed.committed = std::max(feed.committed, applied);
+  if (!all.targets.empty()) feed.shared = std::max(feed.shared, applied);
   return feed;
 }
 

@@ -15,10 +15,13 @@ namespace godwit::group {
 struct Voters {
   std::vector<const replica::Peer*> targets;
   std::size_t needed = 0;  ///< acknowledgements that commit the write; may exceed `targets.size()`
+
+  bool operator==(const Voters&) const = default;
 };
 
-/// Returns the voters in `mode`. `sync` omits paused targets, and former primaries that have not
-/// rejoined. `semi_sync` omits read replicas.
+/// Returns the voters in `mode`. In the group's own mode, they are the stores that the roster
+/// counts. A write that asks for another mode waits for the stores that are behind as well, except
+/// that `sync` omits paused stores and a former primary. `semi_sync` always omits read replicas.
 [[nodiscard]] Voters voters_of(const ReplicaSet& replicas, const Member& primary, Mode mode);
 
 /// Returns a lower bound of the position up to which `target` has applied the primary's feed.
@@ -42,8 +45,8 @@ class CommitTracker {
   /// All arguments must outlive this object.
   CommitTracker(World& world, const ReplicaSet& replicas) : world_(world), replicas_(replicas) {}
 
-  /// Returns true if reads must return only committed versions: the group has a primary, its mode
-  /// is not `async`, and writes may not degrade.
+  /// Returns true if reads must return only committed versions: the group has a primary, and its
+  /// mode is not `async`.
   [[nodiscard]] bool is_enabled() const;
   /// Returns the stores whose acknowledgements commit a write. Unless `is_enabled`, only
   /// protections are committed, and any one target suffices.
@@ -63,11 +66,6 @@ class CommitTracker {
   /// Returns a position up to which all changes of all keys are committed.
   [[nodiscard]] catalog::FeedPosition committed_position(const Member& primary) {
     return updated_feed(primary).committed;
-  }
-  /// Counts all changes up to `position` as committed, because no target that lacks one of them is
-  /// promoted automatically.
-  void commit_alone(const Member& primary, catalog::FeedPosition position) {
-    feeds_[&primary].committed = std::max(feeds_[&primary].committed, position);
   }
 
   /// Returns true while a call of `track` for `key` is in flight.

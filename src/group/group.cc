@@ -99,7 +99,9 @@ Task<void> Group::add_store(const Context& context, ReplicaStore store, TargetRo
   GODWIT_CO_TRY(Member* const member, co_await replicas_.add(context, std::move(store), role));
   replicas_.start_followers(tasks_, background_);
   maintenance_.add(*member);
-  co_return co_await initial_sync_.restart(*member);
+  Result<void> started = co_await initial_sync_.restart(*member);
+  if (!started) std::ignore = co_await replicas_.remove(member->name());  // report the first error
+  co_return started;
 }
 
 void Group::add_remote(replica::RemoteReplica& remote, TargetRole role) {

@@ -109,7 +109,7 @@ Result<void> LocalView::check_complete() const {
     return fail(Code::unavailable, "store '" + member->name() + "' is still syncing");
   }
   for (const replica::Peer* const peer : replicas_.peers()) {
-    if (!replicas_.is_fenced(peer->name())) continue;
+    if (!replicas_.roster().of(peer->name()).is_former) continue;
     return fail(Code::unavailable, "the former primary '" + peer->name() + "' has not rejoined");
   }
   return {};

@@ -21,7 +21,7 @@ struct Member {
   CopyLimits limits = {};
   bool is_stopping = false;         ///< no new copies to this replica may start
   bool is_removed = false;          ///< removed from the group; in-flight calls may still use it
-  bool is_paused_by_group = false;  ///< see GroupState::paused
+  bool is_paused_by_group = false;  ///< see MemberState::is_paused
   /// True while a key that this replica lacks may exist elsewhere. Set by InitialSync.
   bool lacks_keys = true;
   /// Until this time, `lacks_keys` may be true only because another store has yet to pass or fail

@@ -75,7 +75,7 @@ std::size_t write_quorum_for(const ReplicaSet& replicas, Mode mode) {
   if (mode == Mode::async) return 1;
   if (mode == Mode::semi_sync) return 1 + options.min_sync_replicas;
   const auto is_omitted = [&replicas](const replica::Peer* peer) {
-    return peer->self().is_paused || replicas.standing_of(peer->name()) != Standing::member;
+    return peer->self().is_paused || !replicas.roster().of(peer->name()).is_counted;
   };
   const auto omitted = std::ranges::count_if(replicas.members(), &Member::is_paused) +
                        std::ranges::count_if(options.remote, is_omitted);

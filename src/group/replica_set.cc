@@ -173,25 +173,26 @@ Task<void> ReplicaSet::remove(const std::string& store) {
 void ReplicaSet::add_remote(replica::RemoteReplica& remote, TargetRole role) {
   options_.roles[remote.name()] = std::move(role);
   options_.remote.push_back(&remote);
-  set_standing(remote.name(), Standing::joining);
+
   connect_members();
 }
 
 void ReplicaSet::remove_remote(replica::RemoteReplica& remote) {
   std::erase(options_.remote, &remote);
   removed_remote_.push_back(&remote);
-  standings_.erase(remote.name());
+
   has_forgotten_ = false;
   connect_members();
 }
 
-Standing ReplicaSet::standing_of(const std::string& store) const {
-  const auto found = standings_.find(store);
-  return found == standings_.end() ? Standing::member : found->second;
+replica::Peer* ReplicaSet::peer(const std::string& store) const {
+  const std::vector<replica::Peer*> all = peers();
+  const auto found = std::ranges::find(all, store, &replica::Peer::name);
+  return found == all.end() ? nullptr : *found;
 }
 
 bool is_awaited(const ReplicaSet& replicas, const replica::Peer& peer) {
-  return peer.self().id == 0 && replicas.standing_of(peer.name()) == Standing::joining;
+  return peer.self().id == 0 && replicas.roster().of(peer.name()).standing == Standing::joining;
 }
 
 /// Rebuilds the list of local replicas (members), and makes each replicate from all other replicas.

@@ -6,12 +6,9 @@
 
 #include "group/follower.h"
 #include "group/group_options.h"
+#include "group/roster.h"
 
 namespace godwit::group {
-
-/// The progress of adding or removing another node's replica. Every replica replicates, but only a
-/// `member` acknowledges writes and can be promoted. See node/membership.h.
-enum class Standing : std::uint8_t { member, joining, leaving };
 
 /// The membership of a group: this node's replicas (the members), the replicas of other nodes, and
 /// one Follower from each replica to each member.
@@ -43,13 +40,13 @@ class ReplicaSet {
   [[nodiscard]] Task<Member*> add(const Context& context, ReplicaStore store, TargetRole role);
   /// Removes a local replica and stops replication to and from it. Errors: not_found.
   [[nodiscard]] Task<void> remove(const std::string& store);
-  /// Adds another node's replica as `joining`. Call `start_followers` afterwards. `remote` must
+  /// Adds another node's replica. Call `start_followers` afterwards. `remote` must
   /// outlive this object, even if it is removed.
   void add_remote(replica::RemoteReplica& remote, TargetRole role);
   /// Removes another node's replica, and stops replicating from it.
   void remove_remote(replica::RemoteReplica& remote);
-  void set_standing(const std::string& store, Standing standing) { standings_[store] = standing; }
-  [[nodiscard]] Standing standing_of(const std::string& store) const;
+  [[nodiscard]] Roster& roster() { return roster_; }
+  [[nodiscard]] const Roster& roster() const { return roster_; }
   /// Runs the followers that are not running yet in `tasks`, until `context` is cancelled.
   void start_followers(TaskGroup& tasks, const Context& context);
   /// Makes all followers check again whether they are paused or cancelled.
@@ -68,9 +65,7 @@ class ReplicaSet {
 
   [[nodiscard]] const GroupOptions& options() const { return options_; }
   [[nodiscard]] const replica::Roles& roles() const { return roles_; }
-  /// Sets the former primaries that have not rejoined. `sync` writes do not wait for these stores.
-  void set_fenced(std::set<std::string> stores) { fenced_ = std::move(stores); }
-  [[nodiscard]] bool is_fenced(const std::string& store) const { return fenced_.contains(store); }
+
   /// Records that no node has served as the primary before, according to the shared coordinator.
   void set_new_group() { is_new_group_ = true; }
   [[nodiscard]] bool is_new_group() const { return is_new_group_; }
@@ -93,6 +88,8 @@ class ReplicaSet {
   [[nodiscard]] Result<Member*> find(const std::string& store) const;
   /// Returns all replicas of the group, starting with this node's replicas.
   [[nodiscard]] std::vector<replica::Peer*> peers() const;
+  /// Returns the local or remote replica with the given name, or null.
+  [[nodiscard]] replica::Peer* peer(const std::string& store) const;
   /// Returns the remote replicas. Those that are unreachable or do not count for quorums come last.
   [[nodiscard]] std::vector<replica::Peer*> remote_peers() const;
   /// Returns `target` and the store to compare it with: the primary or, without a primary, another
@@ -127,8 +124,7 @@ class ReplicaSet {
   std::unique_ptr<LastMarkers> markers_;
   replica::Roles roles_;
   Arbiter arbiter_;
-  std::set<std::string> fenced_;
-  std::map<std::string, Standing> standings_;
+  Roster roster_;
   std::vector<replica::RemoteReplica*> removed_remote_;  ///< retired followers still wait on these
   bool is_new_group_ = false;
   std::deque<Member> all_members_;  ///< includes removed members

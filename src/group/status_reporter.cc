@@ -26,13 +26,16 @@ void add_sync_progress(const std::optional<SyncProgress>& progress, TargetStatus
   if (status.state == State::active) status.state = State::syncing;
 }
 
-/// Explains why a replica that is being added or removed does not acknowledge writes.
-void add_standing(Standing standing, TargetStatus& status) {
-  if (standing == Standing::member) return;
+/// Adds a store's membership, and explains what a joining or leaving store waits for.
+void add_seat(const Seat& seat, TargetStatus& status) {
+  status.standing = seat.standing;
+  status.is_leaving = seat.is_leaving;
+  if (seat.standing == Standing::in_sync && !seat.is_leaving) return;
   status.caught_up = false;
-  if (standing == Standing::leaving) {
-    status.last_error = "leaving: waits for a reload of all nodes, and for copies of its writes";
-  } else if (status.last_error.empty() && !status.sync) {
+  if (!status.last_error.empty()) return;
+  if (seat.is_leaving) {
+    status.last_error = "leaving: stays until the other stores hold its writes";
+  } else if (seat.standing == Standing::joining && status.is_remote && !status.sync) {
     status.last_error = "joining: waits until all nodes have been reloaded and have reached it";
   }
 }
@@ -163,7 +166,7 @@ TargetStatus StatusReporter::status_of(const replica::RemoteReplica& remote, Wal
     status.caught_up = false;
     if (status.last_error.empty()) status.last_error = kNotVoting;
   }
-  add_standing(replicas_.standing_of(remote.name()), status);
+  add_seat(replicas_.roster().of(remote.name()), status);
   status.last_comparison = report.last_comparison;
   status.counts.replicated = report.replicated;
   status.counts.bytes = report.bytes;
@@ -190,6 +193,7 @@ GroupStatus StatusReporter::status() const {
   std::set<std::string_view> conflicts;
   for (const Member* const member : replicas_.members()) {
     status.targets.push_back(status_of(*member, status.at));
+    add_seat(replicas_.roster().of(member->name()), status.targets.back());
     status.in_doubt += member->replica->status().unsettled;
     status.being_written += member->replica->status().external.being_written();
     if (const auto scrub = member->replica->scrubber().status()) status.scrubs.push_back(*scrub);

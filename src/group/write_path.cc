@@ -46,6 +46,15 @@ Task<void> acknowledgement(Task<replica::Holding> response, const Member& writer
   co_return check_not_repaired(holding, write, writer.replica->status().lost, writer.name());
 }
 
+/// Returns the number of acknowledgements that `mode` asks for while no target is missing.
+std::size_t acks_wanted(const ReplicaSet& replicas, Mode mode) {
+  if (mode != Mode::sync) return write_quorum_for(replicas, mode) - 1;
+  const auto is_active = [&replicas](const replica::Peer* peer) {
+    return !peer->self().is_paused && peer->name() != replicas.roles().primary;
+  };
+  return static_cast<std::size_t>(std::ranges::count_if(replicas.peers(), is_active));
+}
+
 Task<Bytes> copied_bytes(const Member& member) { co_return member.replica->status().copied_bytes; }
 
 /// Copies the record and the parts of `upload` that the store `to` lacks, as after a failover.
@@ -172,15 +181,12 @@ Task<Receipt> WritePath::execute(const Context& context, const std::vector<Membe
 
 Task<Receipt> WritePath::resend(const Context& context, const Member& primary, std::string key) {
   key = std::string(catalog::client_key_of(key));
-  const Mode mode = commits_.is_enabled() ? options_.mode : Mode::semi_sync;
-  GODWIT_CO_TRY(auto requests, co_await ack_requests(context, primary, key, mode));
-  const std::size_t needed = mode == Mode::sync ? requests.size() : commits_.voters(primary).needed;
-  const auto acks = std::make_shared<AckCollector>(needed, std::move(requests));
-  AckCollector::start(acks, tasks_, context.with_cancel(background_.cancel()));
-  GODWIT_CO_CHECK(co_await acks->wait(context));
-  if (acks->has_quorum()) co_return Receipt();
-  const std::string& cause = acks->last_error();
-  co_return fail(Code::unavailable, cause.empty() ? "too many targets are paused" : cause);
+  const replica::Written current;
+  GODWIT_CO_TRY(const Acks acks, co_await collect(context, primary, key, std::nullopt, current));
+  if (acks.has_quorum()) co_return Receipt();
+  GODWIT_CO_CHECK(acks.waited);
+  co_return fail(Code::unavailable,
+                 acks.last_error.empty() ? "too few targets are available" : acks.last_error);
 }
 
 Task<KeyRwLocks::Held> WritePath::lock_key(const Context& context, const ClientWrite& write) {
@@ -292,56 +298,114 @@ Task<Receipt> WritePath::await_acks(const Context& context, const Member& writer
                                     const std::string& key, replica::Written written,
                                     const WriteOptions& options) {
   const Mode mode = options.mode.value_or(options_.mode);
-  // A leaderless write always needs the group's write quorum, or a read could miss it.
-  const std::size_t min_quorum =
-      options_.topology == Topology::leaderless ? write_quorum_for(replicas_, options_.mode) : 1;
-  std::size_t quorum = std::max(write_quorum_for(replicas_, mode), min_quorum);
-  std::vector<AckCollector::Request> requests;
-  if (quorum > 1 && !writer.is_paused()) {
-    GODWIT_CO_TRY(requests, co_await ack_requests(context, writer, key, mode, written));
-    // Count again, because a store may have been paused or resumed since the write began.
-    if (mode == Mode::sync) quorum = std::max(1 + requests.size(), min_quorum);
-  }
-  if (quorum == 1 && options.priority == Priority::urgent && !writer.is_paused()) {
-    GODWIT_CO_TRY(auto pushes, co_await ack_requests(context, writer, key, mode, written));
+  GODWIT_CO_TRY(const Acks acks, co_await collect(context, writer, key, mode, written));
+  if (acks.voters.needed == 0 && options.priority == Priority::urgent && !writer.is_paused()) {
+    const std::vector<replica::Peer*> peers = replicas_.peers();
+    const Voters all{.targets = {peers.begin(), peers.end()}};
+    GODWIT_CO_TRY(auto pushes, co_await ack_requests(context, writer, key, all, written));
     for (auto& request : pushes) tasks_.spawn(push(background_, std::move(request)));
   }
-  const bool may_degrade = options_.on_insufficient_acks == OnInsufficientAcks::degrade;
-  if (may_degrade) std::erase_if(requests, std::mem_fn(&AckCollector::Request::seems_unreachable));
   const catalog::Dot write = written.stamp.dot;
-  Receipt receipt = receipt_of(writer, std::move(written));
-  for (TargetAck& target : receipt.targets) {
-    if (mode == Mode::sync && replicas_.is_fenced(target.target)) target.ack = Ack::excluded;
-  }
-  const auto acks = std::make_shared<AckCollector>(quorum - 1, std::move(requests));
-  AckCollector::start(acks, tasks_, context.with_cancel(background_.cancel()));
-  const auto waited = co_await acks->wait(context);
-  for (const std::string& store : acks->acknowledged()) {
-    const auto target = std::ranges::find(receipt.targets, store, &TargetAck::target);
-    if (target != receipt.targets.end()) target->ack = Ack::acknowledged;
-  }
+  const Receipt receipt = receipt_of(writer, std::move(written), acks, mode);
   if (options.receipt != nullptr) *options.receipt = receipt;
-  if (acks->has_quorum()) co_return receipt;
+  const bool is_short = options_.on_insufficient_acks == OnInsufficientAcks::degrade &&
+                        acks.stores.size() < acks_wanted(replicas_, mode);
+  if (acks.has_quorum() && is_short) ++counts_.writes_degraded;
+  if (acks.has_quorum() && !(acks.has_degraded && is_short)) co_return receipt;
+
+  const std::size_t wanted = acks.has_quorum() ? acks_wanted(replicas_, mode) : acks.voters.needed;
   std::string message =
-      fmt::format("{} of {} stores have the write", 1 + acks->acknowledged().size(), quorum);
+      fmt::format("{} of {} stores have the write", 1 + acks.stores.size(), 1 + wanted);
   events_.emit(
       {.type = EventType::insufficient_acks, .target = {}, .key = key, .message = message});
-  if (may_degrade) {
-    ++counts_.writes_degraded;
-    co_return receipt;
-  }
+  if (acks.has_quorum()) co_return receipt;
   // Groups with a primary always report timed_out, whether a target failed or was too slow.
   const Code failure_code = replicas_.roles().has_primary ? Code::timed_out : Code::unavailable;
-  if (!acks->last_error().empty()) message += "; " + acks->last_error();
+  if (!acks.last_error.empty()) message += "; " + acks.last_error;
   const char* const hint =
       replica::may_be_lost(write, writer.replica->status().lost)
           ? "the store that accepted the write may have lost it: write the object again"
           : "the write is kept and will be replicated when the other stores are reachable";
-  co_return fail(
-      Error(waited ? failure_code : waited.error().code(), "insufficient_acks: " + message)
-          .with(Retry::never)
-          .with(Outcome::applied)
-          .with_hint(hint));
+  co_return fail(Error(acks.waited ? failure_code : acks.waited.error().code(),
+                       "insufficient_acks: " + message)
+                     .with(Retry::never)
+                     .with(Outcome::applied)
+                     .with_hint(hint));
+}
+
+/// Returns the voters of a write in `mode`, or without a mode those of CommitTracker.
+Voters WritePath::voters_for(const Member& writer, std::optional<Mode> mode) const {
+  if (!mode) return commits_.voters(writer);
+  if (options_.topology != Topology::leaderless) return voters_of(replicas_, writer, *mode);
+  // A leaderless write always needs the group's write quorum, or a read could miss it.
+  Voters voters = voters_of(replicas_, writer, mode == Mode::sync ? Mode::sync : options_.mode);
+  voters.needed = std::max(voters.needed, options_.min_sync_replicas);
+  return voters;
+}
+
+/// Waits until the voters hold `written`. Asks again whenever the voters have changed, as they do
+/// when this write has the roster drop the targets that fail it.
+Task<WritePath::Acks> WritePath::collect(const Context& context, const Member& writer,
+                                         const std::string& key, std::optional<Mode> mode,
+                                         const replica::Written& written) {
+  Roster::Keeper* const keeper = replicas_.roster().keeper;
+  const bool may_degrade = options_.on_insufficient_acks == OnInsufficientAcks::degrade;
+  std::vector<std::string> earlier;
+  for (bool has_degraded = false;; has_degraded = true) {
+    GODWIT_CO_TRY(Acks acks, co_await ask(context, writer, key, voters_for(writer, mode), written));
+    acks.has_degraded = has_degraded;
+    if (acks.voters.needed == 0) acks.stores = std::move(earlier);
+    const bool is_lost = replica::may_be_lost(written.stamp.dot, writer.replica->status().lost);
+    if (acks.has_quorum() || !acks.waited || keeper == nullptr || is_lost) co_return acks;
+    earlier = acks.stores;
+    if (may_degrade && mode && std::exchange(*mode, options_.mode) != options_.mode) continue;
+
+    StoreNames failed;
+    for (const replica::Peer* const target : acks.voters.targets) {
+      const bool may_drop = may_degrade || target->self().is_paused;
+      if (may_drop && std::ranges::count(acks.stores, target->name()) == 0)
+        failed.insert(target->name());
+    }
+    if (may_degrade || !failed.empty()) {
+      const Result<void> dropped = co_await keeper->drop(context, failed);
+      if (!dropped)
+        acks.last_error = "cannot record the target as behind: " + dropped.error().message();
+    }
+    if (voters_for(writer, mode) == acks.voters) co_return acks;
+  }
+}
+
+/// Sends `written` to `voters`, and waits until enough of them hold it or that has become unlikely.
+Task<WritePath::Acks> WritePath::ask(const Context& context, const Member& writer,
+                                     const std::string& key, Voters voters,
+                                     const replica::Written& written) {
+  constexpr Duration kHealthCheckInterval = std::chrono::milliseconds(100);
+  Acks acks{.voters = std::move(voters)};
+  if (acks.has_quorum() || writer.is_paused() || is_hopeless(acks)) co_return acks;
+  GODWIT_CO_TRY(auto requests, co_await ack_requests(context, writer, key, acks.voters, written));
+  const auto collector = std::make_shared<AckCollector>(acks.voters.needed, std::move(requests));
+  AckCollector::start(collector, tasks_, context.with_cancel(background_.cancel()));
+  // The health of the targets sends no signal, so a write that may degrade checks it periodically.
+  const bool may_degrade = options_.on_insufficient_acks == OnInsufficientAcks::degrade;
+  do {
+    const Context limited = may_degrade ? context.with_timeout(kHealthCheckInterval) : context;
+    acks.waited = co_await collector->wait(limited);
+    acks.stores = collector->acknowledged();
+  } while (!acks.waited && may_degrade && context.check() && !is_hopeless(acks));
+  if (may_degrade && !acks.waited) acks.waited = context.check();
+  acks.last_error = collector->last_error();
+  co_return acks;
+}
+
+/// Returns true if the write may degrade, and cannot reach its quorum without a lost target.
+bool WritePath::is_hopeless(const Acks& acks) const {
+  const Roster::Keeper* const keeper = replicas_.roster().keeper;
+  if (keeper == nullptr || options_.on_insufficient_acks == OnInsufficientAcks::fail) return false;
+  const auto may_acknowledge = [&](const replica::Peer* target) {
+    return !keeper->is_lost(*target) || std::ranges::count(acks.stores, target->name()) > 0;
+  };
+  return std::cmp_less(std::ranges::count_if(acks.voters.targets, may_acknowledge),
+                       acks.voters.needed);
 }
 
 /// Returns the push of `written`, or of the key's current state if `written` has no write ID.
@@ -362,10 +426,11 @@ Task<replica::Push> WritePath::push_of(const Context& context, const Member& wri
   co_return push;
 }
 
-/// Returns a request for each store that can acknowledge a write of `writer` and counts for `mode`.
+/// Returns a request for each of `voters` that is not paused.
 Task<std::vector<AckCollector::Request>> WritePath::ack_requests(const Context& context,
                                                                  const Member& writer,
-                                                                 const std::string& key, Mode mode,
+                                                                 const std::string& key,
+                                                                 const Voters& voters,
                                                                  const replica::Written& written) {
   auto push = co_await push_of(context, writer, key, written);
   // The writer's store has the write already, and the write survives if the catalog recovers.
@@ -373,10 +438,9 @@ Task<std::vector<AckCollector::Request>> WritePath::ack_requests(const Context& 
   const auto change = std::make_shared<const replica::Push>(*std::move(push));
   std::vector<AckCollector::Request> requests;
   const auto add = [&](const std::string& store, bool seems_unreachable, auto send, auto progress) {
-    const TargetRole role = replicas_.role_of(store);
-    if (mode == Mode::semi_sync && role.is_read_replica) return;
-    if (mode == Mode::sync && replicas_.is_fenced(store)) return;
-    requests.push_back({store, seems_unreachable, std::move(send), role.sync_timeout});
+    if (std::ranges::count(voters.targets, store, &replica::Peer::name) == 0) return;
+    requests.push_back(
+        {store, seems_unreachable, std::move(send), replicas_.role_of(store).sync_timeout});
     if (change->may_copy()) requests.back().progress = std::move(progress);
   };
   for (Follower* const follower : replicas_.followers()) {
@@ -391,7 +455,7 @@ Task<std::vector<AckCollector::Request>> WritePath::ack_requests(const Context& 
   }
   for (replica::RemoteReplica* const remote : options_.remote) {
     if (remote->self().is_paused) continue;
-    if (replicas_.standing_of(remote->name()) != Standing::member) continue;
+
     writer.replica->applier().pushes().record_traffic(world_.mono_now());
     add(
         remote->name(), !remote->last_error().empty(),
@@ -403,14 +467,18 @@ Task<std::vector<AckCollector::Request>> WritePath::ack_requests(const Context& 
   co_return requests;
 }
 
-/// Returns the receipt of a write that only `writer` holds so far.
-Receipt WritePath::receipt_of(const Member& writer, replica::Written written) const {
+Receipt WritePath::receipt_of(const Member& writer, replica::Written written, const Acks& acks,
+                              Mode mode) const {
   Receipt receipt{.version = std::move(written.stamp.version),
                   .etag = std::move(written.etag),
                   .superseded = written.is_superseded,
                   .label = std::move(written.stamp.label)};
-  const auto add_target = [&receipt](const replica::Peer& peer) {
-    receipt.targets.push_back({peer.name(), peer.self().is_paused ? Ack::excluded : Ack::pending});
+  const auto add_target = [&](const replica::Peer& peer) {
+    const bool is_omitted = mode == Mode::sync && replicas_.roster().of(peer.name()).is_former &&
+                            std::ranges::count(acks.voters.targets, &peer) == 0;
+    Ack ack = peer.self().is_paused || is_omitted ? Ack::excluded : Ack::pending;
+    if (std::ranges::count(acks.stores, peer.name()) > 0) ack = Ack::acknowledged;
+    receipt.targets.push_back({peer.name(), ack});
   };
   for (const Member* const member : replicas_.members()) {
     if (member != &writer) {

@@ -48,6 +48,17 @@ class WritePath {
   [[nodiscard]] CommitTracker& commits() { return commits_; }
 
  private:
+  /// The result of waiting for the acknowledgements of one write.
+  struct Acks {
+    Voters voters = {};
+    std::vector<std::string> stores = {};  ///< that have acknowledged the write
+    std::string last_error = {};
+    Result<void> waited = {};   ///< an error if the wait was cancelled or has timed out
+    bool has_degraded = false;  ///< the write has given up on targets
+
+    [[nodiscard]] bool has_quorum() const { return stores.size() >= voters.needed; }
+  };
+
   [[nodiscard]] Task<Receipt> execute(const Context& context, const std::vector<Member*>& order,
                                       ClientWrite& write);
 
@@ -67,10 +78,18 @@ class WritePath {
   [[nodiscard]] Task<Receipt> await_acks(const Context& context, const Member& writer,
                                          const std::string& key, replica::Written written,
                                          const WriteOptions& options);
+  [[nodiscard]] Task<Acks> collect(const Context& context, const Member& writer,
+                                   const std::string& key, std::optional<Mode> mode,
+                                   const replica::Written& written);
+  [[nodiscard]] Task<Acks> ask(const Context& context, const Member& writer, const std::string& key,
+                               Voters voters, const replica::Written& written);
+  [[nodiscard]] Voters voters_for(const Member& writer, std::optional<Mode> mode) const;
+  [[nodiscard]] bool is_hopeless(const Acks& acks) const;
   [[nodiscard]] Task<std::vector<AckCollector::Request>> ack_requests(
-      const Context& context, const Member& writer, const std::string& key, Mode mode,
-      const replica::Written& written = {});
-  [[nodiscard]] Receipt receipt_of(const Member& writer, replica::Written written) const;
+      const Context& context, const Member& writer, const std::string& key, const Voters& voters,
+      const replica::Written& written);
+  [[nodiscard]] Receipt receipt_of(const Member& writer, replica::Written written, const Acks& acks,
+                                   Mode mode) const;
 
   ReplicaSet& replicas_;
   Events& events_;

@@ -35,6 +35,10 @@ Task<void> add_target(Session& session, const ReplicaTarget& target) {
   GODWIT_CO_TRY(const Member member, member_of(target));
   GODWIT_CO_CHECK(co_await session.opener().check_location(member));
   GODWIT_CO_TRY(auto store, session.opener().open(member));
+  const auto leaving = session.stores().replicas().find(target.name);
+  const bool is_same =
+      leaving && (*leaving)->replica->store().identity().url == store->identity().url;
+  if (is_same && session.membership().keep(target.name)) co_return co_await store->close();
   group::ReplicaStore replica{target.name, target.region, std::move(store)};
   GODWIT_CO_CHECK(co_await group->add_target(context, std::move(replica), role_of(target)));
   GODWIT_CO_TRY(const group::Member* const added, session.stores().replicas().find(target.name));
@@ -44,7 +48,12 @@ Task<void> add_target(Session& session, const ReplicaTarget& target) {
 
 Task<void> remove_target(Session& session, const std::string& target) {
   GODWIT_CO_TRY(auto* const group, session.with_primary());
-  co_return co_await group->remove_target(target);
+  co_return co_await group->remove_target(session.context({}), target);
+}
+
+Result<void> retire_target(Session& session, const std::string& target) {
+  GODWIT_CHECK(session.with_primary());
+  return session.membership().retire(target);
 }
 
 Task<void> pause(Session& session, const std::string& target) {

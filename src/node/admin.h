@@ -15,6 +15,8 @@ namespace godwit::node {
 // Targets and settings.
 [[nodiscard]] Task<void> add_target(Session& session, const ReplicaTarget& target);
 [[nodiscard]] Task<void> remove_target(Session& session, const std::string& target);
+/// Removes a target once the mode is satisfied without it. See Membership::retire.
+[[nodiscard]] Result<void> retire_target(Session& session, const std::string& target);
 [[nodiscard]] Task<void> pause(Session& session, const std::string& target);
 [[nodiscard]] Task<void> resume(Session& session, const std::string& target);
 [[nodiscard]] Result<void> set_workers(Session& session, const std::string& target,

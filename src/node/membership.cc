@@ -11,19 +11,11 @@
 namespace godwit::node {
 namespace {
 
-using group::Standing;
-
 /// How often a pending change checks the reports of the other nodes.
 constexpr Duration kMembershipInterval = std::chrono::milliseconds(100);
 
 bool lists_remote(const ReplicationConfig& config, const std::string& store) {
   return std::ranges::count(config.remote_stores(), store, &StoreConfig::name) > 0;
-}
-
-/// Returns how many targets must hold the writes before another target may leave. A `sync` write
-/// waits for the targets that remain, so without any it would be acknowledged with a single copy.
-std::size_t targets_to_keep(Mode mode, const group::Voters& voters) {
-  return mode == Mode::sync ? std::min<std::size_t>(1, voters.needed) : voters.needed;
 }
 
 }  // namespace
@@ -47,17 +39,46 @@ Result<void> Membership::change_to(const ReplicationConfig& config) {
   GODWIT_TRY(std::vector<peers::RemoteOptions> wanted, remote_replicas_of(config));
   const std::vector<replica::RemoteReplica*> current = links_.peers();
   for (const replica::Peer* const store : current) {
-    if (!lists_remote(config, store->name())) departures_.emplace(store->name(), Departure());
+    if (!lists_remote(config, store->name())) begin_departure(store->name());
   }
   for (peers::RemoteOptions& options : wanted) {
-    departures_.erase(options.name);
+    keep(options.name);
     const bool is_new = std::ranges::count(current, options.name, &replica::Peer::name) == 0;
     if (is_new) add(std::move(options), config);
   }
-  if (!std::exchange(is_running_, true)) {
-    tasks_.spawn(run(Context(world_).with_cancel(stopped_.token()).with_request_id("membership")));
-  }
+  start();
   return {};
+}
+
+Result<void> Membership::retire(const std::string& target) {
+  GODWIT_CHECK(group_.with_primary->check_removable(target));
+  begin_departure(target);
+  start();
+  return {};
+}
+
+bool Membership::keep(const std::string& store) {
+  if (departures_.erase(store) == 0) return false;
+  if (group_.with_primary != nullptr) {
+    group_.with_primary->set_desired(store, true);
+  } else {
+    replicas().roster().seats[store] = {.standing = Standing::joining, .is_counted = false};
+  }
+  return true;
+}
+
+void Membership::begin_departure(const std::string& store) {
+  departures_.try_emplace(store);
+  if (group_.with_primary != nullptr) {
+    group_.with_primary->set_desired(store, false);
+  } else {
+    replicas().roster().seats[store].is_leaving = true;
+  }
+}
+
+void Membership::start() {
+  if (std::exchange(is_running_, true)) return;
+  tasks_.spawn(run(Context(world_).with_cancel(stopped_.token()).with_request_id("membership")));
 }
 
 asio::awaitable<void> Membership::stop() {
@@ -70,7 +91,11 @@ void Membership::add(peers::RemoteOptions options, const ReplicationConfig& conf
   const auto role = target == config.targets.end() ? group::TargetRole() : role_of(*target);
   peers::RemoteNode& node = links_.add(std::move(options));
   group_.stores.add_remote(node.replica(), role);
-  if (group_.with_primary == nullptr) return;
+  if (group_.with_primary == nullptr) {
+    replicas().roster().seats[node.replica().name()] = {.standing = Standing::joining,
+                                                        .is_counted = false};
+    return;
+  }
   links_.set_setting(read_replica_setting(node.replica().name()),
                      fmt::to_string(role.is_read_replica));
   group_.with_primary->add_node(node);
@@ -78,89 +103,88 @@ void Membership::add(peers::RemoteOptions options, const ReplicationConfig& conf
 
 /// Advances all changes until none is pending.
 asio::awaitable<void> Membership::run(Context context) {
-  const auto is_member = [this](const replica::Peer* store) {
-    return replicas().standing_of(store->name()) == Standing::member;
-  };
   do {
-    const std::vector<primary::OtherNode*> nodes = links_.nodes();
-    for (primary::OtherNode* const node : nodes) co_await advance(context, *node);
-    if (departures_.empty() && std::ranges::all_of(links_.peers(), is_member)) break;
+    const bool have_all_joined = group_.with_primary != nullptr || count_complete_stores();
+    std::vector<std::string> gone;
+    for (auto& [name, departure] : departures_) {
+      const replica::Peer* const store = replicas().peer(name);
+      if (store == nullptr || may_drop(*store, departure)) gone.push_back(name);
+    }
+    // Dropping a store suspends, and the others may be needed again by then.
+    if (!gone.empty()) co_await drop(gone.front());
+    if (gone.empty() && departures_.empty() && have_all_joined) break;
   } while (co_await context.sleep(kMembershipInterval));
   is_running_ = false;
 }
 
-asio::awaitable<void> Membership::advance(const Context& context, primary::OtherNode& node) {
-  replica::RemoteReplica& store = node.replica();
-  const std::string& name = store.name();
-  LogSink& log = *replicas().options().log;
-  const bool is_member = replicas().standing_of(name) == Standing::member;
-  const auto departure = departures_.find(name);
-  if (departure == departures_.end()) {
-    if (is_member || !may_join(store)) co_return;
-    replicas().set_standing(name, Standing::member);
-    log.write(LogLevel::info, "a store has joined the group", {{"store", name}});
-    co_return;
+/// Without a primary: counts the joining stores that are complete. Returns true if none remains.
+bool Membership::count_complete_stores() {
+  bool have_all_joined = true;
+  for (auto& [name, seat] : replicas().roster().seats) {
+    if (seat.is_counted || seat.is_leaving) continue;
+    const replica::Peer& store = *replicas().peer(name);
+    if (!store.self().has_synced || replicas().is_unavailable(store)) {
+      have_all_joined = false;
+      continue;
+    }
+    seat = {};
+    replicas().options().log->write(LogLevel::info, "a store has joined the group",
+                                    {{"store", name}});
   }
-  if (is_member && is_needed(store)) co_return;
-  replicas().set_standing(name, Standing::leaving);
-  if (!may_drop(store, departure->second)) co_return;
-  if (group_.with_primary != nullptr && !group_.with_primary->remove_node(node)) co_return;
-  departures_.erase(departure);
-  replicas().remove_remote(store);
-  links_.remove(name);
-  links_.set_setting(read_replica_setting(name), "");
-  log.write(LogLevel::info, "a store has left the group", {{"store", name}});
-  Result<void> forgotten = co_await replicas().forget_former_peers();
-  if (forgotten && group_.with_primary != nullptr) {
-    const Context limited = context.with_timeout(replicas().options().health_check_timeout);
-    forgotten = co_await group_.with_primary->forget_store(limited, name);
-  }
-  replicas().failures().report({"forget the removed store", name}, forgotten);
-}
-
-bool Membership::may_join(const replica::RemoteReplica& store) const {
-  if (!store.self().has_synced || replicas().is_unavailable(store)) return false;
-  if (group_.with_primary == nullptr) return true;
-  if (!group_.with_primary->node_of(store.name()).is_reachable) return false;
-  return std::ranges::all_of(links_.peers(), [&](const replica::RemoteReplica* other) {
-    // A lost node must not block its replacement.
-    const bool is_exempt = other->self().is_paused || departures_.contains(other->name());
-    return is_exempt || other->report().stores.contains(store.name());
-  });
-}
-
-/// Returns true if writes would lack targets without `store`, as while its replacement syncs.
-bool Membership::is_needed(const replica::RemoteReplica& store) const {
-  const group::GroupOptions& options = replicas().options();
-  if (replicas().is_unavailable(store)) return false;
-  const group::Voters voters = group::voters_of(replicas(), replicas().home(), options.mode);
-  const auto remaining = std::ranges::count_if(voters.targets, [&](const replica::Peer* other) {
-    return other != &store && !replicas().is_unavailable(*other);
-  });
-  return std::cmp_less(remaining, targets_to_keep(options.mode, voters));
+  return have_all_joined;
 }
 
 /// Returns true if no acknowledged write depends on the leaving `store` any more.
-bool Membership::may_drop(const replica::RemoteReplica& store, Departure& departure) const {
-  if (group_.with_primary != nullptr) {
-    if (auto* const primary = group_.with_primary->node_of(group_.with_primary->primary()).remote) {
-      const std::set<std::string>& listed = primary->replica().report().stores;
-      return !listed.empty() && !listed.contains(store.name());
-    }
-  }
+bool Membership::may_drop(const replica::Peer& store, Departure& departure) {
+  if (group_.with_primary != nullptr) return !group_.with_primary->has_member(store.name());
   const group::Member& home = replicas().home();
-  if (departure.epoch != replicas().roles().epoch) departure = {.epoch = replicas().roles().epoch};
-  if (!replicas().is_unavailable(store)) {
+  const Mode mode = replicas().options().mode;
+  const bool is_available = !replicas().is_unavailable(store);
+  group::Seat& seat = replicas().roster().seats[store.name()];
+  group::Voters voters = group::voters_of(replicas(), home, mode);
+  // A `sync` write waits for the stores that remain, so without any it would have a single copy.
+  const std::size_t to_keep = mode == Mode::sync ? 1 : voters.needed;
+  std::erase(voters.targets, &store);
+  // Writes need the store while its replacement syncs.
+  const auto works = [this](const replica::Peer* other) {
+    return !replicas().is_unavailable(*other);
+  };
+  if (seat.is_counted && is_available &&
+      std::cmp_less(std::ranges::count_if(voters.targets, works), to_keep))
+    return false;
+  seat.is_counted = false;
+
+  if (is_available) {
     if (!departure.theirs) departure.theirs = store.self().last;
     if (!replicas().follower(home, store).has_all_up_to(*departure.theirs)) return false;
   }
-  const Mode mode = replicas().options().mode;
   if (!departure.ours) departure.ours = home.replica->self().last;
-  const group::Voters voters = group::voters_of(replicas(), home, mode);
-  const auto holders = std::ranges::count_if(voters.targets, [&](const replica::Peer* target) {
-    return group::applied_position(replicas(), home, *target) >= *departure.ours;
-  });
-  return std::cmp_greater_equal(holders, targets_to_keep(mode, voters));
+  const auto holds = [&](const replica::Peer* other) {
+    return group::applied_position(replicas(), home, *other) >= *departure.ours;
+  };
+  return std::cmp_greater_equal(std::ranges::count_if(voters.targets, holds), to_keep);
+}
+
+asio::awaitable<void> Membership::drop(std::string store) {
+  const std::vector<primary::OtherNode*> nodes = links_.nodes();
+  const auto node = std::ranges::find_if(
+      nodes, [&](primary::OtherNode* each) { return each->replica().name() == store; });
+  const bool is_remote = node != nodes.end();
+  if (is_remote && group_.with_primary != nullptr && !group_.with_primary->remove_node(**node))
+    co_return;
+  departures_.erase(store);
+  replicas().roster().seats.erase(store);
+  Result<void> forgotten;
+  if (is_remote) {
+    replicas().remove_remote((*node)->replica());
+    links_.remove(store);
+    links_.set_setting(read_replica_setting(store), "");
+    forgotten = co_await replicas().forget_former_peers();
+  } else if (replicas().find(store)) {
+    forgotten = co_await group_.stores.remove_store(store);
+  }
+  replicas().options().log->write(LogLevel::info, "a store has left the group", {{"store", store}});
+  replicas().failures().report({"forget the removed store", store}, forgotten);
 }
 
 }  // namespace godwit::node

@@ -9,16 +9,13 @@
 
 namespace godwit::node {
 
-/// Adds and removes the other nodes of a running group. The nodes reload their configs one by one
-/// and in any order, so each change has an intermediate group::Standing that keeps this rule: a
-/// store acknowledges writes only while every node would consult it in a failover.
+/// Connects to the stores that a reload adds, and disconnects from the stores that it removes, once
+/// the group can do without them.
 ///
-///   joining  The store copies the data. It becomes a member once it is complete and all nodes
-///            report that they have reached it.
-///   leaving  The primary stops counting the store, and drops it once enough other stores hold
-///            the writes that it acknowledged. The targets drop the store after the primary.
-///
-/// See decision 0055. Thread safety: engine thread only. Await `stop` before closing the group.
+/// In a group with a primary, the group's state says when that is (primary/members.h). Other groups
+/// have no shared state, so each node counts a new store when that store is complete, and drops a
+/// store when it has the store's writes and enough others have its own. See decisions 0055 and
+/// 0063. Thread safety: engine thread only. Await `stop` before closing the group.
 class Membership {
  public:
   /// `links` and `group` must outlive this object.
@@ -30,23 +27,28 @@ class Membership {
   /// Errors, after which nothing has changed: precondition_failed if `config` lacks the current
   /// primary; unsupported if the group is leaderless, or has a single node before or after.
   [[nodiscard]] Result<void> change_to(const ReplicationConfig& config);
+  /// Starts removing a local target. REQUIRES: the group has a primary.
+  /// Errors: those of PrimaryReplica::check_removable.
+  [[nodiscard]] Result<void> retire(const std::string& target);
+  /// Cancels the removal of `store`. Returns false if the store is not being removed.
+  bool keep(const std::string& store);
   [[nodiscard]] asio::awaitable<void> stop();
 
  private:
-  /// The feed positions that must be replicated before a leaving store is dropped.
+  /// Without a primary: the feed positions that must be replicated before a store is dropped.
   struct Departure {
-    std::uint32_t epoch = 0;                           ///< in which the positions were read
     std::optional<catalog::FeedPosition> theirs = {};  ///< of the leaving store, to this node
-    std::optional<catalog::FeedPosition> ours = {};    ///< of the primary, to the remaining targets
+    std::optional<catalog::FeedPosition> ours = {};    ///< of this node, to the remaining stores
   };
 
   [[nodiscard]] Result<void> check(const ReplicationConfig& config) const;
   void add(peers::RemoteOptions options, const ReplicationConfig& config);
+  void begin_departure(const std::string& store);
+  void start();
   [[nodiscard]] asio::awaitable<void> run(Context context);
-  [[nodiscard]] asio::awaitable<void> advance(const Context& context, primary::OtherNode& node);
-  [[nodiscard]] bool may_join(const replica::RemoteReplica& store) const;
-  [[nodiscard]] bool is_needed(const replica::RemoteReplica& store) const;
-  [[nodiscard]] bool may_drop(const replica::RemoteReplica& store, Departure& departure) const;
+  [[nodiscard]] bool count_complete_stores();
+  [[nodiscard]] bool may_drop(const replica::Peer& store, Departure& departure);
+  [[nodiscard]] asio::awaitable<void> drop(std::string store);
   [[nodiscard]] group::ReplicaSet& replicas() const { return group_.stores.replicas(); }
 
   World& world_;

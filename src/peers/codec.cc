@@ -63,9 +63,10 @@ GODWIT_MAP(ReplicaReport, ReplicaReport,
             uncommitted_writes, clock, node, duplicates, report));
 
 GODWIT_MAP(FailoverCount, FailoverCount, (last, day, that_day));
+GODWIT_MAP(MemberState, MemberState, (name, standing, is_leaving, is_paused, is_former));
 GODWIT_MAP(GroupState, GroupState,
-           (epoch, primary, fenced, failovers, failover_is_paused, lease, changes, paused,
-            successor, behind, is_forced));
+           (epoch, primary, members, failovers, failover_is_paused, lease, changes, successor,
+            is_forced, inherits_commits));
 GODWIT_MAP(primary::ClockReading, ClockReading, (process, time));
 GODWIT_MAP(primary::Heartbeat, Heartbeat,
            (store, state, store_is_reachable, coordinator_is_reachable, is_serving, follows,

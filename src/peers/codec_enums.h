@@ -132,6 +132,15 @@ constexpr int wire_number(Priority value) {
   return kNoNumber;
 }
 
+constexpr int wire_number(Standing value) {
+  switch (value) {
+    case Standing::joining: return wire::STANDING_JOINING;
+    case Standing::in_sync: return wire::STANDING_IN_SYNC;
+    case Standing::behind: return wire::STANDING_BEHIND;
+  }
+  return kNoNumber;
+}
+
 constexpr int wire_number(MoveKind value) {
   switch (value) {
     case MoveKind::switchover: return wire::MOVE_KIND_SWITCHOVER;

@@ -141,12 +141,11 @@ Task<void> PeerServer::verify_caller(const Context& context, const http::Request
   const auto caller = std::ranges::find(others, from.substr(0, space), &RemotePeer::name);
   if (space == std::string::npos) co_return Result<void>();
   if (caller == others.end()) {
-    // With a primary, reject a node missing from the config, which could promote itself unnoticed.
-    if (served_.with_primary == nullptr) co_return Result<void>();
+    // A node that the config omits could promote itself, or accept writes that nobody copies.
     co_return fail(
         Error(Code::invalid_argument,
               fmt::format("the remote node's config does not list '{}'", from.substr(0, space)))
-            .with_hint("add the store to `targets` on all nodes, and reload them"));
+            .with_hint("add the store to the config on all nodes, and reload them"));
   }
   // Reject a node whose settings differ, except for its status poll, which reports the mismatch.
   const auto& refusal = (*caller)->refusal();

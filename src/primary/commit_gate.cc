@@ -72,32 +72,38 @@ Task<void> CommitGate::admit_write(const Context& context, const Member& primary
 }
 
 std::optional<Refusal> CommitGate::refusal(const Member& primary) const {
-  if (!is_enabled()) return std::nullopt;
+  if (!is_enabled() || node_.group.options().on_insufficient_acks == OnInsufficientAcks::degrade)
+    return std::nullopt;
   const Mode mode = node_.group.options().mode;
-  const auto unavailable = unavailable_of(group::voters_of(node_.group.replicas(), primary, mode));
+  const auto unavailable = unavailable_targets(primary, mode);
   const Result<void> reachable = check_reachable(primary, mode);
   if (reachable || unavailable.empty()) return std::nullopt;
   return Refusal{.store = unavailable.front(), .why = reachable.error().message()};
 }
 
-/// Returns the `voters` that do not appear to work. A store that has not been checked yet works.
-std::vector<std::string> CommitGate::unavailable_of(const group::Voters& voters) const {
+/// Returns the targets that could acknowledge a write in `mode`, but do not appear to work. A store
+/// that has not been checked yet works.
+std::vector<std::string> CommitGate::unavailable_targets(const Member& primary, Mode mode) const {
   const ReplicaSet& replicas = node_.group.replicas();
+  const group::Voters voters = group::voters_of(replicas, primary, mode);
   std::vector<std::string> unreachable;
-  for (const replica::Peer* const target : voters.targets) {
-    if (replicas.is_unavailable(*target) || !lease_.node_of(target->name()).is_reachable) {
-      unreachable.push_back(target->name());
-    }
+  for (const replica::Peer* const target : replicas.peers()) {
+    const bool could_vote =
+        mode == Mode::sync
+            ? std::ranges::count(voters.targets, target) > 0
+            : target != primary.replica.get() && !replicas.role_of(target->name()).is_read_replica;
+    if (could_vote && is_lost(replicas, lease_, *target)) unreachable.push_back(target->name());
   }
   return unreachable;
 }
 
 /// Checks that enough targets appear to work.
 Result<void> CommitGate::check_reachable(const Member& primary, Mode mode) const {
-  const group::Voters voters = group::voters_of(node_.group.replicas(), primary, mode);
-  const std::vector<std::string> unreachable = unavailable_of(voters);
-  const std::size_t reachable = voters.targets.size() - unreachable.size();
+  const ReplicaSet& replicas = node_.group.replicas();
+  const group::Voters voters = group::voters_of(replicas, primary, mode);
+  const std::size_t reachable = available_voters(replicas, lease_, voters);
   if (reachable >= voters.needed) return {};
+  const std::vector<std::string> unreachable = unavailable_targets(primary, mode);
   std::string message = fmt::format("write refused: {} of {} required targets are available",
                                     reachable, voters.needed);
   if (!unreachable.empty()) message += fmt::format(" (not {})", fmt::join(unreachable, ", "));

@@ -76,7 +76,8 @@ class CommitGate {
                                            const std::string& key,
                                            catalog::FeedPosition position) const;
   [[nodiscard]] Result<void> check_reachable(const Member& primary, Mode mode) const;
-  [[nodiscard]] std::vector<std::string> unavailable_of(const group::Voters& voters) const;
+  [[nodiscard]] std::vector<std::string> unavailable_targets(const Member& primary,
+                                                             Mode mode) const;
 
   const LocalNode& node_;
   const PrimaryLease& lease_;

@@ -215,7 +215,7 @@ TEST_F(TwoSyncStores, a_former_primary_is_required_before_it_can_be_promoted) {
 }
 
 TEST_F(TwoSyncStores, a_former_primary_rejoins_after_it_was_removed_and_added) {
-  ASSERT_TRUE(run(group_->remove_target("sgp1")));
+  ASSERT_TRUE(run(group_->remove_target(context_, "sgp1")));
   ASSERT_TRUE(run(group_->close()));
   only_fails("");
   names_ = {"nyc3", "fra1"};

@@ -52,22 +52,15 @@ Task<Receipt> Committer::replicate(const Context& context, const Member& primary
   group::WritePath& writes = node_.group.writes();
   if (commits_.is_enabled()) co_return co_await writes.resend(context, primary, key);
   const group::Voters voters = commits_.voters(primary);
-  if (voters.needed == 0) co_return Receipt();
-
-  const auto is_available = [this](const replica::Peer* target) {
-    return !node_.group.replicas().is_unavailable(*target) &&
-           lease_.node_of(target->name()).is_reachable;
-  };
-  if (std::ranges::any_of(voters.targets, is_available)) {
+  const auto is_lost = [this](const replica::Peer* target) { return members_.is_lost(*target); };
+  if (!std::ranges::all_of(voters.targets, is_lost)) {
     const Context limited = context.with_timeout(kProtectionTimeout);
     Result<Receipt> sent = co_await writes.resend(limited, primary, key);
     if (sent || !context.check()) co_return sent;
   }
   // The write must be durable here, since no other store holds it.
   GODWIT_CO_CHECK(co_await primary.replica->read_key(context, key));
-  const catalog::FeedPosition end = primary.replica->self().last;
-  GODWIT_CO_CHECK(co_await stale_.record(context, primary));
-  commits_.commit_alone(primary, end);
+  GODWIT_CO_CHECK(co_await members_.drop_all(context));
   co_return Receipt();
 }
 

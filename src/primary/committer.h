@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "primary/stale_targets.h"
+#include "primary/members.h"
 
 namespace godwit::primary {
 
@@ -19,8 +19,8 @@ namespace godwit::primary {
 class Committer {
  public:
   /// All arguments must outlive this object.
-  Committer(const LocalNode& node, const PrimaryLease& lease, StaleTargets& stale)
-      : node_(node), lease_(lease), stale_(stale), commits_(node.group.writes().commits()) {}
+  Committer(const LocalNode& node, Members& members)
+      : node_(node), members_(members), commits_(node.group.writes().commits()) {}
 
   /// Executes `write` and waits for its commit. Errors: those of WritePath::write_to and `commit`.
   [[nodiscard]] Task<Receipt> write(const Context& context, Member& primary,
@@ -50,8 +50,7 @@ class Committer {
   void forget_committed(const Member& primary);
 
   const LocalNode& node_;
-  const PrimaryLease& lease_;
-  StaleTargets& stale_;
+  Members& members_;
   group::CommitTracker& commits_;
   std::map<std::string, Unconfirmed> unconfirmed_;
   std::size_t next_eviction_ = 0;       ///< the size of `unconfirmed_` at which to drop entries

@@ -78,7 +78,7 @@ TEST_F(InitialSyncTest, a_readded_target_is_syncing_until_its_store_has_been_che
   ASSERT_TRUE(put("k", "1"));
   wait(3s);
   const std::string name = "fra1";
-  ASSERT_TRUE(run(group_->remove_target(name)));
+  ASSERT_TRUE(run(group_->remove_target(context_, name)));
   erase(name, "k");
   outages_[name] = Outage::refuses;
   const TargetRole role;
@@ -283,7 +283,7 @@ TEST_F(InitialSyncTest, a_marker_that_a_mirror_tool_deletes_does_not_end_the_fir
 TEST_F(InitialSyncTest, removing_a_lost_former_primary_ends_the_initial_sync) {
   open_over_existing_objects();
   force_failover();
-  ASSERT_TRUE(run(group_->remove_target("sgp1")));
+  ASSERT_TRUE(run(group_->remove_target(context_, "sgp1")));
   wait(3s);
   EXPECT_EQ(list(), "a");
 }

@@ -12,6 +12,11 @@ namespace {
 
 constexpr Duration kHeartbeatInterval = std::chrono::milliseconds(250);
 constexpr Duration kRenewalInterval = std::chrono::milliseconds(500);
+/// The pace of the calls to a billed coordinator: while a heartbeat is missing, after an error, and
+/// otherwise for all nodes together (2,880 reads a day).
+constexpr Duration kBilledRenewalInterval = std::chrono::seconds(1);
+constexpr Duration kBilledRetryInterval = std::chrono::seconds(5);
+constexpr Duration kBilledPollInterval = std::chrono::seconds(30);
 /// etcd takes up to two seconds to elect a new leader, and the lease must survive that.
 constexpr std::chrono::seconds kMinTtl(3);
 /// The number of consecutive refused connections after which a node counts as dead.
@@ -81,10 +86,14 @@ class MultiNodeLease final : public PrimaryLease {
     for (Neighbour& other : others_) heartbeats_.spawn(send_heartbeats(context, other));
     while (context.check()) {
       const std::uint32_t epoch = role_.epoch();
-      const Result<void> renewed = co_await renew(context);
-      coordinator_error_ = renewed ? std::nullopt : std::optional(renewed.error());
-      role_.availability().notify_all();
-      if (epoch == role_.epoch()) co_await role_.sleep(context, kRenewalInterval);
+      if (world_.mono_now() >= next_call()) {
+        called_ = world_.mono_now();
+        const Result<void> renewed = co_await renew(context);
+        coordinator_error_ = renewed ? std::nullopt : std::optional(renewed.error());
+        role_.availability().notify_all();
+      }
+      const Duration pause = coordinator_.is_billed() ? kHeartbeatInterval : kRenewalInterval;
+      if (epoch == role_.epoch()) co_await role_.sleep(context, pause);
     }
     co_await heartbeats_.join();
   }
@@ -144,11 +153,19 @@ class MultiNodeLease final : public PrimaryLease {
     } else {
       return {};
     }
-    if (coordinator_error_) reason += "; etcd: " + coordinator_error_->message();
+    if (coordinator_error_)
+      reason += fmt::format("; {}: ", coordinator_.is_billed() ? "witness" : "etcd") +
+                coordinator_error_->message();
     return fail(Code::unavailable, std::move(reason));
   }
 
   bool is_confirmed(MonoTime time) const override {
+    // Only an operator can promote a store that is behind, which is not worth a billed request.
+    const auto is_in_sync = [this](const MemberState& member) {
+      return member.is_in_sync() && member.name != own_.name();
+    };
+    if (coordinator_.is_billed() && std::ranges::none_of(role_.state().members, is_in_sync))
+      return true;
     const auto may_find_dead = [&](const Neighbour& other) { return time >= other.vouches_until; };
     return time <= confirmed_ ||
            2 * std::ranges::count_if(others_, may_find_dead) <= std::ssize(others_);
@@ -215,7 +232,8 @@ class MultiNodeLease final : public PrimaryLease {
   // Changing the primary.
 
   Result<void> check_automatic_failover() const override {
-    if (!has_shared_coordinator_) return fail(Code::precondition_failed, "the group has no etcd");
+    if (!has_shared_coordinator_)
+      return fail(Code::precondition_failed, "the group has neither a witness nor etcd");
     // The nodes of a new group start one by one, so the primary may simply not be up yet.
     if (!is_first_start(role_.state())) return {};
     return fail(Code::precondition_failed, "the group has not finished its first start");
@@ -234,14 +252,21 @@ class MultiNodeLease final : public PrimaryLease {
   /// Blocks a failover if unreachable nodes may be the only holders of acknowledged writes.
   Result<void> check_quorum(const StoreNames& unreachable) const override {
     const group::GroupOptions& options = replicas_.options();
-    StoreNames missing = unreachable;
-    std::size_t targets = others_.size();
-    for (const Neighbour& other : others_) {
-      if (is_awaited(replicas_, other.node->replica())) targets -= missing.erase(other.store());
+    const GroupState& state = role_.state();
+    StoreNames missing;
+    std::size_t targets = 0;
+    for (const MemberState& member : state.members) {
+      const std::string& name = member.name;
+      const bool may_hold_commits =
+          member.is_in_sync() || (state.inherits_commits && member.is_behind());
+      const bool votes = options.mode == Mode::sync || !replicas_.role_of(name).is_read_replica;
+      if (name == state.primary || !may_hold_commits || !votes) continue;
+      ++targets;
+      if (unreachable.contains(name) || replicas_.peer(name) == nullptr) missing.insert(name);
     }
     const bool may_hide_writes =
         options.mode == Mode::semi_sync && missing.size() >= options.min_sync_replicas;
-    if (2 * missing.size() < targets && !may_hide_writes) return {};
+    if (missing.empty() || (2 * missing.size() < targets && !may_hide_writes)) return {};
     return fail(
         Code::unavailable,
         *missing.begin() + " is also unreachable and may hold writes that no other store has");
@@ -252,7 +277,7 @@ class MultiNodeLease final : public PrimaryLease {
   Task<void> promote(const Context& context, const std::string& to,
                      const MoveOptions& options) override {
     if (find(role_.primary()) != nullptr) return replace_remote_primary(context, to, options);
-    return end_epoch(context, role_.state(), to, options.kind);
+    return end_epoch(context, role_.state(), to, options);
   }
 
   void set_nodes(const std::vector<OtherNode*>& nodes) override {
@@ -309,11 +334,11 @@ class MultiNodeLease final : public PrimaryLease {
     }
   }
 
-  /// Exchanges heartbeats with all nodes except former primaries that have not rejoined (fenced).
+  /// Exchanges heartbeats with all nodes except a former primary that has not rejoined.
   asio::awaitable<void> exchange_all(const Context& context) {
     TaskGroup exchanges(world_.executor());
     for (Neighbour& other : others_) {
-      if (!role_.state().fenced.contains(other.store())) exchanges.spawn(exchange(context, other));
+      if (!role_.state().member(other.store()).is_former) exchanges.spawn(exchange(context, other));
     }
     co_await exchanges.join();
   }
@@ -383,6 +408,24 @@ class MultiNodeLease final : public PrimaryLease {
     return is_primary() && !role_.blocks_writes() && replicas_.check_membership();
   }
 
+  /// Returns true if the heartbeats let the primary serve for long enough to renew its lease.
+  bool is_quiet() const {
+    if (!is_primary()) return role_.epoch() > 0 && silence() < ttl_ / 2;
+    const MonoTime needed = world_.mono_now() + ttl_ / 2;
+    return std::ranges::all_of(
+        others_, [needed](const Neighbour& other) { return needed < other.follows_until; });
+  }
+
+  /// Returns when `renew` is due.
+  MonoTime next_call() const {
+    if (!coordinator_.is_billed()) return MonoTime::min();
+    const bool has_work = is_primary() && (!has_lease() || !role_.state().successor.empty());
+    if (has_work && !coordinator_error_) return MonoTime::min();
+    if (!is_quiet() || has_work) return called_ + kBilledRenewalInterval;
+    return called_ + (coordinator_error_ ? kBilledRetryInterval
+                                         : kBilledPollInterval * (1 + std::ssize(others_)));
+  }
+
   /// Exchanges the group state with the coordinator. The primary also renews or acquires its lease.
   Task<void> renew(const Context& context) {
     const Context limited = context.with_timeout(ttl_);
@@ -395,6 +438,7 @@ class MultiNodeLease final : public PrimaryLease {
       GODWIT_CO_CHECK(co_await consider_offer(limited));
       if (!is_primary()) co_return Result<void>();
     }
+    if (has_lease() && coordinator_.is_billed() && is_quiet()) co_return Result<void>();
     if (has_lease()) {
       const MonoTime requested = world_.mono_now();
       const Result<void> renewed = co_await coordinator_.renew_lease(limited, lease_);
@@ -442,9 +486,9 @@ class MultiNodeLease final : public PrimaryLease {
   /// on, because the change may take effect even if its response is lost. A change that certainly
   /// had no effect leaves this node as it was.
   Task<void> end_epoch(const Context& context, GroupState from, const std::string& to,
-                       MoveKind kind) {
+                       MoveOptions options) {
     const std::optional<GroupState> before = std::exchange(replaced_, from);
-    Result<void> moved = co_await role_.move(context, from, to, kind);
+    Result<void> moved = co_await role_.move(context, from, to, options);
     if (!moved && moved.error().outcome() == Outcome::not_applied) replaced_ = before;
     co_return moved;
   }
@@ -469,15 +513,15 @@ class MultiNodeLease final : public PrimaryLease {
     if (options.on_insufficient_acks == OnInsufficientAcks::degrade) return true;
     std::size_t voters = 0;
     std::size_t reachable = 0;
-    for (const replica::Peer* const peer : replicas_.peers()) {
-      const std::string& name = peer->name();
-      const bool is_fenced = former.empty() ? replicas_.is_fenced(name) : name == former;
-      const bool is_omitted =
-          options.mode == Mode::sync ? is_fenced : replicas_.role_of(name).is_read_replica;
-      if (name == primary || is_omitted || peer->self().is_paused) continue;
-      if (replicas_.standing_of(name) != group::Standing::member) continue;
+    for (const MemberState& member : role_.state().members) {
+      const std::string& name = member.name;
+      const replica::Peer* const peer = replicas_.peer(name);
+      // In `semi_sync`, a store that is behind acknowledges writes as soon as it is needed.
+      const bool is_omitted = options.mode == Mode::sync ? !member.is_in_sync() || name == former
+                                                         : replicas_.role_of(name).is_read_replica;
+      if (name == primary || is_omitted || (peer != nullptr && peer->self().is_paused)) continue;
       ++voters;
-      if (name != former && node_of(name).is_reachable) ++reachable;
+      if (name != former && peer != nullptr && node_of(name).is_reachable) ++reachable;
     }
     return reachable >= (options.mode == Mode::sync ? voters : options.min_sync_replicas);
   }
@@ -497,7 +541,8 @@ class MultiNodeLease final : public PrimaryLease {
     }
     offered_ = now;
     const PrimaryRole::Edit offer = [&](GroupState& state) -> Result<void> {
-      if (state.epoch == from.epoch && state.lease == from.lease) state.successor = to;
+      if (state.epoch == from.epoch && state.lease == from.lease && state.members == from.members)
+        state.successor = to;
       return {};
     };
     co_return co_await role_.change(context, offer);
@@ -508,11 +553,13 @@ class MultiNodeLease final : public PrimaryLease {
   Task<void> consider_offer(const Context& context) {
     const GroupState from = role_.state();
     const bool is_eligible = find(from.successor) != nullptr && !from.failover_is_paused &&
-                             !from.paused.contains(from.successor);
+                             !from.member(from.successor).is_paused &&
+                             from.member(from.successor).is_in_sync();
     const bool is_cut_off = !could_commit(own_.name()) || is_unreachable_for_most();
     if (is_eligible && is_cut_off && !role_.is_reconfiguring()) {
       role_.begin_reconfiguration();
-      Result<void> moved = co_await end_epoch(context, from, from.successor, MoveKind::failover);
+      const MoveOptions options{.kind = MoveKind::failover, .automatic = true};
+      Result<void> moved = co_await end_epoch(context, from, from.successor, options);
       role_.end_reconfiguration();
       if (moved) world_.mark("a primary that cannot commit steps down");
       co_return moved;
@@ -615,7 +662,7 @@ class MultiNodeLease final : public PrimaryLease {
       co_return fail(
           Error(Code::precondition_failed, "the primary is reachable again").with(Retry::later));
     }
-    co_return co_await end_epoch(limited, from, to, MoveKind::failover);
+    co_return co_await end_epoch(limited, from, to, options);
   }
 
   World& world_;
@@ -632,6 +679,7 @@ class MultiNodeLease final : public PrimaryLease {
   TaskGroup heartbeats_{world_.executor()};
   LeaseId lease_ = 0;
   MonoTime lease_until_{};
+  MonoTime called_ = MonoTime::min();     ///< when the last `renew` began
   MonoTime confirmed_ = MonoTime::min();  ///< when the last successful `confirm` was requested
   bool is_confirming_ = false;
   const std::uint64_t process_ = world_.random();  ///< see ClockReading

@@ -58,7 +58,7 @@ class OtherNode {
   [[nodiscard]] virtual Task<Heartbeat> exchange(const Context& context, const Heartbeat& own) = 0;
   /// Returns true if the last exchange was refused: the machine is up, but no process is listening.
   [[nodiscard]] virtual bool refuses_connections() const = 0;
-  /// Sets whether the replica counts as paused, whatever its node reports. See GroupState::paused.
+  /// Sets whether the replica counts as paused, whatever its node reports. See MemberState.
   virtual void set_paused_by_group(bool is_paused) = 0;
 
   // Client calls, forwarded to the primary that `state` names. The receiver first adopts `state` if

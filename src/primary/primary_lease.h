@@ -16,7 +16,7 @@ namespace godwit::primary {
 
 using group::Member;
 using group::ReplicaSet;
-using StoreNames = std::set<std::string>;
+using group::StoreNames;
 
 /// Shortens `period` by 10%, the largest assumed difference between the rates of two clocks.
 [[nodiscard]] constexpr Duration less_drift(Duration period) { return period * 9 / 10; }
@@ -87,7 +87,7 @@ class PrimaryLease {
   [[nodiscard]] virtual bool is_own(const ClockReading& reading) const = 0;
   /// Returns true if the primary is local and may be read without waiting for a role change.
   [[nodiscard]] virtual bool may_read_primary() const = 0;
-  /// Returns the error of the last etcd operation, or nullopt if it succeeded or there is no etcd.
+  /// Returns the error of the last call to etcd or the witness, if that call has failed.
   [[nodiscard]] virtual std::optional<Error> coordinator_error() const = 0;
 
   // Failure detection.
@@ -178,8 +178,11 @@ struct Cluster {
 /// target. The same happens if most nodes cannot call the primary's node. In all cases the primary
 /// stops serving before the group state changes.
 ///
-/// Without etcd, each node has a local coordinator that always grants the lease. A primary that was
-/// stopped or frozen still contacts the other nodes before it serves again.
+/// A witness is billed per request, so the primary renews its lease there only while a heartbeat is
+/// missing, and the nodes of a healthy group read the state once in a minute or more.
+///
+/// Without a shared coordinator, each node has a local coordinator that always grants the lease. A
+/// primary that was stopped or frozen still contacts the other nodes before it serves again.
 ///
 /// Source: Gray, Cheriton: "Leases", SOSP 1989. The second half of rule 1 is Patroni's failsafe
 /// mode. REQUIRES: the node has exactly one store.

@@ -125,24 +125,27 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
   }
   const WallTime last_failover = role_.state().failovers.last;
   if (last_failover != WallTime()) status.last_failover = last_failover;
-  const std::set<std::string>& fenced = role_.state().fenced;
+  const std::vector<MemberState>& members = role_.state().members;
+  const auto former = std::ranges::find_if(members, &MemberState::is_former);
   if (is_current()) status.last_move = last_move_;
-  if (!last_move_ && status.last_failover && fenced.size() == 1) {
-    status.last_move = LastMove{MoveKind::failover, *fenced.begin(), last_failover};
+  if (!last_move_ && status.last_failover && former != members.end()) {
+    status.last_move = LastMove{MoveKind::failover, former->name, last_failover};
   }
-  if (status.last_move) status.last_move->is_fenced = fenced.contains(status.last_move->from);
+  if (status.last_move)
+    status.last_move->is_fenced = role_.state().member(status.last_move->from).is_former;
   status.failover_is_paused = role_.state().failover_is_paused;
   if (const auto error = lease_.coordinator_error()) status.coordinator_error = error->to_string();
 }
 
-/// Updates the health of the primary and of etcd, and decides whether the primary is lost.
+/// Updates the health of the primary and of the coordinator, and decides whether the primary is
+/// lost.
 void PrimaryMonitor::check_primary(const Context& context) {
   Member* const local = lease_.locate_primary().local;
   if (role_.has_writes()) node_.detector.record_pending_write();
   node_.detector.tick(context,
                       local != nullptr ? *local : *node_.group.replicas().members().front());
   if (const auto result = lease_.assess_primary()) health_.record(*result);
-  check_etcd();
+  check_coordinator();
   check_blockage(local);
   // A full store passes the detector's probes. It is replaced once its health checks fail too.
   const bool rejects_writes =
@@ -182,13 +185,14 @@ Result<void> PrimaryMonitor::check_speed() const {
   return {};
 }
 
-void PrimaryMonitor::check_etcd() {
-  const bool was_failing = etcd_health_.health() == Health::unhealthy;
+void PrimaryMonitor::check_coordinator() {
+  const bool was_failing = coordinator_health_.health() == Health::unhealthy;
   const std::optional<Error> error = lease_.coordinator_error();
-  etcd_health_.record(error ? std::unexpected(*error) : Result<void>());
-  if (was_failing || etcd_health_.health() != Health::unhealthy) return;
+  coordinator_health_.record(error ? std::unexpected(*error) : Result<void>());
+  if (was_failing || coordinator_health_.health() != Health::unhealthy) return;
   emit(EventType::failover_failed, role_.primary(),
-       "no failover is possible while etcd is failing: " + etcd_health_.last_error());
+       "no failover is possible while the coordinator is failing: " +
+           coordinator_health_.last_error());
 }
 
 /// Checks that automatic failover is enabled and within its rate limits.

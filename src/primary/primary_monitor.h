@@ -35,7 +35,7 @@ class PrimaryMonitor {
   [[nodiscard]] bool is_current() const { return monitored_.epoch == role_.epoch(); }
   void check_primary(const Context& context);
   void check_blockage(const Member* local_primary);
-  void check_etcd();
+  void check_coordinator();
   [[nodiscard]] Result<void> check_speed() const;
   [[nodiscard]] Result<void> check_failover_policy() const;
   [[nodiscard]] asio::awaitable<void> fail_over(const Context& context, PrimaryMover& mover);
@@ -54,7 +54,7 @@ class PrimaryMonitor {
   std::optional<Refusal> blockage_;   ///< see `check_blockage`
   MonoTime blocked_since_{};
   MonoTime overloaded_until_ = MonoTime::min();  ///< shortly after the last throttled put
-  group::HealthTracker etcd_health_;
+  group::HealthTracker coordinator_health_;
   std::uint64_t failovers_ = 0;
 };
 

@@ -138,7 +138,7 @@ Task<MoveReport> PrimaryMover::move(const Context& context, const MoveOptions& o
   }
   if (options.dry_run) co_return co_await move_locally(context, options);
   if (const auto error = lease_.coordinator_error()) {
-    co_return fail(Code::unavailable, "etcd is unreachable: " + error->to_string());
+    co_return fail(Code::unavailable, "the coordinator is unreachable: " + error->to_string());
   }
   if (role_.is_reconfiguring()) {
     co_return fail(Code::precondition_failed, "another switchover or failover is in progress");
@@ -154,7 +154,8 @@ Task<MoveReport> PrimaryMover::move(const Context& context, const MoveOptions& o
 Result<void> PrimaryMover::check_remote_primary() const {
   GODWIT_CHECK(lease_.check_serving());
   if (lease_.node_of(role_.primary()).can_use_coordinator) return {};
-  return fail(Code::unavailable, fmt::format("the primary {} cannot use etcd", role_.primary()));
+  return fail(Code::unavailable,
+              fmt::format("the primary {} cannot use the coordinator", role_.primary()));
 }
 
 /// Performs the switchover or failover on this node. The caller must unblock writes afterwards.
@@ -166,6 +167,7 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
                     .automatic = options.automatic};
   const StoreNames unreachable = co_await lease_.unreachable_targets(context, options);
   if (role_.epoch() + 1 != report.epoch) co_return already_promoted(role_.primary());
+  const std::vector<MemberState> members = role_.state().members;
   if (options.automatic) {
     if (unreachable.size() == replicas_.peers().size() - 1) {
       co_return fail(Code::unavailable, "no target is reachable either");
@@ -188,6 +190,7 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
   if (is_failover) GODWIT_CO_CHECK(co_await find_at_risk(context, *to, unreachable, report));
   if (!is_failover) GODWIT_CO_CHECK(co_await drain_to(context, options, *to));
   if (role_.epoch() + 1 != report.epoch) co_return already_promoted(role_.primary());
+  if (options.automatic && role_.state().members != members) co_return members_changed();
   GODWIT_CO_CHECK(co_await lease_.promote(context, report.to, options));
   co_return report;
 }
@@ -210,6 +213,7 @@ Result<replica::Peer*> PrimaryMover::choose_candidate(const MoveOptions& options
   for (const replica::Peer* const store : stores) all_writes.join(store->self().clock);
   std::ranges::sort(stores, {}, [&](const replica::Peer* store) {
     return std::tuple(group::sync_progress_of(replicas_, *store).has_value(),
+                      !role_.state().member(store->name()).is_in_sync(),
                       store->self().clock.lacks_of(all_writes),
                       replicas_.role_of(store->name()).priority, store->name());
   });
@@ -229,24 +233,30 @@ std::string PrimaryMover::objection_to(const replica::Peer& target, const MoveOp
                                        const StoreNames& unreachable) const {
   if (target.name() == role_.primary()) return "is the primary already";
   if (replicas_.role_of(target.name()).is_read_replica) return "is a read replica";
-  if (target.self().is_paused || role_.state().paused.contains(target.name())) return "is paused";
+  const MemberState& state = role_.state().member(target.name());
+  if (target.self().is_paused || state.is_paused) return "is paused";
   if (unreachable.contains(target.name())) return "is unreachable";
-  const group::Standing standing = replicas_.standing_of(target.name());
-  if (standing == group::Standing::joining) return "is still joining the group";
-  if (standing == group::Standing::leaving) return "is leaving the group";
   const auto member = replicas_.find(target.name());
+  // Some nodes may not know a store that joins or leaves, so such a store is the last resort.
+  const auto is_alternative = [&](const MemberState& other) {
+    return other.name != role_.primary() && other.is_in_sync() && !other.is_leaving &&
+           !replicas_.role_of(other.name).is_read_replica;
+  };
+  if (std::ranges::any_of(role_.state().members, is_alternative)) {
+    if (state.is_leaving) return "is leaving the group";
+    if (state.standing == Standing::joining && !replicas_.options().remote.empty())
+      return "is still joining the group";
+  }
   if (member && (*member)->health.health() == Health::unhealthy) return "is not healthy";
   const NodeView node = lease_.node_of(target.name());
-  if (!node.can_use_coordinator) return "cannot use etcd";
+  if (!node.can_use_coordinator) return "cannot use the coordinator";
   if (node.is_stopping) return "is stopping";
   if (!options.automatic) return "";
   // A former primary cannot know how many writes its successor has acknowledged without it.
-  if (role_.state().fenced.contains(target.name()))
-    return "has not caught up since it was replaced";
-  if (role_.state().behind.contains(target.name()))
-    return "may lack a change of an access key, a bucket or a lock";
+  if (state.is_former) return "has not caught up since it was replaced";
+  if (state.is_behind()) return "is behind: it may lack acknowledged writes";
   const bool is_complete = target.self().id != 0 && !group::sync_progress_of(replicas_, target);
-  if (!is_complete) return "is still syncing";
+  if (!is_complete || !state.is_in_sync()) return "is still syncing";
   const auto is_out_of_space = [](const group::Follower* follower) {
     return follower->last_error() && follower->last_error()->code() == Code::no_space;
   };

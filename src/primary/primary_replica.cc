@@ -10,34 +10,35 @@
 namespace godwit::primary {
 namespace {
 
+/// Returns GroupStatus::copies_written.
+std::size_t copies_written(const ReplicaSet& replicas, const PrimaryLease& lease,
+                           const std::string& primary) {
+  const group::GroupOptions& options = replicas.options();
+  const bool is_sync = options.mode == Mode::sync;
+  const auto acknowledges = [&](const replica::Peer* peer) {
+    const std::string& name = peer->name();
+    return name != primary && replicas.roster().of(name).is_counted &&
+           !is_lost(replicas, lease, *peer) && (is_sync || !replicas.role_of(name).is_read_replica);
+  };
+  const auto targets =
+      static_cast<std::size_t>(std::ranges::count_if(replicas.peers(), acknowledges));
+  return 1 + (is_sync ? targets : std::min(targets, options.min_sync_replicas));
+}
+
 /// Makes the replicas of all nodes count as paused if `state` lists them.
 void apply_pauses(const GroupState& state, ReplicaSet& replicas,
                   const std::vector<OtherNode*>& nodes) {
   bool has_changed = false;
   for (Member* const member : replicas.members()) {
-    const bool is_paused = state.paused.contains(member->name());
+    const bool is_paused = state.member(member->name()).is_paused;
     has_changed |= std::exchange(member->is_paused_by_group, is_paused) != is_paused;
   }
   for (OtherNode* const node : nodes) {
     const bool was_paused = node->replica().self().is_paused;
-    node->set_paused_by_group(state.paused.contains(node->replica().name()));
+    node->set_paused_by_group(state.member(node->replica().name()).is_paused);
     has_changed |= node->replica().self().is_paused != was_paused;
   }
   if (has_changed) replicas.wake_followers();
-}
-
-PrimaryRole::Options role_options(const PrimaryReplicaOptions& options, ReplicaSet& replicas) {
-  PrimaryRole::Options role{.group = replicas.options().group, .initial_primary = options.first};
-  role.on_change = [&replicas, &nodes = options.nodes](const GroupState& state) {
-    replicas.set_primary(state.primary, state.epoch);
-    replicas.set_fenced(state.fenced);
-    apply_pauses(state, replicas, nodes);
-    for (const std::string& former : state.fenced) {
-      if (const auto member = replicas.find(former)) (*member)->replica->record_demotion();
-    }
-  };
-  for (const replica::Peer* const peer : replicas.peers()) role.stores.insert(peer->name());
-  return role;
 }
 
 }  // namespace
@@ -46,7 +47,7 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
                                PrimaryReplicaOptions options, std::unique_ptr<group::Group> stores)
     : options_(std::move(options)),
       group_(std::move(stores)),
-      role_(world, coordinator, role_options(options_, group_->replicas())),
+      role_(world, coordinator, role_options()),
       saved_epoch_(world, role_, group_->options().group),
       detector_(world, options_.failover, role_.availability()),
       node_{world, *group_, role_, detector_, options_.failover},
@@ -63,6 +64,31 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
       reads_(node_, *lease_, locator_, takeover_, gate_, inherited_, options_.read_preference),
       tasks_(world.executor()) {
   group_->replicas().set_arbiter(std::bind_front(&Rollback::judge, &rollback_));
+}
+
+PrimaryRole::Options PrimaryReplica::role_options() {
+  const group::GroupOptions& group = group_->options();
+  const bool commits_alone =
+      group.mode == Mode::async || group.on_insufficient_acks == OnInsufficientAcks::degrade;
+  PrimaryRole::Options role{.group = group.group,
+                            .initial_primary = options_.first,
+                            .is_shared = options_.has_shared_coordinator,
+                            .may_hide_changes = commits_alone && !options_.nodes.empty() &&
+                                                !options_.has_shared_coordinator,
+                            .on_change = std::bind_front(&PrimaryReplica::apply_state, this)};
+  for (const replica::Peer* const peer : group_->replicas().peers())
+    role.stores.insert(peer->name());
+  return role;
+}
+
+void PrimaryReplica::apply_state(const GroupState& state) {
+  ReplicaSet& replicas = group_->replicas();
+  replicas.set_primary(state.primary, state.epoch);
+  members_.publish();
+  apply_pauses(state, replicas, options_.nodes);
+  for (Member* const member : replicas.members()) {
+    if (state.member(member->name()).is_former) member->replica->record_demotion();
+  }
 }
 
 Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& context,
@@ -87,7 +113,7 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
       Context(world).with_cancel(opened->stopped_.token()).with_request_id("watch");
   opened->tasks_.spawn(opened->lease_->run(background));
   opened->tasks_.spawn(opened->takeover_.run(background));
-  opened->tasks_.spawn(opened->stale_.run(background));
+  opened->tasks_.spawn(opened->members_.run(background));
   opened->tasks_.spawn(opened->monitor_.run(background, opened->mover_));
   co_return opened;
 }
@@ -139,14 +165,13 @@ GroupStatus PrimaryReplica::status() const {
                                       !group_->replicas().follower(*local, *peer).has_all();
     if (primary_lacks_writes) {
       const group::Follower& from_target = group_->replicas().follower(*local, *peer);
-      const bool is_former = role_.state().fenced.contains(peer->name());
+      const bool is_former = role_.state().member(peer->name()).is_former;
       if (is_former) target->tasks = std::max(target->tasks, from_target.backlog());
     }
-    const bool has_rejoined = !role_.state().fenced.contains(peer->name()) &&
-                              !role_.state().behind.contains(peer->name());
-    target->caught_up =
-        target->caught_up && are_contents_known && !primary_lacks_writes && has_rejoined;
+    target->caught_up = target->caught_up && are_contents_known && !primary_lacks_writes;
   }
+  if (gate_.is_enabled())
+    status.copies_written = copies_written(group_->replicas(), *lease_, role_.primary());
   return status;
 }
 
@@ -189,8 +214,8 @@ Task<void> PrimaryReplica::pause_failover(const Context& context, bool is_paused
     return {};
   };
   auto changed = co_await role_.change(context, pause);
-  if (changed || !options_.has_shared_coordinator) co_return changed;
-  co_return fail(std::move(changed).error().with_context("etcd"));
+  if (changed) co_return changed;
+  co_return fail(std::move(changed).error().with_context("coordinator"));
 }
 
 Task<void> PrimaryReplica::pause_target(const Context& context, const std::string& target) {
@@ -199,10 +224,13 @@ Task<void> PrimaryReplica::pause_target(const Context& context, const std::strin
     return fail(Code::not_found, fmt::format("'{}' is the primary, not a target", target));
   };
   GODWIT_CO_CHECK(check_is_target(role_.state()));
-  if (lease_->node_of(target).remote == nullptr) co_return co_await group_->pause(target);
+  if (lease_->node_of(target).remote == nullptr) {
+    GODWIT_CO_CHECK(co_await group_->pause(target));
+    co_return co_await members_.advance(context);
+  }
   const PrimaryRole::Edit pause = [&](GroupState& state) -> Result<void> {
     GODWIT_CHECK(check_is_target(state));
-    state.paused.insert(target);
+    state.edit(target).is_paused = true;
     return {};
   };
   GODWIT_CO_CHECK(co_await role_.change(context, pause));
@@ -212,9 +240,9 @@ Task<void> PrimaryReplica::pause_target(const Context& context, const std::strin
 
 Task<void> PrimaryReplica::resume_target(const Context& context, const std::string& target) {
   const bool is_remote = lease_->node_of(target).remote != nullptr;
-  if (role_.state().paused.contains(target)) {
+  if (role_.state().member(target).is_paused) {
     const PrimaryRole::Edit resume = [&target](GroupState& state) -> Result<void> {
-      state.paused.erase(target);
+      state.edit(target).is_paused = false;
       return {};
     };
     GODWIT_CO_CHECK(co_await role_.change(context, resume));
@@ -224,12 +252,14 @@ Task<void> PrimaryReplica::resume_target(const Context& context, const std::stri
     co_return Result<void>();
   }
   // A pause at the target's own node is stored there. For a remote target, the error says so.
-  co_return co_await group_->resume(target);
+  GODWIT_CO_CHECK(co_await group_->resume(target));
+  co_return co_await members_.advance(context);
 }
 
 void PrimaryReplica::add_node(OtherNode& node) {
   options_.nodes.push_back(&node);
   role_.add_store(node.replica().name());
+  members_.set_desired(node.replica().name(), true);
   apply_pauses(role_.state(), group_->replicas(), options_.nodes);
   lease_->set_nodes(options_.nodes);
 }
@@ -245,16 +275,6 @@ Result<void> PrimaryReplica::remove_node(OtherNode& node) {
   return {};
 }
 
-Task<void> PrimaryReplica::forget_store(const Context& context, const std::string& store) {
-  const PrimaryRole::Edit forget = [&store](GroupState& state) -> Result<void> {
-    state.paused.erase(store);
-    state.fenced.erase(store);
-    state.behind.erase(store);
-    return {};
-  };
-  co_return co_await role_.change(context, forget);
-}
-
 Result<void> PrimaryReplica::check_targets_may_change() const {
   GODWIT_CHECK(lease_->check_targets_may_change());
   if (!role_.is_reconfiguring()) return {};
@@ -265,30 +285,46 @@ Result<void> PrimaryReplica::check_targets_may_change() const {
 Task<void> PrimaryReplica::add_target(const Context& context, group::ReplicaStore store,
                                       const group::TargetRole& role) {
   GODWIT_CO_CHECK(check_targets_may_change());
-  role_.add_store(store.name);
+  const std::string name = store.name;
+  role_.add_store(name);
   role_.begin_reconfiguration();
   auto added = co_await group_->add_store(context, std::move(store), role);
   role_.end_reconfiguration();
+  GODWIT_CO_CHECK(added);
+  members_.set_desired(name, true);
+  // `run` repeats a step that fails.
+  std::ignore = co_await members_.advance(context);
   co_return added;
 }
 
-Task<void> PrimaryReplica::remove_target(const std::string& target) {
-  GODWIT_CO_CHECK(check_targets_may_change());
+Result<void> PrimaryReplica::check_removable(const std::string& target) const {
+  GODWIT_CHECK(check_targets_may_change());
   const ReplicaSet& replicas = group_->replicas();
-  GODWIT_CO_CHECK(replicas.pair_of(target));
+  GODWIT_CHECK(replicas.pair_of(target));
   const auto can_acknowledge = [&](const Member* member) {
     const std::string& name = member->name();
-    return name != target && name != role_.primary() && !replicas.role_of(name).is_read_replica;
+    return name != target && name != role_.primary() && !replicas.role_of(name).is_read_replica &&
+           !replicas.roster().of(name).is_leaving;
   };
   const auto remaining = std::ranges::count_if(replicas.members(), can_acknowledge);
   const std::size_t required = replicas.options().min_sync_replicas;
   if (replicas.options().mode == Mode::semi_sync && std::cmp_less(remaining, required)) {
-    co_return fail(
-        Code::invalid_argument,
-        fmt::format("min_sync_replicas is {}, but {} targets would be left to acknowledge",
-                    required, remaining));
+    return fail(
+        Error(Code::invalid_argument,
+              fmt::format("min_sync_replicas is {}, but {} targets would be left to acknowledge",
+                          required, remaining))
+            .with_hint("add another target first, or use `godwit targets replace`"));
   }
-  co_return co_await group_->remove_store(target);
+  return {};
+}
+
+Task<void> PrimaryReplica::remove_target(const Context& context, const std::string& target) {
+  GODWIT_CO_CHECK(check_removable(target));
+  members_.set_desired(target, false);
+  GODWIT_CO_CHECK(co_await group_->remove_store(target));
+  // A store leaves the in-sync set first, and then the members. `run` repeats a step that fails.
+  for (int step = 0; step < 2; ++step) std::ignore = co_await members_.advance(context);
+  co_return Result<void>();
 }
 
 }  // namespace godwit::primary

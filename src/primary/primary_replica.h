@@ -34,7 +34,7 @@ struct PrimaryReplicaOptions {
 class PrimaryReplica final : public group::GroupInterface {
  public:
   /// Starts the primary role on top of `stores`. `coordinator` must outlive the group.
-  /// Errors: those of a local coordinator. An unreachable etcd is not an error.
+  /// Errors: those of a local coordinator. An unreachable shared coordinator is not an error.
   [[nodiscard]] static Task<std::unique_ptr<PrimaryReplica>> open(
       const Context& context, Coordinator& coordinator, PrimaryReplicaOptions options,
       std::unique_ptr<group::Group> stores);
@@ -81,15 +81,22 @@ class PrimaryReplica final : public group::GroupInterface {
   /// See ReplicatedStore::add_target and `remove_target`.
   [[nodiscard]] Task<void> add_target(const Context& context, group::ReplicaStore store,
                                       const group::TargetRole& role);
-  [[nodiscard]] Task<void> remove_target(const std::string& target);
+  [[nodiscard]] Task<void> remove_target(const Context& context, const std::string& target);
+  /// Checks that the local `target` may be removed. Errors: as for `remove_target`.
+  [[nodiscard]] Result<void> check_removable(const std::string& target) const;
+  /// See Members::set_desired.
+  void set_desired(const std::string& store, bool is_desired) {
+    members_.set_desired(store, is_desired);
+  }
+  /// Returns true if the group's state lists `store`.
+  [[nodiscard]] bool has_member(const std::string& store) const { return role_.state().has(store); }
   /// Starts exchanging heartbeats with a new node, which must outlive the group.
   /// REQUIRES: the group has several nodes, and `stores` has the node's replica.
   void add_node(OtherNode& node);
   /// Stops exchanging heartbeats with a node. The caller then removes its replica from `stores`.
   /// Errors: precondition_failed if the node serves the primary, or might be about to.
   [[nodiscard]] Result<void> remove_node(OtherNode& node);
-  /// Deletes a removed store's pause and fence from the group state. Errors: coordinator errors.
-  [[nodiscard]] Task<void> forget_store(const Context& context, const std::string& store);
+
   [[nodiscard]] NodeView node_of(const std::string& store) const { return lease_->node_of(store); }
   /// Prepares a planned shutdown: if this node is the primary, switches over to another node. Emits
   /// an event if no switchover succeeds before `context` ends.
@@ -128,6 +135,8 @@ class PrimaryReplica final : public group::GroupInterface {
                  std::unique_ptr<group::Group> stores);
   [[nodiscard]] asio::awaitable<void> switch_over_to_stop(const Context& context);
   [[nodiscard]] Result<void> check_targets_may_change() const;
+  [[nodiscard]] PrimaryRole::Options role_options();
+  void apply_state(const GroupState& state);
 
   PrimaryReplicaOptions options_;
   const std::unique_ptr<group::Group> group_;
@@ -137,8 +146,8 @@ class PrimaryReplica final : public group::GroupInterface {
   const LocalNode node_;
   const std::unique_ptr<PrimaryLease> lease_;
   Takeover takeover_;
-  StaleTargets stale_{node_, *lease_, takeover_};
-  Committer committer_{node_, *lease_, stale_};
+  Members members_{node_, *lease_, takeover_};
+  Committer committer_{node_, members_};
   CommitGate gate_{node_, *lease_, committer_};
   InheritedVersions inherited_{node_, *lease_, takeover_, committer_, gate_};
   Executor executor_{node_, committer_, gate_};

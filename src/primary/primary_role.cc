@@ -19,8 +19,8 @@ void count_failover(FailoverCount& failovers, WallTime now) {
 /// Orders states totally, so that nodes without etcd agree on the winner of concurrent changes.
 auto rank_of(const GroupState& state) {
   return std::tie(state.epoch, state.changes, state.failover_is_paused, state.primary, state.lease,
-                  state.fenced, state.failovers.last, state.paused, state.successor, state.behind,
-                  state.is_forced);
+                  state.members, state.failovers.last, state.successor, state.is_forced,
+                  state.inherits_commits);
 }
 
 }  // namespace
@@ -30,7 +30,10 @@ PrimaryRole::PrimaryRole(World& world, Coordinator& coordinator, Options options
       coordinator_(coordinator),
       options_(std::move(options)),
       state_{.primary = options_.initial_primary},
-      since_(world.mono_now()) {}
+      since_(world.mono_now()) {
+  // The stores of a new group hold every committed write.
+  for (const std::string& store : options_.stores) state_.edit(store).standing = Standing::in_sync;
+}
 
 Result<void> PrimaryRole::learn(const GroupState& state) {
   if (state.epoch == 0 || rank_of(state) <= rank_of(state_)) return {};
@@ -44,7 +47,7 @@ Result<void> PrimaryRole::learn(const GroupState& state) {
   if (state_.epoch == before.epoch && state_.primary != before.primary) ++state_.epoch;
   if (state_.epoch != before.epoch || state_.lease != before.lease) since_ = world_.mono_now();
   if (options_.on_change) options_.on_change(state_);
-  if (state_.fenced.contains(before.primary)) abandon_primary();
+  if (state_.member(before.primary).is_former) abandon_primary();
   changed_.notify_all();
   availability_.notify_all();
   return {};
@@ -64,6 +67,7 @@ Task<void> PrimaryRole::change(const Context& context, const Edit& edit) {
   for (int attempt = 1;; ++attempt) {
     const Result<GroupSnapshot> stored = co_await coordinator_.read(context, options_.group);
     if (!stored) co_return fail(Error(stored.error()).with(outcome));
+    if (!first_epoch_) first_epoch_ = std::max(stored->state.epoch, 1U);
     Result<void> edited = learn(stored->state);
     GroupSnapshot next{.state = state_, .revision = stored->revision};
     if (edited) edited = edit(next.state);
@@ -71,7 +75,10 @@ Task<void> PrimaryRole::change(const Context& context, const Edit& edit) {
     if (next.state == stored->state) co_return Result<void>();
     if (next.state != state_) ++next.state.changes;
     auto swapped = co_await coordinator_.compare_and_swap(context, options_.group, next);
-    if (swapped) co_return learn(next.state);
+    if (swapped) {
+      has_swapped_ = true;
+      co_return learn(next.state);
+    }
     // If the response was lost, the next read shows whether the change was applied.
     const Error& error = swapped.error();
     const bool is_retryable =
@@ -82,23 +89,25 @@ Task<void> PrimaryRole::change(const Context& context, const Edit& edit) {
 }
 
 Task<void> PrimaryRole::move(const Context& context, GroupState from, const std::string& to,
-                             MoveKind kind) {
+                             const MoveOptions& options) {
   const Edit move = [&](GroupState& state) -> Result<void> {
     if (state.epoch == from.epoch + 1 && state.primary == to) return {};
     if (state.epoch != from.epoch || state.lease != from.lease) {
       return already_promoted(state.primary);
     }
-    if (state.paused.contains(to)) {
+    if (state.member(to).is_paused) {
       return fail(Code::precondition_failed, fmt::format("'{}' is paused", to));
     }
-    if (kind == MoveKind::failover) {
+    if (options.automatic && state.members != from.members) return members_changed();
+    if (options.kind == MoveKind::failover) {
       count_failover(state.failovers, world_.wall_now());
-      state.fenced = {state.primary};
-      state.behind.insert(state.primary);
-      state.is_forced = state.is_forced || state.behind.contains(to);
+      state.is_forced =
+          state.is_forced || !state.member(to).is_in_sync() || options_.may_hide_changes;
+      state.inherits_commits = true;
+      state.edit(state.primary).standing = Standing::behind;
+      for (MemberState& member : state.members) member.is_former = member.name == state.primary;
     }
-    state.behind.erase(to);
-    state.fenced.erase(to);
+    state.edit(to) = {.name = to, .standing = Standing::in_sync};
     ++state.epoch;
     state.primary = to;
     state.lease = 0;
@@ -172,6 +181,11 @@ Task<void> PrimaryRole::block_writes(const Context& context) {
   blocks_writes_ = true;
   availability_.notify_all();
   return availability_.wait_until(context, [this] { return writes_ == 0; });
+}
+
+std::unexpected<Error> members_changed() {
+  return fail(Error(Code::precondition_failed, "the in-sync stores have changed in the meantime")
+                  .with(Retry::later));
 }
 
 std::unexpected<Error> already_promoted(const std::string& winner) {

@@ -25,6 +25,9 @@ class PrimaryRole {
     std::string group;
     std::string initial_primary;        ///< the primary of a new group
     std::set<std::string> stores = {};  ///< the stores that may become the primary
+    bool is_shared = false;             ///< other nodes use the same coordinator
+    /// The primary's node can record a target as behind without the other nodes learning of it.
+    bool may_hide_changes = false;
     std::function<void(const GroupState&)> on_change = {};  ///< runs before waiters are woken
   };
   /// The epoch is 0 until `sync` or `learn`. `coordinator` must outlive this object.
@@ -37,6 +40,11 @@ class PrimaryRole {
   /// Returns when this node last learned of a new primary or lease, or else when it started.
   [[nodiscard]] MonoTime since() const { return since_; }
 
+  /// Returns true if this process cannot have missed a change of the members that an earlier
+  /// process of this node has made, or that is still on its way to the coordinator.
+  [[nodiscard]] bool is_verified() const {
+    return !options_.is_shared || has_swapped_ || (first_epoch_ && state_.epoch > *first_epoch_);
+  }
   /// Adds a store that may become the primary.
   void add_store(const std::string& store) { options_.stores.insert(store); }
   void remove_store(const std::string& store) { options_.stores.erase(store); }
@@ -52,9 +60,9 @@ class PrimaryRole {
   [[nodiscard]] Task<void> change(const Context& context, const Edit& edit);
   /// Makes `to` the primary in the next epoch.
   /// Additional errors: precondition_failed if the epoch or the lease differs from that in `from`,
-  /// or if `to` is paused.
+  /// if `to` is paused, or for an automatic failover if the members have changed.
   [[nodiscard]] Task<void> move(const Context& context, GroupState from, const std::string& to,
-                                MoveKind kind);
+                                const MoveOptions& options);
 
   /// Paces a background loop: sleeps for `interval`, but returns early when the state changes,
   /// when `block_writes` has drained the writes, when writes are unblocked, or when `context` ends.
@@ -111,8 +119,10 @@ class PrimaryRole {
   Options options_;
   GroupState state_;
   MonoTime since_;
-  std::size_t writes_ = 0;        ///< local writes in flight
-  std::uint64_t next_write_ = 0;  ///< numbers the writes in the order of their start
+  bool has_swapped_ = false;
+  std::optional<std::uint32_t> first_epoch_;  ///< that this process has read from the coordinator
+  std::size_t writes_ = 0;                    ///< local writes in flight
+  std::uint64_t next_write_ = 0;              ///< numbers the writes in the order of their start
   std::map<std::uint64_t, const transfer::Incoming*> streamed_;  ///< the large `writes_`
   std::size_t forwarded_streams_ = 0;
   bool is_reconfiguring_ = false;
@@ -124,6 +134,8 @@ class PrimaryRole {
   ConditionVariable availability_;
 };
 
+/// Returns the error for an automatic failover whose checks are outdated.
+[[nodiscard]] std::unexpected<Error> members_changed();
 /// Returns the error for a change of the primary that lost a race in which `winner` was promoted.
 [[nodiscard]] std::unexpected<Error> already_promoted(const std::string& winner);
 

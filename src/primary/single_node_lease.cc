@@ -63,7 +63,7 @@ class SingleNodeLease final : public PrimaryLease {
   MonoTime query_deadline() const override { return kNoDeadline; }
   Task<void> promote(const Context& context, const std::string& to,
                      const MoveOptions& options) override {
-    return node_.role.move(context, node_.role.state(), to, options.kind);
+    return node_.role.move(context, node_.role.state(), to, options);
   }
   void set_nodes(const std::vector<OtherNode*>& /*nodes*/) override {}
   Result<void> check_targets_may_change() const override { return {}; }

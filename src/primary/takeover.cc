@@ -23,15 +23,19 @@ constexpr Duration kPollInterval = std::chrono::milliseconds(20);
 std::deque<Takeover::Source>& Takeover::sources() {
   if (std::exchange(epoch_, role_.epoch()) == role_.epoch()) return sources_;
   fetched_settings_.clear();
+  lacks_source_ = std::ranges::any_of(role_.state().members, [this](const MemberState& member) {
+    return member.is_in_sync() && replicas_.peer(member.name) == nullptr;
+  });
   const bool is_primary_remote = lease_.locate_primary().remote != nullptr;
   for (replica::Peer* const peer : replicas_.peers()) add_source(peer);
   for (Source& source : sources_) {
     const bool is_caught_up = is_primary_remote || source.peer->name() == role_.primary();
     source = {.peer = source.peer, .member = source.member, .is_caught_up = is_caught_up};
-    source.is_required = !is_removed(source) && !role_.state().behind.contains(source.peer->name());
+    source.is_required =
+        !is_removed(source) && role_.state().member(source.peer->name()).is_in_sync();
     // Version IDs sort by time, so this epoch's writes must be later than the former primary's. A
     // clock that is ahead by more than max_clock_drift is ignored.
-    if (!is_primary_remote && role_.state().fenced.contains(source.peer->name())) {
+    if (!is_primary_remote && role_.state().member(source.peer->name()).is_former) {
       std::ignore =
           replicas_.clock().observe(lease_.node_of(source.peer->name()).time, world_.wall_now());
     }
@@ -52,14 +56,12 @@ bool Takeover::is_removed(const Source& source) const {
 /// Returns true if the store `source` may hold an acknowledged write missing from the primary.
 bool Takeover::is_pending(const Source& source) const {
   return !source.is_caught_up && !is_removed(source) &&
-         (source.is_back || !role_.state().fenced.contains(source.peer->name()));
+         (source.is_back || !role_.state().member(source.peer->name()).is_former);
 }
 
 /// Returns true if a former primary may have acknowledged writes without a target that is in sync.
 bool Takeover::acknowledges_alone() const {
-  const group::GroupOptions& options = replicas_.options();
-  return options.mode == Mode::async || role_.state().is_forced ||
-         options.on_insufficient_acks == OnInsufficientAcks::degrade;
+  return replicas_.options().mode == Mode::async || role_.state().is_forced;
 }
 
 bool Takeover::is_queried(const Source& source) const {
@@ -97,14 +99,25 @@ bool Takeover::is_forced() {
     return source.was_incomplete ||
            (source.is_required && is_removed(source) && !source.is_caught_up);
   };
-  return role_.epoch() > catalog::kFirstEpoch && !role_.state().behind.empty() &&
-         std::ranges::any_of(sources(), is_lost);
+  return role_.epoch() > catalog::kFirstEpoch && has_store_behind() &&
+         (std::ranges::any_of(sources(), is_lost) || lacks_source_);
+}
+
+bool Takeover::has_commits() {
+  const auto is_awaited = [this](const Source& source) {
+    return is_queried(source) && !source.is_back && !replicas_.is_unavailable(*source.peer);
+  };
+  return !role_.state().inherits_commits || std::ranges::none_of(sources(), is_awaited);
+}
+
+bool Takeover::has_store_behind() const {
+  return std::ranges::any_of(role_.state().members, &MemberState::is_behind);
 }
 
 bool Takeover::may_miss_writes() {
-  if (role_.state().behind.empty() || !acknowledges_alone()) return false;
+  if (!has_store_behind() || !acknowledges_alone()) return false;
   const auto is_former = [this](const replica::Peer* peer) {
-    return role_.state().behind.contains(peer->name());
+    return role_.state().member(peer->name()).is_behind();
   };
   return role_.epoch() > catalog::kFirstEpoch && std::ranges::any_of(unmerged(), is_former);
 }
@@ -113,7 +126,7 @@ void Takeover::record_return(const replica::Peer& former) {
   constexpr Duration kHealthCheckDelay = std::chrono::seconds(5);
   for (Source& source : sources()) {
     if (source.peer != &former || !acknowledges_alone()) continue;
-    source.is_back = role_.state().fenced.contains(former.name());
+    source.is_back = role_.state().member(former.name()).is_former;
     source.works_until = world_.mono_now() + kHealthCheckDelay;
   }
 }
@@ -321,16 +334,10 @@ Task<void> Takeover::prepare_write(const Context& context, const Member& primary
 
 asio::awaitable<void> Takeover::run(Context context) {
   while (context.check()) {
-    // A former primary that was removed may have been added again, and must rejoin too.
-    for (replica::Peer* const peer : replicas_.peers()) {
-      const bool is_fenced = role_.state().fenced.contains(peer->name());
-      if (is_fenced && lease_.locate_primary().local != nullptr) add_source(peer);
-    }
     for (std::size_t i = 0; i < sources().size(); ++i) {
       // After an error, the next round retries.
       std::ignore = co_await advance(context, sources_[i]);
       advanced_.notify_all();
-      std::ignore = co_await rejoin(context, sources_[i]);
     }
     const bool is_busy =
         std::ranges::any_of(sources(), [this](const Source& source) { return is_queried(source); });
@@ -362,43 +369,16 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
   GODWIT_CO_TRY(const Member* const primary, replicas_.find(role_.primary()));
   const bool has_all = replicas_.follower(*primary, peer).has_all_up_to(source.end);
   // `sync` writes will wait for a former primary, and its catalog can outlive the store.
-  const bool is_fenced = role_.state().fenced.contains(peer.name());
+  const bool is_former = role_.state().member(peer.name()).is_former;
   if (world_.mono_now() >= source.works_until && replicas_.is_unavailable(peer))
     source.is_back = false;
-  const bool may_ask = is_fenced && !source.is_back && acknowledges_alone();
+  const bool may_ask = is_former && !source.is_back && acknowledges_alone();
   if (!has_all && !may_ask) co_return Result<void>();
-  if (is_fenced && !co_await is_working(limited, peer)) co_return Result<void>();
+  if (is_former && !co_await is_working(limited, peer)) co_return Result<void>();
   if (epoch != role_.epoch()) co_return Result<void>();
   source.is_caught_up = has_all;
   source.is_back = !has_all;
   co_return Result<void>();
-}
-
-/// Takes back a former primary whose changes the primary has. New commits require the store first.
-/// The group state records the store as rejoined only when it has also copied the earlier commits,
-/// because an automatic failover may promote the store from then on.
-Task<void> Takeover::rejoin(const Context& context, Source& source) {
-  const std::uint32_t epoch = role_.epoch();
-  const std::string& name = source.peer->name();
-  const Member* const primary = lease_.locate_primary().local;
-  const bool is_returning = source.is_caught_up && role_.state().fenced.contains(name);
-  if (epoch_ != epoch || primary == nullptr || !is_returning) co_return Result<void>();
-  // Every change of the group state fences the store again, and so restarts these steps.
-  if (replicas_.is_fenced(name)) {
-    std::set<std::string> omitted = role_.state().fenced;
-    std::erase_if(omitted,
-                  [&](const auto& store) { return store == name || !replicas_.is_fenced(store); });
-    replicas_.set_fenced(std::move(omitted));
-    // A feed position would not do, because an overwrite moves its key to the end of the feed.
-    source.missed = begun_writes(*primary);
-  }
-  if (!source.peer->self().clock.covers(source.missed)) co_return Result<void>();
-  const PrimaryRole::Edit record = [&](GroupState& state) -> Result<void> {
-    if (state.epoch == epoch && !replicas_.is_fenced(name)) state.fenced.erase(name);
-    return {};
-  };
-  const Context limited = context.with_timeout(kSourceTimeout);
-  co_return co_await role_.change(limited, record);
 }
 
 /// Returns true if the store `peer` passed its last health check, and also responds now.

@@ -21,8 +21,8 @@ namespace godwit::primary {
 ///
 /// A restarted primary does the same, because its machine may have been restored from a snapshot.
 /// For an unreachable node, only the changes already received are used. A former primary that has
-/// not rejoined (GroupState::fenced) is asked only while it works and may hold acknowledged writes.
-/// Errors of all calls: those of the queried stores. Thread safety: engine executor only.
+/// not rejoined (MemberState::is_former) is asked only while it works and may hold acknowledged
+/// writes. Errors of all calls: those of the queried stores. Thread safety: engine executor only.
 class Takeover {
  public:
   /// All arguments must outlive this object.
@@ -38,6 +38,8 @@ class Takeover {
   /// Returns the stores that the primary has not caught up with in this epoch.
   [[nodiscard]] std::vector<replica::Peer*> unmerged();
 
+  /// Returns true if the primary has caught up with the working stores since the last failover.
+  [[nodiscard]] bool has_commits();
   /// Returns true if the primary and the stores that it can ask may all lack a committed write: see
   /// GroupState::is_forced.
   [[nodiscard]] bool is_forced();
@@ -76,8 +78,6 @@ class Takeover {
     bool was_incomplete = false;  ///< the store was in initial sync when `end` was read
     bool is_back = false;         ///< a former primary that is asked
     MonoTime works_until{};       ///< until when a copy from the store outweighs its health checks
-    /// For a former primary: the writes that had begun when commits began to require the store.
-    catalog::VersionVector missed = {};
   };
   [[nodiscard]] std::deque<Source>& sources();
   void add_source(replica::Peer* peer);
@@ -99,16 +99,17 @@ class Takeover {
                                                               const Source& source,
                                                               const std::string& key) const;
   [[nodiscard]] Task<void> advance(const Context& context, Source& source);
-  [[nodiscard]] Task<void> rejoin(const Context& context, Source& source);
+  [[nodiscard]] bool has_store_behind() const;
   [[nodiscard]] asio::awaitable<bool> is_working(const Context& context, const replica::Peer& peer);
 
   World& world_;
   ReplicaSet& replicas_;
   PrimaryRole& role_;
   PrimaryLease& lease_;
-  std::optional<std::uint32_t> epoch_;      ///< the epoch that `sources_` describes
-  std::deque<Source> sources_;              ///< one per store ever seen; addresses are stable
-  ConditionVariable advanced_;              ///< notified after each step of `run`
+  std::optional<std::uint32_t> epoch_;  ///< the epoch that `sources_` describes
+  std::deque<Source> sources_;          ///< one per store ever seen; addresses are stable
+  bool lacks_source_ = false;   ///< the epoch began with an in-sync store that the config omits
+  ConditionVariable advanced_;  ///< notified after each step of `run`
   std::set<std::string> fetched_settings_;  ///< in this epoch
 };
 

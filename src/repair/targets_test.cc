@@ -90,7 +90,8 @@ TEST_F(Targets, a_sync_write_tries_targets_of_unknown_health_and_succeeds_withou
   open();
   ASSERT_TRUE(put("k", "1"));
   EXPECT_EQ(held("k"), "1|1|1");
-  for (const char* target : {"nyc3", "fra1"}) ASSERT_TRUE(run(group_->remove_target(target)));
+  for (const char* target : {"nyc3", "fra1"})
+    ASSERT_TRUE(run(group_->remove_target(context_, target)));
   EXPECT_THAT(put("k", "2")->targets, IsEmpty());
 }
 
@@ -170,7 +171,7 @@ TEST_F(Targets, a_read_replica_does_not_count_for_semi_sync) {
   open();
   only_fails("nyc3");
   EXPECT_FALSE(put("k", "1"));
-  EXPECT_EQ(run(group_->remove_target("nyc3")).error().code(), Code::invalid_argument);
+  EXPECT_EQ(run(group_->remove_target(context_, "nyc3")).error().code(), Code::invalid_argument);
 }
 
 TEST_F(Targets, a_sync_write_uses_each_targets_own_timeout) {
@@ -297,7 +298,7 @@ TEST_F(Targets, an_added_target_gets_all_objects_and_a_removed_target_may_rejoin
   EXPECT_EQ(put("k", "1", {.mode = Mode::sync})->targets.size(), 3U);
   wait(2s);
   EXPECT_EQ(held("lon1", "stays"), "1");
-  ASSERT_TRUE(run(group_->remove_target("lon1")));
+  ASSERT_TRUE(run(group_->remove_target(context_, "lon1")));
   ASSERT_TRUE(remove("goes"));
   ASSERT_TRUE(put("k", "2", {.mode = Mode::sync}));
   wait(20s);
@@ -338,10 +339,11 @@ TEST_F(Targets, removing_a_lost_primary_blocks_nothing) {
   open();
   only_fails("sgp1");
   ASSERT_TRUE(put("k", "1"));
-  ASSERT_TRUE(run(group_->remove_target("sgp1")));
+  ASSERT_TRUE(run(group_->remove_target(context_, "sgp1")));
   EXPECT_TRUE(put("k", "2", {.mode = Mode::sync}));
   EXPECT_EQ(list(), "k");
-  EXPECT_EQ(run(group_->remove_target(group_->primary())).error().code(), Code::not_found);
+  EXPECT_EQ(run(group_->remove_target(context_, group_->primary())).error().code(),
+            Code::not_found);
 }
 
 TEST_F(Targets, a_store_of_another_group_is_not_added) {

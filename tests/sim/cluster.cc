@@ -5,9 +5,11 @@
 #include <utility>
 
 #include <stdexcept>
+#include "coordination/witness.h"
 #include "node/settings.h"
 #include "sim/region.h"
 #include "store/memory/memory_store.h"
+#include "store/objects.h"
 
 namespace godwit::sim {
 
@@ -26,34 +28,10 @@ group::GroupInterface& Cluster::Node::replicas() const {
 
 group::Group& Cluster::Node::stores() const { return group ? group->stores() : *without_primary; }
 
-/// A node's connection to etcd, with latency and lost messages.
-class Cluster::WayToEtcd final : public Coordinator {
+/// A node's connection to etcd or the witness, with latency and lost messages.
+class Cluster::Route {
  public:
-  WayToEtcd(Cluster& cluster, const Node& node) : cluster_(cluster), node_(node) {}
-
-  Task<GroupSnapshot> read(const Context& context, const std::string& group) override {
-    return ask(context, etcd().read(cluster_.context_, group));
-  }
-  Task<std::uint64_t> compare_and_swap(const Context& context, const std::string& group,
-                                       const GroupSnapshot& next) override {
-    return ask(context, etcd().compare_and_swap(cluster_.context_, group, next));
-  }
-  Task<LeaseId> grant_lease(const Context& context, std::chrono::seconds ttl) override {
-    return ask(context, etcd().grant_lease(cluster_.context_, ttl));
-  }
-  Task<void> renew_lease(const Context& context, LeaseId lease) override {
-    return ask(context, etcd().renew_lease(cluster_.context_, lease));
-  }
-  Task<void> check_lease(const Context& context, LeaseId lease) override {
-    return ask(context, etcd().check_lease(cluster_.context_, lease));
-  }
-  Task<void> revoke_lease(const Context& context, LeaseId lease) override {
-    return ask(context, etcd().revoke_lease(cluster_.context_, lease));
-  }
-  Task<void> close() override { co_return Result<void>(); }
-
- private:
-  Coordinator& etcd() { return *cluster_.etcd_.back(); }
+  Route(Cluster& cluster, const Node& node) : cluster_(cluster), node_(node) {}
 
   Task<void> travel(const Context& context) {
     const Duration one_way = cluster_.options_.round_trip / 2 + up_to(cluster_.world_, 20ms);
@@ -72,8 +50,82 @@ class Cluster::WayToEtcd final : public Coordinator {
     co_return answer;
   }
 
+ private:
   Cluster& cluster_;
   const Node& node_;
+};
+class Cluster::WayToEtcd final : public Coordinator {
+ public:
+  WayToEtcd(Cluster& cluster, const Node& node) : cluster_(cluster), route_(cluster, node) {}
+
+  Task<GroupSnapshot> read(const Context& context, const std::string& group) override {
+    return route_.ask(context, etcd().read(cluster_.context_, group));
+  }
+  Task<std::uint64_t> compare_and_swap(const Context& context, const std::string& group,
+                                       const GroupSnapshot& next) override {
+    return route_.ask(context, etcd().compare_and_swap(cluster_.context_, group, next));
+  }
+  Task<LeaseId> grant_lease(const Context& context, std::chrono::seconds ttl) override {
+    return route_.ask(context, etcd().grant_lease(cluster_.context_, ttl));
+  }
+  Task<void> renew_lease(const Context& context, LeaseId lease) override {
+    return route_.ask(context, etcd().renew_lease(cluster_.context_, lease));
+  }
+  Task<void> check_lease(const Context& context, LeaseId lease) override {
+    return route_.ask(context, etcd().check_lease(cluster_.context_, lease));
+  }
+  Task<void> revoke_lease(const Context& context, LeaseId lease) override {
+    return route_.ask(context, etcd().revoke_lease(cluster_.context_, lease));
+  }
+  Task<void> close() override { co_return Result<void>(); }
+
+ private:
+  Coordinator& etcd() { return *cluster_.etcd_.back(); }
+
+  Cluster& cluster_;
+  Route route_;
+};
+
+/// The witness's bucket as a node sees it. The witness only gets and puts objects.
+class Cluster::WayToWitness final : public Store {
+ public:
+  WayToWitness(Cluster& cluster, const Node& node) : cluster_(cluster), route_(cluster, node) {}
+
+  const StoreIdentity& identity() const override { return bucket().identity(); }
+  const Capabilities& capabilities() const override { return bucket().capabilities(); }
+  Task<GetResult> get(const Context& context, const std::string& key,
+                      const GetOptions& options) override {
+    ++cluster_.witness_requests_.reads;
+    return route_.ask(context, bucket().get(cluster_.context_, key, options));
+  }
+  Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
+                      const PutOptions& options) override {
+    ++cluster_.witness_requests_.writes;
+    return route_.ask(context, bucket().put(cluster_.context_, key, upload, options));
+  }
+  Task<void> close() override { co_return Result<void>(); }
+
+  Task<ObjectInfo> head(const Context& /*context*/, const std::string& /*key*/) override {
+    std::abort();
+  }
+  Task<PutResult> copy(const Context& /*context*/, const std::string& /*key*/,
+                       const CopySource& /*source*/, const PutOptions& /*options*/) override {
+    std::abort();
+  }
+  Task<std::vector<Result<void>>> remove(const Context& /*context*/,
+                                         std::span<const std::string> /*keys*/,
+                                         const RemoveOptions& /*options*/) override {
+    std::abort();
+  }
+  std::unique_ptr<Listing> list(const ListOptions& /*options*/) override { std::abort(); }
+  Multipart* multipart() override { return nullptr; }
+  Task<void> flush(const Context& /*context*/) override { std::abort(); }
+
+ private:
+  Store& bucket() const { return *cluster_.witness_; }
+
+  Cluster& cluster_;
+  Route route_;
 };
 
 Cluster::Timeouts Cluster::default_timeouts() {
@@ -94,6 +146,7 @@ Cluster::Cluster(SimWorld& world, Options options)
       network_(world),
       landings_(world.executor()) {
   registry_.add(memory_scheme());
+  witness_ = registry_.open(world, {.scheme = "memory", .name = "witness"}).value();
   network_.set_round_trip(options_.round_trip);
   const Names members(options_.stores.begin(), options_.stores.end());
   Names all = members;
@@ -139,6 +192,10 @@ std::size_t Cluster::serving() {
 }
 
 asio::awaitable<void> Cluster::empty_etcd() {
+  if (options_.witness) {
+    const std::string key = std::string(kGroup) + ".state";
+    (co_await remove_one(context_, *witness_, key)).value();
+  }
   const std::string directory = "/etcd-" + std::to_string(etcd_.size());
   auto opened = co_await LocalCoordinator::open(context_, directory);
   etcd_.push_back(std::move(opened).value());
@@ -183,6 +240,7 @@ group::GroupOptions Cluster::group_options(const Node& node) const {
                               .data_dir = data_dir_of(node),
                               .topology = options_.topology,
                               .mode = options_.mode,
+                              .on_insufficient_acks = options_.on_insufficient_acks,
                               .late_write_window = options_.timeouts.late_write_window,
                               .health_check_interval = options_.timeouts.health_check_interval,
                               .keep_versions = options_.keep_versions,
@@ -217,6 +275,8 @@ asio::awaitable<void> Cluster::start(Node& node) {
   node.engine.restart();
   node.reaches_etcd = true;
   node.ended = CancelSource();
+  // A single daemon refuses to start without its primary, so the operator lists that store again.
+  if (!options_.nodes && !node.last_primary.empty()) node.config.insert(node.last_primary);
   std::vector<group::ReplicaStore> own;
   for (const std::string& name : node.config) {
     if (&node_of(name) != &node) continue;
@@ -256,6 +316,8 @@ asio::awaitable<void> Cluster::start_primary_role(Node& node,
   const Context context(*node.world);
   const bool has_shared_coordinator = options_.nodes && options_.etcd;
   node.coordinator = std::make_unique<WayToEtcd>(*this, node);
+  if (options_.witness)
+    node.coordinator = make_witness(std::make_unique<WayToWitness>(*this, node), kGroup);
   if (!has_shared_coordinator) {
     auto local = co_await LocalCoordinator::open(context, data_dir_of(node));
     node.coordinator = std::move(local).value();
@@ -312,13 +374,15 @@ Task<void> Cluster::change_targets(Node& node, const Names& stores) {
   const group::TargetRole role;
   for (const std::string& name : stores) {
     if (node.config.contains(name)) continue;
-    away_[name] = false;
-    GODWIT_CO_CHECK(co_await node.group->add_target(context, {name, name, reach(name)}, role));
+    if (!node.membership->keep(name)) {
+      away_[name] = false;
+      GODWIT_CO_CHECK(co_await node.group->add_target(context, {name, name, reach(name)}, role));
+    }
     node.config.insert(name);
   }
   for (const std::string& name : Names(node.config)) {
     if (stores.contains(name)) continue;
-    GODWIT_CO_CHECK(co_await node.group->remove_target(name));
+    GODWIT_CO_CHECK(node.membership->retire(name));
     node.config.erase(name);
   }
   co_return Result<void>();
@@ -366,6 +430,7 @@ asio::awaitable<void> Cluster::end(Node& node) {
   co_await node.membership->stop();
   node.membership.reset();
   (void)co_await node.replicas().close();
+  if (node.group) node.last_primary = node.group->primary();
   co_await node.links->stop();
   if (node.coordinator) (void)co_await node.coordinator->close();
   node.server.reset();

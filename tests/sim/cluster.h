@@ -44,8 +44,10 @@ class Cluster {
     std::vector<std::string> stores = kStores;
     std::vector<std::string> spares = {};  ///< stores that can join later
     bool nodes = true;
-    bool etcd = true;  ///< the nodes coordinate through etcd
+    bool etcd = true;      ///< the nodes coordinate through etcd
+    bool witness = false;  ///< with `etcd`: a witness takes the place of etcd
     Mode mode = Mode::semi_sync;
+    OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
     double late = 0;  ///< fraction of store writes that get no response but take effect later
     Duration keep_versions{};
     Duration scrub_interval{};
@@ -63,6 +65,11 @@ class Cluster {
     Timeouts timeouts = short_timeouts();
   };
 
+  struct WitnessRequests {
+    std::size_t reads = 0;
+    std::size_t writes = 0;
+  };
+
   /// A machine and its godwit process.
   struct Node {
     std::string name;
@@ -70,6 +77,7 @@ class Cluster {
     std::unique_ptr<NodeWorld> world;  ///< use this world for the context of every call to the node
     Names config = {};   ///< the stores that the node's config file lists; empty on a spare node
     bool is_up = false;  ///< the node serves clients
+    std::string last_primary = {};  ///< when the last process ended
     bool reaches_etcd = true;
     std::size_t calls = 0;    ///< client calls in flight, awaited before the process ends
     CancelSource ended = {};  ///< cancels those calls
@@ -103,7 +111,7 @@ class Cluster {
   /// node keeps its previous config. Errors: those of `node::Membership`, or of changing the
   /// targets.
   [[nodiscard]] Task<void> reconfigure(Node& node, Names stores);
-  /// Restarts etcd with no data.
+  /// Restarts etcd with no data, or empties the witness.
   [[nodiscard]] asio::awaitable<void> empty_etcd();
   void set_away(const std::string& store, bool is_away) { away_[store] = is_away; }
   /// Makes the writes of `store` hang, while its reads work.
@@ -128,11 +136,15 @@ class Cluster {
   [[nodiscard]] std::size_t serving();
   /// Returns the messages in which nodes reported a failover or switchover, by time.
   [[nodiscard]] const std::multimap<MonoTime, std::string>& moves() const { return moves_; }
+  /// Returns the number of requests that have reached the witness.
+  [[nodiscard]] const WitnessRequests& witness_requests() const { return witness_requests_; }
   /// Returns true if a node has reported a failover, as opposed to a switchover.
   [[nodiscard]] bool has_failed_over() const { return has_failed_over_; }
 
  private:
+  class Route;
   class WayToEtcd;
+  class WayToWitness;
   [[nodiscard]] std::unique_ptr<Store> reach(const std::string& store);
   [[nodiscard]] group::GroupOptions group_options(const Node& node) const;
   [[nodiscard]] asio::awaitable<void> start_primary_role(Node& node,
@@ -156,6 +168,8 @@ class Cluster {
   std::vector<Node> nodes_;
   std::multimap<MonoTime, std::string> moves_;
   bool has_failed_over_ = false;
+  std::unique_ptr<Store> witness_;
+  WitnessRequests witness_requests_;
   std::function<void(const std::string&)> on_change_ = [](const std::string&) {};
 };
 

@@ -52,6 +52,11 @@ asio::awaitable<void> MemberChange::advance() {
       co_await reload(node);
   }
   if (!reloads_.empty()) co_return;
+  if (Node& only = cluster_.nodes().front(); !plan_.has_node_per_store) {
+    if (!only.is_up || only.world->is_frozen()) co_return;
+    if (only.config != wanted_) co_return co_await reload(only);
+    if (only.stores().replicas().peer(leaving_) != nullptr) co_return;
+  }
   if (!leaving_.empty() && plan_.has_node_per_store) {
     Node& node = cluster_.node_of(leaving_);
     if (!is_dropped_everywhere() || node.world->is_frozen()) co_return;

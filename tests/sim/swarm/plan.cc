@@ -47,6 +47,8 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"scrub", 15},
     {"joining", 12, kChangingMembers},
     {"leaving", 12, kChangingMembers | kThreeStores},
+    {"witness", 45, kEtcd},
+    {"degrade", 40, kPrimary},
     {"switchover", 20, kPrimary},
     {"stop", 15},
     {"kill", 30},
@@ -83,7 +85,7 @@ void draw_group(Dice& dice, Plan& plan) {
     plan.topology = dice.chance(60) ? Topology::multi_primary : Topology::leaderless;
   }
   plan.mode = dice.any_of(kModes);
-  plan.stores = dice.chance(20) ? 2 : 3;
+  plan.stores = dice.chance(30) ? 2 : 3;
   plan.has_node_per_store = dice.chance(75);
 }
 

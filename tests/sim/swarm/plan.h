@@ -33,6 +33,8 @@ enum class Ingredient : std::uint8_t {
   scrub,  ///< every store reads all its objects every few seconds
   joining,
   leaving,
+  witness,  ///< a witness takes the place of etcd, also in the faults that name etcd
+  degrade,  ///< writes go on without lost targets
   // Faults that last for an episode.
   switchover,
   stop,

@@ -29,6 +29,8 @@ Cluster::Options options_of(const Plan& plan, Story& story) {
                 .cluster_secret = "the secret of the simulated cluster"};
   if (!plan.has(Ingredient::short_timeouts)) options.timeouts = Cluster::default_timeouts();
   if (plan.has(Ingredient::joining)) options.spares = {MemberChange::kJoiningStore};
+  options.witness = plan.has(Ingredient::witness);
+  if (plan.has(Ingredient::degrade)) options.on_insufficient_acks = OnInsufficientAcks::degrade;
   if (plan.has(Ingredient::keep_versions)) options.keep_versions = 24h;
   if (plan.has(Ingredient::scrub)) options.scrub_interval = 5s;
   if (plan.has(Ingredient::distance)) options.round_trip = 100ms;

@@ -20,6 +20,10 @@ Cluster::Options options_of(const Variant& variant, Story& story) {
                            .round_trip = 100ms,
                            .timeouts = Cluster::default_timeouts()};
   options.stores.resize(variant.stores);
+  options.etcd = variant.coordination != Coordination::none;
+  options.witness = variant.coordination == Coordination::witness;
+  if (variant.degrades) options.on_insufficient_acks = OnInsufficientAcks::degrade;
+  if (variant.has_spare) options.spares = {"d"};
   options.log = [&story](const std::string& node) -> LogSink& { return story.log_of(node); };
   options.s3 = {.new_buckets_in = Cluster::kGroup,
                 .keys_in = Cluster::kGroup,
@@ -44,6 +48,9 @@ bool is_settled(const GroupStatus& status, const std::string& primary) {
 std::ostream& operator<<(std::ostream& out, const Variant& variant) {
   out << to_string(variant.mode) << "_" << variant.stores
       << (variant.has_node_per_store ? "_nodes" : "_stores_on_one_node");
+  if (variant.degrades) out << "_degrade";
+  if (variant.coordination == Coordination::witness) out << "_witness";
+  if (variant.coordination == Coordination::none) out << "_manual";
   return variant.versioning.empty() ? out : out << "_" << variant.versioning;
 }
 
@@ -186,7 +193,7 @@ bool ScriptedTest::until_changed(const std::string& store) {
 
 void ScriptedTest::settle() {
   const auto reports_settled = [this](const Cluster::Node& node) {
-    return is_settled(node.replicas().status(), cluster_.primary());
+    return node.config.empty() || is_settled(node.replicas().status(), cluster_.primary());
   };
   wait(1s);  // a node learns of the writes of other nodes only after a delay
   EXPECT_TRUE(until([&] { return std::ranges::all_of(cluster_.nodes(), reports_settled); }))

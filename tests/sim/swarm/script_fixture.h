@@ -14,12 +14,17 @@
 
 namespace godwit::swarm {
 
+enum class Coordination : std::uint8_t { etcd, witness, none };
+
 /// The group that a scripted test runs on. The stores are 100 ms apart.
 struct Variant {
   Mode mode = Mode::semi_sync;
   std::size_t stores = 3;
   bool has_node_per_store = true;
   std::string versioning = {};  ///< of the bucket "docs": "", "Enabled" or "Suspended"
+  bool degrades = false;
+  Coordination coordination = Coordination::etcd;
+  bool has_spare = false;  ///< the store "d" can join
 };
 
 /// Prints a name such as "semi_sync_3_nodes".
@@ -53,6 +58,7 @@ class ScriptedTest : public testing::TestWithParam<Variant> {
 
   // Faults.
 
+  void set_reachable(const std::string& store, bool is_reachable);
   /// Makes all stores but "a" unreachable. An isolated node reaches neither other nodes nor etcd.
   void isolate_targets();
   /// Isolates "a", and makes the other stores reachable.
@@ -93,7 +99,6 @@ class ScriptedTest : public testing::TestWithParam<Variant> {
   sim::Cluster cluster_;
 
  private:
-  void set_reachable(const std::string& store, bool is_reachable);
   asio::awaitable<void> send_in_background(Request request);
 
   Client client_{world_, cluster_, story_};

@@ -1,0 +1,239 @@
+// The in-sync set: two sites that survive the loss of either, and stores that join and leave.
+
+#include <gmock/gmock.h>
+
+#include <utility>
+
+#include <fmt/format.h>
+#include "sim/swarm/script_fixture.h"
+
+namespace godwit::swarm {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::HasSubstr;
+using testing::PrintToStringParamName;
+using testing::Values;
+
+class MembersTest : public ScriptedTest {
+ protected:
+  sim::Cluster::Node& node(const std::string& store) { return cluster_.node_of(store); }
+  GroupStatus status_at(const std::string& store) { return node(store).group->status(); }
+  /// Returns the standing of `store`, as the primary's node sees it.
+  Standing standing(const std::string& store) {
+    return primary_node().stores().replicas().roster().of(store).standing;
+  }
+  void kill(const std::string& store, Crash how) { run(cluster_.kill(node(store), how)); }
+  void restart(const std::string& store) { run(cluster_.start(node(store))); }
+
+  bool try_put(const std::string& site, const std::string& content) {
+    return send({Verb::put, "docs", "k", "", content}, site).status == Status::ok;
+  }
+  /// Returns the simulated time until a client at `site` has a write acknowledged.
+  Duration time_to_write(const std::string& site) {
+    const MonoTime begun = world_.mono_now();
+    int attempt = 0;
+    EXPECT_TRUE(until([&] { return try_put(site, "attempt " + std::to_string(++attempt)); }));
+    return world_.mono_now() - begun;
+  }
+  void force_failover(const std::string& to) {
+    const MoveOptions options{.kind = MoveKind::failover, .to = to};
+    const auto moved = result_of(node(to).group->move_primary(context_, options));
+    ASSERT_TRUE(moved) << moved.error().to_string();
+  }
+  /// Waits long enough for a failover, and returns why `store` has started none.
+  std::string hold_at(const std::string& store) {
+    wait(30s);
+    return status_at(store).failover_hold.value_or(FailoverHold()).why;
+  }
+};
+
+class TwoSites : public MembersTest {};
+INSTANTIATE_TEST_SUITE_P(
+    , TwoSites,
+    Values(Variant{.stores = 2, .degrades = true, .coordination = Coordination::witness},
+           Variant{.mode = Mode::sync,
+                   .stores = 2,
+                   .versioning = "Enabled",
+                   .degrades = true,
+                   .coordination = Coordination::witness},
+           Variant{.stores = 2, .degrades = true}),
+    PrintToStringParamName());
+
+TEST_P(TwoSites, survive_the_loss_of_each_site_in_turn) {
+  for (const Crash how : {Crash::process, Crash::power}) {
+    for (const bool loses_primary : {false, true}) {
+      const std::string lost = (cluster_.primary() == "a") == loses_primary ? "a" : "b";
+      const std::string survivor = lost == "a" ? "b" : "a";
+      must({Verb::put, "docs", "earlier", "",
+            fmt::format("{} {}", std::to_underlying(how), loses_primary)});
+      kill(lost, how);
+      EXPECT_LE(time_to_write(survivor), 8s);
+      must({Verb::get, "docs", "earlier"});
+      EXPECT_EQ(status_at(survivor).copies_written, 1U);
+      restart(lost);
+      settle();
+      EXPECT_EQ(status_at(survivor).copies_written, 2U);
+    }
+  }
+}
+
+TEST_P(TwoSites, one_site_serves_while_the_link_is_down) {
+  put("before");
+  cluster_.network().cut("b", true);
+  EXPECT_LE(time_to_write("a"), 8s);
+  EXPECT_EQ(standing("b"), Standing::behind);
+  EXPECT_NE(send({Verb::get, "docs", "k"}, "b").status, Status::ok);
+  EXPECT_FALSE(try_put("b", "at b"));
+  put("alone");
+  bring_back();
+  kill("a", Crash::power);
+  EXPECT_TRUE(until([this] { return cluster_.primary() == "b"; }));
+  EXPECT_EQ(read(), "alone");
+  restart("a");
+}
+
+TEST_P(TwoSites, a_lost_coordinator_only_raises_an_alert) {
+  node("a").reaches_etcd = node("b").reaches_etcd = false;
+  EXPECT_TRUE(until([this] { return !status_at("a").coordinator_error.empty(); }));
+  EXPECT_TRUE(try_put("b", "without a coordinator"));
+  cluster_.network().cut("b", true);
+  EXPECT_FALSE(try_put("a", "alone")) << "nothing records that b is behind";
+  bring_back();
+}
+
+TEST_P(TwoSites, a_stale_site_is_promoted_only_by_an_operator) {
+  kill("b", Crash::process);
+  put("only at a");
+  kill("a", Crash::power);
+  restart("b");
+  EXPECT_THAT(hold_at("b"), HasSubstr("b is behind"));
+  force_failover("b");
+  must({Verb::put, "docs", "other", "", "at b"});
+  restart("a");
+  bring_back();
+  EXPECT_EQ(read(), "only at a");
+}
+
+class WithWitness : public MembersTest {};
+INSTANTIATE_TEST_SUITE_P(, WithWitness,
+                         Values(Variant{
+                             .stores = 2, .degrades = true, .coordination = Coordination::witness}),
+                         PrintToStringParamName());
+
+TEST_P(WithWitness, a_healthy_group_needs_no_write_and_under_3000_reads_a_day) {
+  const sim::Cluster::WitnessRequests before = cluster_.witness_requests();
+  put("one");
+  wait(10min);
+  EXPECT_EQ(cluster_.witness_requests().writes, before.writes);
+  EXPECT_LE(cluster_.witness_requests().reads - before.reads, 3000U / (24 * 6));
+}
+
+TEST_P(WithWitness, a_site_that_is_alone_writes_to_the_witness_once_a_second) {
+  kill("b", Crash::power);
+  put("alone");
+  const sim::Cluster::WitnessRequests before = cluster_.witness_requests();
+  const MonoTime begun = world_.mono_now();
+  while (world_.mono_now() < begun + 10s) {
+    EXPECT_EQ(read(), "alone");
+    wait(200ms);
+  }
+  EXPECT_LE(cluster_.witness_requests().writes - before.writes, 11U);
+  EXPECT_LE(cluster_.witness_requests().reads - before.reads, 11U);
+  restart("b");
+}
+
+class WithoutCoordinator : public MembersTest {};
+INSTANTIATE_TEST_SUITE_P(, WithoutCoordinator,
+                         Values(Variant{
+                             .stores = 2, .degrades = true, .coordination = Coordination::none}),
+                         PrintToStringParamName());
+
+TEST_P(WithoutCoordinator, a_write_that_was_acknowledged_alone_survives_a_manual_failover) {
+  cluster_.network().cut("b", true);
+  put("only at a");
+  kill("a", Crash::power);
+  EXPECT_THAT(hold_at("b"), HasSubstr("neither a witness nor etcd"));
+  force_failover("b");
+  must({Verb::put, "docs", "other", "", "at b"});
+  restart("a");
+  bring_back();
+  EXPECT_EQ(read(), "only at a");
+}
+
+class ThreeSites : public MembersTest {};
+INSTANTIATE_TEST_SUITE_P(
+    , ThreeSites,
+    Values(Variant{.degrades = true},
+           Variant{.mode = Mode::sync, .degrades = true, .coordination = Coordination::witness}),
+    PrintToStringParamName());
+
+TEST_P(ThreeSites, a_target_that_was_lost_long_ago_does_not_block_a_failover) {
+  kill("c", Crash::power);
+  put("without c");
+  EXPECT_TRUE(until([this] { return standing("c") == Standing::behind; }));
+  kill("a", Crash::power);
+  EXPECT_TRUE(until([this] { return cluster_.primary() == "b"; }));
+  EXPECT_EQ(read(), "without c");
+  restart("a");
+  restart("c");
+}
+
+class ResumedTarget : public MembersTest {};
+INSTANTIATE_TEST_SUITE_P(, ResumedTarget, Values(Variant{.mode = Mode::sync, .stores = 2}),
+                         PrintToStringParamName());
+
+TEST_P(ResumedTarget, is_not_promoted_before_it_has_the_writes_of_its_pause) {
+  ASSERT_TRUE(result_of(node("a").group->pause_target(context_, "b")));
+  put("during the pause");
+  cluster_.network().cut("b", true);
+  ASSERT_TRUE(result_of(node("a").group->resume_target(context_, "b")));
+  kill("a", Crash::power);
+  EXPECT_THAT(hold_at("b"), HasSubstr("b is behind"));
+  restart("a");
+  bring_back();
+}
+
+class JoiningNode : public MembersTest {};
+INSTANTIATE_TEST_SUITE_P(, JoiningNode, Values(Variant{.has_spare = true}),
+                         PrintToStringParamName());
+
+TEST_P(JoiningNode, acknowledges_nothing_that_a_node_with_the_old_config_could_miss) {
+  const sim::Cluster::Names all{"a", "b", "c", "d"};
+  ASSERT_TRUE(result_of(cluster_.reconfigure(node("d"), all)));
+  ASSERT_TRUE(result_of(cluster_.reconfigure(node("c"), all)));
+  restart("d");
+  kill("a", Crash::process);
+  ASSERT_TRUE(result_of(cluster_.reconfigure(node("a"), all)));
+  restart("a");
+  wait(20s);
+  EXPECT_EQ(standing("d"), Standing::joining) << "b does not know d";
+  ASSERT_TRUE(result_of(cluster_.reconfigure(node("b"), all)));
+  bring_back();
+  EXPECT_EQ(standing("d"), Standing::in_sync);
+}
+
+class ReplacedTarget : public MembersTest {};
+INSTANTIATE_TEST_SUITE_P(
+    , ReplacedTarget,
+    Values(Variant{.mode = Mode::sync, .stores = 2, .has_node_per_store = false, .has_spare = true},
+           Variant{.stores = 2, .has_node_per_store = false, .degrades = true, .has_spare = true},
+           Variant{
+               .mode = Mode::async, .stores = 2, .has_node_per_store = false, .has_spare = true}),
+    PrintToStringParamName());
+
+TEST_P(ReplacedTarget, stays_until_its_replacement_is_complete) {
+  const auto has_b = [this] { return node("a").stores().replicas().peer("b") != nullptr; };
+  put("old");
+  cluster_.set_stalled("d", true);
+  ASSERT_TRUE(result_of(cluster_.reconfigure(node("a"), {"a", "d"})));
+  wait(20s);
+  put("new");
+  EXPECT_TRUE(until([this] { return holds("b", "docs/k", "new"); }, 2s));
+  cluster_.set_stalled("d", false);
+  EXPECT_TRUE(until([&] { return !has_b(); }));
+  EXPECT_TRUE(holds("d", "docs/k", "new"));
+}
+
+}  // namespace
+}  // namespace godwit::swarm
