@@ -4,7 +4,6 @@
 
 RUNS is the number of random histories for each mode. Exits with 1 if a check fails.
 """
-import argparse
 import pathlib
 import sys
 
@@ -12,6 +11,7 @@ sys.dont_write_bytecode = True
 MODELS = pathlib.Path(__file__).resolve().parents[1]
 sys.path[:1] = [str(MODELS), str(MODELS.parent)]
 
+import runner  # noqa: E402
 from write_path.chaos import random_faults  # noqa: E402
 from write_path.group import CheckFailed, Group  # noqa: E402
 from write_path.mutants import MUTANTS  # noqa: E402
@@ -31,37 +31,18 @@ def first_failure(scenario, mode, seeds, mutant=None):
     return None
 
 
-def check_protocol(seeds):
-    """Returns True if the protocol passes the random histories and every scripted scenario."""
-    scenarios = {mutant.scenario: SCRIPT_SEEDS for mutant in MUTANTS} | {random_faults: seeds}
-    failures = [failure for scenario in scenarios for mode in Mode
-                if (failure := first_failure(scenario, mode, scenarios[scenario]))]
-    for failure in failures:
-        print(f"FAILED: {failure}")
-    print(f"{len(seeds)} random histories and {len(scenarios) - 1} scripts in each mode: "
-          f"{len(failures)} failures")
-    return not failures
-
-
-def check_mutants():
-    """Returns True if every mutant is caught."""
-    survivors = 0
-    for rule, replacement, scenario, mode in MUTANTS:
-        seeds = MUTANT_SEEDS if scenario is random_faults else SCRIPT_SEEDS
-        failure = first_failure(scenario, mode, seeds, replacement)
-        survivors += failure is None
-        print(f"rule {rule}, {replacement.__name__}: {failure or 'SURVIVED'}")
-    print(f"{len(MUTANTS)} mutants: {survivors} survived")
-    return survivors == 0
+def catch(mutant):
+    seeds = MUTANT_SEEDS if mutant.scenario is random_faults else SCRIPT_SEEDS
+    return first_failure(mutant.scenario, mutant.mode, seeds, mutant.protocol)
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("runs", nargs="?", type=int, default=20, help="histories for each mode")
-    parser.add_argument("seed", nargs="?", type=int, default=1, help="the first seed")
-    arguments = parser.parse_args()
-    seeds = range(arguments.seed, arguments.seed + arguments.runs)
-    return 0 if all([check_protocol(seeds), check_mutants()]) else 1
+    seeds = runner.parse_seeds(__doc__, default_runs=20)
+    scenarios = {mutant.scenario: SCRIPT_SEEDS for mutant in MUTANTS} | {random_faults: seeds}
+    return runner.run(
+        f"{len(seeds)} random histories and {len(scenarios) - 1} scripts in each mode",
+        [first_failure(each, mode, scenarios[each]) for each in scenarios for mode in Mode],
+        MUTANTS, catch)
 
 
 if __name__ == "__main__":

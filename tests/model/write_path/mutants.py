@@ -11,7 +11,7 @@ from .protocol import (FIRST_VIEW, FORWARD_TIMEOUT, IN_DOUBT, REFUSED, Coordinat
 
 class Mutant(NamedTuple):
     rule: str
-    replacement: type
+    protocol: type
     scenario: Callable
     mode: Mode
 
@@ -21,9 +21,9 @@ MUTANTS = []
 
 def breaks(rule, caught_by, mode=Mode.SEMI_SYNC):
     """Registers a subclass of a protocol class as a mutant."""
-    def register(replacement):
-        MUTANTS.append(Mutant(rule, replacement, caught_by, mode))
-        return replacement
+    def register(protocol):
+        MUTANTS.append(Mutant(rule, protocol, caught_by, mode))
+        return protocol
     return register
 
 
