@@ -12,3 +12,4 @@ add_test(NAME write_path_model_long COMMAND ${write_path} 300)
 set_tests_properties(write_path_model_long PROPERTIES LABELS long)
 
 add_test(NAME epochs_model COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/epochs)
+add_test(NAME members_model COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/members)

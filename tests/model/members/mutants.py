@@ -1,0 +1,206 @@
+"""Planted mistakes. Each mutant breaks a rule of decision 63 or of ../README.md."""
+from typing import NamedTuple
+
+from .lease import PERIOD, Lease
+from .standings import NONE, SYNC, Standings
+
+
+class Mutant(NamedTuple):
+    rule: str
+    protocol: type
+    setup: tuple  # the arguments of the model
+
+
+MUTANTS = []
+
+
+def breaks(rule, *setup):
+    """Registers a subclass of a model as a mutant."""
+    def register(protocol):
+        MUTANTS.append(Mutant(rule, protocol, setup))
+        return protocol
+    return register
+
+
+@breaks("failover", "abc", [1])
+class PromotesStoreThatIsBehind(Standings):
+    def may_promote(self, record, store, reachable):
+        return record.in_sync <= reachable and record.is_settled
+
+
+@breaks("failover", "abcd", [2])
+class ToleratesKUnreachableStores(Standings):
+    def may_promote(self, record, store, reachable):
+        return super().may_promote(record._replace(k=record.k + 1), store, reachable)
+
+
+@breaks("failover", "abc", [1])
+class ReadsNoOtherStore(Standings):
+    def failovers(self, state):
+        return [(step, moved._replace(unread=NONE)) for step, moved in super().failovers(state)]
+
+
+@breaks("enter", "ab", [1])
+class RecordsBeforeRequiring(Standings):
+    def require(self, state, stores):
+        return state
+
+
+@breaks("enter", "abc", [SYNC])
+class EntersBeforeCatchingUp(Standings):
+    def enter(self, state, store):
+        for step, sender, record in super().enter(state._replace(holders=NONE), store):
+            yield step, sender._replace(holders=state.holders), record
+
+
+@breaks("enter", "abcd", [1])
+class CountsSpareBeforeRecording(Standings):
+    def may_commit(self, state, acks):
+        entering = state.in_flight and state.in_flight.in_sync > state.view.in_sync
+        if entering and len(state.view.in_sync) > state.view.k:
+            state = state._replace(view=state.in_flight)
+        return super().may_commit(state, acks)
+
+
+@breaks("leave", "abc", [1])
+class CountsLeavingSpare(Standings):
+    def stop_counting(self, state, stores):
+        return state
+
+
+@breaks("leave", "abc", [1])
+class DropsSpareWithoutWaiting(Standings):
+    def may_drop_spares(self, state, rest):
+        return True
+
+
+@breaks("1", "abcd", [2])
+class KeepsTheRestInSync(Standings):
+    def after_many_failures(self, rest):
+        return rest
+
+
+@breaks("2", "ab", [1])
+class StopsRequiringAfterTimeout(Standings):
+    def timeouts(self, state):
+        yield "timeout", state._replace(required=NONE)
+
+
+@breaks("D", "abc", [1])
+class CountsAgainAfterTimeout(Standings):
+    def timeouts(self, state):
+        yield "timeout", state._replace(uncounted=NONE)
+
+
+@breaks("2", "ab", [1])
+class TrustsStateAfterRestart(Standings):
+    def restart(self, state):
+        return state._replace(required=NONE, uncounted=NONE)
+
+
+@breaks("3", "abc", [1])
+class SecondFailoverIgnoresStoresBehind(Standings):
+    def may_promote(self, record, store, reachable):
+        return super().may_promote(record._replace(is_settled=True), store, reachable)
+
+
+@breaks("3", "abc", [1])
+class SettlesBeforeCopying(Standings):
+    def may_settle(self, state):
+        return not state.unread
+
+
+@breaks("C", "abcd", [1])
+class SettlesBeforeReading(Standings):
+    def may_settle(self, state):
+        return super().may_settle(state._replace(unread=NONE))
+
+
+@breaks("C", "abc", [1])
+class ReadsOnlyStoresStillInSync(Standings):
+    def restart(self, state):
+        return super().restart(state)._replace(unread=state.unread & state.record.in_sync)
+
+
+@breaks("3", "abcd", [2])
+class SwitchoverSettles(Standings):
+    def switched(self, record, store):
+        return super().switched(record, store)._replace(is_settled=True)
+
+
+@breaks("4", "ab", [1])
+class DegradesBeforeRecording(Standings):
+    def may_commit(self, state, acks):
+        return super().may_commit(state._replace(view=state.in_flight or state.view), acks)
+
+
+@breaks("B", "abc", [1])
+class RemovesStoreBeforeSettling(Standings):
+    def may_remove(self, view):
+        return True
+
+
+@breaks("A", "abc", [1, 2])
+class RaisesKWithoutWaiting(Standings):
+    def may_raise_k(self, state, record):
+        return record.is_settled
+
+
+@breaks("A", "abcd", [1, SYNC])
+class RaisesKBeforeSettling(Standings):
+    def may_raise_k(self, state, record):
+        return record.is_held(self.caught_up(state))
+
+
+@breaks("6", "abc")
+class ServesOnSomeHeartbeats(Lease):
+    def serves(self, state):
+        return state.lease > 0 or any(state.trust)
+
+
+@breaks("6", "ab")
+class CountsLeaseFromResponse(Lease):
+    def lease_after(self, state):
+        return PERIOD
+
+
+@breaks("6", "ab")
+class RenewsUnconditionally(Lease):
+    def may_renew(self, state):
+        return True
+
+
+@breaks("6", "ab")
+class RevokesUnconditionally(Lease):
+    def renew(self, state):
+        return super().renew(state)._replace(put="revoke" if state.put == "revoke" else None)
+
+
+@breaks("6", "ab")
+class RevokesEarly(Lease):
+    def may_revoke(self, state):
+        return state.silence == PERIOD and state.watched >= PERIOD - 1
+
+
+@breaks("6", "ab")
+class OverlooksRenewal(Lease):
+    def read_renewal(self, state):
+        return super().read_renewal(state)._replace(watched=state.watched)
+
+
+@breaks("E", "ab")
+class MovesDespiteNewHeartbeat(Lease):
+    def may_move(self, state):
+        return state.is_revoked
+
+
+@breaks("E", "ab")
+class FollowsDuringMove(Lease):
+    def send_move(self, state):
+        return state._replace(put="move")
+
+
+@breaks("E", "ab")
+class FollowsAfterRestart(Lease):
+    def restart(self, state):
+        return super().restart(state)._replace(follows=True)
