@@ -189,3 +189,21 @@ def test_daemon_needs_no_privileges(public_directory, make_daemon):
     replica = daemon.home / "b/0/5"
     assert replica.stat().st_mode & 0o777 == 0o644 & ~umask
     subprocess.run([*as_nobody, "cat", replica], check=True, capture_output=True)
+
+
+def test_a_new_disk_at_the_same_path_is_filled_but_its_bare_mount_point_is_not(
+        daemon, mount_small_disk):
+    disk, spare = mount_small_disk("c", "8m"), mount_small_disk("spare", "8m")
+    daemon.configure().start()
+    try_put(daemon, "before")
+    daemon.wait_settled()
+    subprocess.run(["umount", "-l", disk], check=True)
+    try:
+        try_put(daemon, "after")
+        eventually(lambda: "points to another" in daemon.godwit("status", expect=None).stdout)
+        assert not any(disk.iterdir())
+    finally:
+        subprocess.run(["mount", "--bind", spare, disk], check=True)
+    daemon.godwit("targets", "remove", "c", "--yes")
+    daemon.godwit("targets", "add", "c")
+    eventually(lambda: read(daemon, "c", "before") == read(daemon, "c", "after"), ignoring=(OSError,))

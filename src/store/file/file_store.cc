@@ -216,8 +216,9 @@ class FileStore final : public Driver, public MountPoint {
     co_return located(std::move(name), "check", {});
   }
   void bind(std::string name) override {
-    bound_ = name;
-    tree_->root().bind(std::move(name));
+    tree_->root().bind(name);
+    if (name != bound_) tree_->forget_root();
+    bound_ = std::move(name);
   }
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {

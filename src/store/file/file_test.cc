@@ -418,6 +418,18 @@ TEST_F(FileStoreTest, an_unmounted_mount_point_is_not_the_store) {
   fs::remove_all(disk);
 }
 
+TEST_F(FileStoreTest, a_root_that_moves_to_another_device_accepts_puts) {
+  const std::string other = "/dev/shm/godwit-disk-" + std::to_string(::getpid());
+  const auto store = open("?symlinks=follow");
+  ASSERT_TRUE(put(*store, "folder/a", "1"));
+  fs::remove_all(root_);
+  fs::create_directories(other);
+  fs::create_directory_symlink(other, root_);
+  EXPECT_TRUE(put(*store, "folder/b", "2"));
+  EXPECT_TRUE(fs::exists(other + "/folder/b"));
+  fs::remove_all(other);
+}
+
 TEST_F(FileStoreTest, a_mount_below_the_root_is_rejected_with_a_hint) {
   const std::string other = "/dev/shm/godwit-file-" + std::to_string(::getpid());
   fs::create_directories(other);

@@ -130,6 +130,15 @@ Result<void> make_directory_like(Disk& disk, const std::string& path, const Perm
   return made->set_permissions(wanted);
 }
 
+/// Removes the sidecar metadata file of a replaced or deleted file, once the change is durable.
+/// Otherwise a power loss could restore the old file without its metadata.
+void forget_record(const Tree& tree, const std::string& key, std::uint64_t inode) {
+  if (!tree.records().has_sidecars()) return;
+  const bool is_durable = tree.options().fsync != Fsync::batch ||
+                          tree.disk().sync_directory(parent_of(tree.path_of(key)));
+  if (is_durable) tree.records().forget(key, inode);
+}
+
 }  // namespace
 
 StagingFile::StagingFile(StagingFile&& other) noexcept
@@ -442,9 +451,12 @@ bool Tree::remove_empty_tree(const std::string& directory) const {
 
 /// Checks that a file is on the root's file system, which is the only one that `flush` syncs.
 Result<void> Tree::check_device(const FileStat& staged) const {
-  if (device_ == 0) {
+  // A remounted or replaced disk may have another device number. Batched writes cannot follow the
+  // root to that device, because `flush` would miss the earlier files.
+  if (device_ == 0 || (staged.device != device_ && options_.fsync != Fsync::batch)) {
     GODWIT_TRY(const FileStat root, disk_.stat(path_of("")));
-    device_ = root.device;
+    const std::uint64_t previous = device_.exchange(root.device);
+    if (previous != 0 && previous != root.device) forget_root();
   }
   if (staged.device == device_) return {};
   return fail(Error(Code::unsupported, "another file system is mounted here, below the root")
@@ -581,7 +593,7 @@ Result<PutResult> Tree::commit_path(StagingFile& staged, const std::string& key,
   const bool is_unpublished = !published && published.error().outcome() == Outcome::not_applied;
   if (is_unpublished) records_.forget(key, stat.inode);
   GODWIT_CHECK(published);
-  if (replaced) forget_record(key, replaced->inode);
+  if (replaced) forget_record(*this, key, replaced->inode);
   return PutResult{etag_of(stat, &record)};
 }
 
@@ -613,13 +625,11 @@ Result<PutResult> Tree::link(const CopySource& source, const std::string& key,
   return PutResult{etag_of(file, &record)};
 }
 
-/// Removes the sidecar metadata file of a replaced or deleted file, once the change is durable.
-/// Otherwise a power loss could restore the old file without its metadata.
-void Tree::forget_record(const std::string& key, std::uint64_t inode) const {
-  if (!records_.has_sidecars()) return;
-  const bool is_durable =
-      options_.fsync != Fsync::batch || disk_.sync_directory(parent_of(path_of(key)));
-  if (is_durable) records_.forget(key, inode);
+void Tree::forget_root() const {
+  case_ = Case::unknown;
+  has_unnamed_ = true;
+  const std::lock_guard lock(mutex_);
+  durable_dirs_.clear();
 }
 
 void Tree::forget_durable_dirs(const std::string& directory) const {
@@ -669,7 +679,7 @@ Result<void> Tree::remove_path(const std::string& key) const {
   if (!removed && removed.error().code() != Code::not_found) return removed;
   std::string directory = parent_of(path);
   GODWIT_CHECK(sync_removal(directory));
-  forget_record(key, existing->inode);
+  forget_record(*this, key, existing->inode);
   while (directory.size() > options_.root.size()) {
     forget_durable_dirs(directory);
     if (!disk_.remove_directory(directory)) break;

@@ -103,6 +103,8 @@ class Tree {
   [[nodiscard]] Disk& disk() const { return disk_; }
   /// Returns the store's root directory; see `Root`.
   [[nodiscard]] Root& root() const { return *root_; }
+  /// Discards what was learned about the root, which may now be another directory. Does no I/O.
+  void forget_root() const;
   [[nodiscard]] const Records& records() const { return records_; }
   /// Returns whether a power loss may have corrupted the file (never, if the file was fsynced).
   [[nodiscard]] Result<Trust> trust(const FileStat& file,
@@ -185,7 +187,6 @@ class Tree {
                                                  const FileStat& replaced) const;
   [[nodiscard]] Result<void> move_into_place(StagingFile& staged, const std::string& key,
                                              OnExisting on_existing) const;
-  void forget_record(const std::string& key, std::uint64_t inode) const;
   [[nodiscard]] Result<void> sync_removal(std::string directory) const;
   void forget_durable_dirs(const std::string& directory) const;
 
