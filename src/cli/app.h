@@ -25,7 +25,7 @@ void add_prune_command(CLI::App& app, ChosenCommand& chosen);
 void add_bench_command(CLI::App& app, ChosenCommand& chosen);
 /// A command that creates its own event loop instead of using a Session. Returns the exit code.
 using StandaloneCommand = std::function<int(const GlobalOptions&, const Streams&)>;
-/// Adds `serve init certificate run`.
+/// Adds `serve init recover certificate run`.
 void add_daemon_commands(CLI::App& app, StandaloneCommand& chosen);
 /// Adds `status lag queue events targets failover switchover failback`.
 void add_service_commands(CLI::App& app, ChosenCommand& chosen);

@@ -10,6 +10,7 @@
 #include "cli/service_view.h"
 #include "config/cluster_starter.h"
 #include "daemon/daemon.h"
+#include "daemon/setup.h"
 #include "world/disk.h"
 #include "world/real/real_world.h"
 
@@ -41,38 +42,49 @@ struct SavedStarter {
   std::string path;
 };
 
+/// Fails if the config file `path` exists.
+Result<void> check_absent(const std::string& path) {
+  RealWorld world;
+  if (!world.disk().stat(path)) return {};
+  return fail(Error(Code::precondition_failed, path + " already exists")
+                  .with_hint("nothing was written; choose another file with --config"));
+}
+
+/// Writes the config to `path`, or into `data_dir` if `path` is empty, and prints the warnings.
+Result<SavedStarter> save_setup(Result<daemon::Setup> setup, std::string path,
+                                const Streams& streams) {
+  GODWIT_CHECK(setup);
+  for (const std::string& warning : setup->warnings) streams.err << "godwit: " << warning << "\n";
+  RealWorld world;
+  if (path.empty()) path = setup->generated.config.node.data_dir + "/godwit.toml";
+  GODWIT_CHECK(replace_file(world.disk(), path, as_bytes(setup->generated.text), Access::shared));
+  return SavedStarter{.generated = std::move(setup->generated), .path = std::move(path)};
+}
+
 /// Writes the config to `path`, which must not exist. If `path` is empty, writes into `data_dir`.
 Result<SavedStarter> save_starter(const config::Starter& starter, std::string path,
                                   const Streams& streams) {
-  RealWorld world;
   if (!path.empty()) {
     path = std::filesystem::path(streams.working_directory) / path;
-    GODWIT_TRY(const auto existing, read_file_if_there(world.disk(), path, kMiB));
-    if (existing) {
-      return fail(Error(Code::precondition_failed, path + " already exists")
-                      .with_hint("nothing was written; choose another file with --config"));
-    }
+    GODWIT_CHECK(check_absent(path));
   }
-  GODWIT_TRY(config::StarterConfig generated,
-             config::prepare_starter(world, starter, streams.working_directory));
-  if (path.empty()) path = generated.config.node.data_dir + "/godwit.toml";
-  GODWIT_CHECK(replace_file(world.disk(), path, as_bytes(generated.text), Access::shared));
-  return SavedStarter{.generated = std::move(generated), .path = std::move(path)};
+  return save_setup(daemon::set_up(starter, streams.working_directory), path, streams);
+}
+
+nlohmann::ordered_json access_json(const SavedStarter& saved) {
+  const config::Config& config = saved.generated.config;
+  return {{"endpoint", "http://" + config.s3->listen},
+          {"access_key", config::Starter::kAccessKey},
+          {"secret_key_file", saved.generated.secret_file},
+          {"console", fmt::format("http://{}/", config.api.listen)},
+          {"token_file", config::generated_token_path(config.node)},
+          {"config", saved.path}};
 }
 
 /// Prints how to connect. Names the files with secrets, because standard output is often logged.
 void print_access(const SavedStarter& saved, const GlobalOptions& options, const Streams& streams) {
-  const config::Config& config = saved.generated.config;
-  const std::string endpoint = "http://" + config.s3->listen;
-  const std::string console = fmt::format("http://{}/", config.api.listen);
-  const std::string token_file = config::generated_token_path(config.node);
+  const nlohmann::ordered_json access = access_json(saved);
   if (options.format == Format::json) {
-    const nlohmann::ordered_json access{{"endpoint", endpoint},
-                                        {"access_key", config::Starter::kAccessKey},
-                                        {"secret_key_file", saved.generated.secret_file},
-                                        {"console", console},
-                                        {"token_file", token_file},
-                                        {"config", saved.path}};
     streams.out << access.dump() << '\n' << std::flush;
     return;
   }
@@ -83,8 +95,9 @@ Console      {} (log in with the token in {})
 Commands     export GODWIT_CONFIG='{}'
              godwit bucket create NAME; godwit key create; godwit status
 )",
-                             endpoint, config::Starter::kAccessKey, saved.generated.secret_file,
-                             console, token_file, saved.path)
+                             access.value("endpoint", ""), config::Starter::kAccessKey,
+                             saved.generated.secret_file, access.value("console", ""),
+                             access.value("token_file", ""), saved.path)
               << '\n'
               << std::flush;
 }
@@ -120,6 +133,90 @@ int write_starter(const config::Starter& starter, const GlobalOptions& options,
 std::filesystem::path generated_path(const GlobalOptions& options, const Streams& streams) {
   const std::string file = options.config_file.empty() ? "godwit.toml" : options.config_file;
   return (std::filesystem::path(streams.working_directory) / file).lexically_normal();
+}
+
+struct RecoverArguments {
+  std::string secret_file;
+  bool has_new_secret = false;
+  bool dry_run = false;
+};
+
+nlohmann::ordered_json recovery_json(const daemon::Recovery& recovery) {
+  const config::Placement& placement = recovery.placement;
+  const auto& inventory = recovery.inventory;
+  const char* const secret = recovery.cluster_secret.empty() ? "new"
+                             : inventory.accepted > 0        ? "verified"
+                                                             : "unverified";
+  return {{"group", placement.roster.group},
+          {"store", placement.roster.primary},
+          {"buckets", inventory.buckets},
+          {"keys", inventory.keys},
+          {"secret", secret},
+          {"unusable", inventory.rejected},
+          {"data_dir", placement.data_dir}};
+}
+
+std::string recovery_text(const daemon::Recovery& recovery) {
+  const config::Roster& roster = recovery.placement.roster;
+  const auto& inventory = recovery.inventory;
+  std::string text = fmt::format("{} is the store '{}' of the group '{}', with {} and {}.\n",
+                                 roster.urls.at(roster.primary), roster.primary, roster.group,
+                                 counted(inventory.buckets.size(), "bucket"),
+                                 counted(inventory.keys.size(), "access key"));
+  std::vector<std::vector<std::string>> rows = {{"BUCKET", "SETTINGS"}};
+  for (const auto& [name, settings] : inventory.buckets) {
+    rows.push_back(
+        {escape_key(name), settings.empty() ? "-" : fmt::to_string(fmt::join(settings, ", "))});
+  }
+  if (rows.size() > 1) text += "\n" + table(rows) + "\n";
+  if (recovery.cluster_secret.empty()) {
+    text += "The service gets a new cluster secret.\n";
+  } else if (inventory.accepted > 0) {
+    text += "The cluster secret matches.\n";
+  } else {
+    text += "The store has no access key or policy against which to check the cluster secret.\n";
+  }
+  for (const std::string& record : inventory.rejected) {
+    text += fmt::format("Unusable with this secret: {}\n", escape_key(record));
+  }
+  return text;
+}
+
+Result<void> recover_service(const config::Starter& starter, const RecoverArguments& arguments,
+                             const GlobalOptions& options, const Streams& streams) {
+  const std::filesystem::path directory = streams.working_directory;
+  std::string secret;
+  if (!arguments.secret_file.empty()) {
+    GODWIT_TRY(secret, daemon::read_cluster_secret(directory / arguments.secret_file));
+  } else if (!arguments.has_new_secret) {
+    return usage_error("the cluster secret is missing",
+                       "pass --secret-file FILE, or --new-secret if the secret is lost");
+  }
+  const std::string path = generated_path(options, streams);
+  GODWIT_CHECK(check_absent(path));
+  GODWIT_TRY(const daemon::Recovery recovery, daemon::plan_recovery(starter, secret, directory));
+  nlohmann::ordered_json json = recovery_json(recovery);
+  json["dry_run"] = arguments.dry_run;
+  const bool is_json = options.format == Format::json;
+  if (arguments.dry_run) {
+    streams.out << (is_json ? dump(json)
+                            : recovery_text(recovery) + "Dry run: nothing was written.")
+                << "\n";
+    return {};
+  }
+  GODWIT_TRY(const SavedStarter saved,
+             save_setup(daemon::set_up_recovery(starter, recovery, directory), path, streams));
+  json.update(access_json(saved));
+  if (is_json) {
+    streams.out << dump(json) << "\n";
+    return {};
+  }
+  streams.out << recovery_text(recovery)
+              << fmt::format(
+                     "Start the daemon, which rebuilds the catalog: godwit run --config '{}'\n",
+                     path);
+  print_access(saved, options, streams);
+  return {};
 }
 
 int init_cluster(const config::ClusterStarter& starter, const GlobalOptions& options,
@@ -190,7 +287,8 @@ CLI::App& add_starter_command(CLI::App& app, StandaloneCommand& chosen, const ch
   const auto starter = std::make_shared<config::Starter>();
   CLI::App& command = *app.add_subcommand(name, help);
   command
-      .add_option("STORE", starter->stores, "directories or store URLs; the first is the primary")
+      .add_option("STORE", starter->stores,
+                  "directories or store URLs; a new group's primary first")
       ->required();
   command
       .add_option("--mode", starter->mode,
@@ -205,10 +303,13 @@ CLI::App& add_starter_command(CLI::App& app, StandaloneCommand& chosen, const ch
   command.add_option("--api-listen", starter->api_listen, "ADDRESS:PORT of the console and API")
       ->capture_default_str();
   command.add_option("--data-dir", starter->data_dir,
-                     "directory for catalogs and credentials (default: one per first STORE under "
+                     "directory for catalogs and credentials (default: one per service under "
                      "~/.local/state/godwit)");
   command.callback([&chosen, starter, runner] {
     chosen = [starter, runner](const GlobalOptions& options, const Streams& streams) {
+      if (!options.ca_file.empty()) {
+        starter->ca_file = std::filesystem::path(streams.working_directory) / options.ca_file;
+      }
       return runner(*starter, options, streams);
     };
   });
@@ -247,7 +348,7 @@ void add_init_command(CLI::App& app, StandaloneCommand& chosen) {
       ->needs(nodes);
   command.footer(R"(
 Writes ./godwit.toml or the file given by --config, and never replaces a config. With the same
-first STORE, the config keeps the state and the credentials of godwit serve.
+stores, the config keeps the state and the credentials of godwit serve.
 
 With --nodes, all nodes share the config. Its folder also gets a CA, certificates, secrets and etcd
 settings. Give one STORE per node, or one for all in which {node} stands for the node's name. The
@@ -258,6 +359,39 @@ Examples:
   godwit init /mnt/disk1/objects /mnt/disk2/objects && godwit run
   godwit init --nodes a=10.0.1.5,b=10.0.2.5,c=10.0.3.5 --install-dir /etc/godwit /srv/objects
   godwit init --nodes a=localhost,b=localhost,c=localhost '{node}/objects')");
+}
+
+void add_recover_command(CLI::App& app, StandaloneCommand& chosen) {
+  const auto arguments = std::make_shared<RecoverArguments>();
+  const auto run = [arguments](const config::Starter& starter, const GlobalOptions& options,
+                               const Streams& streams) -> int {
+    const Result<void> recovered = recover_service(starter, *arguments, options, streams);
+    return recovered ? kDone : report_failure(recovered.error(), streams);
+  };
+  CLI::App& command = add_starter_command(
+      app, chosen, "recover", "rebuild a service from one store and the cluster secret", run);
+  command.get_option("STORE")->description("the surviving store, then any further stores to fill");
+  CLI::Option* const secret = command.add_option("--secret-file", arguments->secret_file,
+                                                 "file with the service's cluster secret");
+  command
+      .add_flag("--new-secret", arguments->has_new_secret,
+                "the secret is lost: give up the access keys, policies and public ACLs")
+      ->excludes(secret);
+  command.add_flag("-n,--dry-run", arguments->dry_run,
+                   "check the store and the secret, and write nothing");
+  command.footer(R"(
+Checks the store and the secret, then writes a new data_dir and ./godwit.toml, or the file given by
+--config. Changes neither the store nor an existing data_dir. The store may have been a primary or a
+target. Stop all daemons of the old service first.
+
+At its first start, the daemon rebuilds the catalog from the store: objects, versions, locks, bucket
+settings and access keys. A store does not hold the config, so repeat --mode and --keep-versions.
+The access key 'admin' gets a new secret.
+
+Examples:
+  godwit recover /mnt/disk2/objects --secret-file cluster_secret --dry-run
+  godwit recover /mnt/disk2/objects /mnt/disk3/objects --secret-file cluster_secret && godwit run
+  godwit recover 's3://copy?endpoint=https://s3.example.com' --secret-file cluster_secret)");
 }
 
 void add_certificate_command(CLI::App& app, StandaloneCommand& chosen) {
@@ -309,13 +443,17 @@ void add_daemon_commands(CLI::App& app, StandaloneCommand& chosen) {
                       serve_stores)
       .footer(R"(
 The first start generates an access key. The bucket NAME is the folder NAME/ in each store, and
-existing folders are served too. To add a store, append it to the command and restart. For other
-settings, such as HTTPS, use godwit init and godwit run. The exit codes are those of godwit run.
+existing folders are served too. For other settings, such as HTTPS, use godwit init and godwit run.
+The exit codes are those of godwit run.
+
+Later starts recognise the stores in any order. To add a store or drop a lost one, change the list
+and restart. If you drop the primary, another store takes over.
 
 Examples:
   godwit serve /mnt/disk1/objects /mnt/disk2/objects
   godwit serve --mode semi_sync /srv/objects s3://copy-1 s3://copy-2)");
   add_init_command(app, chosen);
+  add_recover_command(app, chosen);
   add_certificate_command(app, chosen);
   add_run_command(app, chosen);
 }

@@ -6,10 +6,8 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
-#include <filesystem>
 #include <sstream>
 
-#include "base/checksum.h"
 #include "world/disk.h"
 #include "world/secret.h"
 
@@ -19,49 +17,30 @@ namespace {
 constexpr std::string_view kTemplate = R"([node]
 data_dir = {data_dir}
 cluster_secret = {cluster_secret}
-
+{ca_file}
 [api]
 listen = {api_listen}
 
 [stores]
 {stores}
-[groups.main]
-primary = "{primary}"
+[groups.{group_key}]
+primary = {primary}
 targets = [{targets}]
 mode = {mode}
 {versions}
 [s3]
 listen = {s3_listen}
-new_buckets_in = "main"
+new_buckets_in = {group}
 
 [s3.keys.{key}]
 secret_key = {secret_key}
 all = ["*"]
 )";
 
-/// Names a store after its directory, bucket or service. Appending stores renames no earlier one.
-std::string name_for(const StoreSpec& spec, const std::vector<std::string>& taken) {
-  constexpr std::size_t kMaxLength = 40;
-  std::string path = spec.name.empty() ? spec.prefix : spec.name;
-  if (path == "*") path = spec.options.contains("endpoint") ? spec.options.at("endpoint") : "s3";
-  while (path.ends_with('/')) path.pop_back();
-  std::string base = path.substr(path.rfind('/') + 1, kMaxLength);
-  std::ranges::replace_if(base, [](unsigned char c) { return std::isalnum(c) == 0; }, '-');
-  if (base.empty() || base.starts_with('-')) base = "store" + base;
-  std::string name = base;
-  for (int n = 2; std::ranges::count(taken, name) > 0; ++n) name = fmt::format("{}-{}", base, n);
-  return name;
-}
-
-Result<std::string> default_data_dir(World& world, const StoreSpec& primary) {
-  std::string state = world.environment("XDG_STATE_HOME").value_or("");
-  const std::string home = world.environment("HOME").value_or("");
-  if (state.empty() && home.empty()) {
-    return fail(Error(Code::invalid_argument, "$HOME is not set").with_hint("pass --data-dir DIR"));
-  }
-  if (state.empty()) state = home + "/.local/state";
-  const std::string hash = to_hex(sha256(as_bytes(primary.to_url())));
-  return fmt::format("{}/godwit/{}-{}", state, name_for(primary, {}), hash.substr(0, 12));
+/// Returns `name` as a TOML key.
+std::string toml_key(const std::string& name) {
+  const auto is_bare = [](unsigned char c) { return std::isalnum(c) != 0 || c == '-' || c == '_'; };
+  return std::ranges::all_of(name, is_bare) ? name : toml_string(name);
 }
 
 }  // namespace
@@ -82,26 +61,22 @@ Result<void> create_secret(World& world, const std::string& directory, const std
 }
 
 Result<StarterConfig> prepare_starter(World& world, const Starter& starter,
+                                      const Placement& placement,
                                       const std::string& working_directory) {
-  std::string data_dir = starter.data_dir;
-  std::vector<std::string> names;
+  const std::string& data_dir = placement.data_dir;
+  const Roster& roster = placement.roster;
   std::vector<std::string> targets;
   std::string stores;
-  for (const std::string& location : starter.stores) {
-    GODWIT_TRY(const StoreSpec spec, parse_store_url(location, working_directory));
-    if (data_dir.empty()) {
-      GODWIT_TRY(data_dir, default_data_dir(world, spec));
+  for (const std::string& name : roster.members) {
+    if (name != roster.primary) {
+      targets.push_back(fmt::format("{{ store = {} }}", toml_string(name)));
     }
-    const std::string name = name_for(spec, names);
-    if (!names.empty()) targets.push_back(fmt::format(R"({{ store = "{}" }})", name));
-    names.push_back(name);
-    stores += fmt::format("{}.url = {}\n", name, toml_string(spec.to_url()));
+    stores += fmt::format("{}.url = {}\n", toml_key(name), toml_string(roster.urls.at(name)));
   }
-  if (names.empty()) return fail(Code::invalid_argument, "no store is given");
-  data_dir = (std::filesystem::path(working_directory) / data_dir).lexically_normal();
-  if (data_dir.ends_with('/')) data_dir.pop_back();
+  const std::string ca_file =
+      starter.ca_file.empty() ? "" : fmt::format("ca_file = {}\n", toml_string(starter.ca_file));
   StarterConfig result{.secret_file = data_dir + "/s3_secret"};
-  const std::string cluster_secret_file = data_dir + "/cluster_secret";
+  const std::string cluster_secret_file = cluster_secret_path(data_dir);
   const std::string versions =
       starter.keep_versions.empty()
           ? ""
@@ -110,7 +85,8 @@ Result<StarterConfig> prepare_starter(World& world, const Starter& starter,
       kTemplate, fmt::arg("cluster_secret", toml_string("file:" + cluster_secret_file)),
       fmt::arg("versions", versions), fmt::arg("data_dir", toml_string(data_dir)),
       fmt::arg("api_listen", toml_string(starter.api_listen)), fmt::arg("stores", stores),
-      fmt::arg("primary", names.front()),
+      fmt::arg("primary", toml_string(roster.primary)), fmt::arg("ca_file", ca_file),
+      fmt::arg("group_key", toml_key(roster.group)), fmt::arg("group", toml_string(roster.group)),
       fmt::arg("targets", fmt::to_string(fmt::join(targets, ", "))),
       fmt::arg("mode", toml_string(starter.mode)),
       fmt::arg("s3_listen", toml_string(starter.s3_listen)), fmt::arg("key", Starter::kAccessKey),

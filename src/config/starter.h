@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "config/config.h"
+#include "config/roster.h"
 
 // The config that `godwit serve` runs and `godwit init` writes.
 namespace godwit::config {
@@ -12,14 +13,13 @@ namespace godwit::config {
 struct Starter {
   static constexpr const char* kAccessKey = "admin";
 
-  std::vector<std::string> stores;  ///< URLs or paths; the first is the primary
+  std::vector<std::string> stores;  ///< URLs or paths; the first is the primary of a new group
   std::string mode = "async";
   std::string keep_versions;  ///< a duration; empty: older versions are not kept
   std::string s3_listen = S3Config().listen;
   std::string api_listen = ApiConfig().listen;
-  /// If empty, a directory under $XDG_STATE_HOME that depends only on the first store, so that
-  /// unrelated stores never share state.
-  std::string data_dir;
+  std::string data_dir;      ///< if empty, see `place_stores`
+  std::string ca_file = {};  ///< absolute; empty: the system's CAs
 };
 
 /// The result of `prepare_starter`.
@@ -32,7 +32,13 @@ struct StarterConfig {
 /// Renders and validates the config. Creates `data_dir` and the secrets in that directory, unless
 /// they exist. Blocks. Errors: invalid_argument; those of `Disk`.
 [[nodiscard]] Result<StarterConfig> prepare_starter(World& world, const Starter& starter,
+                                                    const Placement& placement,
                                                     const std::string& working_directory);
+
+/// Returns the file in which a generated config keeps its cluster secret.
+[[nodiscard]] inline std::string cluster_secret_path(const std::string& data_dir) {
+  return data_dir + "/cluster_secret";
+}
 
 /// Returns `text` as a quoted TOML string.
 [[nodiscard]] std::string toml_string(const std::string& text);

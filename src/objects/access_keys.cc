@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "objects/inventory.h"
 #include "store/coding/encryption.h"
 #include "world/secret.h"
 
@@ -88,6 +89,13 @@ Result<void> remove_pattern(std::vector<std::string>& patterns, const std::strin
 }
 
 }  // namespace
+
+KeyRecordState check_key_record(const std::string& cluster_secret, const std::string& id,
+                                std::string_view record) {
+  if (record == kRevoked) return KeyRecordState::revoked;
+  return decrypt_key(cluster_secret, id, record) ? KeyRecordState::usable
+                                                 : KeyRecordState::undecryptable;
+}
 
 AccessKeys::AccessKeys(World& world, const Config& config, const Groups& groups)
     : world_(world), config_(config), configured_(config.keys) {

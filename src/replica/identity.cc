@@ -6,15 +6,14 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "replica/marker.h"
+
 namespace godwit::replica {
 namespace {
 
 using Json = nlohmann::json;
 
-/// The key of the marker: a numbered object that names the store's group and reveals rollbacks.
-const std::string kMarkerKey = ".godwit/group";
 constexpr int kFormat = 1;
-constexpr Bytes kMaxMarkerSize = 64 * kKiB;
 /// Tolerance between the time recorded in a marker and the marker's modification time.
 constexpr Duration kTimeTolerance = std::chrono::seconds(5);
 
@@ -129,22 +128,16 @@ Task<std::uint64_t> Identity::read(const Context& context) {
   etag_ = got->info.etag;
   GODWIT_CO_TRY(const std::string text, co_await read_all(*got->body, kMaxMarkerSize));
   const Json json = Json::parse(text, nullptr, false);
-  const bool is_marker = json.is_object() && json.contains("group") && json.contains("target");
-  if (!is_marker || !json["group"].is_string() || !json["target"].is_string()) {
-    co_return fail(Error(Code::corrupted, "the store's marker cannot be read")
-                       .at(location_of(store_, "get", kMarkerKey))
-                       .with_hint("delete the marker if no other group uses the store"));
-  }
-  const std::string group = json["group"];
-  const std::string name = json["target"];
+  GODWIT_CO_TRY(const MarkerNames names, parse_marker_names(store_, text));
   writer_ = json.value("writer", "");
   restored_until_ = restored_until(json, got->info.modified);
   if (json.contains("copy")) copy_ = RestoredStore{.made = to_time(json.value("copy", 0L))};
   if (copy_) restored_until_ = std::max(restored_until_, copy_->made);
-  if (group == group_ && name == name_) co_return json.value("number", std::uint64_t{1});
+  if (names.group == group_ && names.store == name_)
+    co_return json.value("number", std::uint64_t{1});
   co_return fail(
       Error(Code::precondition_failed, fmt::format("{} belongs to the group '{}', as '{}'",
-                                                   store_.identity().url, group, name))
+                                                   store_.identity().url, names.group, names.store))
           .with_hint(fmt::format("use another bucket or prefix, or delete '{}' from the store if "
                                  "that group no longer exists",
                                  kMarkerKey)));

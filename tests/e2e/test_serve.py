@@ -1,34 +1,19 @@
 """`godwit serve` and `godwit init`: a replicated S3 endpoint without a hand-written config."""
-import contextlib
-import json
 import pathlib
-import signal
+import shutil
 import subprocess
 
 import pytest
 
-from support.gateway import client_of
+from support.commands import assert_error, summary, write_file
 from support.ports import reserve_port
+from support.serving import client_for, serving, wait_until_well
 from support.wait import eventually
 
 
 @pytest.fixture
 def ports():
     return ("--listen", f"127.0.0.1:{reserve_port()}", "--api-listen", f"127.0.0.1:{reserve_port()}")
-
-
-def client_for(access):
-    secret = pathlib.Path(access["secret_key_file"]).read_text().strip()
-    return client_of(access["endpoint"], access["access_key"], secret)
-
-
-@contextlib.contextmanager
-def serving(godwit, *arguments):
-    """Runs `godwit serve`, and yields the access data that it prints."""
-    with godwit.background("serve", "--json", *arguments, stderr=subprocess.DEVNULL) as process:
-        yield json.loads(process.stdout.readline())
-        process.send_signal(signal.SIGTERM)
-        assert process.wait() == 0
 
 
 def test_a_store_that_is_appended_later_is_filled_and_the_credentials_stay(godwit, ports):
@@ -44,6 +29,54 @@ def test_a_store_that_is_appended_later_is_filled_and_the_credentials_stay(godwi
     with serving(godwit, "other/my data", *ports) as access:
         assert pathlib.Path(access["secret_key_file"]).read_text() != secret
         assert client_for(access).list_buckets()["Buckets"] == []
+
+
+def read(access, key):
+    return client_for(access).get_object(Bucket="photos", Key=key)["Body"].read()
+
+
+def test_the_stores_are_recognised_in_any_order_and_the_survivor_is_served(godwit, ports):
+    one, two, three = [f"disk{number}/objects" for number in (1, 2, 3)]
+    with serving(godwit, one, two, *ports) as first:
+        client_for(first).create_bucket(Bucket="photos")
+        client_for(first).put_object(Bucket="photos", Key="k", Body=b"1")
+        wait_until_well(godwit, first)
+    with serving(godwit, two, one, *ports) as access:
+        assert access == first and read(access, "k") == b"1"
+        wait_until_well(godwit, access)
+    with serving(godwit, one, *ports) as access:
+        client_for(access).put_object(Bucket="photos", Key="at-one", Body=b"2")
+    (godwit.home / "disk1").rename(godwit.home / "away")
+    with serving(godwit, three, two, *ports) as access:
+        assert access == first and read(access, "k") == b"1"
+        client_for(access).put_object(Bucket="photos", Key="k", Body=b"3")
+        wait_until_well(godwit, access)
+        assert (godwit.home / three / "photos/k").read_bytes() == b"3"
+    # The former primary returns at another path, with a write that no other store has.
+    with serving(godwit, "away/objects", two, three, *ports) as access:
+        wait_until_well(godwit, access)
+        assert access == first and (read(access, "k"), read(access, "at-one")) == (b"3", b"2")
+
+
+def test_an_unmounted_disk_is_not_taken_for_a_new_store(godwit, ports):
+    with serving(godwit, "disk1/objects", "disk2/objects", *ports) as access:
+        wait_until_well(godwit, access)
+    (godwit.home / "disk2").rename(godwit.home / "unmounted")
+    (godwit.home / "disk2").mkdir()
+    with serving(godwit, "disk2/objects", "disk1/objects", *ports) as access:
+        status = ("status", "--config", access["config"])
+        eventually(lambda: "is missing or points to" in godwit(*status, expect=None).stdout)
+    assert not any((godwit.home / "disk2").iterdir())
+
+
+def test_stores_of_different_services_are_not_mixed(godwit):
+    for name, group in (("a", "main"), ("b", "main"), ("c", "other")):
+        summary(godwit, "init", name, "--config", f"{name}.toml")
+        marker = f'{{"group": "{group}", "target": "{name}"}}'
+        write_file(godwit.home / name / ".godwit/group", marker.encode())
+    shutil.copytree(godwit.home / "a", godwit.home / "copy")
+    for other, phrase in (("b", "two services"), ("c", "group 'other'"), ("copy", "both the store")):
+        assert_error(godwit("serve", "a", other, expect=2), phrase)
 
 
 def test_init_writes_the_config_of_serve_and_replaces_no_file(godwit, ports):

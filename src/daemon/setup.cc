@@ -1,0 +1,193 @@
+#include "daemon/setup.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <filesystem>
+
+#include "node/offline.h"
+#include "world/disk.h"
+#include "world/real/real_world.h"
+
+namespace godwit::daemon {
+namespace {
+
+/// A store that does not respond in this time is recognised by its URL.
+constexpr Duration kMarkerTimeout = std::chrono::seconds(3);
+/// A recovery cannot do without the marker, and so waits longer.
+constexpr Duration kRecoveryMarkerTimeout = std::chrono::seconds(30);
+
+Result<std::vector<StoreSpec>> parse_stores(const config::Starter& starter,
+                                            const std::string& working_directory) {
+  std::vector<StoreSpec> specs;
+  for (const std::string& location : starter.stores) {
+    GODWIT_TRY(specs.emplace_back(), parse_store_url(location, working_directory));
+  }
+  if (specs.empty()) return fail(Code::invalid_argument, "no store is given");
+  return specs;
+}
+
+/// Pairs each store with its marker. The daemon reports a store whose marker is unreadable.
+std::vector<config::GivenStore> with_markers(const std::vector<StoreSpec>& specs,
+                                             const std::vector<node::FoundMarker>& markers) {
+  std::vector<config::GivenStore> stores;
+  for (std::size_t i = 0; i < specs.size(); ++i) {
+    stores.push_back({.spec = specs[i]});
+    if (!markers[i] || !*markers[i]) continue;
+    stores.back().group = (*markers[i])->group;
+    stores.back().name = (*markers[i])->store;
+  }
+  return stores;
+}
+
+/// Returns the absolute form of the starter's `data_dir`, or "" for the default.
+std::string given_data_dir(const config::Starter& starter, const std::string& working_directory) {
+  if (starter.data_dir.empty()) return "";
+  std::string path =
+      (std::filesystem::path(working_directory) / starter.data_dir).lexically_normal();
+  if (path.ends_with('/')) path.pop_back();
+  return path;
+}
+
+/// Returns the store that replaces an omitted primary, preferably the configured primary, or "".
+std::string successor_among(const std::vector<config::GivenStore>& stores,
+                            const config::Roster& roster) {
+  if (std::ranges::count(stores, roster.primary, &config::GivenStore::name) > 0) {
+    return roster.primary;
+  }
+  const auto marked = std::ranges::find_if(stores, &config::GivenStore::is_marked);
+  return marked == stores.end() ? "" : marked->name;
+}
+
+node::Lineup lineup_of(const Setup& setup, const config::Roster& roster, std::string successor) {
+  return {.data_dir = setup.generated.config.groups.front().data_dir,
+          .group = roster.group,
+          .stores = roster.members,
+          .successor = std::move(successor)};
+}
+
+Result<void> check_survivor(const std::string& url, const node::FoundMarker& marker) {
+  if (marker && *marker) return {};
+  if (marker) {
+    return fail(
+        Error(Code::not_found, url + " is not a store of godwit: it has no marker .godwit/group")
+            .with_hint(
+                "check the path and mount the disk; to serve other files, use godwit serve"));
+  }
+  if (marker.error().code() != Code::corrupted) return std::unexpected(marker.error());
+  return fail(
+      Error(marker.error())
+          .with_hint("if the store is encrypted or compressed, add those options to its URL"));
+}
+
+Result<void> check_inventory(const std::string& url, const objects::Inventory& inventory,
+                             const std::string& cluster_secret) {
+  if (inventory.lacks_metadata) {
+    return fail(Error(Code::corrupted,
+                      url + " has lost the metadata that holds its versions, locks and settings")
+                    .with_hint("restore it with extended attributes (tar --xattrs, rsync -X)"));
+  }
+  if (cluster_secret.empty() || inventory.rejected.empty() || inventory.accepted > 0) return {};
+  return fail(Error(Code::permission_denied,
+                    "the cluster secret is wrong: it does not match " + inventory.rejected.front())
+                  .with_hint("pass the original secret, or --new-secret if that secret is lost"));
+}
+
+/// Checks that a recovery would neither find old catalogs in `data_dir` nor replace a secret.
+Result<void> check_unused(Disk& disk, const Recovery& recovery) {
+  const std::string& data_dir = recovery.placement.data_dir;
+  const std::string secret_file = config::cluster_secret_path(data_dir);
+  const bool has_other_secret =
+      disk.stat(secret_file) &&
+      read_cluster_secret(secret_file).value_or("") != recovery.cluster_secret;
+  if (!has_other_secret && !disk.stat(data_dir + "/" + recovery.placement.roster.group)) return {};
+  return fail(Error(Code::precondition_failed, data_dir + " already holds the state of a service")
+                  .with_hint("move that directory aside, or choose another --data-dir"));
+}
+
+}  // namespace
+
+Result<Setup> set_up(const config::Starter& starter, const std::string& working_directory) {
+  RealWorld world;
+  GODWIT_TRY(const std::vector<StoreSpec> specs, parse_stores(starter, working_directory));
+  const auto stores =
+      with_markers(specs, node::read_markers(specs, starter.ca_file, kMarkerTimeout));
+  GODWIT_TRY(const config::Placement placement,
+             config::place_stores(world, stores, given_data_dir(starter, working_directory)));
+  Setup setup;
+  if (std::ranges::any_of(stores, &config::GivenStore::is_marked) &&
+      !world.disk().stat(config::cluster_secret_path(placement.data_dir))) {
+    setup.warnings.emplace_back(
+        "the earlier data_dir was not found, so the cluster secret is new; to keep access keys and "
+        "policies, pass that --data-dir or use godwit recover");
+  }
+  GODWIT_TRY(setup.generated,
+             config::prepare_starter(world, starter, placement, working_directory));
+  const node::Lineup lineup =
+      lineup_of(setup, placement.roster, successor_among(stores, placement.roster));
+  GODWIT_TRY(const std::optional<std::string> former, node::replace_absent_primary(lineup));
+  if (!former) return setup;  // the roster describes the process that has the group open
+  if (!former->empty()) {
+    setup.warnings.push_back(
+        fmt::format("the primary '{0}' is omitted, so '{1}' takes over; writes that only '{0}' "
+                    "holds are missing until you add that store again",
+                    *former, lineup.successor));
+  }
+  GODWIT_CHECK(config::save_roster(world, placement));
+  return setup;
+}
+
+Result<Recovery> plan_recovery(const config::Starter& starter, const std::string& cluster_secret,
+                               const std::string& working_directory) {
+  RealWorld world;
+  GODWIT_TRY(const std::vector<StoreSpec> specs, parse_stores(starter, working_directory));
+  const std::string url = specs.front().to_url();
+  const auto markers = node::read_markers(specs, starter.ca_file, kRecoveryMarkerTimeout);
+  GODWIT_CHECK(check_survivor(url, markers.front()));
+  Recovery recovery{.cluster_secret = cluster_secret};
+  GODWIT_TRY(recovery.placement,
+             config::place_recovered_stores(world, with_markers(specs, markers),
+                                            given_data_dir(starter, working_directory)));
+  GODWIT_CHECK(check_unused(world.disk(), recovery));
+  GODWIT_TRY(recovery.inventory,
+             node::read_inventory(specs.front(), starter.ca_file, recovery.placement.roster.group,
+                                  cluster_secret));
+  GODWIT_CHECK(check_inventory(url, recovery.inventory, cluster_secret));
+  return recovery;
+}
+
+Result<Setup> set_up_recovery(const config::Starter& starter, const Recovery& recovery,
+                              const std::string& working_directory) {
+  RealWorld world;
+  const config::Placement& placement = recovery.placement;
+  if (!recovery.cluster_secret.empty()) {
+    const std::string path = config::cluster_secret_path(placement.data_dir);
+    GODWIT_CHECK(make_private_directory(world.disk(), placement.data_dir, std::array{path}));
+    GODWIT_CHECK(replace_file(world.disk(), path, as_bytes(recovery.cluster_secret + "\n"),
+                              Access::owner_only));
+  }
+  Setup setup;
+  GODWIT_TRY(setup.generated,
+             config::prepare_starter(world, starter, placement, working_directory));
+  // A failover discards writes whose epoch is earlier than that of their bucket.
+  if (recovery.inventory.epoch > 1) {
+    const node::Lineup lineup = lineup_of(setup, placement.roster, placement.roster.primary);
+    GODWIT_CHECK(node::begin_in_epoch(lineup, recovery.inventory.epoch));
+  }
+  GODWIT_CHECK(config::save_roster(world, placement));
+  return setup;
+}
+
+Result<std::string> read_cluster_secret(const std::string& path) {
+  RealWorld world;
+  GODWIT_TRY(const auto text, read_file_if_there(world.disk(), path, 64 * kKiB));
+  std::string secret = text.value_or("");
+  while (secret.ends_with('\n') || secret.ends_with('\r')) secret.pop_back();
+  if (!secret.empty()) return secret;
+  return fail(Error(Code::invalid_argument, fmt::format("the cluster secret's file {} {}", path,
+                                                        text ? "is empty" : "does not exist"))
+                  .with_hint("restore the file cluster_secret from your backup"));
+}
+
+}  // namespace godwit::daemon

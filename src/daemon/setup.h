@@ -1,0 +1,46 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "config/starter.h"
+#include "objects/inventory.h"
+
+// Prepares the config and the `data_dir` of `godwit serve`, `init` and `recover`. All calls block.
+namespace godwit::daemon {
+
+struct Setup {
+  config::StarterConfig generated;
+  std::vector<std::string> warnings = {};
+};
+
+/// Recognises the stores by their markers, and calls `config::prepare_starter`. If the stores omit
+/// the group's primary, another store takes over.
+/// Errors: those of `config::place_stores`, `prepare_starter` and `node::replace_absent_primary`.
+[[nodiscard]] Result<Setup> set_up(const config::Starter& starter,
+                                   const std::string& working_directory);
+
+/// A service that can be rebuilt from the first store of a `Starter`.
+struct Recovery {
+  config::Placement placement;
+  objects::Inventory inventory;
+  std::string cluster_secret;  ///< never printed; empty: a new secret is generated
+};
+
+/// Reads the first store, and checks `cluster_secret` against its records, unless the secret is
+/// empty. Writes nothing. Errors: not_found if godwit has not written the store; permission_denied
+/// for a wrong secret; corrupted if the store has lost its metadata; precondition_failed if
+/// `data_dir` is in use; store errors.
+[[nodiscard]] Result<Recovery> plan_recovery(const config::Starter& starter,
+                                             const std::string& cluster_secret,
+                                             const std::string& working_directory);
+/// Creates `data_dir` with the secrets, but without catalogs, so that the daemon rebuilds the
+/// catalogs from the stores. Errors: those of `config::prepare_starter`.
+[[nodiscard]] Result<Setup> set_up_recovery(const config::Starter& starter,
+                                            const Recovery& recovery,
+                                            const std::string& working_directory);
+
+/// Reads a cluster secret from a file. Errors: invalid_argument; disk errors.
+[[nodiscard]] Result<std::string> read_cluster_secret(const std::string& path);
+
+}  // namespace godwit::daemon

@@ -1,0 +1,164 @@
+#include "node/offline.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <functional>
+#include <tuple>
+
+#include "coordination/local_coordinator.h"
+#include "http/client.h"
+#include "node/store_opener.h"
+#include "world/real/real_world.h"
+#include "world/signal.h"
+
+namespace godwit::node {
+namespace {
+
+/// Reads from a store that was opened as a group opens its stores.
+using StoreVisit = std::function<Task<void>(const Context&, Store&)>;
+
+struct Visit {
+  const StoreSpec& spec;
+  StoreVisit read;
+  Result<void> result = {};
+};
+
+asio::awaitable<void> visit_store(const Context& context, StoreOpener& opener, Visit& visit) {
+  const auto store = opener.open({.name = visit.spec.to_url(), .spec = visit.spec});
+  if (!store) {
+    visit.result = std::unexpected(store.error());
+    co_return;
+  }
+  visit.result = co_await visit.read(context, **store);
+  std::ignore = co_await (*store)->close();  // nothing was written
+}
+
+asio::awaitable<void> visit_all(const Context& context, const std::string& ca_file,
+                                std::vector<Visit>& visits) {
+  http::ClientOptions options;
+  options.tls.ca_file = ca_file;
+  const auto client = http::make_client(context.world(), options);
+  kv::RocksEngine databases;
+  StoreOpener opener(context.world(), *client, databases, "", {}, OnOverload::wait);
+  TaskGroup tasks(context.world().executor());
+  for (Visit& visit : visits) tasks.spawn(visit_store(context, opener, visit));
+  co_await tasks.join();
+  std::ignore = co_await client->close();  // nothing was written
+}
+
+/// Stores the value of `task` in `into`.
+template <class T>
+Task<void> keep_value(Task<T> task, T& into) {
+  GODWIT_CO_TRY(into, co_await std::move(task));
+  co_return Result<void>();
+}
+
+Task<std::string> promote_successor(const Context& context, Coordinator& coordinator,
+                                    const Lineup& lineup) {
+  GODWIT_CO_TRY(const GroupSnapshot saved, co_await coordinator.read(context, lineup.group));
+  const std::string& former = saved.state.primary;
+  if (saved.revision == 0 || std::ranges::count(lineup.stores, former) > 0) co_return "";
+  if (lineup.successor.empty()) {
+    co_return fail(
+        Error(Code::precondition_failed,
+              fmt::format("the primary '{}' is omitted, and no other store has a marker", former))
+            .with_hint("mount the disks, or start a new service with another --data-dir"));
+  }
+  GroupSnapshot next{.revision = saved.revision};
+  next.state.epoch = saved.state.epoch + 1;
+  next.state.primary = lineup.successor;
+  next.state.failovers = saved.state.failovers;
+  next.state.failover_is_paused = saved.state.failover_is_paused;
+  next.state.changes = saved.state.changes + 1;
+  next.state.is_forced = true;
+  GODWIT_CO_CHECK(co_await coordinator.compare_and_swap(context, lineup.group, next));
+  co_return former;
+}
+
+asio::awaitable<void> check_lineup(const Context& context, const std::string& directory,
+                                   const Lineup& lineup,
+                                   Result<std::optional<std::string>>& former) {
+  const auto coordinator = co_await LocalCoordinator::open(context, directory);
+  if (!coordinator) co_return;  // opening the group reports the same error
+  const Result<std::string> replaced = co_await promote_successor(context, **coordinator, lineup);
+  former = replaced;
+  std::ignore = co_await (*coordinator)->close();  // only releases the lock
+}
+
+Task<void> write_first_state(const Context& context, const Lineup& lineup, std::uint32_t epoch) {
+  const std::string directory = lineup.data_dir + "/coordinator";
+  GODWIT_CO_TRY(const auto coordinator, co_await LocalCoordinator::open(context, directory));
+  GroupSnapshot first;
+  first.state.epoch = epoch;
+  first.state.primary = lineup.successor;
+  GODWIT_CO_CHECK(co_await coordinator->compare_and_swap(context, lineup.group, first));
+  co_return co_await coordinator->close();
+}
+
+asio::awaitable<void> keep_result(Task<void> task, Result<void>& into) {
+  into = co_await std::move(task);
+}
+
+}  // namespace
+
+std::vector<FoundMarker> read_markers(const std::vector<StoreSpec>& stores,
+                                      const std::string& ca_file, Duration timeout) {
+  RealWorld world;
+  std::vector<std::optional<replica::MarkerNames>> names(stores.size());
+  std::vector<Visit> visits;
+  for (std::size_t i = 0; i < stores.size(); ++i) {
+    // Any call would create a missing database, even on the mount point of an unmounted disk.
+    const bool is_absent =
+        stores[i].scheme == "rocksdb" && !world.disk().stat(stores[i].name + "/CURRENT");
+    const auto read = [is_absent, &into = names[i]](const Context& context,
+                                                    Store& store) -> Task<void> {
+      if (is_absent) co_return Result<void>();
+      co_return co_await keep_value(replica::read_marker_names(context, store), into);
+    };
+    visits.push_back({.spec = stores[i], .read = read});
+  }
+  const Context context = Context(world).with_timeout(timeout);
+  world.run(visit_all(context, ca_file, visits));
+  std::vector<FoundMarker> found;
+  for (std::size_t i = 0; i < stores.size(); ++i) {
+    const Result<void>& read = visits[i].result;
+    found.push_back(read ? FoundMarker(names[i]) : FoundMarker(std::unexpected(read.error())));
+  }
+  return found;
+}
+
+Result<objects::Inventory> read_inventory(const StoreSpec& store, const std::string& ca_file,
+                                          const std::string& group,
+                                          const std::string& cluster_secret) {
+  RealWorld world;
+  objects::Inventory inventory;
+  const auto read = [&](const Context& context, Store& opened) {
+    return keep_value(objects::take_inventory(context, opened, group, cluster_secret), inventory);
+  };
+  std::vector<Visit> visits{{.spec = store, .read = read}};
+  const Context context(world);
+  world.run(visit_all(context, ca_file, visits));
+  GODWIT_CHECK(visits.front().result);
+  return inventory;
+}
+
+Result<std::optional<std::string>> replace_absent_primary(const Lineup& lineup) {
+  RealWorld world;
+  const std::string directory = lineup.data_dir + "/coordinator";
+  if (!world.disk().stat(directory)) return "";  // the group is new
+  Result<std::optional<std::string>> former;
+  const Context context(world);
+  world.run(check_lineup(context, directory, lineup, former));
+  return former;
+}
+
+Result<void> begin_in_epoch(const Lineup& lineup, std::uint32_t epoch) {
+  RealWorld world;
+  const Context context(world);
+  Result<void> written;
+  world.run(keep_result(write_first_state(context, lineup, epoch), written));
+  return written;
+}
+
+}  // namespace godwit::node

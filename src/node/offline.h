@@ -1,0 +1,45 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "objects/inventory.h"
+#include "replica/marker.h"
+#include "store/spec.h"
+
+// Operations on a group that is not open. Each call blocks, and runs an event loop of its own.
+namespace godwit::node {
+
+/// A store's marker; nullopt if the store has none or does not exist.
+using FoundMarker = Result<std::optional<replica::MarkerNames>>;
+
+/// Reads the markers of `stores` concurrently, within `timeout`. Creates no store.
+[[nodiscard]] std::vector<FoundMarker> read_markers(const std::vector<StoreSpec>& stores,
+                                                    const std::string& ca_file, Duration timeout);
+
+/// Calls `objects::take_inventory` on the store.
+[[nodiscard]] Result<objects::Inventory> read_inventory(const StoreSpec& store,
+                                                        const std::string& ca_file,
+                                                        const std::string& group,
+                                                        const std::string& cluster_secret);
+
+/// The stores with which a single node is about to open a group.
+struct Lineup {
+  std::string data_dir;  ///< of the group
+  std::string group;
+  std::vector<std::string> stores;
+  std::string successor;  ///< a store that holds the group's data; empty if there is none
+};
+
+/// Records a forced failover to the successor if the group's primary is not among the stores.
+/// Returns the name of that former primary, "" if the primary stays, or nullopt if the group's
+/// state cannot be opened, as when another process has it open. Errors: precondition_failed without
+/// a successor; those of the coordinator.
+[[nodiscard]] Result<std::optional<std::string>> replace_absent_primary(const Lineup& lineup);
+
+/// Makes a group that has no state yet begin in `epoch`, with the successor as its primary.
+/// Errors: those of the coordinator.
+[[nodiscard]] Result<void> begin_in_epoch(const Lineup& lineup, std::uint32_t epoch);
+
+}  // namespace godwit::node
