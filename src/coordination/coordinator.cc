@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 #include "clock/version.h"
 
 namespace godwit {
@@ -21,6 +22,20 @@ MemberState& GroupState::edit(const std::string& store) {
   const auto place = std::ranges::lower_bound(members, store, {}, &MemberState::name);
   if (place != members.end() && place->name == store) return *place;
   return *members.insert(place, {.name = store});
+}
+
+void GroupState::promote(const std::string& store, MoveKind kind) {
+  if (kind == MoveKind::failover) {
+    is_forced = is_forced || !member(store).is_in_sync();
+    settled_epoch = std::exchange(inherits_commits, true) ? 0 : epoch;
+    edit(primary).standing = Standing::behind;
+    for (MemberState& each : members) each.is_former = each.name == primary;
+  }
+  edit(store) = {.name = store, .standing = Standing::in_sync};
+  ++epoch;
+  primary = store;
+  lease = 0;
+  successor.clear();
 }
 
 Result<void> check_name(std::string_view what, std::string_view name) {

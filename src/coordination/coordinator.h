@@ -53,12 +53,16 @@ struct GroupState {
   bool is_forced = false;
   /// Set from a failover until the in-sync targets hold the writes of earlier epochs.
   bool inherits_commits = false;
+  /// The last failover did not need the former primary for the commits of epochs before this one.
+  std::uint32_t settled_epoch = 0;
 
   [[nodiscard]] bool has(const std::string& store) const;
   /// Returns the member `store`. A store that is not listed counts as joining.
   [[nodiscard]] const MemberState& member(const std::string& store) const;
   /// Returns the member `store`, which is added if it is not listed. Invalidates other references.
   [[nodiscard]] MemberState& edit(const std::string& store);
+  /// Begins the next epoch, with the primary `store` and without a lease.
+  void promote(const std::string& store, MoveKind kind);
   bool operator==(const GroupState&) const = default;
 };
 

@@ -41,6 +41,7 @@ Json to_json(const GroupState& state) {
 
           {"successor", state.successor},
           {"inherits_commits", state.inherits_commits},
+          {"settled_epoch", state.settled_epoch},
           {"is_forced", state.is_forced}};
 }
 
@@ -65,6 +66,7 @@ GroupState to_state(const Json& json) {
 
   json.at("successor").get_to(state.successor);
   json.at("inherits_commits").get_to(state.inherits_commits);
+  json.at("settled_epoch").get_to(state.settled_epoch);
   json.at("is_forced").get_to(state.is_forced);
   return state;
 }

@@ -23,7 +23,8 @@ GroupRecord full_record() {
       .changes = 9,
       .successor = "fra1",
       .is_forced = true,
-      .inherits_commits = true};
+      .inherits_commits = true,
+      .settled_epoch = 3};
   return record;
 }
 

@@ -360,9 +360,12 @@ Task<WritePath::Acks> WritePath::collect(const Context& context, const Member& w
     earlier = acks.stores;
     if (may_degrade && mode && std::exchange(*mode, options_.mode) != options_.mode) continue;
 
+    // If the wait has ended early because of lost targets, the other targets have not failed.
+    const bool was_cut_short = is_hopeless(acks);
     StoreNames failed;
     for (const replica::Peer* const target : acks.voters.targets) {
-      const bool may_drop = may_degrade || target->self().is_paused;
+      const bool may_drop =
+          may_degrade ? !was_cut_short || keeper->is_lost(*target) : target->self().is_paused;
       if (may_drop && std::ranges::count(acks.stores, target->name()) == 0)
         failed.insert(target->name());
     }

@@ -65,13 +65,10 @@ Task<std::string> promote_successor(const Context& context, Coordinator& coordin
               fmt::format("the primary '{}' is omitted, and no other store has a marker", former))
             .with_hint("mount the disks, or start a new service with another --data-dir"));
   }
-  GroupSnapshot next{.revision = saved.revision};
-  next.state.epoch = saved.state.epoch + 1;
-  next.state.primary = lineup.successor;
-  next.state.failovers = saved.state.failovers;
-  next.state.failover_is_paused = saved.state.failover_is_paused;
-  next.state.changes = saved.state.changes + 1;
+  GroupSnapshot next = saved;
+  next.state.promote(lineup.successor, MoveKind::failover);
   next.state.is_forced = true;
+  ++next.state.changes;
   GODWIT_CO_CHECK(co_await coordinator.compare_and_swap(context, lineup.group, next));
   co_return former;
 }
@@ -92,6 +89,7 @@ Task<void> write_first_state(const Context& context, const Lineup& lineup, std::
   GroupSnapshot first;
   first.state.epoch = epoch;
   first.state.primary = lineup.successor;
+  first.state.edit(lineup.successor).standing = Standing::in_sync;
   GODWIT_CO_CHECK(co_await coordinator->compare_and_swap(context, lineup.group, first));
   co_return co_await coordinator->close();
 }

@@ -66,7 +66,7 @@ GODWIT_MAP(FailoverCount, FailoverCount, (last, day, that_day));
 GODWIT_MAP(MemberState, MemberState, (name, standing, is_leaving, is_paused, is_former));
 GODWIT_MAP(GroupState, GroupState,
            (epoch, primary, members, failovers, failover_is_paused, lease, changes, successor,
-            is_forced, inherits_commits));
+            is_forced, inherits_commits, settled_epoch));
 GODWIT_MAP(primary::ClockReading, ClockReading, (process, time));
 GODWIT_MAP(primary::Heartbeat, Heartbeat,
            (store, state, store_is_reachable, coordinator_is_reachable, is_serving, follows,

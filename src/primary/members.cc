@@ -16,7 +16,7 @@ constexpr Duration kBusyMembersInterval = std::chrono::milliseconds(50);
 constexpr Duration kIdleMembersInterval = std::chrono::milliseconds(500);
 constexpr Duration kRecordTimeout = std::chrono::seconds(3);
 /// Lower limit of `max_failover_lag`, where it limits an absence or a round of catching up.
-constexpr Duration kMinPatience = std::chrono::seconds(10);
+constexpr Duration kMinLagLimit = std::chrono::seconds(10);
 
 StoreNames without(StoreNames stores, const StoreNames& omitted) {
   std::erase_if(stores, [&](const std::string& store) { return omitted.contains(store); });
@@ -211,12 +211,12 @@ bool Members::do_enough_hold(const StoreNames& stores, const std::optional<Goal>
   return goal && std::cmp_greater_equal(holders, std::min(wanted(), stores.size()));
 }
 
-/// Returns true if the primary has every write of `store`, so that `store` has none to roll back.
+/// Returns true if the primary has every write of `store`, so that no rollback is pending.
 bool Members::is_merged(const std::string& store) const {
   return std::ranges::count(takeover_.unmerged(), store, &replica::Peer::name) == 0;
 }
 
-/// Returns true if `store` is complete and lags little, and all in-sync nodes would consult it.
+/// Returns true if `store` is complete and lags little, and all in-sync nodes know the store.
 bool Members::has_caught_up(const std::string& store) const {
   const auto goal = progress_.catching_up.find(store);
   if (goal == progress_.catching_up.end() || !holds(store, goal->second)) return false;
@@ -229,7 +229,7 @@ bool Members::has_caught_up(const std::string& store) const {
   });
 }
 
-/// Returns the working stores that should enter the in-sync set, those that lack least first.
+/// Returns the working stores that should enter the in-sync set, ordered by their lag.
 std::vector<std::string> Members::candidates() const {
   std::vector<std::string> stores;
   std::ranges::copy_if(desired_, std::back_inserter(stores), [this](const std::string& store) {
@@ -262,7 +262,7 @@ StoreNames Members::unwanted() const {
       options.mode != Mode::async && options.on_insufficient_acks == OnInsufficientAcks::degrade;
   const bool has_substitutes = options.mode == Mode::semi_sync && working < wanted() &&
                                working + count(candidates(), works) >= wanted();
-  const MonoTime long_ago = node_.world.mono_now() - std::max(node_.failover.max_lag, kMinPatience);
+  const MonoTime long_ago = node_.world.mono_now() - std::max(node_.failover.max_lag, kMinLagLimit);
 
   StoreNames stores;
   for (const std::string& store : all) {
@@ -302,7 +302,7 @@ void Members::observe(const Member& primary) {
   for (const std::string& store : entering) {
     Goal& goal = progress_.catching_up.try_emplace(store, begun).first->second;
     // After a long round, the writes that were made meanwhile need another round.
-    const bool was_long = now - goal.since > std::max(node_.failover.max_lag, kMinPatience);
+    const bool was_long = now - goal.since > std::max(node_.failover.max_lag, kMinLagLimit);
     if (was_long && holds(store, goal)) goal = begun;
   }
 
@@ -393,8 +393,8 @@ void Members::add_entries(GroupState& state) const {
   }
 }
 
-/// Records `stores` as behind, if commits cannot do without them. If the set had spares, none of
-/// the remaining stores is known to hold every commit, so they have to enter the set again.
+/// Records `stores` as behind, unless enough targets remain. If the set had spares, no remaining
+/// store is known to hold every commit, so all stores have to enter the set again.
 void Members::remove(GroupState& state, const StoreNames& stores) const {
   const StoreNames all = in_sync(state);
   StoreNames rest = without(all, stores);

@@ -31,8 +31,8 @@ class Members final : public group::Roster::Keeper {
   Members(const LocalNode& node, const PrimaryLease& lease, Takeover& takeover);
   Members(Members&&) = delete;
 
-  /// Sets whether the config lists `store`. Any other member leaves the state when the mode is
-  /// satisfied without it, or when it is unavailable.
+  /// Sets whether the config lists `store`. Any other member leaves the state once that member is
+  /// unavailable, or is not needed for the mode.
   void set_desired(const std::string& store, bool is_desired);
   /// Updates the roster. Call whenever the group's state has changed.
   void publish();
@@ -54,7 +54,8 @@ class Members final : public group::Roster::Keeper {
     MonoTime since{};
   };
 
-  /// What the primary has begun in its epoch. Each goal includes the commits of earlier epochs.
+  /// The changes that the primary has begun in its epoch. Each goal includes the commits of earlier
+  /// epochs.
   struct Progress {
     std::uint32_t epoch = 0;
     std::map<std::string, MonoTime> lost = {};  ///< since when

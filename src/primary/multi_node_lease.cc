@@ -35,7 +35,7 @@ constexpr Duration kMaxOfferInterval = std::chrono::minutes(1);
 /// Returns true if no primary of the group has ever acquired a lease.
 bool is_first_start(const GroupState& state) { return state.epoch <= 1 && state.lease == 0; }
 
-/// What the heartbeats have revealed about another node.
+/// The state of another node, according to the heartbeats.
 struct Neighbour {
   OtherNode* node = nullptr;
   Heartbeat response = {};  ///< the last response that arrived
@@ -408,7 +408,7 @@ class MultiNodeLease final : public PrimaryLease {
     return is_primary() && !role_.blocks_writes() && replicas_.check_membership();
   }
 
-  /// Returns true if the heartbeats let the primary serve for long enough to renew its lease.
+  /// Returns true if the heartbeats give the primary enough time for a later renewal.
   bool is_quiet() const {
     if (!is_primary()) return role_.epoch() > 0 && silence() < ttl_ / 2;
     const MonoTime needed = world_.mono_now() + ttl_ / 2;

@@ -101,17 +101,9 @@ Task<void> PrimaryRole::move(const Context& context, GroupState from, const std:
     if (options.automatic && state.members != from.members) return members_changed();
     if (options.kind == MoveKind::failover) {
       count_failover(state.failovers, world_.wall_now());
-      state.is_forced =
-          state.is_forced || !state.member(to).is_in_sync() || options_.may_hide_changes;
-      state.inherits_commits = true;
-      state.edit(state.primary).standing = Standing::behind;
-      for (MemberState& member : state.members) member.is_former = member.name == state.primary;
+      state.is_forced = state.is_forced || options_.may_hide_changes;
     }
-    state.edit(to) = {.name = to, .standing = Standing::in_sync};
-    ++state.epoch;
-    state.primary = to;
-    state.lease = 0;
-    state.successor.clear();
+    state.promote(to, options.kind);
     return {};
   };
   co_return co_await change(context, move);

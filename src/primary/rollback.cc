@@ -232,6 +232,10 @@ Task<Rollback::Verdict> Rollback::ask_others(const Context& context, Member& pri
   for (replica::Peer* const other : others) {
     if (other == &former || group::is_awaited(replicas, *other)) continue;
     const NodeView node = lease_.node_of(other->name());
+    const GroupState& state = node_.role.state();
+    const bool is_needless =
+        state.member(other->name()).is_former && epoch_of_write(row) < state.settled_epoch;
+    if (!node.is_reachable && is_needless) continue;
     if (!node.is_reachable && is_bucket_setting(row.key)) {
       // A wrong guess in either direction could leave a bucket without its protections.
       co_return fail(
