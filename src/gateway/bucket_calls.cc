@@ -6,9 +6,6 @@
 #include "gateway/call.h"
 #include "gateway/version_calls.h"
 #include "http/url.h"
-#include "objects/cors.h"
-#include "objects/lifecycle.h"
-#include "objects/policy.h"
 
 namespace godwit::gateway {
 namespace {
@@ -49,18 +46,6 @@ void add_entries(XmlWriter& xml, const Request& request, const ListPage& page) {
     if (!entry.is_prefix) continue;
     xml.open("CommonPrefixes").add("Prefix", encode_listed_name(request, entry.key)).close();
   }
-}
-
-/// Returns true if the bucket has a setting that only an owner or an operator can make.
-Task<bool> has_owner_settings(const Bucket& bucket) {
-  const BucketSettings& settings = *bucket.state->settings;
-  if (settings.quota != Quota()) co_return true;
-  for (const BucketSetting& setting :
-       {kPolicySetting, kAclSetting, kCorsSetting, kLifecycle, kBucketTags}) {
-    if (settings.fields.contains(setting.field)) co_return true;
-  }
-  GODWIT_CO_TRY(const VersioningPolicy versioning, co_await versioning_of(bucket));
-  co_return versioning != VersioningPolicy();
 }
 
 }  // namespace
@@ -162,17 +147,9 @@ Reply head_bucket(const Call& call) {
 }
 
 Reply delete_bucket(const Call& call) {
-  if (!call.signer.may(Right::own, call.request.bucket, "")) {
-    // The client could otherwise shed the settings by deleting the bucket and creating it again.
-    GODWIT_CO_TRY(const Bucket bucket, co_await call.bucket());
-    GODWIT_CO_TRY(const bool is_protected, co_await has_owner_settings(bucket));
-    if (is_protected) {
-      co_return refuse(kAccessDenied,
-                       "deleting a bucket with versioning, a policy or another setting needs the "
-                       "rights read, write, delete and list");
-    }
-  }
-  GODWIT_CO_CHECK(co_await call.buckets.remove(call.request.bucket, call.id));
+  const std::string& name = call.request.bucket;
+  const replica::DeleteBucket request{.must_lack_settings = !call.signer.may(Right::own, name, "")};
+  GODWIT_CO_CHECK(co_await call.buckets.remove(name, call.id, request));
   co_return call.response(204);
 }
 
@@ -190,6 +167,7 @@ Reply list_objects(const Call& call) {
   GODWIT_CO_TRY(const PageQuery query,
                 page_query_of(request, is_list_v2(request) ? "start-after" : "marker"));
   GODWIT_CO_TRY(const ListPage page, co_await bucket.list(query));
+  if (page.entries.empty()) GODWIT_CO_CHECK(co_await bucket.confirm_empty(query));
   XmlWriter xml("ListBucketResult");
   xml.add("Name", request.bucket).add("Prefix", encode_listed_name(request, query.prefix));
   if (!query.delimiter.empty()) xml.add("Delimiter", encode_listed_name(request, query.delimiter));

@@ -105,11 +105,18 @@ void add_version_entry(XmlWriter& xml, const Request& request, const VersionEntr
   xml.close();
 }
 
+/// Returns the versioning of the request's bucket. A deleted bucket can leave that record behind.
+S3Task<VersioningPolicy> versioning_to_report(const Call& call) {
+  GODWIT_CO_TRY(const Bucket bucket, co_await call.bucket());
+  GODWIT_CO_TRY(const VersioningPolicy policy, co_await versioning_of(bucket));
+  GODWIT_CO_CHECK(co_await bucket.check_incarnation());
+  co_return policy;
+}
+
 }  // namespace
 
 Reply get_versioning(const Call& call) {
-  GODWIT_CO_TRY(const Bucket bucket, co_await call.bucket());
-  GODWIT_CO_TRY(const VersioningPolicy policy, co_await versioning_of(bucket));
+  GODWIT_CO_TRY(const VersioningPolicy policy, co_await versioning_to_report(call));
   XmlWriter xml("VersioningConfiguration");
   if (policy.state != Versioning::off) {
     xml.add("Status", policy.state == Versioning::enabled ? "Enabled" : "Suspended");
@@ -135,6 +142,7 @@ Reply list_object_versions(const Call& call) {
     if (query.after.empty()) co_return refuse(kInvalidArgument, "key-marker is missing");
   }
   GODWIT_CO_TRY(const VersionPage page, co_await list_versions(bucket, query, after_id));
+  if (page.entries.empty()) GODWIT_CO_CHECK(co_await bucket.confirm_empty(query));
   XmlWriter xml("ListVersionsResult");
   xml.add("Name", request.bucket).add("Prefix", encode_listed_name(request, query.prefix));
   xml.add("KeyMarker", encode_listed_name(request, query.after)).add("VersionIdMarker", after_id);
@@ -157,8 +165,7 @@ Reply list_object_versions(const Call& call) {
 }
 
 Reply get_lock_configuration(const Call& call) {
-  GODWIT_CO_TRY(const Bucket bucket, co_await call.bucket());
-  GODWIT_CO_TRY(const VersioningPolicy policy, co_await versioning_of(bucket));
+  GODWIT_CO_TRY(const VersioningPolicy policy, co_await versioning_to_report(call));
   if (!policy.has_lock) co_return refuse(kNoLockConfiguration, "the bucket has no object lock");
   XmlWriter xml("ObjectLockConfiguration");
   xml.add("ObjectLockEnabled", "Enabled");

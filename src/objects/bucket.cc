@@ -180,6 +180,18 @@ Task<void> Bucket::check_incarnation() const {
   co_return replica::bucket_is_gone(record ? Code::unavailable : Code::not_found);
 }
 
+Task<void> Bucket::confirm_empty(const PageQuery& query) const {
+  if (incarnation.empty() || !query.prefix.empty() || !query.after.empty())
+    co_return Result<void>();
+  const Context head_context = operation_context();
+  const std::string key = replica::bucket_key(name);
+  const Result<Head> record = co_await group->head(head_context, key, reads);
+  // A target may not have the record of a new bucket yet.
+  if (!record && record.error().code() == Code::not_found) co_return co_await check_incarnation();
+  GODWIT_CO_CHECK(record);
+  co_return Result<void>();
+}
+
 Task<void> Bucket::put_marker() const {
   const Context put_context = operation_context();
   ViewBody empty({});

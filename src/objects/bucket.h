@@ -119,6 +119,9 @@ struct Bucket {
   /// Checks at the primary that this bucket has not been deleted since the request found it.
   /// Errors: those of `read_record` and of replica::bucket_is_gone.
   [[nodiscard]] Task<void> check_incarnation() const;
+  /// Checks that the bucket exists if the listing `query` has found nothing in the whole bucket.
+  /// Reads from the same stores as the listing. Errors: those of `check_incarnation`.
+  [[nodiscard]] Task<void> confirm_empty(const PageQuery& query) const;
 
   /// Writes the empty object named `prefix`, which keeps an empty bucket in existence.
   [[nodiscard]] Task<void> put_marker() const;

@@ -27,6 +27,24 @@ std::unexpected<S3Error> bucket_exists(const std::string& name) {
   return refuse(kBucketExists, fmt::format("the bucket '{}' already exists", name));
 }
 
+std::unexpected<S3Error> needs_owner() {
+  return refuse(kAccessDenied, replica::bucket_has_settings().error().message());
+}
+
+S3Task<void> check_deletable(const Bucket& bucket, replica::DeleteBucket request) {
+  if (request.must_lack_settings) {
+    GODWIT_CO_TRY(const auto record, co_await bucket.read_record(replica::bucket_key(bucket.name)));
+    GODWIT_CO_TRY(const VersioningPolicy versioning, co_await versioning_of(bucket));
+    if ((record && replica::has_settings(*record)) || versioning != VersioningPolicy())
+      co_return needs_owner();
+  }
+  const PageQuery first{.max_entries = 1};
+  GODWIT_CO_TRY(const VersionPage page, co_await list_versions(bucket, first));
+  if (page.entries.empty()) co_return S3Result<void>();
+  co_return refuse(kBucketNotEmpty,
+                   "the bucket is not empty: it has objects, versions or delete markers");
+}
+
 RecordFolder::Edit field_edit(Buckets::Edit change) {
   return [change = std::move(change)](std::optional<std::string>& record) -> Result<void> {
     GODWIT_TRY(Fields fields, record ? decode_fields(*record) : Fields());
@@ -242,18 +260,15 @@ S3Task<void> Buckets::create(const std::string& name, const std::string& request
   co_return S3Result<void>();
 }
 
-S3Task<void> Buckets::remove(const std::string& name, const std::string& request_id) {
+S3Task<void> Buckets::remove(const std::string& name, const std::string& request_id,
+                             replica::DeleteBucket request) {
   if (config_.buckets.contains(name)) {
     co_return refuse(kAccessDenied, "the bucket is defined in the config: remove it there");
   }
   GODWIT_CO_TRY(Bucket bucket, co_await find(name, request_id));
   bucket.reads = groups_.at(config_.new_buckets_in).latest_reads();
-  // A primary checks again. This check spares the uploads of a bucket that is not empty.
-  const PageQuery first{.max_entries = 1};
-  GODWIT_CO_TRY(const VersionPage page, co_await list_versions(bucket, first));
-  if (!page.entries.empty())
-    co_return refuse(kBucketNotEmpty,
-                     "the bucket is not empty: it has objects, versions or delete markers");
+  // A primary checks again. This check spares the uploads of a bucket that must stay.
+  GODWIT_CO_CHECK(co_await check_deletable(bucket, request));
   // The next owner of the name must not find these uploads. The sweep deletes their parts.
   GODWIT_CO_TRY(const auto uploads, co_await Uploads::list(bucket, bucket.prefix));
   const UploadTable table(bucket);
@@ -263,7 +278,8 @@ S3Task<void> Buckets::remove(const std::string& name, const std::string& request
   const Context context = bucket.operation_context();
   RecordFolder& records = records_.at(config_.new_buckets_in);
   if (bucket.has_primary) {
-    auto deleted = co_await bucket.apply(context, bucket.prefix, replica::DeleteBucket(), {});
+    auto deleted = co_await bucket.apply(context, bucket.prefix, request, {});
+    if (!deleted && replica::is_about_settings(deleted.error())) co_return needs_owner();
     GODWIT_CO_CHECK(map_error(std::move(deleted), Code::precondition_failed, kBucketNotEmpty));
     records.set(name, std::nullopt);
   } else {

@@ -60,8 +60,9 @@ class Buckets {
                                     replica::CreateBucket request = {});
 
   /// Deletes a bucket and its settings. Errors: NoSuchBucket; BucketNotEmpty; AccessDenied for a
-  /// configured bucket.
-  [[nodiscard]] S3Task<void> remove(const std::string& name, const std::string& request_id);
+  /// configured bucket, or as `request` demands.
+  [[nodiscard]] S3Task<void> remove(const std::string& name, const std::string& request_id,
+                                    replica::DeleteBucket request = {});
   /// Changes the fields of a bucket's record atomically. Errors: NoSuchBucket.
   [[nodiscard]] S3Task<void> edit(const std::string& name, const std::string& request_id,
                                   Edit change);

@@ -88,7 +88,8 @@ GODWIT_MAP_PART(MoveOptions, MoveOptions, (kind, to, dry_run, patience),
                 /*not sent:*/ (automatic, request_id));
 GODWIT_MAP(Forwarded, Forwarded,
            (state, timeout, key, write, replaced, read, list, move, s3_etag, etag, deadline,
-            keeps_replaced, delete_version, set_lock, create_bucket, deletes_bucket));
+            keeps_replaced, delete_version, set_lock, create_bucket, deletes_bucket,
+            must_lack_settings));
 GODWIT_MAP_PART(transfer::UploadedPart, UploadedPart, (number, size, etag, token, modified),
                 /*not sent:*/ (attributes));
 GODWIT_MAP(transfer::Uploaded, Uploaded, (id, token, etag, parts));

@@ -68,7 +68,7 @@ Task<std::string> serve_write(const Context& context, PrimaryReplica& group,
   if (call.delete_version) write.operation = *call.delete_version;
   if (call.set_lock) write.operation = *call.set_lock;
   if (call.create_bucket) write.operation = *call.create_bucket;
-  if (call.deletes_bucket) write.operation = replica::DeleteBucket();
+  if (call.deletes_bucket) write.operation = replica::DeleteBucket{call.must_lack_settings};
   transfer::Uploaded uploaded;
   transfer::ChecksummedBody hashed(context.world(), bytes, awaited_checksum(call.write));
   Result<transfer::PrefetchedBody> body;

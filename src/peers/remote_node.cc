@@ -79,7 +79,10 @@ Task<primary::WriteAttempt> RemoteNode::write(const Context& context, const Grou
   if (const auto* const own = std::get_if<replica::SetLock>(&operation)) call.set_lock = *own;
   if (const auto* const own = std::get_if<replica::CreateBucket>(&operation))
     call.create_bucket = *own;
-  call.deletes_bucket = replica::is_any<replica::DeleteBucket>(operation);
+  if (const auto* const own = std::get_if<replica::DeleteBucket>(&operation)) {
+    call.deletes_bucket = true;
+    call.must_lack_settings = own->must_lack_settings;
+  }
   GODWIT_CO_TRY(const std::string response,
                 co_await send_write(context, calls_, call, write.body()));
   Result<WriteResult> result = decode<WriteResult>(response);

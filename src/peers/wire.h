@@ -97,6 +97,7 @@ struct Forwarded {
   std::optional<replica::SetLock> set_lock = {};
   std::optional<replica::CreateBucket> create_bucket = {};
   bool deletes_bucket = false;
+  bool must_lack_settings = false;  ///< see replica::DeleteBucket
 };
 
 /// The result of a forwarded write. A write with too few acknowledgements sets both fields.

@@ -72,8 +72,10 @@ Task<BucketGuard::Row> BucketGuard::find(const Context& context, const Member& p
           .exists = version != nullptr,
           .epoch = epoch_of(state.record),
           .is_committed = state.position == 0};
-  if (row.exists && version->content)
+  if (row.exists && version->content) {
     row.incarnation = replica::incarnation_in(version->content->value);
+    row.has_settings = replica::has_settings(version->content->value);
+  }
   if (rows_.size() == kMaxCachedRows) rows_.clear();
   if (epoch == epoch_) rows_[key] = row;
   co_return row;
@@ -214,6 +216,8 @@ Task<Receipt> BucketGuard::remove(const Context& context, Member& primary,
   GODWIT_CO_CHECK(co_await group::until_listable(context, primary));
   if (!write.options.bucket.empty())
     GODWIT_CO_CHECK(co_await check(context, primary, write.options));
+  if (std::get<replica::DeleteBucket>(write.operation).must_lack_settings)
+    GODWIT_CO_CHECK(co_await check_no_settings(context, primary, name));
   GODWIT_CO_CHECK(co_await check_empty(context, primary, write.key));
   const std::string any_key = write.key + '*';
   GODWIT_CO_TRY(const auto versioning, co_await node_.group.local_view().versioning(any_key));
@@ -238,6 +242,19 @@ Task<Receipt> BucketGuard::remove(const Context& context, Member& primary,
       {"delete a deleted bucket's versioning", primary.name()},
       co_await step(context, primary, write, policy_key, std::nullopt));
   co_return deleted;
+}
+
+/// Checks that the bucket `name` has no settings, and that no failover can bring any back.
+Task<void> BucketGuard::check_no_settings(const Context& context, const Member& primary,
+                                          const std::string& name) {
+  const std::string key = replica::bucket_key(name);
+  const std::string policy_key = replica::policy_key(name + '/');
+  GODWIT_CO_CHECK(co_await confirm(context, primary, key));
+  GODWIT_CO_CHECK(co_await confirm(context, primary, policy_key));
+  GODWIT_CO_TRY(const Row record, co_await find(context, primary, key));
+  GODWIT_CO_TRY(const Row policy, co_await find(context, primary, policy_key));
+  if (record.has_settings || policy.exists) co_return replica::bucket_has_settings();
+  co_return Result<void>();
 }
 
 /// Checks that `folder` is empty, and that no failover can undo the deletes that have emptied it.

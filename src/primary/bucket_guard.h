@@ -58,6 +58,7 @@ class BucketGuard {
     std::uint64_t generation = 0;  ///< of the records when the row was read
     bool exists = false;
     std::string incarnation = {};
+    bool has_settings = false;
     std::uint32_t epoch = 0;  ///< of the latest write or delete
     bool is_committed = false;
   };
@@ -72,6 +73,8 @@ class BucketGuard {
                                      const group::ClientWrite& write, const std::string& name);
   [[nodiscard]] Task<void> check_absent(const Context& context, const Member& primary,
                                         const std::string& name);
+  [[nodiscard]] Task<void> check_no_settings(const Context& context, const Member& primary,
+                                             const std::string& name);
   [[nodiscard]] Task<void> check_empty(const Context& context, const Member& primary,
                                        const std::string& folder);
   [[nodiscard]] Task<Receipt> step(const Context& context, Member& primary,

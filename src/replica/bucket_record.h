@@ -24,6 +24,9 @@ inline constexpr const char* kIncarnationField = "incarnation";
 
 [[nodiscard]] std::string incarnation_in(std::string_view record);
 
+/// Returns true if `record` has a setting, which only an owner or an operator can make.
+[[nodiscard]] bool has_settings(std::string_view record);
+
 /// Returns the epoch in which a bucket was created, or 0 for the incarnation "".
 [[nodiscard]] std::uint32_t epoch_of_incarnation(std::string_view incarnation);
 
@@ -33,5 +36,11 @@ inline constexpr const char* kIncarnationField = "incarnation";
 
 /// Returns true if `error` comes from `bucket_is_gone`, even at another node.
 [[nodiscard]] bool is_bucket_gone(const Error& error);
+
+/// Returns the error, precondition_failed, for DeleteBucket::must_lack_settings.
+[[nodiscard]] std::unexpected<Error> bucket_has_settings();
+
+/// Returns true if `error` comes from `bucket_has_settings`, even at another node.
+[[nodiscard]] bool is_about_settings(const Error& error);
 
 }  // namespace godwit::replica

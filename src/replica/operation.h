@@ -47,8 +47,12 @@ struct CreateBucket {
 };
 
 /// Deletes the bucket whose folder is the key, with its settings. Needs a group with a primary.
-/// Errors: precondition_failed if the bucket has an object, a version or a delete marker.
-struct DeleteBucket {};
+/// Errors: precondition_failed if the bucket has an object, a version or a delete marker; those of
+/// `bucket_has_settings`.
+struct DeleteBucket {
+  /// The client is no owner, and must not shed settings by deleting and creating the bucket.
+  bool must_lack_settings = false;
+};
 
 // Only the primary itself creates the next three operations, so they are never forwarded.
 

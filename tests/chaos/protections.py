@@ -35,7 +35,7 @@ class State(NamedTuple):
     """What a region reports about a subject."""
 
     exists: bool
-    has_object_lock: bool = True
+    has_object_lock: bool = True  # Also True for an access key, and for an absent bucket.
     versions: tuple = ()  # Of (ID, ETag or MARKER), in the listed order.
     latest: tuple = ()  # The values that the listing marks as the latest.
     current: str | None = None  # The ETag of the body that a GET returns.
@@ -234,6 +234,9 @@ class ProtectionsClient(VersionsClient):
         """Returns the subject's State. Raises AssertionError if a request fails."""
         if self.subject.startswith("key-"):
             daemon = self.cluster.daemon_of(self.home)
+            # Listing the keys refreshes the node's copy, which may predate the last failed request.
+            status, _, body = daemon.request("GET", "/api/v1/keys")
+            assert status == 200, body
             headers = sign("GET", "/", "", {"host": f"127.0.0.1:{daemon.s3_port}"}, self.subject)
             with contextlib.closing(daemon.connect(port=daemon.s3_port)) as connection:
                 status, _, body = daemon.request("GET", "/", None, connection=connection,

@@ -176,6 +176,57 @@ TEST_P(BucketRace, either_the_deletion_of_a_bucket_or_a_put_succeeds) {
   }
 }
 
+// Requests to a node whose copy of the settings is not current.
+
+class StaleSettings : public ScriptedTest {
+ protected:
+  /// Sends a request to the node "b", which is not the primary.
+  std::string send_to_b(test::S3Request request) {
+    const auto send = [&]() -> Task<test::S3Response> {
+      co_return co_await cluster_.node_of("b").s3->send(std::move(request));
+    };
+    return result_of(send()).value().summary();
+  }
+  /// Creates a bucket that "b" knows, and returns just after a refresh of the settings at "b".
+  void create_known(const std::string& bucket) {
+    must({Verb::create_bucket, bucket, "", "", kWithLock});
+    const auto is_known = [&] { return send_to_b({"HEAD", "/" + bucket}) == "200"; };
+    EXPECT_TRUE(until(is_known));
+  }
+  Result<Receipt> apply_at(const std::string& store, const std::string& key,
+                           replica::Operation operation) {
+    const WriteOptions options;
+    return result_of(cluster_.node_of(store).group->apply(context_, key, operation, options));
+  }
+};
+INSTANTIATE_TEST_SUITE_P(, StaleSettings, Values(Variant{Mode::semi_sync}, Variant{Mode::async, 2}),
+                         PrintToStringParamName());
+
+TEST_P(StaleSettings, a_bucket_whose_deletion_stopped_after_the_commit_point_is_absent) {
+  for (const std::string query : {"list-type=2", "versions", "versioning", "object-lock"}) {
+    const std::string bucket = "vault-" + query.substr(0, 8);
+    create_known(bucket);
+    // The steps of DeleteBucket, without the last, which deletes the versioning policy.
+    ASSERT_TRUE(apply_at("a", bucket + "/", replica::Delete()));
+    ASSERT_TRUE(apply_at("a", replica::bucket_key(bucket), replica::Delete()));
+    EXPECT_EQ(send_to_b({"GET", "/" + bucket + "?" + query}), "404 NoSuchBucket") << query;
+  }
+}
+
+TEST_P(StaleSettings, the_primary_refuses_to_delete_a_bucket_with_settings_for_a_non_owner) {
+  const replica::DeleteBucket as_writer{.must_lack_settings = true};
+  for (const Request& setting : {Request{Verb::set_policy, "hidden", "", "", "k"},
+                                 Request{Verb::set_versioning, "kept", "", "", "Enabled"}}) {
+    must({Verb::create_bucket, setting.bucket});
+    must(setting);
+    const Result<Receipt> deleted = apply_at("b", setting.bucket + "/", as_writer);
+    ASSERT_FALSE(deleted) << setting.bucket;
+    EXPECT_TRUE(replica::is_about_settings(deleted.error())) << deleted.error().to_string();
+  }
+  must({Verb::set_policy, "hidden"});
+  EXPECT_TRUE(apply_at("b", "hidden/", as_writer));
+}
+
 // Puts that only the former primary holds.
 
 class FailedPut : public ScriptedTest {};
