@@ -114,15 +114,20 @@ Task<Applied> Applier::apply(const Context& context, Peer& peer, const FeedEntry
   std::optional<FeedEntry> successor = core_.pushes.successor_of(offer);
   const FeedEntry& first = successor ? *successor : offer;
   GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_offer(context, held, peer, first));
+  GetResult opened;  // the object of `successor`, if it has a body
   for (int attempt = 1;; ++attempt) {
     const FeedEntry& tried = successor ? *successor : offer;
-    auto applied = co_await apply_once(context, held, peer, tried);
+    auto applied = co_await apply_once(context, held, peer, tried, opened);
+    opened = {};
     if (applied || attempt == kMaxAttempts || !peer.last_error().empty()) co_return applied;
     if (auto pushed = core_.pushes.successor_of(tried)) {
       successor = std::move(pushed);
       continue;
     }
-    auto latest = co_await peer.read_key(context, offer.key);
+    // If a successor has failed too, the key is probably rewritten faster than a GET can follow.
+    auto reading = attempt == 1 ? peer.read_key(context, offer.key)
+                                : fetcher_.open_latest(context, peer, offer.key, opened);
+    auto latest = co_await std::move(reading);
     if (!latest || !latest->record.context.covers(tried.record.context)) co_return applied;
     if (latest->record.versions == tried.record.versions) co_return applied;
     GODWIT_CO_TRY(const bool must_wait, co_await is_leftover(peer, *latest));
@@ -210,7 +215,7 @@ Task<void> Applier::archive(const Context& context, const FeedEntry& offer) {
 }
 
 Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer& peer,
-                                  const FeedEntry& offer) {
+                                  const FeedEntry& offer, GetResult& opened) {
   GODWIT_CO_CHECK(co_await intents_.resolve(context, held));
   for (const catalog::Version& version : offer.record.versions) {
     // If the peer's time is too far ahead, still store its version but leave the clock unchanged.
@@ -229,7 +234,7 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
       continue;
     }
     if (effect.before == effect.after) co_return applied;
-    const auto stored = co_await update_store(context, held, effect, peer, offer);
+    const auto stored = co_await update_store(context, held, effect, peer, offer, opened);
     if (stored) {
       applied.has_changed_store = true;
       applied.bytes = effect.after ? offer.stored.size : 0;
@@ -241,7 +246,7 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
       core_.lost.raise(effect.after->dot);
       FeedEntry extended = offer;
       extended.record.context.raise(effect.after->dot);
-      co_return co_await apply_once(context, held, peer, extended);
+      co_return co_await apply_once(context, held, peer, extended, opened);
     }
     if (stored.error().code() != Code::precondition_failed) co_return fail(Error(stored.error()));
     // Another program wrote the object. Record or archive that object, and try again.
@@ -306,7 +311,8 @@ Task<bool> Applier::adopt_if_equal(const Context& context, const Effect& effect,
 
 /// Applies `effect` to the store. REQUIRES: `begin_apply` has logged the write in the catalog.
 Task<StoredObject> Applier::update_store(const Context& context, const Held& held,
-                                         const Effect& effect, Peer& peer, const FeedEntry& offer) {
+                                         const Effect& effect, Peer& peer, const FeedEntry& offer,
+                                         GetResult& opened) {
   const catalog::KeyKind& kind = kind_of(offer.key);
   const bool has_object = effect.before && !effect.stored.is_removed();
   if (has_object && kind.is_user_data) {
@@ -315,6 +321,7 @@ Task<StoredObject> Applier::update_store(const Context& context, const Held& hel
   }
   const bool is_offered = effect.after == core_.winner(offer.record.versions);
   Fetcher::Source source = is_offered ? Fetcher::Source::of(peer, offer) : kAnySource;
+  source.opened = &opened;
   const auto replaced = unchanged(has_object ? std::optional(effect.stored.etag) : std::nullopt);
   Result<Fetcher::Assembly> assembly;
   if (effect.after && !source.part_sizes.empty() && kind.is_user_data) {

@@ -87,14 +87,15 @@ class Applier {
   [[nodiscard]] Task<void> fetch_history(const Context& context, Peer& peer,
                                          const catalog::FeedEntry& offer);
   [[nodiscard]] Task<Applied> apply_once(const Context& context, const Held& held, Peer& peer,
-                                         const catalog::FeedEntry& offer);
+                                         const catalog::FeedEntry& offer, GetResult& opened);
   [[nodiscard]] Task<Effect> begin_apply(const Held& held, const catalog::Record& offer,
                                          const std::optional<catalog::Version>& archived);
   [[nodiscard]] Task<bool> adopt_if_equal(const Context& context, const Effect& effect, Peer& peer,
                                           const catalog::FeedEntry& offer);
   [[nodiscard]] Task<catalog::StoredObject> update_store(const Context& context, const Held& held,
                                                          const Effect& effect, Peer& peer,
-                                                         const catalog::FeedEntry& offer);
+                                                         const catalog::FeedEntry& offer,
+                                                         GetResult& opened);
   [[nodiscard]] Task<Fetcher::Assembly> gather_parts(const Context& context, Peer& peer,
                                                      const std::string& key, catalog::Dot write);
   [[nodiscard]] Task<void> save_replaced(const Context& context, const Held& held,

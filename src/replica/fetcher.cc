@@ -11,6 +11,7 @@
 #include "transfer/comparison.h"
 #include "transfer/content_check.h"
 #include "transfer/modified.h"
+#include "world/signal.h"
 
 namespace godwit::replica {
 namespace {
@@ -267,6 +268,27 @@ Task<catalog::StoredObject> Fetcher::assemble(const Context& context, const Sour
       .size = object.size, .etag = std::move(put.etag), .part_sizes = source.part_sizes};
 }
 
+Task<catalog::FeedEntry> Fetcher::open_latest(const Context& context, Peer& peer,
+                                              const std::string& key, GetResult& opened) {
+  Result<catalog::FeedEntry> latest;
+  TaskGroup reading(core_.world.executor());
+  reading.spawn(store_result(peer.read_key(context, key), latest));
+  const GetOptions whole;
+  Result<GetResult> got = co_await peer.store().get(context, key, whole);
+  co_await reading.join();
+  if (!got || !latest) co_return latest;
+  const auto stamp = core_.stamp(got->info, key);
+  const auto is_opened = [&](const catalog::FeedEntry& entry) {
+    const auto current = core_.winner(entry.record.versions);
+    return current &&
+           ((stamp && stamp->dot == current->dot) || got->info.etag == entry.stored.etag);
+  };
+  // A catalog on this node responds at once, but learns of a write as late as the GET does.
+  if (!is_opened(*latest)) latest = co_await peer.read_key(context, key);
+  if (latest && is_opened(*latest)) opened = *std::move(got);
+  co_return latest;
+}
+
 Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const CopyRequest& request,
                                               const std::string& etag) {
   GODWIT_CO_TRY(const ObjectInfo object, co_await core_.store.head(context, request.key));
@@ -301,9 +323,8 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
     is_other = !is_stamped(info) && (info.etag != source.row.etag || is_late);
     return !is_other;
   };
-  const bool is_retained_version = is_history_copy(request);
   const transfer::Annotate annotate = [&](const ObjectInfo& info, PutOptions& copy) {
-    if (request.target_key != request.key && !is_retained_version)
+    if (request.target_key != request.key && !is_history_copy(request))
       prepare_archive_copy(request.key, copy);
     if (!fits(info)) return;
     // A bucket keeps a file's time as metadata, which rclone prefers to Last-Modified. Both must
@@ -323,16 +344,17 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   // The data of a server-side copy bypasses the limit.
   const bool must_stream = is_metered && !bandwidth_.unlimited();
   const bool is_small = row.size <= std::min(kMaxStreamedSize, core_.options.part_size);
-  const bool is_local_retention = is_retained_version && source.replica == &self_;
-  const bool is_rewritten =
-      source.replica != &self_ && rewritten_.contains(row.key, core_.world.mono_now());
-  const bool is_in_service = (!is_small || is_local_retention) && !is_rewritten && !must_stream &&
-                             transfer::same_service(stores);
+  const bool is_own = source.replica == &self_;
+  const bool is_open = source.opened != nullptr && source.opened->body;
+  const bool is_hot = is_open || (!is_own && rewritten_.contains(row.key, core_.world.mono_now()));
+  const bool is_in_service = (!is_small || (is_own && is_history_copy(request))) && !is_hot &&
+                             !must_stream && transfer::same_service(stores);
   // Without a source ETag to preserve, the copier uses parts, so a failure loses only one part.
   if (row.size > core_.options.part_size && !is_in_service && source.part_sizes.empty())
     row.etag.clear();
   copier.keep_etag(source.part_sizes);
-  if (is_rewritten) copier.use_single_get();
+  if (is_hot) copier.use_single_get();
+  if (is_open) copier.use_opened(std::move(*source.opened));
   const transfer::CopyGuard guard{.target = request.replaced, .fits = fits};
   Result<catalog::StoredObject> copied;
   if (is_in_service) {

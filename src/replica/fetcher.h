@@ -46,6 +46,7 @@ class Fetcher {
     std::vector<Bytes> part_sizes = {};  ///< part sizes of a multipart object; empty if unknown
     const Assembly* assembly = nullptr;  ///< if set, `fetch` tries the local parts first
     bool is_only = false;  ///< the copy has been verified, so `fetch` must use no other source
+    GetResult* opened = nullptr;  ///< if it has a body, the copy takes that instead of a new GET
 
     /// Returns the location of the object that `peer` announced in the change feed entry `offer`.
     [[nodiscard]] static Source of(Peer& peer, const catalog::FeedEntry& offer) {
@@ -71,6 +72,11 @@ class Fetcher {
   /// not hold; other store errors.
   [[nodiscard]] Task<catalog::StoredObject> fetch(const Context& context,
                                                   const CopyRequest& request, const Source& first);
+  /// Returns the peer's state of `key`, and sets `opened` to a GET of the current version if both
+  /// agree. A GET that is sent later misses a key that is rewritten within each round trip.
+  /// Errors: those of Peer::read_key.
+  [[nodiscard]] Task<catalog::FeedEntry> open_latest(const Context& context, Peer& peer,
+                                                     const std::string& key, GetResult& opened);
   /// Copies the current version of a key, identified by `etag`, within this replica's store.
   /// Errors: as for `fetch`; not_found if the store holds a different version.
   [[nodiscard]] Task<catalog::StoredObject> copy_own(const Context& context,

@@ -113,18 +113,31 @@ struct Copier::Impl {
 
   /// Opens the source's current version, if `guard.fits` accepts that version.
   Task<GetResult> open(const Context& context, const std::string& key, const CopyGuard& guard) {
-    const GetOptions whole;
-    GODWIT_CO_TRY(GetResult got, co_await stores.source.get(context, key, whole));
+    GetResult got = std::exchange(opened, {});
+    if (!got.body) {
+      const GetOptions whole;
+      GODWIT_CO_TRY(got, co_await stores.source.get(context, key, whole));
+    }
     if (guard.fits && !guard.fits(got.info)) co_return fail(unexpected_version(stores.source, key));
     co_return got;
+  }
+
+  /// Returns the part size of `entry`, which a GET does not report, if the object has several
+  /// parts.
+  Task<std::optional<Bytes>> part_size_of(const Context& context, const ListEntry& entry) {
+    if (part_sizes.size() == 1) co_return part_sizes.front();
+    const auto token = content_etag_of(stores.source, entry.etag);
+    if (!part_sizes.empty() || !token || token->parts < 2) co_return std::nullopt;
+    GODWIT_CO_TRY(const ObjectInfo info, co_await stores.source.head(context, entry.key));
+    co_return info.etag == entry.etag ? info.part_size : std::nullopt;
   }
 
   /// Copies an object with one GET and one PUT.
   Task<Copied> stream(const Context& context, const ListEntry& entry, const std::string& target_key,
                       const CopyGuard& guard) {
+    GODWIT_CO_TRY(const std::optional<Bytes> part_size, co_await part_size_of(context, entry));
     GODWIT_CO_TRY(GetResult got, co_await open(context, entry.key, guard));
-    if (got.info.etag == entry.etag && part_sizes.size() == 1)
-      got.info.part_size = part_sizes.front();
+    if (got.info.etag == entry.etag && part_size) got.info.part_size = part_size;
     const SourceCheck check = source_check_for(stores, got.info);
     PutOptions put = put_options_for(stores, got.info, resources.annotate);
     // Give the target the source's ETag only if this transfer checks the data against that ETag.
@@ -184,6 +197,7 @@ struct Copier::Impl {
   BandwidthLimiter& bandwidth;
   bool keeps_etag = false;
   bool uses_single_get = false;
+  GetResult opened;  ///< has no body unless `use_opened` has supplied one
   std::vector<Bytes> part_sizes;
 };
 
@@ -199,12 +213,23 @@ void Copier::keep_etag(std::vector<Bytes> part_sizes) {
 
 void Copier::use_single_get() { impl_->uses_single_get = true; }
 
+void Copier::use_opened(GetResult source) {
+  use_single_get();
+  impl_->opened = std::move(source);
+}
+
 Task<Bytes> Copier::copy(const Context& context, const ListEntry& entry,
                          const std::string& target_key, const Precondition& replaced) {
+  const CopyGuard guard{.target = replaced, .fits = {}};
   if (impl_->wants_parts(entry)) {
     const PartsCopyParams params{impl_->stores, impl_->options, impl_->resources, impl_->bandwidth,
                                  replaced};
-    co_return co_await copy_in_parts(context, params, entry.key, target_key);
+    Result<Bytes> moved = co_await copy_in_parts(context, params, entry.key, target_key);
+    if (moved || moved.error().code() != Code::precondition_failed) co_return moved;
+    // A source that has been replaced once may be replaced during every copy in ranges.
+    GODWIT_CO_TRY(const ObjectInfo copied,
+                  co_await impl_->parts_from_stream(context, entry.key, target_key, guard));
+    co_return copied.size;
   }
   if (same_service(impl_->stores)) {
     if (impl_->resources.annotate == nullptr) {
@@ -213,7 +238,6 @@ Task<Bytes> Copier::copy(const Context& context, const ListEntry& entry,
     const SourcePredicate any;
     co_return co_await copy_in_service(context, entry, target_key, any);
   }
-  const CopyGuard guard{.target = replaced, .fits = {}};
   GODWIT_CO_TRY(const Copied copied, co_await impl_->stream(context, entry, target_key, guard));
   co_return copied.source.size;
 }

@@ -59,12 +59,13 @@ struct CopyResources {
 /// Copies whole objects from one store to another, using the first method that applies:
 /// 1. A multipart copy, if the source is a multipart object, is too large for one PUT, or is large
 ///    and has no content ETag. Keeps the source's part boundaries and resumes from a checkpoint.
-///    Within one service, the parts are copied server-side.
+///    Within one service, the parts are copied server-side. If the source is replaced meanwhile,
+///    `copy` cuts the parts from one GET instead.
 /// 2. A server-side copy, if both stores are on the same service.
 /// 3. One GET streamed into one PUT.
 /// A copy is verified before it succeeds, by comparing content ETags, or by checking a hash of the
 /// transferred data against whichever store has a content ETag. Method 3 cannot check the ETag of
-/// a multipart source unless `keep_etag` supplied the part size.
+/// a multipart source whose parts have unequal sizes, or a size that the store does not report.
 /// Copies may run concurrently on the event loop thread.
 class Copier {
  public:
@@ -78,6 +79,8 @@ class Copier {
   /// Makes later calls of `copy_if` read the source with one GET, so that a copy completes even if
   /// the source is replaced meanwhile. Such a copy is neither parallel nor resumable.
   void use_single_get();
+  /// Like `use_single_get`, but the next copy reads `source`, the response to such a GET.
+  void use_opened(GetResult source);
   /// Copies the listed source object `entry` to `target_key` and returns the bytes transferred,
   /// which are also added to `progress.bytes`. Afterwards the target holds either its previous
   /// version or a version that the source had during the call. A single-request server-side copy
@@ -85,7 +88,7 @@ class Copier {
   /// Errors, in addition to the stores' own:
   /// - not_found if the source was deleted, or (retryable) if the upload was aborted externally.
   /// - corrupted if verification failed. A target that verifies before committing stays unchanged.
-  /// - precondition_failed if the source changed during a multipart copy or `replaced` is not met.
+  /// - precondition_failed if `replaced` is not met.
   [[nodiscard]] Task<Bytes> copy(const Context& context, const ListEntry& entry,
                                  const std::string& target_key, const Precondition& replaced = {});
   /// Sends a HEAD to the source, then copies exactly that version server-side if `fits` accepts it.

@@ -533,29 +533,74 @@ TEST_F(SyncTest, a_multipart_object_keeps_its_layout_and_its_etag) {
   EXPECT_TRUE(run(target->multipart()->list(context, ""))->empty());
 }
 
+/// Reports the part size of `put_in_parts`, and flips a bit in each response to a GET.
+class Damaging final : public ForwardingStore {
+ public:
+  using ForwardingStore::ForwardingStore;
+  Task<ObjectInfo> head(const Context& context, const std::string& what) override {
+    GODWIT_CO_TRY(ObjectInfo info, co_await ForwardingStore::head(context, what));
+    info.part_size = 5 * kMiB;
+    co_return info;
+  }
+  Task<GetResult> get(const Context& context, const std::string& what,
+                      const GetOptions& options) override {
+    GODWIT_CO_TRY(GetResult got, co_await ForwardingStore::get(context, what, options));
+    GODWIT_CO_TRY(std::string bytes, co_await read_all(*got.body, kGiB));
+    if (is_damaging) bytes.front() ^= 1;
+    got.body = std::make_unique<MemoryBody>(std::move(bytes));
+    co_return got;
+  }
+  bool is_damaging = true;
+};
+
 TEST_F(SyncTest, parts_that_differ_from_the_known_source_layout_are_rejected) {
   const std::string key = "big";
   put_in_parts(*source, key);
-  class Damaging final : public ForwardingStore {
-   public:
-    using ForwardingStore::ForwardingStore;
-    Task<ObjectInfo> head(const Context& context, const std::string& what) override {
-      GODWIT_CO_TRY(ObjectInfo info, co_await ForwardingStore::head(context, what));
-      info.part_size = 5 * kMiB;
-      co_return info;
-    }
-    Task<GetResult> get(const Context& context, const std::string& what,
-                        const GetOptions& options) override {
-      GODWIT_CO_TRY(GetResult got, co_await ForwardingStore::get(context, what, options));
-      GODWIT_CO_TRY(std::string bytes, co_await read_all(*got.body, kGiB));
-      bytes.front() ^= 1;
-      got.body = std::make_unique<MemoryBody>(std::move(bytes));
-      co_return got;
-    }
-  };
   source = std::make_unique<Damaging>(std::move(source));
   EXPECT_EQ(sync_now().progress.failed, 1);
   EXPECT_EQ(get(*target, key), "(not_found)");
+}
+
+TEST_F(SyncTest, a_multipart_object_that_is_streamed_in_one_piece_is_checked_against_its_etag) {
+  class WithoutUploads final : public ForwardingStore {
+   public:
+    using ForwardingStore::ForwardingStore;
+    Multipart* multipart() override { return nullptr; }
+  };
+  const std::string key = "big";
+  put_in_parts(*source, key);
+  auto owned = std::make_unique<Damaging>(std::move(source));
+  Damaging& damaging = *owned;
+  source = std::move(owned);
+  target = std::make_unique<WithoutUploads>(std::move(target));
+  options.transfer.attempts = 1;
+  EXPECT_EQ(sync_now().progress.failed, 1);
+  EXPECT_TRUE(get(*target, key) == "(not_found)");
+  damaging.is_damaging = false;
+  EXPECT_EQ(sync_now().progress.replicated, 1);
+}
+
+TEST_F(SyncTest, a_source_that_is_replaced_after_every_get_is_copied_whole) {
+  class Rewritten final : public ForwardingStore {
+   public:
+    using ForwardingStore::ForwardingStore;
+    Task<GetResult> get(const Context& context, const std::string& what,
+                        const GetOptions& options) override {
+      GODWIT_CO_TRY(GetResult got, co_await ForwardingStore::get(context, what, options));
+      std::string bytes(6 * kMiB, ++letter_);
+      GODWIT_CO_CHECK(co_await test::put_object(context, inner(), what, std::move(bytes), {}));
+      co_return got;
+    }
+
+   private:
+    char letter_ = 'A';
+  };
+  const std::string key = "big";
+  put_in_parts(*source, key);
+  source = std::make_unique<Rewritten>(std::move(source));
+  EXPECT_EQ(sync_now().progress.replicated, 1);
+  EXPECT_TRUE(get(*target, key) == std::string(6 * kMiB, 'B'));
+  EXPECT_TRUE(run(target->multipart()->list(context, ""))->empty());
 }
 
 TEST_F(SyncTest, a_copy_restarts_an_aborted_upload_in_the_same_run) {

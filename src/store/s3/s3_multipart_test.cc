@@ -186,17 +186,20 @@ TEST_F(MultipartTest, aborting_a_missing_upload_succeeds) {
 TEST_F(MultipartTest, the_part_size_is_reported_only_if_uniform) {
   Bytes first = 5 * kMiB;
   open(kMultipartUrl, [&first](const Asked& asked) -> Result<ScriptedResponse> {
-    const bool part = asked.target.contains("partNumber=1");
-    return ScriptedResponse{
-        .headers = {{"Content-Length", std::to_string(part ? first : 11 * kMiB)},
-                    {"ETag", "\"" + std::string(32, 'a') + "-3\""},
-                    {"Last-Modified", "Thu, 01 Jan 2026 12:00:00 GMT"}},
-        .body = ""};
+    Bytes size = 11 * kMiB;
+    if (asked.target.contains("partNumber=1")) size = first;
+    if (asked.target.contains("partNumber=3")) size = kMiB;
+    return ScriptedResponse{.headers = {{"Content-Length", std::to_string(size)},
+                                        {"ETag", "\"" + std::string(32, 'a') + "-3\""},
+                                        {"Last-Modified", "Thu, 01 Jan 2026 12:00:00 GMT"}},
+                            .body = ""};
   });
   EXPECT_EQ(run(store->head(Context(world), key))->part_size, 5 * kMiB);
   first = 8 * kMiB;
   EXPECT_EQ(run(store->head(Context(world), key))->part_size, 0)
       << "8 MiB parts would give two parts";
+  first = 5 * kMiB + 1;
+  EXPECT_EQ(run(store->head(Context(world), key))->part_size, 0) << "the last part is too long";
 }
 
 }  // namespace

@@ -336,22 +336,33 @@ class S3Store final : public Store {
     co_return Result<void>();
   }
 
-  /// Finds the part size with a HEAD of part 1. Services that ignore partNumber return the full
-  /// size.
+  /// Finds the part size with a HEAD of the first part. Services that ignore partNumber return the
+  /// full size. A HEAD of the last part exposes unequal parts, which would look like corruption.
   asio::awaitable<void> add_part_size(const Context& context, ObjectInfo& info) {
-    if (*info.parts == 1) {
+    const std::uint32_t parts = *info.parts;
+    if (parts == 1) {
       info.part_size = info.size;
       co_return;
     }
-    const Result<http::Response> response = co_await send_head(context, info.key, "partNumber=1");
-    if (!response) co_return;
-    const auto first = read_info(info.key, response->headers);
+    const std::optional<Bytes> size = co_await size_of_part(context, info, 1);
+    if (!size || *size == 0 || *size >= info.size) co_return;
+    bool is_even = (info.size + *size - 1) / *size == parts;
+    if (is_even && parts > 2) {
+      const std::optional<Bytes> last = co_await size_of_part(context, info, parts);
+      if (!last) co_return;
+      is_even = *last == info.size - (parts - 1) * *size;
+    }
+    info.part_size = is_even ? *size : 0;
+  }
+
+  asio::awaitable<std::optional<Bytes>> size_of_part(const Context& context, const ObjectInfo& info,
+                                                     std::uint32_t number) {
+    const std::string query = fmt::format("partNumber={}", number);
+    const Result<http::Response> response = co_await send_head(context, info.key, query);
+    if (!response || !read_info(info.key, response->headers)) co_return std::nullopt;
     const auto length = response->headers.find("Content-Length");
-    if (!first || !length) co_return;
-    const Bytes size = to_size(*length).value_or(0);
-    if (size == 0 || size >= info.size) co_return;
-    const Bytes count = (info.size + size - 1) / size;
-    info.part_size = count == *info.parts ? size : 0;
+    if (!length) co_return std::nullopt;
+    co_return to_size(*length).value_or(0);
   }
 
   Client client_;

@@ -227,6 +227,24 @@ TEST_P(StaleSettings, the_primary_refuses_to_delete_a_bucket_with_settings_for_a
   EXPECT_TRUE(apply_at("b", "hidden/", as_writer));
 }
 
+class HotKey : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, HotKey,
+                         Values(Variant{Mode::async, 2}, Variant{Mode::async, 2, kOneNode}),
+                         PrintToStringParamName());
+
+TEST_P(HotKey, reaches_a_target_although_it_is_rewritten_within_each_round_trip) {
+  settle();
+  const std::string key = "docs/k";
+  const auto has_arrived = [&] { return result_of(cluster_.store("b").head(context_, key)); };
+  const MonoTime deadline = world_.mono_now() + 5s;
+  for (int version = 0; !has_arrived(); ++version) {
+    ASSERT_LT(world_.mono_now(), deadline) << "simulated time";
+    const std::string body = std::to_string(version) + std::string(replica::kMaxPushedSize, 'x');
+    ASSERT_EQ(send_unjudged({"PUT", "/" + key, body}).summary(), "200");
+    wait(40ms);
+  }
+}
+
 // Puts that only the former primary holds.
 
 class FailedPut : public ScriptedTest {};
