@@ -54,5 +54,37 @@ TEST_F(RejectingTarget, a_dead_letter_is_forgotten_with_its_queue_while_a_retry_
   EXPECT_THAT(target.dead_letters, IsEmpty());
 }
 
+/// A `sync` group whose only target rejects the key "logs//today".
+class RejectedWrite : public PrimaryReplicaTest {
+ protected:
+  RejectedWrite() {
+    registry_.add(file::file_scheme());
+    StoreSpec directory{.scheme = "file", .name = "nyc3", .prefix = "/nyc3"};
+    directory.options["missing"] = "empty";
+    std::vector<ReplicaStore> all;
+    all.push_back(store_of("sgp1"));
+    all.push_back({"nyc3", "nyc3", registry_.open(world_, directory).value()});
+    const GroupOptions options{.group = "g",
+                               .data_dir = "/data",
+                               .topology = Topology::primary_replica,
+                               .primary = "sgp1",
+                               .mode = Mode::sync};
+    auto opened = run(Group::open(context_, engine_, options, std::move(all))).value();
+    group_ =
+        run(PrimaryReplica::open(context_, *coordinator_, options_, std::move(opened))).value();
+    wait(10s);
+  }
+};
+
+TEST_F(RejectedWrite, is_never_readable_and_can_be_deleted) {
+  EXPECT_FALSE(put("logs//today", "1"));
+  EXPECT_TRUE(put("ordinary", "1"));
+  wait(10min);
+  EXPECT_EQ(get("logs//today"), "unavailable");
+  EXPECT_EQ(get("ordinary"), "1");
+  EXPECT_TRUE(remove("logs//today"));
+  EXPECT_EQ(get("logs//today"), "not_found");
+}
+
 }  // namespace
 }  // namespace godwit::group
