@@ -147,6 +147,24 @@ TEST_F(JudgeTest, AConditionMustHold) {
   EXPECT_THAT(rules(), ElementsAre("a false condition is accepted"));
 }
 
+TEST_F(JudgeTest, AConflictNeedsAConcurrentWrite) {
+  put("1").end += 1s;
+  put("2", refused("ConditionalRequestConflict")).request.expected = "1";
+  EXPECT_THAT(rules(), IsEmpty());
+  put("3", refused("ConditionalRequestConflict")).request.expected = "1";
+  EXPECT_THAT(rules(), ElementsAre("a conflict has no concurrent write"));
+}
+
+TEST_F(JudgeTest, OnlyAfterAnAsyncFailoverCanTagsReachAVersionThatAMarkerHasReplaced) {
+  add({Verb::create_bucket, "paused"}, kOk);
+  add({Verb::set_versioning, "paused", "", "", "Suspended"}, kOk);
+  add({Verb::put, "paused", "k", "", "1"}, shows({{kNullId, "1"}}));
+  add({Verb::remove, "paused", "k"}, shows({{kNullId, ""}}));
+  add({Verb::set_tags, "paused", "k", kNullId, "tag"}, kOk);
+  EXPECT_THAT(rules({Promise::eventually_linearizable}), IsEmpty());
+  EXPECT_THAT(rules(), ElementsAre("a deleted or replaced version exists"));
+}
+
 TEST_F(JudgeTest, AFailedDeleteCannotRemoveAVersionThatWasLockedLater) {
   put("1");
   on_version(Verb::remove_version, "1", kFailed);

@@ -14,6 +14,15 @@ using Versions = KeyModel::State;
 /// The tag of a version whose tag the model cannot know.
 constexpr std::string_view kAnyTag = "?";
 
+/// Returns true if `other` may have changed the key's versions during `operation`. A write without
+/// a definite response can take effect after its end.
+bool may_race(const Operation& operation, const Operation& other) {
+  const Status status = other.response.status;
+  if (&other == &operation || other.request.verb > Verb::remove_version) return false;
+  if (status == Status::refused || status == Status::declined) return false;
+  return other.start <= operation.end && (other.end >= operation.start || !other.is_ok());
+}
+
 /// Computes one step of KeyModel.
 class KeyStep {
  public:
@@ -121,7 +130,10 @@ class KeyStep {
     if (is_refused()) {
       // BucketModel checks InvalidRequest. The source of a copy is not checked.
       if (operation_.got("InvalidRequest") || request_.verb != Verb::put) return done();
-      if (expected && operation_.got("ConditionalRequestConflict")) return done();
+      if (expected && operation_.got("ConditionalRequestConflict")) {
+        if (hindsight_.raced.contains(&operation_)) return done();
+        return std::unexpected("a conflict has no concurrent write");
+      }
       const bool is_mismatch = operation_.got("PreconditionFailed") || operation_.got("NoSuchKey");
       if (!expected || !is_mismatch) return impossible_error();
       const std::string current = state_.empty() ? "" : state_.front().content;
@@ -230,9 +242,10 @@ class KeyStep {
     if (operation_.got("InvalidRequest")) return done();  // BucketModel checks this error
     const auto version = std::ranges::find(state_, request_.version, &Version::id);
     const bool is_missing = operation_.got("NoSuchVersion") || operation_.got("InvalidArgument");
+    // The request may have reached a version that a hidden write had already deleted or replaced.
+    const bool is_hidden_tag = model_.allows_hidden_writes && request_.verb == Verb::set_tags;
     if (version == state_.end()) {
       if (is_missing || (request_.verb == Verb::remove_version && !is_refused())) return done();
-      const bool is_hidden_tag = model_.allows_hidden_writes && request_.verb == Verb::set_tags;
       const bool is_rule_marker = model_.expires_after && operation_.got("MethodNotAllowed");
       return is_hidden_tag || is_rule_marker ? done() : std::unexpected(kReturned);
     }
@@ -252,7 +265,8 @@ class KeyStep {
     if (operation_.got("MethodNotAllowed"))
       return is_marker || is_old(*version) ? done() : lost(*version);
     if (is_refused()) return impossible_error();
-    return is_marker ? std::unexpected(kReturned) : use(*version);
+    if (is_marker) return is_hidden_tag ? done() : std::unexpected(kReturned);
+    return use(*version);
   }
 
   /// Reads or changes the attributes of a version.
@@ -298,6 +312,9 @@ KeyModel::Hindsight KeyModel::Hindsight::of(const std::vector<const Operation*>&
       if (operation->is_write()) claimed.push_back(shown.id);
       if (shown.id != kNullId) ids.push_back(shown.id);
     }
+    const auto races = [operation](const Operation* other) { return may_race(*operation, *other); };
+    if (operation->request.expected && std::ranges::any_of(operations, races))
+      hindsight.raced.insert(operation);
     const bool is_listing = operation->request.verb == Verb::list_versions && operation->is_ok();
     if (is_listing && operation->is_final) hindsight.final_ids = std::move(ids);
   }

@@ -57,6 +57,8 @@ struct KeyModel {
     /// The IDs in the final listing, newest first. A version that has ever existed is either in
     /// that listing, or was deleted by a client that had seen its ID, or has expired.
     std::optional<std::vector<std::string>> final_ids = {};
+    /// The conditional puts during which another write of the key may have taken effect.
+    std::set<const Operation*> raced = {};
 
     /// Collects the knowledge from all operations on one key.
     [[nodiscard]] static Hindsight of(const std::vector<const Operation*>& operations);
