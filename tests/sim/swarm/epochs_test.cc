@@ -227,6 +227,21 @@ TEST_P(StaleSettings, the_primary_refuses_to_delete_a_bucket_with_settings_for_a
   EXPECT_TRUE(apply_at("b", "hidden/", as_writer));
 }
 
+class BusyBucket : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, BusyBucket, Values(Variant{Mode::semi_sync}), PrintToStringParamName());
+
+TEST_P(BusyBucket, creating_the_bucket_again_does_not_wait_for_an_upload) {
+  settle();
+  start({Verb::put, "docs", "k", "", "upload"});
+  ASSERT_TRUE(until_changed("a"));
+  isolate_targets();  // the upload keeps its share of the bucket's lock
+  const MonoTime begun = world_.mono_now();
+  must({Verb::create_bucket, "docs"});
+  EXPECT_LT(world_.mono_now() - begun, 1s) << "simulated time";
+  reconnect_all();
+  finish();
+}
+
 class HotKey : public ScriptedTest {};
 INSTANTIATE_TEST_SUITE_P(, HotKey,
                          Values(Variant{Mode::async, 2}, Variant{Mode::async, 2, kOneNode}),
@@ -449,6 +464,24 @@ TEST_P(AsyncHistory, versions_and_markers_return_below_a_version_of_the_new_prim
   EXPECT_EQ(read(), "NoSuchKey");
   must(remove_version(ids[1]));
   EXPECT_EQ(read(), "third");
+}
+
+class HiddenNullVersion : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, HiddenNullVersion,
+                         Values(Variant{.mode = Mode::async, .versioning = "Suspended"},
+                                Variant{Mode::async, 2, kOneNode, "Suspended"}),
+                         PrintToStringParamName());
+
+TEST_P(HiddenNullVersion, does_not_return_after_the_new_primary_has_deleted_the_null_version) {
+  settle();
+  isolate_targets();
+  put("hidden");
+  fail_over();
+  must({Verb::set_versioning, "docs", "", "", "Enabled"});
+  const std::string id = put("later");
+  must(remove_version(kNullId));
+  bring_back();
+  EXPECT_THAT(ids_of(must(kListVersions)), ElementsAre(id));
 }
 
 class AsyncBacklog : public ScriptedTest {};
