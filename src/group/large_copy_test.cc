@@ -21,7 +21,8 @@ class SlowPartsStore final : public ForwardingStore {
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
     if (options.range) ++ranged_gets;
-    return ForwardingStore::get(context, key, options);
+    if (get_delay > 0s) GODWIT_CO_CHECK(co_await context.sleep(get_delay));
+    co_return co_await ForwardingStore::get(context, key, options);
   }
   Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition position,
                           Upload part) override {
@@ -30,6 +31,7 @@ class SlowPartsStore final : public ForwardingStore {
   }
 
   bool is_slow = false;
+  Duration get_delay{};  ///< until a GET arrives
   std::size_t ranged_gets = 0;
 
  private:
@@ -76,6 +78,16 @@ TEST_F(LargeCopyTest, an_object_that_is_rewritten_faster_than_it_is_copied_arriv
   wait(10 * kTimePerPart);
   EXPECT_TRUE(copied() == std::string(3 * kLargePart, 'p'));
   EXPECT_TRUE(run(store("nyc3").multipart()->list(context_, ""))->empty());
+}
+
+TEST_F(LargeCopyTest, an_object_that_is_rewritten_before_each_get_arrives_is_copied) {
+  open_pair();
+  source_->get_delay = 5s / 2;
+  for (char letter = 'A'; letter <= 'z' && copied().empty(); ++letter) {
+    put("sgp1", "k", std::string(kLargePart + 1, letter));
+    wait(1s);
+  }
+  EXPECT_FALSE(copied().empty());
 }
 
 TEST_F(LargeCopyTest, an_object_that_stops_changing_is_copied_in_ranges_again) {

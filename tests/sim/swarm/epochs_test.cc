@@ -243,9 +243,7 @@ TEST_P(BusyBucket, creating_the_bucket_again_does_not_wait_for_an_upload) {
 }
 
 class HotKey : public ScriptedTest {};
-INSTANTIATE_TEST_SUITE_P(, HotKey,
-                         Values(Variant{Mode::async, 2}, Variant{Mode::async, 2, kOneNode}),
-                         PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(, HotKey, Values(Variant{Mode::async, 2}), PrintToStringParamName());
 
 TEST_P(HotKey, reaches_a_target_although_it_is_rewritten_within_each_round_trip) {
   settle();
