@@ -407,10 +407,9 @@ class Disturbed final : public ForwardingStore {
   int gets_ = 0;
 };
 
-TEST_F(Directories, a_large_file_that_changes_otherwise_fails_and_blocks_deletes) {
+TEST_F(Directories, a_large_file_that_changes_otherwise_is_read_again) {
   options.transfer.multipart_threshold = options.transfer.part_size = kMiB;
   options.transfer.part_streams = options.transfer.attempts = 1;
-  options.extra = Extra::remove;
   const std::string log = path("s/log");
   const std::vector<std::function<void()>> disturbances = {[&log] { fs::resize_file(log, 10); },
                                                            [&log] {
@@ -421,11 +420,9 @@ TEST_F(Directories, a_large_file_that_changes_otherwise_fails_and_blocks_deletes
   for (const auto& disturb : disturbances) {
     write("s/log", std::string(12 * kMiB, 'l'));
     Bucket bucket(make_memory_store(world, "b"));
-    put(bucket, "extra", "1");
     Disturbed source(open("s"), disturb);
-    const SyncSummary summary = sync_between(source, bucket);
-    EXPECT_EQ(summary.progress.failed, 1);
-    EXPECT_EQ(summary.progress.deleted, 0);
+    EXPECT_EQ(sync_between(source, bucket).progress.failed, 0);
+    EXPECT_TRUE(get(bucket, "log") == get(source, "log"));
   }
 }
 
