@@ -1,6 +1,5 @@
 // Connection setup for `Pool`: DNS lookup, TCP connect, proxy tunnel and TLS handshake.
 #include <fmt/format.h>
-#include <netdb.h>
 
 #include <algorithm>
 #include <array>
@@ -32,50 +31,6 @@ std::string stamp_of(const TlsOptions& options) {
     stamp += fmt::format("{} ", written.time_since_epoch().count());
   }
   return stamp;
-}
-
-struct AddressesDeleter {
-  void operator()(addrinfo* list) const { ::freeaddrinfo(list); }
-};
-
-/// Resolves a host name (blocking). Returns the addresses in the system's order (RFC 6724).
-Result<std::vector<tcp::endpoint>> look_up(const Endpoint& endpoint) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_ADDRCONFIG;
-  addrinfo* raw = nullptr;
-  const int result = ::getaddrinfo(endpoint.host.c_str(), nullptr, &hints, &raw);
-  const std::unique_ptr<addrinfo, AddressesDeleter> list(raw);
-  if (result != 0) {
-    return fail(Error(Code::unavailable,
-                      fmt::format("cannot resolve '{}': {}", endpoint.host, ::gai_strerror(result)))
-                    .with_hint("check the host name of the endpoint"));
-  }
-  std::vector<tcp::endpoint> addresses;
-  for (const addrinfo* entry = list.get(); entry != nullptr; entry = entry->ai_next) {
-    tcp::endpoint address;
-    if (entry->ai_addrlen > address.capacity()) continue;
-    std::copy_n(reinterpret_cast<const char*>(entry->ai_addr), entry->ai_addrlen,
-                reinterpret_cast<char*>(address.data()));
-    address.resize(entry->ai_addrlen);
-    address.port(endpoint.port);
-    addresses.push_back(address);
-  }
-  return addresses;
-}
-
-/// Shared state of a DNS lookup, which cannot be interrupted and may outlive its caller.
-struct Lookup {
-  explicit Lookup(asio::any_io_executor executor) : changed(std::move(executor)) {}
-  std::optional<Result<std::vector<tcp::endpoint>>> response;
-  Signal changed;
-};
-
-asio::awaitable<void> run_lookup(World& world, Endpoint endpoint, std::shared_ptr<Lookup> lookup) {
-  auto work = [endpoint] { return look_up(endpoint); };
-  auto response = co_await run_blocking(world, std::move(work));
-  lookup->response = std::move(response);
-  lookup->changed.notify_all();
 }
 
 asio::awaitable<void> try_address(World& world, tcp::socket& socket, const tcp::endpoint& address,
@@ -122,16 +77,18 @@ Task<void> Pool::connect(const Context& context, Lease& lease) {
 }
 
 Task<std::vector<tcp::endpoint>> Pool::resolve(const Endpoint& to, Lease& lease) {
-  error_code not_an_address;
-  const auto address = asio::ip::make_address(to.host, not_an_address);
-  if (!not_an_address) co_return std::vector{tcp::endpoint(address, to.port)};
-  const auto lookup = std::make_shared<Lookup>(world_.executor());
-  helpers_.spawn(run_lookup(world_, to, lookup));
-  lease->interrupt = [lookup] { lookup->changed.notify_all(); };
-  while (!lookup->response && !lease->aborted) co_await lookup->changed.wait();
+  CancelSource aborted;
+  const Context context = Context(world_).with_cancel(aborted.token());
+  lease->interrupt = [&aborted] { aborted.cancel(); };
+  if (lease->aborted) aborted.cancel();
+  Result<Addresses> addresses = co_await names_.look_up(context, to.host);
   lease->interrupt = nullptr;
   if (lease->aborted) co_return fail(lease.explain("resolve", {}));
-  co_return *std::move(lookup->response);
+  if (!addresses)
+    co_return fail(std::move(addresses).error().with_hint("check the host name of the endpoint"));
+  std::vector<tcp::endpoint> endpoints;
+  for (const asio::ip::address& address : *addresses) endpoints.emplace_back(address, to.port);
+  co_return endpoints;
 }
 
 Task<tcp::socket> Pool::connect_tcp(const Endpoint& to, Lease& lease) {

@@ -234,6 +234,7 @@ asio::awaitable<void> Pool::close() {
   while (!in_use_.empty() || waiting_ > 0) co_await returned_.wait();
   stop_.cancel();
   co_await helpers_.join();
+  co_await names_.close();
   hosts_.clear();
 }
 

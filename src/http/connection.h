@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "http/client.h"
+#include "http/dns_cache.h"
 #include "http/proxy.h"
 #include "http/stream.h"
 #include "world/condition.h"
@@ -172,7 +173,9 @@ class Pool : public std::enable_shared_from_this<Pool> {
   bool watching_ = false;
   bool reaping_ = false;
   CancelSource stop_;
-  TaskGroup helpers_;  // `watch`, `reap` and DNS lookups, including abandoned ones
+  // Each new connection follows a changed address, unless the lookup is slow.
+  DnsCache names_{world_, {.max_age = {}, .max_wait = std::chrono::milliseconds(250)}};
+  TaskGroup helpers_;  // `watch` and `reap`
   Signal returned_;
 };
 

@@ -1,5 +1,5 @@
 godwit_add_library(patroni
-  SOURCES candidates.cc cluster_config.cc command.cc death.cc dns_cache.cc doctor.cc drills.cc failover.cc
+  SOURCES candidates.cc cluster_config.cc command.cc death.cc doctor.cc drills.cc failover.cc
           leader_watch.cc machines.cc managed_cluster.cc member_api.cc proxy.cc server_monitor.cc sessions.cc setup.cc socket.cc
           startup_message.cc state.cc
   DEPS base world http coordination postgres

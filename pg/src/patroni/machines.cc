@@ -77,7 +77,7 @@ Wal query_wal_receiver(Session& session, MonoTime now, const postgres::WaitLimit
 
 class RealMachines final : public Machines {
  public:
-  RealMachines(World& world, DnsCache& names, std::vector<postgres::Address> logins,
+  RealMachines(World& world, http::DnsCache& names, std::vector<postgres::Address> logins,
                std::string fence_command)
       : world_(world),
         names_(names),
@@ -86,7 +86,7 @@ class RealMachines final : public Machines {
 
   asio::awaitable<Connected> connect(const Context& context, const std::string& host,
                                      std::uint16_t port) override {
-    const Result<DnsCache::Addresses> addresses = co_await names_.look_up(context, host);
+    const Result<http::Addresses> addresses = co_await names_.look_up(context, host);
     Connected found;
     if (!addresses) co_return found;
     const auto socket = std::make_shared<Socket>();
@@ -133,7 +133,7 @@ class RealMachines final : public Machines {
   }
 
   World& world_;
-  DnsCache& names_;
+  http::DnsCache& names_;
   const std::vector<postgres::Address> logins_;
   const std::string fence_command_;
   std::map<std::string, std::shared_ptr<Session>> sessions_;
@@ -141,24 +141,24 @@ class RealMachines final : public Machines {
 
 }  // namespace
 
-asio::awaitable<postgres::Address> login_for(const Context& context, DnsCache& names,
+asio::awaitable<postgres::Address> login_for(const Context& context, http::DnsCache& names,
                                              const std::vector<postgres::Address>& logins,
                                              const Member& member) {
   const std::string port = fmt::format(":{}", member.port);
   const auto named = std::ranges::find(logins, member.host + port, &postgres::Address::name);
   if (named != logins.end()) co_return *named;
-  const Result<DnsCache::Addresses> wanted = co_await names.look_up(context, member.host);
+  const Result<http::Addresses> wanted = co_await names.look_up(context, member.host);
   for (const postgres::Address& each : logins) {
     if (!wanted || !each.name.ends_with(port)) continue;
     std::string host = each.setting("hostaddr");
     if (host.empty()) host = each.name.substr(0, each.name.size() - port.size());
-    const Result<DnsCache::Addresses> found = co_await names.look_up(context, host);
+    const Result<http::Addresses> found = co_await names.look_up(context, host);
     if (found && std::ranges::find_first_of(*found, *wanted) != found->end()) co_return each;
   }
   co_return logins.front().moved_to(member.host, member.port);
 }
 
-std::unique_ptr<Machines> make_machines(World& world, DnsCache& names,
+std::unique_ptr<Machines> make_machines(World& world, http::DnsCache& names,
                                         std::vector<postgres::Address> logins,
                                         std::string fence_command) {
   return std::make_unique<RealMachines>(world, names, std::move(logins), std::move(fence_command));

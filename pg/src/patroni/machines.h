@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "http/dns_cache.h"
 #include "patroni/death.h"
-#include "patroni/dns_cache.h"
 #include "patroni/socket.h"
 #include "postgres/address.h"
 #include "world/context.h"
@@ -58,11 +58,11 @@ class Machines {
 /// Returns the entry of `logins` for a member, matched by host name or IP address. A member without
 /// an entry gets the first entry's credentials. REQUIRES: `logins` is not empty.
 [[nodiscard]] asio::awaitable<postgres::Address> login_for(
-    const Context& context, DnsCache& names, const std::vector<postgres::Address>& logins,
+    const Context& context, http::DnsCache& names, const std::vector<postgres::Address>& logins,
     const Member& member);
 
 /// Creates the real implementation, which logs in by `login_for`. `names` must outlive the result.
-[[nodiscard]] std::unique_ptr<Machines> make_machines(World& world, DnsCache& names,
+[[nodiscard]] std::unique_ptr<Machines> make_machines(World& world, http::DnsCache& names,
                                                       std::vector<postgres::Address> logins,
                                                       std::string fence_command);
 

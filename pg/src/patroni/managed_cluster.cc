@@ -5,7 +5,7 @@
 #include <charconv>
 #include <utility>
 
-#include "patroni/dns_cache.h"
+#include "http/dns_cache.h"
 #include "patroni/failover.h"
 #include "patroni/leader_watch.h"
 #include "patroni/machines.h"
@@ -112,7 +112,7 @@ class OpenCluster final : public ManagedCluster {
   const ClusterConfig config_;
   const std::vector<postgres::Address> logins_;
   const std::unique_ptr<etcd::Client> etcd_;  ///< null if Patroni does not use etcd
-  DnsCache hosts_;
+  http::DnsCache hosts_;
   const std::unique_ptr<Machines> machines_;
   ServerMonitor servers_;
   const MemberApi api_;

@@ -10,7 +10,7 @@
 #include <map>
 #include <utility>
 
-#include "patroni/dns_cache.h"
+#include "http/dns_cache.h"
 #include "patroni/sessions.h"
 #include "patroni/socket.h"
 #include "patroni/startup_message.h"
@@ -109,7 +109,7 @@ class PostgresProxy final : public Proxy {
   World& world_;
   Leadership& leadership_;
   ProxyOptions options_;
-  DnsCache names_;
+  http::DnsCache names_;
   Sessions sessions_;
   CancelSource stopping_;
   ConditionVariable server_available_;  ///< wakes the sessions that wait for a server
@@ -248,7 +248,7 @@ Task<ServerConnection> PostgresProxy::connect_to_any(const Context& context, Acc
 }
 
 Task<Socket> PostgresProxy::connect(const Context& context, const ServerAddress& server) {
-  GODWIT_CO_TRY(const DnsCache::Addresses addresses, co_await names_.look_up(context, server.host));
+  GODWIT_CO_TRY(const http::Addresses addresses, co_await names_.look_up(context, server.host));
   Result<Socket> socket = fail(Code::unavailable, fmt::format("'{}' has no address", server.host));
   for (const asio::ip::address& address : addresses) {
     const Context brief = context.with_timeout(kConnectTimeout);

@@ -34,7 +34,7 @@ std::vector<Member> members_in(const std::optional<State>& state) {
 
 }  // namespace
 
-asio::awaitable<ServerList> list_servers(const Context& context, DnsCache& hosts,
+asio::awaitable<ServerList> list_servers(const Context& context, http::DnsCache& hosts,
                                          const std::vector<postgres::Address>& logins,
                                          const std::vector<Member>& members) {
   ServerList list;
@@ -52,7 +52,7 @@ asio::awaitable<ServerList> list_servers(const Context& context, DnsCache& hosts
   co_return list;
 }
 
-ServerMonitor::ServerMonitor(World& world, DnsCache& hosts, Machines& machines,
+ServerMonitor::ServerMonitor(World& world, http::DnsCache& hosts, Machines& machines,
                              const std::vector<postgres::Address>& logins)
     : world_(world),
       hosts_(hosts),

@@ -20,7 +20,8 @@ struct ServerList {
 };
 
 /// Combines the configured `logins` with Patroni's `members`, by `login_for`.
-[[nodiscard]] asio::awaitable<ServerList> list_servers(const Context& context, DnsCache& hosts,
+[[nodiscard]] asio::awaitable<ServerList> list_servers(const Context& context,
+                                                       http::DnsCache& hosts,
                                                        const std::vector<postgres::Address>& logins,
                                                        const std::vector<Member>& members);
 
@@ -33,7 +34,7 @@ struct ServerList {
 class ServerMonitor {
  public:
   /// The referenced objects must outlive the monitor.
-  ServerMonitor(World& world, DnsCache& hosts, Machines& machines,
+  ServerMonitor(World& world, http::DnsCache& hosts, Machines& machines,
                 const std::vector<postgres::Address>& logins);
   ServerMonitor(ServerMonitor&&) = delete;
 
@@ -72,7 +73,7 @@ class ServerMonitor {
   [[nodiscard]] asio::awaitable<void> probe(Member member, Probe& result);
 
   World& world_;
-  DnsCache& hosts_;
+  http::DnsCache& hosts_;
   Machines& machines_;
   const std::vector<postgres::Address>& logins_;
 

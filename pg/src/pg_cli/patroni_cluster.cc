@@ -74,7 +74,7 @@ Task<PatroniCluster> fetch_cluster(Session& session, ClusterChoice choice) {
         fmt::format("host={} port={} dbname=postgres", members[0].host, members[0].port)};
   }
   GODWIT_CO_TRY(const auto logins, patroni::addresses_of(config));
-  patroni::DnsCache hosts(session.world());
+  http::DnsCache hosts(session.world());
   const patroni::ServerList servers =
       co_await patroni::list_servers(session.context(), hosts, logins, members);
   co_await hosts.close();
