@@ -421,5 +421,57 @@ TEST_F(GatewayWebTest, a_retention_of_the_default_period_counts_from_the_creatio
   EXPECT_GE(retained_until("/data/k"), minimum);
 }
 
+TEST_F(GatewayWebTest, keys_policies_and_acls_survive_the_rotation_of_the_cluster_secret) {
+  const std::string old_secret = "the secret of the cluster";
+  const std::string new_secret = "the new secret";
+  objects::Registry& registry = gateway_->registry();
+  const http::Credentials app{"run-time", "the secret of the key"};
+  ASSERT_TRUE(run(registry.keys().create("run-time", "the secret of the key")));
+  ASSERT_TRUE(run(registry.keys().create("revoked", "")));
+  ASSERT_TRUE(run(registry.keys().revoke("revoked")));
+  put("/data/by-policy", "1");
+  put("/data/private", "1");
+  EXPECT_EQ(status(policy({statement("Allow", "run-time", "GetObject", "data/by-policy")})), "204");
+  EXPECT_EQ(status(with_acl("/other?acl", "public-read")), "200");
+  EXPECT_EQ(status(with_acl("/data/before", "public-read")), "200");
+  const auto expect_same_access = [&] {
+    EXPECT_EQ(status({.method = "GET", .target = "/data/by-policy", .credentials = app}), "200");
+    EXPECT_EQ(as("", {"GET", "/other"}), "200");
+    EXPECT_EQ(as("", {"GET", "/data/before"}), "200");
+    EXPECT_EQ(as("", {"GET", "/data/private"}), denied_);
+    EXPECT_EQ(registry.secret_use().unreadable, 0U);
+  };
+
+  ASSERT_TRUE(registry.set_cluster_secret(new_secret + "\r\n" + old_secret));
+  expect_same_access();
+  EXPECT_EQ(status(with_acl("/data/during", "public-read")), "200");
+  EXPECT_EQ(registry.secret_use().outdated, 4U);
+  EXPECT_FALSE(registry.set_cluster_secret(new_secret));
+
+  EXPECT_EQ(run(registry.reencrypt(objects::LostAcls::keep, "")).value(), 3U);
+  EXPECT_EQ(run(registry.reencrypt(objects::LostAcls::keep, "")).value(), 0U);
+  ASSERT_TRUE(registry.set_cluster_secret(new_secret));
+  expect_same_access();
+  EXPECT_EQ(as("", {"GET", "/data/during"}), "200");
+}
+
+TEST_F(GatewayWebTest, reencryption_does_not_authenticate_a_planted_value) {
+  objects::Registry& registry = gateway_->registry();
+  const objects::Buckets::Edit plant = [](objects::Fields& fields) {
+    fields["acl"] = "public-read";
+    fields["acl_mac"] = objects::grant_mac("another secret", "data", "acl", "public-read");
+    fields[objects::kObjectSecretsField] = "lost";
+  };
+  const auto edit = [&]() -> Task<void> {
+    co_return objects::to_result(co_await registry.buckets().edit("data", "", plant));
+  };
+  ASSERT_TRUE(run(edit()));
+  ASSERT_TRUE(run(registry.reencrypt(objects::LostAcls::keep, "")));
+  EXPECT_EQ(registry.secret_use().unreadable, 2U);
+  ASSERT_TRUE(run(registry.reencrypt(objects::LostAcls::discard, "")));
+  EXPECT_EQ(registry.secret_use().unreadable, 1U);
+  EXPECT_EQ(as("", {"GET", "/data"}), denied_);
+}
+
 }  // namespace
 }  // namespace godwit::gateway

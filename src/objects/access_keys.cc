@@ -8,7 +8,6 @@
 
 #include "base/text.h"
 #include "objects/inventory.h"
-#include "store/coding/encryption.h"
 #include "world/secret.h"
 
 namespace godwit::objects {
@@ -20,37 +19,25 @@ constexpr std::size_t kMinSecretLength = 16;
 /// lags, whereas the newer of two records always wins.
 constexpr std::string_view kRevoked = "revoked";
 
-/// Derives a record's encryption key. The ID is an input, so a record is valid under one name only.
-coding::MasterKey record_key(const std::string& cluster_secret, const std::string& id) {
-  coding::MasterKey key;
-  key.bytes = hmac_sha256(as_bytes(cluster_secret), as_bytes("access key " + id));
-  return key;
-}
+/// Returns the label of a key's record, which makes the record valid under one ID only.
+std::string key_label(const std::string& id) { return "access key " + id; }
 
-/// Returns a random salt, followed by the encrypted fields.
 std::string encrypt_key(World& world, const std::string& cluster_secret, const AccessKey& key) {
   Fields fields{{"secret", key.secret}};
   for (const Right right : kRights) {
     fields[name_of(right)] = fmt::to_string(fmt::join(key.*patterns_of(right), "\n"));
   }
-  coding::EncryptionParams params;
-  world.fill_secure_random(params.salt);
-  return std::string(as_text(params.salt)) +
-         coding::encrypt_text(record_key(cluster_secret, key.id), params, encode_fields(fields));
+  return encrypt_record(world, cluster_secret, key_label(key.id), encode_fields(fields));
 }
 
 Result<AccessKey> decrypt_key(const std::string& cluster_secret, const std::string& id,
                               std::string_view record) {
-  coding::EncryptionParams params;
-  const std::string_view salt = record.substr(0, params.salt.size());
-  std::ranges::copy(as_bytes(salt), params.salt.begin());
-  const auto text = coding::decrypt_text(record_key(cluster_secret, id), params,
-                                         as_bytes(record.substr(salt.size())));
-  if (!text) {
+  const DecryptedRecord decrypted = decrypt_record(cluster_secret, key_label(id), record);
+  if (decrypted.secret == ProtectedBy::none) {
     return fail(Error(Code::corrupted, fmt::format("cannot decrypt the access key '{}'", id))
                     .with_hint("restore the original cluster_secret, or revoke the key"));
   }
-  GODWIT_TRY(Fields fields, decode_fields(*text));
+  GODWIT_TRY(Fields fields, decode_fields(decrypted.text));
   AccessKey key{.id = id, .secret = fields["secret"]};
   for (const Right right : kRights) {
     const std::vector<std::string_view> patterns = split(fields[name_of(right)], '\n');
@@ -111,7 +98,7 @@ asio::awaitable<void> AccessKeys::run() {
 
 void AccessKeys::configure(std::vector<AccessKey> keys) {
   configured_ = std::move(keys);
-  ++reloads_;
+  invalidate();
 }
 
 bool AccessKeys::is_loaded() const {
@@ -154,6 +141,39 @@ Task<std::vector<KeyInfo>> AccessKeys::list() {
   GODWIT_CO_TRY(RecordFolder* const folder, records());
   GODWIT_CO_CHECK(co_await folder->refresh());
   co_return snapshot();
+}
+
+SecretUse AccessKeys::count_records(const std::string& secrets) const {
+  SecretUse use;
+  if (!records_ || !records_->is_loaded()) return use;
+  for (const auto& [id, record] : records_->values()) {
+    if (record == kRevoked || std::ranges::count(configured_, id, &AccessKey::id) > 0) continue;
+    use.add(decrypt_record(secrets, key_label(id), record).secret);
+  }
+  return use;
+}
+
+Task<std::uint64_t> AccessKeys::reencrypt() {
+  GODWIT_CO_TRY(RecordFolder* const folder, records());
+  GODWIT_CO_CHECK(co_await folder->refresh());
+  const RecordFolder::Values listed = folder->values();
+  std::uint64_t changed = 0;
+  for (const auto& [id, value] : listed) {
+    const std::string label = key_label(id);
+    if (decrypt_record(config_.cluster_secret, label, value).secret != ProtectedBy::another)
+      continue;
+    // The key may have been changed or revoked since the listing.
+    const RecordFolder::Edit edit = [&](std::optional<std::string>& record) {
+      const DecryptedRecord key =
+          decrypt_record(config_.cluster_secret, label, record.value_or(""));
+      if (key.secret == ProtectedBy::another)
+        record = encrypt_record(world_, config_.cluster_secret, label, key.text);
+      return Result<void>();
+    };
+    GODWIT_CO_CHECK(co_await folder->update(id, edit));
+    ++changed;
+  }
+  co_return changed;
 }
 
 Result<RecordFolder*> AccessKeys::records() {

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "objects/cluster_secret.h"
 #include "objects/config.h"
 #include "objects/record_folder.h"
 
@@ -42,6 +43,8 @@ class AccessKeys {
   [[nodiscard]] asio::awaitable<void> run();
   /// Replaces the configured keys.
   void configure(std::vector<AccessKey> keys);
+  /// Changes the `generation`. Call after a change of the cluster secret.
+  void invalidate() { ++reloads_; }
 
   /// Returns false while `usable` lacks the run-time keys.
   [[nodiscard]] bool is_loaded() const;
@@ -64,6 +67,11 @@ class AccessKeys {
   [[nodiscard]] Task<KeyInfo> deny(std::string id, Grant grant);
   /// Deletes a key, which also invalidates its presigned URLs. Errors: not_found.
   [[nodiscard]] Task<void> revoke(std::string id);
+
+  /// Checks this node's copy of the run-time keys against `secrets`. Does no I/O.
+  [[nodiscard]] SecretUse count_records(const std::string& secrets) const;
+  /// Encrypts the readable keys with the first cluster secret. Returns the number of changed keys.
+  [[nodiscard]] Task<std::uint64_t> reencrypt();
 
  private:
   using RightsEdit = Result<void> (*)(std::vector<std::string>& patterns, const std::string& named);

@@ -5,7 +5,7 @@
 #include <set>
 #include <utility>
 
-#include "base/checksum.h"
+#include "objects/cluster_secret.h"
 #include "objects/uploads_table.h"
 #include "objects/versions.h"
 #include "objects/xml.h"
@@ -27,10 +27,6 @@ std::unexpected<S3Error> unsupported_grant() {
   return refuse(kNotImplemented,
                 "each <Grant> must be part of the ACL private, public-read or "
                 "public-read-write: use a bucket policy for other grants");
-}
-
-std::string public_object_mac(const ObjectAcl& acl) {
-  return grant_mac(acl.config.cluster_secret, acl.bucket_name, "object", acl.object.key);
 }
 
 }  // namespace
@@ -103,8 +99,11 @@ S3Task<Acl> ObjectAcl::get(const group::ReadResult& read) const {
   const replica::VersionAttributes attributes = attributes_of(object, version_of(read).written);
   GODWIT_CO_TRY(Metadata latest,
                 co_await attributes.latest(replica::Attribute::acl, read.object.info.metadata));
-  const bool is_public = is_same_secret(latest.user[kAclMetadata], public_object_mac(*this));
-  co_return is_public ? Acl::public_read : Acl::owner_only;
+  const std::string secrets =
+      object_secrets(config.cluster_secret, bucket_name, object.bucket.state->settings->fields);
+  const ProtectedBy secret =
+      verify_grant(secrets, bucket_name, "object", object.key, latest.user[kAclMetadata]);
+  co_return secret == ProtectedBy::none ? Acl::owner_only : Acl::public_read;
 }
 
 S3Task<void> ObjectAcl::set(const group::ReadResult& read, Acl acl) const {
@@ -124,14 +123,21 @@ S3Task<std::string> ObjectAcl::grant(Acl acl) const {
     co_return refuse(kNotImplemented, "the ACL of an object must be private or public-read");
   }
   GODWIT_CO_CHECK(check_can_grant(config.cluster_secret));
-  if (!object.bucket.state->settings->has_public_objects) {
-    const Buckets::Edit mark = [](Fields& fields) { fields["has_public_objects"] = "1"; };
+  std::shared_ptr<const BucketSettings> settings = object.bucket.state->settings;
+  if (!settings->fields.contains(kObjectSecretsField)) {
+    const Buckets::Edit mark = [this](Fields& fields) {
+      fields["has_public_objects"] = "1";
+      keep_object_secrets(object.bucket.context.world(), config.cluster_secret, bucket_name,
+                          fields);
+    };
     const S3Result<void> marked = co_await buckets.edit(bucket_name, request_id, mark);
     // Of many concurrent first uploads, only one needs to succeed in changing the record.
-    GODWIT_CO_TRY(const auto settings, co_await buckets.settings(bucket_name));
-    if (!settings || !settings->has_public_objects) GODWIT_CO_CHECK(marked);
+    GODWIT_CO_TRY(const auto changed, co_await buckets.settings(bucket_name));
+    if (changed) settings = changed;
+    if (!settings->fields.contains(kObjectSecretsField)) GODWIT_CO_CHECK(marked);
   }
-  co_return public_object_mac(*this);
+  const std::string secrets = object_secrets(config.cluster_secret, bucket_name, settings->fields);
+  co_return grant_mac(secrets, bucket_name, "object", object.key);
 }
 
 }  // namespace godwit::objects

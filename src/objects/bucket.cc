@@ -8,6 +8,7 @@
 #include "base/checksum.h"
 #include "base/integer.h"
 #include "objects/acl.h"
+#include "objects/cluster_secret.h"
 #include "objects/cors.h"
 #include "objects/lifecycle.h"
 #include "objects/policy.h"
@@ -53,13 +54,6 @@ Result<BucketSettings> BucketSettings::parse(std::string_view record) {
   return settings;
 }
 
-std::string grant_mac(const std::string& cluster_secret, const std::string& bucket,
-                      const std::string& field, const std::string& value) {
-  if (cluster_secret.empty()) return "";
-  const std::string message = fmt::format("grant {} {} {}", bucket, field, value);
-  return to_hex(hmac_sha256(as_bytes(cluster_secret), as_bytes(message)));
-}
-
 S3Result<void> check_can_grant(const std::string& cluster_secret) {
   if (!cluster_secret.empty()) return {};
   return refuse(kNotImplemented,
@@ -75,8 +69,9 @@ void BucketSettings::load_access(const std::string& bucket, const std::string& c
     return fields.contains(field) ? fields.at(field) : "";
   };
   const auto verified = [&](const std::string& field) {
-    const std::string mac = grant_mac(cluster_secret, bucket, field, value(field));
-    return is_same_secret(value(field + "_mac"), mac) ? value(field) : "";
+    const ProtectedBy secret =
+        verify_grant(cluster_secret, bucket, field, value(field), value(field + "_mac"));
+    return secret == ProtectedBy::none ? "" : value(field);
   };
   if (auto parsed = CorsRules::parse(value(kCorsSetting.field))) {
     cors = std::make_shared<CorsRules>(*std::move(parsed));

@@ -30,10 +30,6 @@ struct BucketSetting {
   bool grants_access = false;  ///< if true, the field FIELD_mac holds the text's `grant_mac`
 };
 
-/// Authenticates a value that grants access to a bucket, so that a value planted in a store grants
-/// nothing. Returns "", which never verifies, without a cluster secret.
-[[nodiscard]] std::string grant_mac(const std::string& cluster_secret, const std::string& bucket,
-                                    const std::string& field, const std::string& value);
 /// Fails with NotImplemented without a cluster secret.
 [[nodiscard]] S3Result<void> check_can_grant(const std::string& cluster_secret);
 

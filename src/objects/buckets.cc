@@ -3,9 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <limits>
 #include <set>
 #include <utility>
 
+#include "objects/cluster_secret.h"
 #include "objects/uploads.h"
 #include "objects/uploads_table.h"
 #include "objects/versions.h"
@@ -222,6 +224,32 @@ std::map<std::string, std::string> Buckets::documents_in(const std::string& grou
     documents.emplace(name, std::move(document));
   }
   return documents;
+}
+
+std::map<std::string, Fields> Buckets::records() const {
+  std::map<std::string, Fields> all;
+  for (const auto& [group, folder] : records_) {
+    for (const auto& [name, record] : folder.values()) {
+      if (config_.location_of(name).group != group) continue;
+      all[name] = decode_fields(record).value_or(Fields());
+    }
+  }
+  return all;
+}
+
+Task<void> Buckets::refresh() {
+  for (auto& [group, folder] : records_) GODWIT_CO_CHECK(co_await folder.refresh());
+  co_return Result<void>();
+}
+
+std::uint64_t Buckets::generation() const {
+  std::uint64_t sum = 0;
+  for (const auto& [group, folder] : records_) sum += folder.generation();
+  return sum;
+}
+
+void Buckets::invalidate() {
+  for (auto& [name, state] : states_) state->generation = std::numeric_limits<std::uint64_t>::max();
 }
 
 S3Task<void> Buckets::create(const std::string& name, const std::string& request_id,

@@ -53,6 +53,14 @@ class Buckets {
   /// Returns this node's copies of `setting` for the buckets of an open group, by bucket name.
   [[nodiscard]] std::map<std::string, std::string> documents_in(const std::string& group,
                                                                 BucketSetting setting) const;
+  /// Returns this node's copies of the records of all buckets, by bucket name.
+  [[nodiscard]] std::map<std::string, Fields> records() const;
+  /// Refreshes those copies now.
+  [[nodiscard]] Task<void> refresh();
+  /// Returns a number that changes whenever `records` may have.
+  [[nodiscard]] std::uint64_t generation() const;
+  /// Makes later requests verify the settings again. Call after a change of the cluster secret.
+  void invalidate();
 
   /// Creates a bucket. Errors: InvalidBucketName; BucketAlreadyOwnedByYou; AccessDenied without
   /// `new_buckets_in`; NotImplemented for object lock in a group without a primary.

@@ -14,7 +14,8 @@ class Registry {
  public:
   /// `groups` are the open groups that `config` uses. They must stay open until `stop` returns.
   Registry(World& world, Config config, Groups groups)
-      : config_(std::move(config)),
+      : world_(world),
+        config_(std::move(config)),
         groups_(std::move(groups)),
         buckets_(world, config_, groups_),
         keys_(world, config_, groups_),
@@ -40,12 +41,26 @@ class Registry {
   [[nodiscard]] Buckets& buckets() { return buckets_; }
   [[nodiscard]] AccessKeys& keys() { return keys_; }
 
+  /// Checks this node's copy of the records against the cluster secret. Does no I/O.
+  [[nodiscard]] SecretUse secret_use();
+  /// Replaces the cluster secret. REQUIRES: neither the old nor the new value is empty.
+  /// Errors: precondition_failed if a record would become unreadable.
+  [[nodiscard]] Result<void> set_cluster_secret(const std::string& secrets);
+  /// Protects all readable records with the first cluster secret. Returns the number of changed
+  /// records. Can be repeated after an error. Errors: those of changing a key or a bucket.
+  [[nodiscard]] Task<std::uint64_t> reencrypt(LostAcls lost, std::string request_id);
+
  private:
-  const Config config_;
+  [[nodiscard]] SecretUse count_records(const std::string& secrets) const;
+
+  World& world_;
+  Config config_;
   CancelSource stopped_;
   Groups groups_;
   Buckets buckets_;
   AccessKeys keys_;
+  SecretUse secret_use_;
+  std::uint64_t counted_generation_ = 0;  ///< of the keys and buckets in `secret_use_`
   TaskGroup tasks_;
 };
 
