@@ -50,6 +50,47 @@ groups:
         annotations:
           summary: "{{ $labels.group }}: objects are damaged, and no store has a good copy"
           action: "`godwit status` names the store, and the log names the objects."
+      - alert: GodwitCertificateExpiring
+        expr: 0 < godwit_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "the certificate of {{ $labels.setting }} expires within 14 days"
+          action: "Renew the certificate, then run `godwit reload`."
+      - alert: GodwitCertificateExpired
+        expr: godwit_certificate_expiry_timestamp_seconds <= time()
+        labels: {severity: page}
+        annotations:
+          summary: "the certificate of {{ $labels.setting }} has expired"
+          action: "Renew the certificate, then run `godwit reload`."
+      - alert: GodwitClusterSecretWrong
+        expr: godwit_secret_unreadable_records > 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "the cluster secret does not match the stored access keys, policies or ACLs"
+          action: "Add the original secret to `cluster_secret`, then run `godwit reload`."
+      - alert: GodwitClusterSecretDiffers
+        expr: godwit_secret_mismatched_nodes > 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.group }}: the nodes have different cluster secrets"
+          action: "`godwit status` names the other nodes."
+      - alert: GodwitDiskFilling
+        expr: godwit_disk_free_bytes / godwit_disk_size_bytes < 0.15
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "less than 15 % of the disk of {{ $labels.path }} is free"
+          action: "Free space, or enlarge the disk."
+      - alert: GodwitDiskNearlyFull
+        expr: godwit_disk_free_bytes / godwit_disk_size_bytes < 0.05
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "less than 5 % of the disk of {{ $labels.path }} is free"
+          action: "Free space, or enlarge the disk. Writes fail when the disk is full."
       - alert: GodwitBackgroundWorkFailing
         expr: godwit_background_failing > 0
         for: 10m

@@ -18,6 +18,7 @@ struct KeyArguments {
   std::string pattern;
   std::vector<std::string> rights;
   bool dry_run = false;
+  bool discard = false;
 
   [[nodiscard]] std::string path() const { return "/api/v1/keys/" + url_encode(id); }
 };
@@ -111,6 +112,18 @@ Task<int> run_key_deny(Session& session, const KeyArguments& a) {
   return change_rights(session, a, "/deny");
 }
 
+Task<int> run_key_reencrypt(Session& session, const KeyArguments& a) {
+  const ServiceCall call{"POST", "/api/v1/reencrypt", {{"discard", a.discard}}};
+  GODWIT_CO_TRY(const ServiceJson result, co_await call_for_keys(session, a, call));
+  const std::uint64_t outdated = count_of(result, "outdated");
+  const std::uint64_t unreadable = count_of(result, "unreadable");
+  print_result(
+      session, result,
+      fmt::format("Records rewritten: {}. Still with another secret: {}. Unreadable: {}.\n",
+                  count_of(result, "changed"), outdated, unreadable));
+  co_return outdated + unreadable == 0 ? kDone : kDifferences;
+}
+
 Task<int> run_key_revoke(Session& session, const KeyArguments& a) {
   if (a.dry_run) co_return co_await run_key_list(session, a);
   GODWIT_CO_CHECK(co_await call_for_keys(session, a, {.method = "DELETE", .path = a.path()}));
@@ -163,6 +176,12 @@ void add_key_command(CLI::App& app, ChosenCommand& chosen) {
       *add("deny", "remove rights from an access key", run_key_deny, "app photos --delete"), a);
   add("revoke", "delete an access key, and invalidate its links", run_key_revoke, "app")
       ->add_flag("-n,--dry-run", a->dry_run, "print the key without revoking it");
+  add_service_command(key, chosen, a, "reencrypt",
+                      "protect all access keys, policies and ACLs with the first cluster secret",
+                      run_key_reencrypt)
+      .footer(
+          "\nExits with 0 if no record needs another secret.\n\nExamples:\n  godwit key reencrypt")
+      ->add_flag("--discard", a->discard, "give up the public object ACLs of a lost secret");
 
   const auto id = std::make_shared<std::string>("key-1");
   CLI::App& command = add_command(

@@ -310,7 +310,8 @@ Keys<NodeConfig> node_keys() {
           "event loop threads shared by all groups, excluding threads for blocking calls; 0: "
           "one per CPU")};
   add_login_secret(keys, "cluster_secret", GODWIT_FIELD(cluster_secret),
-                   "the secret, identical on all nodes, that encrypts run-time access keys");
+                   "the secret, identical on all nodes, that encrypts run-time access keys; "
+                   "during a rotation, one secret per line, of which the first encrypts");
   return keys;
 }
 

@@ -148,6 +148,28 @@ Task<Reply> create_link(Call& call) {
   co_return Reply{.body = {{"url", url}}};
 }
 
+Task<Reply> reencrypt_records(Registry& registry, const Call& call) {
+  const bool discards = call.body.contains("discard") && call.body["discard"] == true;
+  const auto lost = discards ? objects::LostAcls::discard : objects::LostAcls::keep;
+  GODWIT_CO_TRY(const std::uint64_t changed, co_await registry.reencrypt(lost, call.id));
+  const objects::SecretUse use = registry.secret_use();
+  co_return Reply{
+      .body = {{"changed", changed}, {"outdated", use.outdated}, {"unreadable", use.unreadable}}};
+}
+
+/// Refuses while another node could not read the result.
+Task<Reply> reencrypt(Call& call) {
+  NodeMonitor& monitor = call.service.monitor();
+  co_await monitor.check_secret(call.service.s3());
+  for (const auto& [group, stores] : monitor.state().other_secrets) {
+    if (stores.empty()) continue;
+    co_return fail(Error(Code::precondition_failed,
+                         fmt::format("the node of '{}' has another cluster_secret", stores.front()))
+                       .with_hint("give all nodes the same cluster_secret, and reload them"));
+  }
+  co_return co_await on_registry<reencrypt_records>(call);
+}
+
 Route change_route(std::string method, const std::string& path, Handler handler,
                    std::string summary, std::string response = "",
                    std::vector<Argument> fields = {}) {
@@ -209,6 +231,9 @@ std::vector<Route> key_routes() {
   const std::vector<Argument> grant = {
       {.name = "pattern", .required = true, .help = "BUCKET or BUCKET/PREFIX; BUCKET may end in *"},
       {.name = "rights", .required = true, .help = "some of read,write,delete,list"}};
+  const Argument discard{.name = "discard",
+                         .type = Type::boolean,
+                         .help = "true: give up the public object ACLs of a lost secret"};
   return {
       {.method = "GET",
        .path = "/api/v1/keys",
@@ -222,7 +247,10 @@ std::vector<Route> key_routes() {
       change_route("POST", "/keys/{access_key}/deny", on_registry<edit_rights<&AccessKeys::deny>>,
                    "Removes rights from an access key", "AccessKey", grant),
       change_route("DELETE", "/keys/{access_key}", on_registry<revoke_key>,
-                   "Revokes an access key")};
+                   "Revokes an access key"),
+      change_route("POST", "/reencrypt", reencrypt,
+                   "Protects all access keys, policies and ACLs with the first cluster secret",
+                   "Reencrypted", {discard})};
 }
 
 }  // namespace godwit::daemon

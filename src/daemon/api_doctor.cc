@@ -28,7 +28,7 @@ Task<Reply> diagnosis_reply(Call& call, Probing probing) {
   Service& service = call.service;
   const std::string only = call.via_group.empty() ? call.argument("group") : call.via_group;
   if (!only.empty()) GODWIT_CO_CHECK(service.groups().find(only));
-  Facts facts{.node = service.node_facts(), .groups = {}};
+  Facts facts{.node = service.node_facts(), .groups = {}, .state = service.monitor().state()};
   auto measure = [&disk = service.world().disk(), data_dir = service.config().node.data_dir] {
     return disk.space(data_dir);
   };

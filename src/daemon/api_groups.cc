@@ -21,9 +21,13 @@ Task<Reply> json_reply(Call& call, F work) {
   co_return Reply{.body = shape_of(result).json()};
 }
 
-Task<Json> json_of(const ServedGroup& group) {
+Task<Json> json_of(const ServedGroup& group, const NodeState& node) {
   GODWIT_CO_TRY(const GroupStatus status, co_await group.host->status());
-  co_return shape_of(status, *group.config, group.last_scan_error(), group.drills->last()).json();
+  Json json = shape_of(status, *group.config, group.last_scan_error(), group.drills->last()).json();
+  for (const Attention& problem : attention_of(node, status)) {
+    json["attention"].push_back(shape_of(problem).json());
+  }
+  co_return json;
 }
 
 Task<Reply> list_groups(Call& call) {
@@ -32,7 +36,7 @@ Task<Reply> list_groups(Call& call) {
   for (const auto& [name, group] : call.service.groups().all()) {
     Json json = shape_of_unopened(name, group.failure).json();
     if (group.host) {
-      GODWIT_CO_TRY(json, co_await json_of(group));
+      GODWIT_CO_TRY(json, co_await json_of(group, call.service.monitor().state()));
     }
     reply.body["groups"].push_back(std::move(json));
   }
@@ -41,7 +45,7 @@ Task<Reply> list_groups(Call& call) {
 
 Task<Reply> group_status(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
-  GODWIT_CO_TRY(Json body, co_await json_of(*group));
+  GODWIT_CO_TRY(Json body, co_await json_of(*group, call.service.monitor().state()));
   co_return Reply{.body = std::move(body)};
 }
 

@@ -54,7 +54,8 @@ Task<Reply> metrics(Call& call) {
   const bool ready = service.is_ready() && service.groups().all_open();
   ProcessMetricsInput process{.ready = ready && can_serve,
                               .connections = service.connections(),
-                              .jobs_running = service.jobs().running()};
+                              .jobs_running = service.jobs().running(),
+                              .node = service.monitor().state()};
   if (service.is_ready() && service.s3() != nullptr) {
     GODWIT_CO_TRY(process.s3, co_await service.s3()->metrics());
   }

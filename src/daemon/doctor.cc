@@ -141,7 +141,8 @@ void check_configured_primary(const GroupFacts& group, CheckList& checks) {
 
 Severity severity_of(const std::string& kind) {
   const bool is_warning = kind == "paused" || kind == "lag" || kind == "queue" ||
-                          kind == "conflicts" || kind == "extra" || kind == "removals_held";
+                          kind == "conflicts" || kind == "extra" || kind == "removals_held" ||
+                          kind == "certificate_expiring";
   return is_warning ? Severity::warning : Severity::problem;
 }
 
@@ -151,14 +152,22 @@ const char* why_it_matters(const std::string& kind) {
   if (kind == "removals_held")
     return "one store is missing objects that the other stores still hold";
   if (kind == "extra") return "extra objects are not served and not replicated";
+  if (kind.starts_with("certificate_")) return "TLS connections fail with an expired certificate";
+  if (kind.starts_with("secret_")) return "access keys are rejected, and policies deny all access";
+  if (kind == "low_space") return "writes fail when the disk is full";
   return "redundancy is reduced until the problem is fixed";
 }
 
 /// Reports the same problems as `godwit status`.
-void check_attention(const GroupFacts& group, CheckList& checks) {
+void check_attention(const NodeState& node, const GroupFacts& group, CheckList& checks) {
   auto problems = attention_of(group.status, group.config, group.last_scan_error);
   // `check_configured_primary` reports this problem, as advice.
   std::erase_if(problems, [](const Attention& problem) { return problem.kind == "primary_moved"; });
+  for (Attention& problem : attention_of(node, group.status)) {
+    // `check_disk` reports the space in data_dir.
+    if (problem.kind != "low_space" || !problem.target.empty())
+      problems.push_back(std::move(problem));
+  }
   if (problems.empty()) checks.pass("attention", "nothing in the group needs attention");
   for (const Attention& problem : problems) {
     checks.flag({.id = problem.kind,
@@ -277,8 +286,7 @@ void check_in_doubt(const GroupFacts& group, CheckList& checks) {
                .todo = "check that the store is reachable: godwit status " + checks.group()});
 }
 
-void check_group(const NodeFacts& node, const GroupFacts& group,
-                 std::vector<CheckResult>& results) {
+void check_group(const Facts& facts, const GroupFacts& group, std::vector<CheckResult>& results) {
   CheckList checks(results, group.config.name);
   if (!group.open) {
     checks.flag({.id = "open",
@@ -288,7 +296,8 @@ void check_group(const NodeFacts& node, const GroupFacts& group,
                  .todo = "wait, or see the log"});
     return;
   }
-  check_attention(group, checks);
+  const NodeFacts& node = facts.node;
+  check_attention(facts.state, group, checks);
   check_copies(group, checks);
   check_regions(group, checks);
   check_drill(node, group, checks);
@@ -311,7 +320,7 @@ void check_group(const NodeFacts& node, const GroupFacts& group,
 
 std::vector<CheckResult> examine(const Facts& facts) {
   std::vector<CheckResult> results = facts.exposure;
-  for (const GroupFacts& group : facts.groups) check_group(facts.node, group, results);
+  for (const GroupFacts& group : facts.groups) check_group(facts, group, results);
   CheckList checks(results, "");
   check_disk(facts.node, checks);
   check_api(facts.node, checks);

@@ -7,6 +7,7 @@
 #include "daemon/attention.h"
 #include "daemon/common/checks.h"
 #include "daemon/common/json.h"
+#include "daemon/node_state.h"
 #include "godwit/config.h"
 #include "godwit/status.h"
 #include "json/shape.h"
@@ -32,6 +33,7 @@ struct Facts {
   NodeFacts node;
   std::vector<GroupFacts> groups;
   std::vector<CheckResult> exposure = {};  ///< the findings of exposure.h
+  NodeState state = {};
 };
 
 /// Runs all checks. Returns the results, including passes, most severe first.

@@ -253,6 +253,30 @@ void add_s3_requests(MetricsWriter& out, const gateway::RequestMetrics& s3) {
   }
 }
 
+void add_node_state(MetricsWriter& out, const NodeState& node) {
+  out.begin("godwit_certificate_expiry_timestamp_seconds", Kind::gauge,
+            "Unix time at which the certificate of a config key expires.");
+  for (const CertificateExpiry& each : node.certificates) {
+    out.value(label("setting", each.setting), seconds(each.expires.time_since_epoch()));
+  }
+  const auto labels_of = [](const DiskUse& disk) {
+    return fmt::format("{},{},{}", label("group", disk.group), label("store", disk.store),
+                       label("path", disk.path));
+  };
+  out.begin("godwit_disk_free_bytes", Kind::gauge,
+            "Free space on the disk of a store, or of data_dir if the label store is empty.");
+  for (const DiskUse& disk : node.disks) out.value(labels_of(disk), double(disk.space.free));
+  out.begin("godwit_disk_size_bytes", Kind::gauge, "Size of the disk of a store or of data_dir.");
+  for (const DiskUse& disk : node.disks) out.value(labels_of(disk), double(disk.space.total));
+  out.begin("godwit_secret_unreadable_records", Kind::gauge,
+            "Access keys, policies and ACLs that this node's cluster secret does not match.");
+  out.value("", double(node.unreadable_records));
+  out.begin("godwit_secret_mismatched_nodes", Kind::gauge, "Nodes with another cluster secret.");
+  for (const auto& [group, stores] : node.other_secrets) {
+    out.value(label("group", group), double(stores.size()));
+  }
+}
+
 }  // namespace
 
 std::string metrics_text(const std::vector<GroupMetricsInput>& groups,
@@ -268,6 +292,7 @@ std::string metrics_text(const std::vector<GroupMetricsInput>& groups,
   add_histograms(out, subjects);
   for (const GroupMetric& metric : drill_metrics()) out.add(metric, subjects.groups);
   add_s3_requests(out, process.s3);
+  add_node_state(out, process.node);
   if (!alias.empty()) add_aliases(out, subjects, alias);
   return out.take();
 }

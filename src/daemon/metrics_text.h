@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "daemon/common/json.h"
+#include "daemon/node_state.h"
 #include "gateway/access_record.h"
 #include "godwit/status.h"
 
@@ -23,6 +24,7 @@ struct ProcessMetricsInput {
   std::size_t connections = 0;
   std::size_t jobs_running = 0;
   gateway::RequestMetrics s3 = {};
+  NodeState node = {};
 };
 
 /// Renders all metrics in the Prometheus text format (version 0.0.4). A non-empty `alias` adds four

@@ -58,6 +58,7 @@ Reload::Reload(const Components& running, const config::Config& new_config, Relo
 asio::awaitable<ReloadReport> Reload::run() {
   apply_common();
   co_await apply_s3();
+  co_await apply_cluster_secret();
   running_.config.node.drain = new_config_.node.drain;
   mark_applied("node.drain");
   apply_credential_files();
@@ -94,10 +95,21 @@ asio::awaitable<void> Reload::apply_s3() {
                                 .key_file = new_config_.s3->key_file};
   if (running_.config.s3->certificate_file.empty() || wanted.certificate_file.empty()) co_return;
   const auto renewed = co_await perform(running_.s3->renew_certificate(wanted));
+  if (renewed) running_.config.s3->certificate_file = wanted.certificate_file;
   // Always reload the certificate: the file's content may have changed even if its name has not.
   changed_.insert("s3.certificate_file");
   mark_result("s3.certificate_file", renewed);
   mark_result("s3.key_file", renewed);
+}
+
+asio::awaitable<void> Reload::apply_cluster_secret() {
+  std::string& current = running_.config.node.cluster_secret;
+  const std::string& wanted = new_config_.node.cluster_secret;
+  // Enabling or disabling the run-time access keys needs a restart.
+  if (running_.s3 == nullptr || current.empty() || wanted.empty()) co_return;
+  const auto set = co_await perform(running_.s3->set_cluster_secret(wanted));
+  if (set) current = wanted;
+  mark_result("node.cluster_secret", set);
 }
 
 /// Reports rotated credential files as applied, since stores reread those files themselves.

@@ -31,6 +31,7 @@ class Reload : private CommonReload {
 
  private:
   [[nodiscard]] asio::awaitable<void> apply_s3();
+  [[nodiscard]] asio::awaitable<void> apply_cluster_secret();
   void apply_credential_files();
   void apply_new_stores();
   void drop_old_stores();

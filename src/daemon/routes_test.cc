@@ -31,6 +31,7 @@ const std::map<std::string, InvalidValue> kInvalid = {{"after", {"x", 400}},
                                                       {"at_least", {"x", 400}},
                                                       {"before", {"x", 400}},
                                                       {"cluster", {"nobody", 404}},
+                                                      {"discard", {"x", 400}},
                                                       {"dry_run", {"x", 400}},
                                                       {"expected", {"x", 400}},
                                                       {"extra", {"x", 400}},
@@ -343,6 +344,7 @@ TEST_F(ResponsesTest, every_response_matches_the_openapi_document) {
   ASSERT_TRUE(settled());
   do_jobs();
   manage_buckets_and_keys();
+  succeed("POST", "/api/v1/reencrypt", R"({"discard": false})");
   get_all("/primary/g", {"/a"});
   succeed("POST", kGroup + "/failover/pause");
   succeed("POST", kGroup + "/failover/resume");

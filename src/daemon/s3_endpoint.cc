@@ -79,6 +79,11 @@ Task<void> S3Endpoint::set_keys(const std::vector<objects::AccessKey>& keys) {
   }));
 }
 
+Task<void> S3Endpoint::set_cluster_secret(const std::string& secrets) {
+  return engine_.call(node::deferred(
+      [this, &secrets] { return gateway_->registry().set_cluster_secret(secrets); }));
+}
+
 Task<gateway::RequestMetrics> S3Endpoint::metrics() {
   return engine_.call(
       node::deferred([this] { return Result<gateway::RequestMetrics>(gateway_->metrics()); }));

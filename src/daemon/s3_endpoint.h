@@ -32,6 +32,8 @@ class S3Endpoint {
   }
   /// Replaces the configured access keys for subsequent requests.
   [[nodiscard]] Task<void> set_keys(const std::vector<objects::AccessKey>& keys);
+  /// See `objects::Registry::set_cluster_secret`.
+  [[nodiscard]] Task<void> set_cluster_secret(const std::string& secrets);
   [[nodiscard]] Task<gateway::RequestMetrics> metrics();
   /// See `http::Server::renew_certificate`.
   [[nodiscard]] Task<void> renew_certificate(const http::TlsOptions& own);

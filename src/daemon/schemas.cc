@@ -117,7 +117,11 @@ std::vector<Schema> object_schemas() {
           derive(objects::BucketInfo()),
           derive(objects::BucketSettings(), replica::VersioningPolicy()),
           {"AccessKeys", {{"keys", "[AccessKey]"}}},
-          derive(objects::KeyInfo())};
+          derive(objects::KeyInfo()),
+          {"Reencrypted",
+           {{"changed", "integer", "number of rewritten access keys and buckets"},
+            {"outdated", "integer", "records that still need another of this node's secrets"},
+            {"unreadable", "integer", "records that match none of this node's secrets"}}}};
 }
 
 }  // namespace

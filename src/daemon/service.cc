@@ -112,11 +112,13 @@ Task<void> Service::open() {
   log_.write(LogLevel::info, "listening",
              {{"address", server_->endpoint().to_string()}, {"node", config_.node.name}});
   start_webhooks();
+  co_await monitor_.check_certificates();
   GODWIT_CO_CHECK(co_await groups_.open(config_));
   if (config_.s3) GODWIT_CO_CHECK(co_await open_s3());
   GODWIT_CO_CHECK(co_await accept_forwarded(*this));
   ready_ = true;
   helpers_.spawn(history_loop());
+  helpers_.spawn(monitor_.run(Context(world_).with_cancel(closing_.token()), s3_.get()));
   background_.spawn(warn_of_exposure());
   co_return Result<void>();
 }
@@ -208,6 +210,7 @@ asio::awaitable<void> Service::close() {
   co_await jobs_.join();
   drained_.cancel();
   co_await background_.join();
+  co_await monitor_.join();
   s3_.reset();
   groups_.destroy_groups();
 }
@@ -228,7 +231,10 @@ Task<ReloadReport> Service::reload(ReloadMode mode) {
                  .s3 = s3_.get()},
                 fresh, mode);
   ReloadReport report = co_await reload.run();
-  if (mode == ReloadMode::apply) finish_reload(report);
+  if (mode == ReloadMode::dry_run) co_return report;
+  co_await monitor_.check_certificates(report.applied);
+  co_await monitor_.check_secret(s3_.get());
+  finish_reload(report);
   co_return report;
 }
 

@@ -11,6 +11,7 @@
 #include "daemon/common/api_service.h"
 #include "daemon/groups.h"
 #include "daemon/jobs.h"
+#include "daemon/node_monitor.h"
 #include "daemon/reload.h"
 #include "daemon/s3_endpoint.h"
 #include "gateway/admission_control.h"
@@ -50,6 +51,7 @@ class Service final : public ApiService {
 
   [[nodiscard]] Groups& groups() { return groups_; }
   [[nodiscard]] Jobs& jobs() { return jobs_; }
+  [[nodiscard]] NodeMonitor& monitor() { return monitor_; }
   /// Limits the object bodies of the HTTP API. The S3 endpoint's thread has its own instance.
   [[nodiscard]] gateway::AdmissionControl& admission() { return admission_; }
   [[nodiscard]] bool is_ready() const { return ready_; }
@@ -69,6 +71,7 @@ class Service final : public ApiService {
   Reader reader_;
   Groups groups_;
   Jobs jobs_;
+  NodeMonitor monitor_{world_, config_, groups_, log_};
   gateway::AdmissionControl admission_{world_};
 
   std::unique_ptr<S3Endpoint> s3_;                ///< null without [s3]

@@ -1,11 +1,17 @@
 #include "http/certificates.h"
 
 #include <fmt/format.h>
+#include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include <algorithm>
+#include <array>
+#include <ctime>
 #include <memory>
 #include <utility>
+
+#include "world/wall_time.h"
 
 namespace godwit::http {
 namespace {
@@ -91,6 +97,12 @@ Result<Identity> make_identity(const CertificateRequest& request, X509* issuer,
   return Identity{.certificate = contents_of(certificate_text), .key = contents_of(key_text)};
 }
 
+std::string name_text(const X509_NAME* name) {
+  std::array<char, 1024> text{};
+  X509_NAME_oneline(name, text.data(), static_cast<int>(text.size()));
+  return text.data();
+}
+
 }  // namespace
 
 Result<Identity> make_ca(const std::string& name, WallTime now) {
@@ -123,6 +135,38 @@ Result<Identity> issue_certificate(const Identity& ca, const std::string& name,
                                                   {NID_ext_key_usage, "serverAuth,clientAuth"},
                                                   {NID_subject_alt_name, names}}};
   return make_identity(request, issuer.get(), key.get(), now);
+}
+
+std::vector<CertificateInfo> parse_certificates(const std::string& pem) {
+  std::vector<CertificateInfo> found;
+  const Buffer text = buffer_of(pem);
+  while (const Certificate each{PEM_read_bio_X509_AUX(text.get(), nullptr, nullptr, nullptr)}) {
+    std::tm end{};
+    if (ASN1_TIME_to_tm(X509_get0_notAfter(each.get()), &end) != 1) break;
+    found.push_back({.subject = name_text(X509_get_subject_name(each.get())),
+                     .issuer = name_text(X509_get_issuer_name(each.get())),
+                     .expires = wall_time(std::chrono::seconds(::timegm(&end)), {})});
+  }
+  ERR_clear_error();  // OpenSSL reports the end of the text as an error
+  return found;
+}
+
+WallTime expiry_of_chain(const std::vector<CertificateInfo>& chain) {
+  return std::ranges::min(chain, {}, &CertificateInfo::expires).expires;
+}
+
+WallTime expiry_of_cas(const std::vector<CertificateInfo>& cas,
+                       const std::vector<CertificateInfo>& presented) {
+  WallTime expiry = std::ranges::max(cas, {}, &CertificateInfo::expires).expires;
+  for (const CertificateInfo& certificate : presented) {
+    // A renewed CA may be listed next to its former certificate.
+    std::vector<WallTime> issuers;
+    for (const CertificateInfo& ca : cas) {
+      if (ca.subject == certificate.issuer) issuers.push_back(ca.expires);
+    }
+    if (!issuers.empty()) expiry = std::min(expiry, std::ranges::max(issuers));
+  }
+  return expiry;
 }
 
 }  // namespace godwit::http

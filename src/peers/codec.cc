@@ -49,7 +49,7 @@ GODWIT_MAP(replica::Push, Push, (from, epoch, write, entry, object, history));
 GODWIT_MAP(PushResult, PushResult, (error, holding));
 
 GODWIT_MAP(http::ProtocolRange, ProtocolRange, (oldest, newest));
-GODWIT_MAP(NodeInfo, NodeInfo, (store, process, settings, release, protocols));
+GODWIT_MAP(NodeInfo, NodeInfo, (store, process, settings, release, protocols, secret_ids));
 GODWIT_MAP(SyncProgress, SyncProgress,
            (objects, total_objects, bytes, total_bytes, is_total_known, time_left));
 GODWIT_MAP(LastComparison, LastComparison, (when, by, compared, differ, extra, prefix, level));

@@ -43,6 +43,16 @@ void Links::set_setting(const std::string& name, const std::string& value) {
   if (server_) server_->set_known(known_nodes());
 }
 
+void Links::set_secret_ids(const std::vector<std::string>& ids) {
+  if (std::exchange(own_.secret_ids, ids) != ids && server_) server_->set_known(known_nodes());
+}
+
+std::vector<NodeInfo> Links::descriptions() const {
+  std::vector<NodeInfo> nodes;
+  for (const Link& link : links_) nodes.push_back(link.peer->node());
+  return nodes;
+}
+
 void Links::set_admin_handler(AdminHandler handler) {
   if (server_) server_->set_admin_handler(std::move(handler));
 }

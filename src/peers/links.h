@@ -31,6 +31,10 @@ class Links {
   void remove(const std::string& store);
   /// Sets one of the settings that must match on all nodes, or deletes it if `value` is empty.
   void set_setting(const std::string& name, const std::string& value);
+  /// Sets this node's `NodeInfo::secret_ids`.
+  void set_secret_ids(const std::vector<std::string>& ids);
+  /// Returns the last description of each remote replica's node, which is empty before a response.
+  [[nodiscard]] std::vector<NodeInfo> descriptions() const;
   /// Sets the handler for the admin requests of other nodes. Does nothing without a server.
   void set_admin_handler(AdminHandler handler);
   /// Sends an admin request to the node of `store`. Errors: not_found; see RemotePeer::admin.

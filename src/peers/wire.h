@@ -46,6 +46,7 @@ struct NodeInfo {
   Settings settings = {};
   std::string release = {};
   http::ProtocolRange protocols = kProtocols;
+  std::vector<std::string> secret_ids = {};  ///< see objects::secret_ids; empty if unknown
   bool operator==(const NodeInfo&) const = default;
 };
 

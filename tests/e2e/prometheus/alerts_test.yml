@@ -274,3 +274,69 @@ tests:
             exp_annotations:
               summary: "g: no failover is possible while etcd fails"
               action: "`godwit status` shows the cause. Writes stop if a daemon is lost too."
+  - name: a certificate expires after two hours, and another after a year
+    interval: 1m
+    input_series:
+      - {series: 'godwit_certificate_expiry_timestamp_seconds{setting="s3.certificate_file"}', values: '7200x130'}
+      - {series: 'godwit_certificate_expiry_timestamp_seconds{setting="node.ca_file"}', values: '31536000x130'}
+    alert_rule_test:
+      - {eval_time: 125m, alertname: GodwitCertificateExpiring, exp_alerts: []}
+      - eval_time: 90m
+        alertname: GodwitCertificateExpiring
+        exp_alerts:
+          - exp_labels: {severity: ticket, setting: s3.certificate_file}
+            exp_annotations:
+              summary: "the certificate of s3.certificate_file expires within 14 days"
+              action: "Renew the certificate, then run `godwit reload`."
+      - {eval_time: 90m, alertname: GodwitCertificateExpired, exp_alerts: []}
+      - eval_time: 125m
+        alertname: GodwitCertificateExpired
+        exp_alerts:
+          - exp_labels: {severity: page, setting: s3.certificate_file}
+            exp_annotations:
+              summary: "the certificate of s3.certificate_file has expired"
+              action: "Renew the certificate, then run `godwit reload`."
+  - name: a node gets a wrong cluster secret
+    interval: 1m
+    input_series:
+      - {series: 'godwit_secret_unreadable_records', values: '0x5 3x10'}
+      - {series: 'godwit_secret_mismatched_nodes{group="g"}', values: '0x5 1x10'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: GodwitClusterSecretWrong, exp_alerts: []}
+      - eval_time: 10m
+        alertname: GodwitClusterSecretWrong
+        exp_alerts:
+          - exp_labels: {severity: page}
+            exp_annotations:
+              summary: "the cluster secret does not match the stored access keys, policies or ACLs"
+              action: "Add the original secret to `cluster_secret`, then run `godwit reload`."
+      - {eval_time: 5m, alertname: GodwitClusterSecretDiffers, exp_alerts: []}
+      - eval_time: 10m
+        alertname: GodwitClusterSecretDiffers
+        exp_alerts:
+          - exp_labels: {severity: page, group: g}
+            exp_annotations:
+              summary: "g: the nodes have different cluster secrets"
+              action: "`godwit status` names the other nodes."
+  - name: a disk fills up
+    interval: 1m
+    input_series:
+      - {series: 'godwit_disk_free_bytes{path="/srv/a"}', values: '50x40 10x40 4x10'}
+      - {series: 'godwit_disk_size_bytes{path="/srv/a"}', values: '100x100'}
+    alert_rule_test:
+      - {eval_time: 40m, alertname: GodwitDiskFilling, exp_alerts: []}
+      - eval_time: 80m
+        alertname: GodwitDiskFilling
+        exp_alerts:
+          - exp_labels: {severity: ticket, path: /srv/a}
+            exp_annotations:
+              summary: "less than 15 % of the disk of /srv/a is free"
+              action: "Free space, or enlarge the disk."
+      - {eval_time: 80m, alertname: GodwitDiskNearlyFull, exp_alerts: []}
+      - eval_time: 90m
+        alertname: GodwitDiskNearlyFull
+        exp_alerts:
+          - exp_labels: {severity: page, path: /srv/a}
+            exp_annotations:
+              summary: "less than 5 % of the disk of /srv/a is free"
+              action: "Free space, or enlarge the disk. Writes fail when the disk is full."

@@ -1,0 +1,43 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "daemon/common/shapes.h"
+#include "godwit/status.h"
+#include "world/disk.h"
+
+namespace godwit::daemon {
+
+struct CertificateExpiry {
+  std::string group;    ///< empty if the whole node depends on the certificate
+  std::string setting;  ///< the config key that names `path`
+  std::string path;
+  WallTime expires{};
+};
+
+/// The file system of a store, or of `data_dir` if `group` and `store` are empty.
+struct DiskUse {
+  std::string group = {};
+  std::string store = {};
+  std::string path;
+  DiskSpace space = {};
+};
+
+/// The state of the certificates, the disks and the cluster secret on which the groups depend.
+struct NodeState {
+  std::vector<CertificateExpiry> certificates = {};
+  std::vector<DiskUse> disks = {};
+  /// The access keys, policies and ACLs that none of this node's cluster secrets protects.
+  std::uint64_t unreadable_records = 0;
+  /// By group: a store of each node whose cluster secret does not match this node's.
+  std::map<std::string, std::vector<std::string>> other_secrets = {};
+};
+
+/// Returns the node's problems that affect a group. Kinds: "certificate_expired",
+/// "certificate_expiring", "secret_of_records", "secret_of_node", "low_space".
+[[nodiscard]] std::vector<Attention> attention_of(const NodeState& node, const GroupStatus& group);
+
+}  // namespace godwit::daemon
