@@ -12,6 +12,7 @@ struct ServiceArguments {
   ServiceOptions service;
   std::string action = "list";
   std::string target;
+  std::string with;
   std::string max_lag;
   std::string timeout;
   std::string region;
@@ -71,7 +72,24 @@ Task<int> add_target(Session& session, ServiceClient& client, const std::string&
   co_return kDone;
 }
 
+/// Replaces a target's store if --yes is given, and prints the effects.
+Task<int> replace_target(Session& session, ServiceClient& client, const std::string& path,
+                         const ServiceArguments& a) {
+  ServiceCall call{.method = "POST", .path = path + "/replace"};
+  if (!a.with.empty()) call.body["with"] = a.with;
+  call.body["dry_run"] = !a.yes;
+  GODWIT_CO_TRY(const ServiceJson report, co_await client.call(call));
+  print_result(session, report, report.value("note", "") + "\n");
+  print_text(session, a.yes ? "The replacement has begun; godwit status shows the progress.\n"
+                            : "Nothing has changed; add --yes to proceed.\n");
+  co_return kDone;
+}
+
 Task<int> run_targets(Session& session, const ServiceArguments& a) {
+  if (!a.with.empty() && a.action != "replace") {
+    co_return usage_error("--with applies only to replace",
+                          "godwit targets replace OLD --with NEW");
+  }
   if (a.action == "list") co_return co_await run_status(session, a);
   if (a.target.empty()) {
     co_return usage_error(fmt::format("'{}' needs a target", a.action),
@@ -85,6 +103,7 @@ Task<int> run_targets(Session& session, const ServiceArguments& a) {
   GODWIT_CO_TRY(const std::string group, co_await client.group());
   if (a.action == "add") co_return co_await add_target(session, client, group, a);
   ServiceCall call{.method = "POST", .path = group_path(group, "/targets/" + url_encode(a.target))};
+  if (a.action == "replace") co_return co_await replace_target(session, client, call.path, a);
   if (a.action == "remove") {
     call.method = "DELETE";
   } else {
@@ -197,10 +216,11 @@ void add_events(CLI::App& app, ChosenCommand& chosen) {
 
 void add_targets(CLI::App& app, ChosenCommand& chosen) {
   auto a = std::make_shared<ServiceArguments>();
-  CLI::App& targets = add_service_command(
-      app, chosen, a, "targets", "list, pause, resume, add or remove targets", &run_targets);
-  targets.add_option("ACTION", a->action, "list (default), pause, resume, add or remove")
-      ->check(CLI::IsMember({"list", "pause", "resume", "add", "remove"}));
+  CLI::App& targets =
+      add_service_command(app, chosen, a, "targets",
+                          "list, pause, resume, add, remove or replace targets", &run_targets);
+  targets.add_option("ACTION", a->action, "list (default), pause, resume, add, remove or replace")
+      ->check(CLI::IsMember({"list", "pause", "resume", "add", "remove", "replace"}));
   targets.add_option("TARGET", a->target,
                      "target name; with add: a store in the daemon's configuration");
   targets.add_option("--group", a->service.group, "group name (default: the only group)");
@@ -210,13 +230,18 @@ void add_targets(CLI::App& app, ChosenCommand& chosen) {
                      "with add: failover priority; lower values are preferred");
   targets.add_flag("--read-replica", a->is_read_replica,
                    "with add: never promote this target to primary");
-  targets.add_flag("--yes", a->yes, "confirm a removal");
+  targets.add_option("--with", a->with,
+                     "with replace: a store in the daemon's configuration (default: the same URL)");
+  targets.add_flag("--yes", a->yes, "confirm a removal or a replacement");
   targets.footer(
       "\nAn added target receives an initial sync and uses its configured settings. If the "
       "configuration\ndoes not list it as a target, it remains a target only until the daemon "
-      "restarts.\n\nExamples:\n  godwit targets\n"
+      "restarts.\n\nreplace fills a new disk or bucket while writes continue. Without --yes, it "
+      "only prints the plan.\n\nExamples:\n  godwit targets\n"
       "  godwit targets pause nyc3 --group backups\n"
-      "  godwit targets add fra1 --region eu --priority 2");
+      "  godwit targets add fra1 --region eu --priority 2\n"
+      "  godwit targets replace nyc3 --yes\n"
+      "  godwit targets replace nyc3 --with ams3 --yes");
 }
 
 void add_moves(CLI::App& app, ChosenCommand& chosen) {

@@ -14,14 +14,18 @@
 namespace godwit::daemon {
 namespace {
 
-/// Logs a successful operator action on a target and returns 204, or returns the action's error.
-Result<Reply> action_reply(Call& call, const Result<void>& result) {
-  GODWIT_CHECK(result);
+void log_action(Call& call) {
   call.service.log().line(LogLevel::info, "operator action", call.path["group"],
                           {{"target", call.path["target"]},
                            {"method", call.exchange.head().method},
                            {"path", call.exchange.head().target},
                            {"request_id", call.id}});
+}
+
+/// Logs a successful operator action on a target and returns 204, or returns the action's error.
+Result<Reply> action_reply(Call& call, const Result<void>& result) {
+  GODWIT_CHECK(result);
+  log_action(call);
   return Reply{.status = 204};
 }
 
@@ -60,16 +64,16 @@ Task<Reply> set_workers(Call& call) {
       call, co_await call_group(call, node::set_workers, call.path["target"], workers));
 }
 
-/// Returns the store that the request body names. Fails if the config file (`on_disk`) and the
+/// Returns the entry [stores.`name`]. Fails if the config file (`on_disk`) and the
 /// running config give that store different URLs, since the request is then ambiguous.
-Result<StoreSpec> store_of(const Call& call, const config::Config& on_disk) {
+Result<StoreSpec> store_of(const Call& call, const config::Config& on_disk,
+                           const std::string& name) {
   const auto& stores = call.service.config().stores;
-  const std::string name = field(call, "store");
   const auto store = stores.find(name);
   if (store == stores.end()) {
     std::vector<std::string> names;
     for (const auto& [other, spec] : stores) names.push_back(other);
-    return fail(Error(Code::invalid_argument, fmt::format("'store': there is no [stores.{}]", name))
+    return fail(Error(Code::invalid_argument, fmt::format("there is no [stores.{}]", name))
                     .with_hint(on_disk.stores.contains(name)
                                    ? "the store is new in the config: reload the config first"
                                    : suggest(name, names)));
@@ -117,12 +121,85 @@ ReplicaTarget target_of(const Call& call, const StoreSpec& store,
 Task<Reply> add_target(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(const config::Config on_disk, co_await call.service.read_config());
-  GODWIT_CO_TRY(const StoreSpec store, store_of(call, on_disk));
+  GODWIT_CO_TRY(const StoreSpec store, store_of(call, on_disk, field(call, "store")));
   const auto entry = entry_of(on_disk, group->config->name, store.to_url());
   GODWIT_CO_CHECK(co_await call.service.groups().add_target(*group, target_of(call, store, entry)));
   std::string note = "initial sync started; godwit status shows the progress";
   if (!entry) note += "\nalso add the target to the config, so that it remains after a restart";
   co_return Reply{.status = 201, .body = {{"note", std::move(note)}}};
+}
+
+/// Returns the new target that replaces `old`. Without an entry in the config, it inherits the
+/// settings of `old`.
+Result<ReplicaTarget> successor_of(const Call& call, const ReplicationConfig& running,
+                                   const config::Config& on_disk, const std::string& old) {
+  const std::string name = field(call, "with");
+  GODWIT_TRY(const StoreSpec store, store_of(call, on_disk, name));
+  const auto configured = std::ranges::find(running.targets, old, &ReplicaTarget::name);
+  ReplicaTarget target = configured == running.targets.end() ? ReplicaTarget() : *configured;
+  target.name = target.region = name;
+  target.url = store.to_url();
+  target.secrets = store.secrets;
+  return entry_of(on_disk, running.name, target.url).value_or(target);
+}
+
+/// Adds the store that the request names and retires the target. Returns the report's note.
+Task<std::string> replace_with_other(Call& call, ServedGroup& group, bool is_dry_run) {
+  const std::string old = call.path["target"];
+  GODWIT_CO_TRY(const config::Config on_disk, co_await call.service.read_config());
+  GODWIT_CO_TRY(const ReplicaTarget added, successor_of(call, *group.config, on_disk, old));
+  const auto check = [&](node::Session& session) -> Result<void> {
+    GODWIT_CHECK(session.with_primary());
+    const group::ReplicaSet& replicas = session.stores().replicas();
+    GODWIT_CHECK(replicas.pair_of(old));
+    if (!replicas.find(added.name) || replicas.roster().of(added.name).is_leaving) return {};
+    return fail(Code::invalid_argument, fmt::format("'{}' is already in the group", added.name));
+  };
+  GODWIT_CO_CHECK(co_await group.host->call(check));
+  if (!is_dry_run) {
+    GODWIT_CO_CHECK(co_await call.service.groups().add_target(group, added));
+    GODWIT_CO_CHECK(co_await Groups::retire_target(group, old));
+  }
+  co_return fmt::format(
+      "{0} becomes a target, and is filled while writes continue.\n"
+      "{1} stays until the group can do without it, and keeps its objects.\n"
+      "Edit the config too, or a restart undoes this: {2}.",
+      added.name, old,
+      old == group.config->primary.name
+          ? fmt::format("name the current primary in `primary`, and list {} in `targets`",
+                        added.name)
+          : fmt::format("list {} instead of {} in `targets`", added.name, old));
+}
+
+/// Declares the target's store new and empty. Returns the report's note.
+Task<std::string> replace_in_place(Call& call, ServedGroup& group, bool is_dry_run) {
+  const std::string target = call.path["target"];
+  const auto action = is_dry_run ? node::check_replaceable : node::replace_target;
+  GODWIT_CO_TRY(const std::uint64_t abandoned, co_await group.host->call(action, target));
+  std::string note = fmt::format(
+      "The store at the URL of {} counts as new, and is filled while writes continue.\n"
+      "A new disk must be mounted first, or the disk under the mount point is filled.",
+      target);
+  if (abandoned > 0) {
+    note +=
+        fmt::format("\nNo other available store holds {} of the old store's writes.", abandoned);
+  }
+  co_return note;
+}
+
+Task<Reply> replace_target(Call& call) {
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  const bool is_dry_run = call.body.value("dry_run", true);
+  const bool is_in_place = field(call, "with").empty();
+  if (!is_in_place && !group->config->remote_stores().empty()) {
+    co_return fail(
+        Error(Code::unsupported, "the config lists the regions of a group with several nodes")
+            .with_hint("edit the config on all nodes, then run `godwit reload --all`"));
+  }
+  const auto replace = is_in_place ? replace_in_place : replace_with_other;
+  GODWIT_CO_TRY(const std::string note, co_await replace(call, *group, is_dry_run));
+  if (!is_dry_run) log_action(call);
+  co_return Reply{.body = {{"dry_run", is_dry_run}, {"note", note}}};
 }
 
 }  // namespace
@@ -151,6 +228,19 @@ std::vector<Route> target_routes() {
        .access = operate,
        .handler = remove_target,
        .summary = "Removes a target and discards its queue; the store keeps its objects"},
+      {.method = "POST",
+       .path = target + "/replace",
+       .access = operate,
+       .handler = replace_target,
+       .placement = at_target,
+       .summary = "Replaces a target's store with a new one, and fills it while writes continue",
+       .response = "Replaced",
+       .input = Input::json,
+       .fields = {{.name = "with",
+                   .help = "a name from [stores] (default: the new store has the old store's URL)"},
+                  {.name = "dry_run",
+                   .type = Type::boolean,
+                   .help = "true (default): report the plan without changing anything"}}},
       {.method = "POST",
        .path = target + "/pause",
        .access = operate,

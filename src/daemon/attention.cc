@@ -181,11 +181,13 @@ std::optional<Attention> moved_primary(const GroupStatus& status, const Replicat
   const std::string& configured = config.primary.name;
   const bool is_known = !status.primary.empty() && !configured.empty();
   if (!is_known || status.primary == configured) return std::nullopt;
-  return Attention{.kind = "primary_moved",
-                   .message = fmt::format("the primary is {}, but the configured primary is {}",
-                                          status.primary, configured),
-                   .todo = fmt::format("godwit failback --group {}, when {} has caught up",
-                                       config.name, configured)};
+  return Attention{
+      .kind = "primary_moved",
+      .message = fmt::format("the primary is {}, but the configured primary is {}", status.primary,
+                             configured),
+      .todo = fmt::format("godwit failback --group {}, when {} has caught up; or change "
+                          "`primary` in the config, and reload",
+                          config.name, configured)};
 }
 
 /// Reports conflicts and withheld deletions that an operator must resolve, but not failed copies.
@@ -322,10 +324,7 @@ std::string target_remedy(const Attention& attention, const std::string& group) 
     return "free space on the store, or delete objects; with keep_versions, also run godwit purge";
   }
   if (kind == "failed") {
-    return fmt::format(
-        "fix the reported error, or replace the store: godwit targets remove{0} --yes, "
-        "then godwit targets add{0}",
-        arguments);
+    return "fix the reported error, or replace the store: godwit targets replace" + arguments;
   }
   if (kind == "lag" || kind == "queue") {
     return fmt::format("godwit status --queue {}; raise `workers`, or use a nearer or faster store",
@@ -352,6 +351,10 @@ std::vector<Attention> attention_of(const GroupStatus& status, const Replication
     if (target.is_remote && found->kind == "away") {
       found->todo = fmt::format("check that the daemon of {} is running and reachable; see its log",
                                 target.name);
+    }
+    if (found->kind == "away" && !status.primary.empty()) {
+      found->todo += fmt::format("; if the store is lost: godwit targets replace {} --group {}",
+                                 target.name, config.name);
     }
     problems.push_back(*std::move(found));
   }

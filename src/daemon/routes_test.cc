@@ -339,6 +339,7 @@ TEST_F(ResponsesTest, every_response_matches_the_openapi_document) {
   succeed("POST", kGroup + "/targets/b/pause");
   succeed("POST", kGroup + "/targets/b/resume");
   succeed("PUT", kGroup + "/targets/b/workers", R"({"workers": 3})");
+  succeed("POST", kGroup + "/targets/b/replace");
   succeed("DELETE", kGroup + "/targets/c");
   succeed("POST", kGroup + "/targets", R"({"store": "c"})");
   ASSERT_TRUE(settled());

@@ -86,6 +86,7 @@ std::vector<Schema> group_schemas() {
       derive(JobStatus()),
       derive(TargetJob()),
       {"Added", {{"note", "string"}}},
+      {"Replaced", {{"dry_run", "boolean"}, {"note", "string", "the effects, as text"}}},
       derive(ReviewPage()),
       derive(ReviewItem()),
       {"Versions", {{"versions", "[ObjectVersion]", "newest first"}}},

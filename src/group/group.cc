@@ -104,6 +104,16 @@ Task<void> Group::add_store(const Context& context, ReplicaStore store, TargetRo
   co_return started;
 }
 
+Task<void> Group::replace_store(Member& member) {
+  // Accept the new disk last, so that it never passes for a complete copy, even after a crash.
+  GODWIT_CO_CHECK(co_await member.replica->trust().forget_contents());
+  GODWIT_CO_CHECK(co_await initial_sync_.restart(member));
+  GODWIT_CO_CHECK(co_await replicas_.forget_disk(member));
+  member.health = {};
+  member.replica->report_failure();
+  co_return Result<void>();
+}
+
 void Group::add_remote(replica::RemoteReplica& remote, TargetRole role) {
   replicas_.add_remote(remote, std::move(role));
   replicas_.start_followers(tasks_, background_);

@@ -52,6 +52,9 @@ class Group final : public GroupInterface {
 
   /// Adds a local store and starts copying the group's objects to it. Errors: see ReplicaSet::add.
   [[nodiscard]] Task<void> add_store(const Context& context, ReplicaStore store, TargetRole role);
+  /// Accepts whatever is at the location of `member` as a new store, and restarts its initial sync.
+  /// The catalog stays, so the store is refilled like an emptied one. Errors: catalog errors.
+  [[nodiscard]] Task<void> replace_store(Member& member);
   /// Starts replicating from another node's replica. See ReplicaSet::add_remote.
   void add_remote(replica::RemoteReplica& remote, TargetRole role);
   /// Removes a store, keeping its objects. It stays open until `close`. Errors: not_found.

@@ -142,7 +142,7 @@ asio::awaitable<void> Maintenance::check_health(Member& member) {
   }
   // A new replica ID means that this catalog was outdated. All catalogs share data_dir: renew all.
   if (id != member.replica->self().id)
-    co_await replicas_.renew_ids(replica::Outdated::yes, &member);
+    co_await renew_ids(replicas_, replica::Outdated::yes, &member);
 }
 
 /// Checks that an idle store accepts writes, which the periodic health check does not show.

@@ -149,9 +149,7 @@ Task<Member*> ReplicaSet::add(const Context& context, ReplicaStore store, Target
   }
   has_forgotten_ = false;
   GODWIT_CO_CHECK(co_await forget_former_peers());
-  options_.roles[name] = role;
-  member->limits = role.limits;
-  member->replica->set_bandwidth(role.bandwidth);
+  set_role(name, role);
   member->health = {};
   member->is_removed = false;
   member->replica->report_failure();
@@ -163,11 +161,24 @@ Task<void> ReplicaSet::remove(const std::string& store) {
   GODWIT_CO_TRY(Member* const member, find(store));
   member->is_removed = true;
   connect_members();
-  // Forget which disk holds the directory, because the store may be added again on a new disk.
-  if (MountPoint* const mount = member->replica->store().mount_point()) mount->bind("");
-  if (markers_->of(store)) GODWIT_CO_CHECK(co_await markers_->move(store, ""));
+  GODWIT_CO_CHECK(co_await forget_disk(*member));  // the store may be added again on a new disk
   has_forgotten_ = false;
   co_return co_await forget_former_peers();
+}
+
+Task<void> ReplicaSet::forget_disk(Member& member) {
+  if (MountPoint* const mount = member.replica->store().mount_point()) mount->bind("");
+  if (!markers_->of(member.name())) co_return Result<void>();
+  co_return co_await markers_->move(member.name(), "");
+}
+
+void ReplicaSet::set_role(const std::string& store, const TargetRole& role) {
+  options_.roles[store] = role;
+  const auto member = std::ranges::find(all_members_, store, &Member::name);
+  if (member == all_members_.end()) return;
+  member->limits = role.limits;
+  member->replica->set_bandwidth(role.bandwidth);
+  for (Follower* const follower : followers_of(*member)) follower->wake();
 }
 
 void ReplicaSet::add_remote(replica::RemoteReplica& remote, TargetRole role) {
@@ -248,12 +259,13 @@ Task<void> ReplicaSet::forget_former_peers() {
   co_return Result<void>();
 }
 
-asio::awaitable<void> ReplicaSet::renew_ids(replica::Outdated outdated, const Member* except) {
-  const std::vector<Member*> members = members_;
+asio::awaitable<void> renew_ids(const ReplicaSet& replicas, replica::Outdated outdated,
+                                const Member* except) {
+  const std::vector<Member*> members = replicas.members();
   for (Member* const member : members) {
     if (member == except) continue;
-    failures_.report({"renew the replica ID", member->name()},
-                     co_await member->replica->trust().renew(outdated));
+    replicas.failures().report({"renew the replica ID", member->name()},
+                               co_await member->replica->trust().renew(outdated));
     // The replica serves no request until its next health check, so start that check now.
     member->replica->report_failure();
   }

@@ -40,6 +40,11 @@ class ReplicaSet {
   [[nodiscard]] Task<Member*> add(const Context& context, ReplicaStore store, TargetRole role);
   /// Removes a local replica and stops replication to and from it. Errors: not_found.
   [[nodiscard]] Task<void> remove(const std::string& store);
+  /// Forgets which disk holds the directory of `member`, so that a new disk at its path is
+  /// accepted. Errors: disk errors of `data_dir`.
+  [[nodiscard]] Task<void> forget_disk(Member& member);
+  /// Sets the role of a local or remote store.
+  void set_role(const std::string& store, const TargetRole& role);
   /// Adds another node's replica. Call `start_followers` afterwards. `remote` must
   /// outlive this object, even if it is removed.
   void add_remote(replica::RemoteReplica& remote, TargetRole role);
@@ -55,9 +60,6 @@ class ReplicaSet {
   /// objects deleted meanwhile, so its feed must be read from the start. Does nothing until
   /// all remote replicas have reported their IDs, so call this periodically.
   [[nodiscard]] Task<void> forget_former_peers();
-  /// Gives each local replica but `except` a new ID, so a restored catalog cannot reuse write IDs.
-  [[nodiscard]] asio::awaitable<void> renew_ids(replica::Outdated outdated,
-                                                const Member* except = nullptr);
   /// Sets the primary. Other programs' writes to the other stores are then not replicated.
   void set_primary(const std::string& store, std::uint32_t epoch);
 
@@ -135,6 +137,10 @@ class ReplicaSet {
   bool has_forgotten_ = false;         ///< `forget_former_peers` has completed
 };
 
+/// Gives each local replica but `except` a new ID, so a restored catalog cannot reuse write IDs.
+[[nodiscard]] asio::awaitable<void> renew_ids(const ReplicaSet& replicas,
+                                              replica::Outdated outdated,
+                                              const Member* except = nullptr);
 /// Returns true if `peer` is joining and has never responded. It has then acknowledged no write.
 [[nodiscard]] bool is_awaited(const ReplicaSet& replicas, const replica::Peer& peer);
 

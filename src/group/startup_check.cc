@@ -57,10 +57,10 @@ asio::awaitable<void> StartupCheck::verify_catalogs(const Context& context) {
   const std::optional<bool> was_restored =
       co_await replica::was_restored_from_backup(bounded, local, options.remote);
   if (!outdated_->empty() || was_restored.value_or(false)) {
-    co_await replicas_.renew_ids(replica::Outdated::yes);
+    co_await renew_ids(replicas_, replica::Outdated::yes);
   } else if (!was_restored.has_value()) {
     // No peer could say if we were restored. Keep voting, or a full restart would need every node.
-    co_await replicas_.renew_ids(replica::Outdated::maybe);
+    co_await renew_ids(replicas_, replica::Outdated::maybe);
   }
 }
 

@@ -1,5 +1,7 @@
 #include "node/admin.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "node/settings.h"
@@ -25,6 +27,25 @@ Task<void> abort_native_uploads(const Context& context, Store& store, Duration a
   GODWIT_CO_CHECK(
       co_await transfer::gc(context, store, all_keys, age, transfer::Run::real, errors));
   co_return errors.result;
+}
+
+/// Returns the number of writes of `target` that no other complete and available store holds.
+asio::awaitable<std::uint64_t> writes_only_at(const Context& context,
+                                              const group::ReplicaSet& replicas,
+                                              const replica::Peer& target) {
+  const catalog::VersionVector own = target.self().clock;
+  catalog::VersionVector elsewhere;
+  const std::vector<replica::Peer*> peers = replicas.peers();
+  for (replica::Peer* const peer : peers) {
+    if (peer == &target || replicas.is_unavailable(*peer) ||
+        group::sync_progress_of(replicas, *peer))
+      continue;
+    // Ask, because the peer's last report can be older than the writes that it has sent here.
+    const Context limited = context.with_timeout(replicas.options().health_check_timeout);
+    const auto feed = co_await peer->read_feed(limited, catalog::kEndOfFeed, 1);
+    if (feed) elsewhere.join(feed->clock);
+  }
+  co_return elsewhere.lacks_of(own);
 }
 
 }  // namespace
@@ -54,6 +75,39 @@ Task<void> remove_target(Session& session, const std::string& target) {
 Result<void> retire_target(Session& session, const std::string& target) {
   GODWIT_CHECK(session.with_primary());
   return session.membership().retire(target);
+}
+
+Task<std::uint64_t> check_replaceable(Session& session, const std::string& target) {
+  GODWIT_CO_TRY(auto* const group, session.with_primary());
+  const group::ReplicaSet& replicas = session.stores().replicas();
+  GODWIT_CO_TRY(const group::Member* const member, replicas.find(target));
+  const Context context = session.context({}, "replace");
+  const std::uint64_t writes = co_await writes_only_at(context, replicas, *member->replica);
+  if (target == group->primary()) {
+    co_return fail(Error(Code::not_found, fmt::format("'{}' is the primary, not a target", target))
+                       .with_hint("run `godwit failover` or `godwit switchover` first"));
+  }
+  const bool is_lost =
+      member->health.health() == Health::unhealthy || member->replica->readiness().lacks_objects;
+  if (writes == 0 || is_lost) co_return writes;
+  co_return fail(
+      Error(Code::precondition_failed,
+            fmt::format("'{}' works, and no other available store holds {} of its writes", target,
+                        writes))
+          .with_hint("make the other stores available, and wait until they have caught up"));
+}
+
+Task<std::uint64_t> replace_target(Session& session, const std::string& target) {
+  GODWIT_CO_TRY(const std::uint64_t abandoned, co_await check_replaceable(session, target));
+  GODWIT_CO_TRY(group::Member* const member, session.stores().replicas().find(target));
+  GODWIT_CO_CHECK(co_await session.stores().replace_store(*member));
+  co_return abandoned;
+}
+
+Result<void> set_role(Session& session, const ReplicaTarget& target) {
+  GODWIT_CHECK(session.with_primary());
+  session.stores().replicas().set_role(target.name, role_of(target));
+  return {};
 }
 
 Task<void> pause(Session& session, const std::string& target) {

@@ -17,6 +17,15 @@ namespace godwit::node {
 [[nodiscard]] Task<void> remove_target(Session& session, const std::string& target);
 /// Removes a target once the mode is satisfied without it. See Membership::retire.
 [[nodiscard]] Result<void> retire_target(Session& session, const std::string& target);
+/// Checks that `replace_target` would accept `target`. Returns the number of writes that no other
+/// available store holds. Errors: not_found for the primary or an unknown store;
+/// precondition_failed if there are such writes and `target` still works.
+[[nodiscard]] Task<std::uint64_t> check_replaceable(Session& session, const std::string& target);
+/// Declares the store of a local target new and empty. Returns the result of `check_replaceable`.
+[[nodiscard]] Task<std::uint64_t> replace_target(Session& session, const std::string& target);
+/// Applies the failover priority and the limits of `target`. REQUIRES: `is_read_replica` is as
+/// before.
+[[nodiscard]] Result<void> set_role(Session& session, const ReplicaTarget& target);
 [[nodiscard]] Task<void> pause(Session& session, const std::string& target);
 [[nodiscard]] Task<void> resume(Session& session, const std::string& target);
 [[nodiscard]] Result<void> set_workers(Session& session, const std::string& target,

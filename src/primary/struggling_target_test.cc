@@ -122,7 +122,7 @@ TEST_P(AnyVersions, a_target_that_becomes_writable_does_not_stall_the_primary) {
 TEST_F(StrugglingTarget, a_primary_with_a_new_id_serves_without_waiting_for_its_health_check) {
   open_pair(Versions::none);
   TaskGroup renewal(world_.executor());
-  renewal.spawn(stores().replicas().renew_ids(replica::Outdated::yes));
+  renewal.spawn(group::renew_ids(stores().replicas(), replica::Outdated::yes));
   ASSERT_TRUE(world_.run(renewal.join()));
   const MonoTime renewed = world_.mono_now();
   EXPECT_TRUE(put("k", "1"));

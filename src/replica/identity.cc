@@ -106,7 +106,8 @@ Task<bool> Identity::has_moved(const Context& context) {
     mount->bind(*current);
     const auto number = co_await read(context);
     if (number && *number > 0) co_return true;
-    mount->bind(latest->location);
+    // The store may have been replaced during the read.
+    mount->bind(markers_.of(name_).value_or(*latest).location);
   }
   const std::string url = store_.identity().url;
   co_return fail(
