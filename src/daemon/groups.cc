@@ -233,6 +233,22 @@ Task<void> Groups::retire_target(ServedGroup& group, const std::string& target) 
   co_return Result<void>();
 }
 
+Task<void> Groups::set_configured_primary(ServedGroup& group, const StoreConfig& primary,
+                                          std::optional<ReplicaTarget> former) {
+  const auto set_roles = [&](node::Session& session) -> Result<void> {
+    if (former) GODWIT_CHECK(node::set_role(session, *former));
+    return node::set_role(session, {.name = primary.name});
+  };
+  GODWIT_CO_CHECK(co_await group.host->call(set_roles));
+  auto config = std::make_shared<ReplicationConfig>(*group.config);
+  config->primary = primary;
+  std::erase_if(config->targets,
+                [&](const ReplicaTarget& target) { return target.name == primary.name; });
+  if (former) config->targets.push_back(*std::move(former));
+  group.config = std::move(config);
+  co_return Result<void>();
+}
+
 Task<void> Groups::set_remote_stores(ServedGroup& group, const ReplicationConfig& wanted) {
   auto config = std::make_shared<ReplicationConfig>(*group.config);
   match_remote(config->targets, wanted.targets);

@@ -67,6 +67,11 @@ class Groups {
   [[nodiscard]] static Task<void> remove_target(ServedGroup& group, const std::string& target);
   /// Like `remove_target`, but the store stays until the mode is satisfied without it.
   [[nodiscard]] static Task<void> retire_target(ServedGroup& group, const std::string& target);
+  /// Makes the target `primary.name` the configured primary, and the configured primary the target
+  /// `former`, unless that store has been removed. Does not move the primary.
+  [[nodiscard]] static Task<void> set_configured_primary(ServedGroup& group,
+                                                         const StoreConfig& primary,
+                                                         std::optional<ReplicaTarget> former);
   /// Adds and removes other nodes' stores to match `wanted`. See node::Membership::change_to.
   [[nodiscard]] static Task<void> set_remote_stores(ServedGroup& group,
                                                     const ReplicationConfig& wanted);

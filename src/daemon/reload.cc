@@ -48,6 +48,39 @@ const ReplicaTarget* find(const ReplicationConfig& group, const std::string& tar
   return found == group.targets.end() ? nullptr : &*found;
 }
 
+/// Returns the entry of `store` in `group`. The configured primary has a target's default settings.
+std::optional<ReplicaTarget> as_target(const ReplicationConfig& group, const std::string& store) {
+  if (const ReplicaTarget* const target = find(group, store)) return *target;
+  const StoreConfig& primary = group.primary;
+  if (primary.name != store) return std::nullopt;
+  return ReplicaTarget{.name = store,
+                       .url = primary.url,
+                       .region = primary.region,
+                       .secrets = primary.secrets,
+                       .node = primary.node};
+}
+
+/// Returns why the new `primary` setting of `wanted` needs a restart, or an empty string.
+std::string why_primary_needs_restart(const ServedGroup& group, const ReplicationConfig& wanted) {
+  const ReplicationConfig& running = *group.config;
+  if (running.topology != wanted.topology) return "requires a restart";
+  if (group.detect.any()) {
+    return "requires a restart, because `detect_changes` watches the configured primary";
+  }
+  for (const std::string& store : {running.primary.name, wanted.primary.name}) {
+    const auto before = as_target(running, store);
+    const auto after = as_target(wanted, store);
+    if (!before || !after) continue;
+    if (before->url != after->url || before->node != after->node ||
+        before->region != after->region || before->is_read_replica != after->is_read_replica) {
+      return fmt::format(
+          "requires a restart, because the URL, region or `is_read_replica` of '{}' changes too",
+          store);
+    }
+  }
+  return "";
+}
+
 }  // namespace
 
 Reload::Reload(const Components& running, const config::Config& new_config, ReloadMode mode)
@@ -152,8 +185,7 @@ asio::awaitable<void> Reload::apply_group(const ReplicationConfig& wanted) {
   apply_hook_secret(**group, wanted.name);
   co_await apply_nodes(**group, wanted);
   co_await apply_alerts(**group, wanted);
-  // The new list of targets is only valid with the new primary, which needs a restart.
-  if ((*group)->config->primary.name != wanted.primary.name) co_return;
+  if (!co_await apply_primary(**group, wanted)) co_return;
   co_await apply_regions(**group, wanted);
   co_await apply_targets(**group, wanted);
 }
@@ -190,6 +222,58 @@ asio::awaitable<void> Reload::apply_nodes(ServedGroup& group, const ReplicationC
   }
 }
 
+/// Applies the `primary` setting. Returns false if the setting is refused, together with the list
+/// of targets, which is only valid with that setting.
+asio::awaitable<bool> Reload::apply_primary(ServedGroup& group, const ReplicationConfig& wanted) {
+  if (group.config->primary.name == wanted.primary.name) co_return true;
+  const std::string path = path_of(wanted.name);
+  if (const std::string why = why_primary_needs_restart(group, wanted); !why.empty()) {
+    mark_for_restart(path + "primary", why);
+    co_return false;
+  }
+  const Result<void> changed = co_await change_primary(group, wanted);
+  mark_result(path + "primary", changed);
+  if (!changed) mark_refused(path + "targets.", "the new `primary` was refused");
+  co_return changed.has_value();
+}
+
+/// Swaps the entries of the old and the new configured primary. If `wanted` omits the old one, that
+/// store becomes a target for `apply_regions` or `apply_targets` to remove.
+Task<void> Reload::change_primary(ServedGroup& group, const ReplicationConfig& wanted) {
+  GODWIT_CO_TRY(const GroupStatus status, co_await group.host->status());
+  const std::shared_ptr<const ReplicationConfig> running = group.config;
+  const std::string& old = running->primary.name;
+  const std::string& name = wanted.primary.name;
+  if (find(*running, name) == nullptr) {
+    co_return fail(Error(Code::precondition_failed, fmt::format("'{}' is not a target", name))
+                       .with_hint("add the store as a target and switch over first"));
+  }
+  // In the first epoch, all nodes must have the same setting; see node::update_settings.
+  if (status.epoch <= catalog::kFirstEpoch || !as_target(wanted, status.primary)) {
+    co_return fail(
+        Error(Code::precondition_failed, fmt::format("'{}' is the primary", status.primary))
+            .with_hint(fmt::format("run `godwit switchover {}`, then reload again", name)));
+  }
+  // The API of a single daemon may have removed the old store already.
+  const auto is_old = [&](const TargetStatus& each) {
+    return each.name == old && !each.is_leaving;
+  };
+  const bool is_member = !running->remote_stores().empty() || status.primary == old ||
+                         std::ranges::any_of(status.targets, is_old);
+  const bool is_kept = find(wanted, old) != nullptr;
+  std::optional<ReplicaTarget> former;
+  if (is_member) former = as_target(is_kept ? wanted : *running, old);
+  GODWIT_CO_CHECK(co_await perform(Groups::set_configured_primary(group, wanted.primary, former)));
+  mark_applied(path_of(wanted.name, name));
+  if (is_member && is_kept) mark_applied(path_of(wanted.name, old));
+  if (is_member && !is_kept) {
+    const std::string key = path_of(wanted.name, old) + "store";
+    running_.config.settings[key] = old;  // so that the next reload repeats a removal that fails
+    changed_.insert(key);
+  }
+  co_return Result<void>();
+}
+
 /// Adds and removes the stores of other nodes.
 asio::awaitable<void> Reload::apply_regions(ServedGroup& group, const ReplicationConfig& wanted) {
   std::vector<std::string> changed;
@@ -205,6 +289,8 @@ asio::awaitable<void> Reload::apply_regions(ServedGroup& group, const Replicatio
   Result<void> set;
   if (is_reloadable) set = co_await perform(Groups::set_remote_stores(group, wanted));
   for (const std::string& store : changed) {
+    if (is_reloadable && set && !remote_names(wanted).contains(store))
+      note_departure(wanted.name, store);
     for (const char* const list : {"targets", "replicas"}) {
       const std::string path = fmt::format("{}{}.{}.", path_of(wanted.name), list, store);
       if (is_reloadable) {
@@ -240,13 +326,14 @@ asio::awaitable<void> Reload::apply_targets(ServedGroup& group, const Replicatio
   }
   for (const std::string& name : old) {
     const std::string path = path_of(wanted.name, name);
-    if (find(*group.config, name) == nullptr) {
+    if (!as_target(*group.config, name)) {
       mark_applied(path);  // already removed through the API
     } else if (!missing.empty()) {
       mark_refused(path, fmt::format("the target is kept until '{}' is a target", missing));
     } else {
       const auto removed = co_await perform(Groups::retire_target(group, name));
       mark_result(path, removed);
+      if (removed) note_departure(wanted.name, name);
     }
   }
 }
@@ -287,6 +374,12 @@ asio::awaitable<void> Reload::apply_limits(ServedGroup& group, const ReplicaTarg
   const auto set =
       co_await perform(group.host->call(node::set_workers, wanted.name, wanted.workers));
   mark_result(path + "workers", set);
+}
+
+void Reload::note_departure(const std::string& group, const std::string& store) {
+  report_.notes.push_back(fmt::format(
+      "'{}' stays in the group '{}' until it is not needed; keep it while `godwit status` lists it",
+      store, group));
 }
 
 Task<void> Reload::perform(Task<void> change) const {

@@ -39,6 +39,9 @@ class Reload : private CommonReload {
   void apply_hook_secret(ServedGroup& group, const std::string& name);
   [[nodiscard]] asio::awaitable<void> apply_nodes(ServedGroup& group,
                                                   const ReplicationConfig& wanted);
+  [[nodiscard]] asio::awaitable<bool> apply_primary(ServedGroup& group,
+                                                    const ReplicationConfig& wanted);
+  [[nodiscard]] Task<void> change_primary(ServedGroup& group, const ReplicationConfig& wanted);
   [[nodiscard]] asio::awaitable<void> apply_regions(ServedGroup& group,
                                                     const ReplicationConfig& wanted);
   [[nodiscard]] asio::awaitable<void> apply_alerts(ServedGroup& group,
@@ -48,6 +51,7 @@ class Reload : private CommonReload {
   [[nodiscard]] asio::awaitable<void> apply_target(ServedGroup& group, const ReplicaTarget& wanted);
   [[nodiscard]] asio::awaitable<void> apply_limits(ServedGroup& group, const ReplicaTarget& wanted);
 
+  void note_departure(const std::string& group, const std::string& store);
   /// Runs `change`, except in a dry run.
   [[nodiscard]] Task<void> perform(Task<void> change) const;
 

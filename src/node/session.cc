@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <utility>
 
 #include "coordination/etcd_coordinator.h"
@@ -109,6 +110,7 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
                                        .failover = config.failover,
                                        .nodes = links_->nodes(),
                                        .has_shared_coordinator = !config.etcd.endpoints.empty()};
+  roles.on_change = std::bind_front(update_settings, std::ref(*links_));
   GODWIT_CO_TRY(auto group, co_await primary::PrimaryReplica::open(
                                 context, *coordinator_, std::move(roles), std::move(base)));
   with_primary_ = group.get();

@@ -42,6 +42,13 @@ peers::NodeInfo node_info_of(const ReplicationConfig& config, const Plan& plan) 
   return node;
 }
 
+void update_settings(peers::Links& links, const GroupState& state) {
+  // A node without state starts the first epoch with its configured primary, so the nodes must
+  // agree on that setting until a later epoch outranks the first. Only settings of both nodes are
+  // compared.
+  if (state.epoch > catalog::kFirstEpoch) links.set_setting("primary", "");
+}
+
 std::string region_of(const ReplicationConfig& config, const std::string& store) {
   const auto replica = std::ranges::find(config.replicas, store, &StoreConfig::name);
   if (replica != config.replicas.end()) return replica->region;

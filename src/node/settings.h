@@ -13,6 +13,8 @@ namespace godwit::node {
 [[nodiscard]] group::TargetRole role_of(const ReplicaTarget& target);
 /// Returns this node's identity and the settings that must be equal on all nodes.
 [[nodiscard]] peers::NodeInfo node_info_of(const ReplicationConfig& config, const Plan& plan);
+/// Withdraws the settings that need not be equal any more in a group with `state`.
+void update_settings(peers::Links& links, const GroupState& state);
 [[nodiscard]] std::string region_of(const ReplicationConfig& config, const std::string& store);
 /// Returns the addresses of the replicas that other nodes serve.
 [[nodiscard]] Result<std::vector<peers::RemoteOptions>> remote_replicas_of(

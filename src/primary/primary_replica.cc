@@ -89,6 +89,7 @@ void PrimaryReplica::apply_state(const GroupState& state) {
   for (Member* const member : replicas.members()) {
     if (state.member(member->name()).is_former) member->replica->record_demotion();
   }
+  if (options_.on_change) options_.on_change(state);
 }
 
 Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& context,

@@ -18,6 +18,7 @@ struct PrimaryReplicaOptions {
   /// The other nodes, if each store has its own node. They must outlive the group.
   std::vector<OtherNode*> nodes = {};
   bool has_shared_coordinator = false;  ///< required for automatic failover between nodes
+  std::function<void(const GroupState&)> on_change = {};  ///< called with each new group state
 };
 
 /// The primary-replica topology: one store accepts writes and the others follow it. Built on a

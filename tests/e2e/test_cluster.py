@@ -293,6 +293,27 @@ def test_a_sync_group_keeps_its_last_target_until_the_replacement_joins(cluster)
 
 
 @pytest.mark.etcd
+def test_the_first_primary_is_retired_while_the_primary_settings_differ(cluster):
+    cluster.init().start()
+    cluster.edit('primary = "sgp1"', 'primary = "nyc3"')
+    cluster.edit('{ store = "nyc3" }', '{ store = "sgp1" }')
+    assert "godwit switchover nyc3" in cluster.cli("fra1", "reload", expect=3)
+    cluster["fra1"].kill()
+    cluster.launch("fra1")
+    eventually(lambda: "primary is 'nyc3' here" in cluster.cli("fra1", "status", expect=1))
+
+    cluster.cli("sgp1", "switchover", "nyc3", "--yes")
+    cluster.primary = "nyc3"
+    cluster.wait_for(REGIONS)
+    cluster.drop("sgp1")
+    assert "'sgp1' stays in the group" in cluster.cli("nyc3", "reload", "--all")
+    cluster.wait_for(["nyc3", "fra1"])
+    cluster["sgp1"].kill()
+    cluster["fra1"].put("docs/key", group=MAIN)
+    assert cluster["nyc3"].status(MAIN)["configured_primary"] == "nyc3"
+
+
+@pytest.mark.etcd
 def test_every_admin_command_works_through_a_target(cluster):
     def cli(*arguments, **options):
         return cluster.cli("nyc3", *arguments, **options)

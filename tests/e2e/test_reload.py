@@ -1,6 +1,7 @@
 """`godwit reload`, and the spellings of secrets, with a running daemon."""
 import json
 
+from support.wait import eventually
 
 
 def targets_of(daemon):
@@ -18,13 +19,14 @@ def test_a_dry_run_predicts_the_reload_and_changes_nothing(daemon):
                      api='operate_token = "the-operate-token"\n')
     lines = daemon.cli("reload", "--dry-run", expect=1).stdout.splitlines()
     assert {"would apply    api.operate_token", "needs restart  groups.g.mode"} <= set(lines)
+    assert lines[-1].startswith("note           'c' stays in the group")
     plan = json.loads(daemon.cli("reload", "--dry-run", "--json", expect=1).stdout)
     assert targets_of(daemon) == ["b", "c"]
     assert "reloaded" not in daemon.log()
 
     assert json.loads(daemon.cli("reload", "--json", expect=1).stdout) == {**plan, "dry_run": False}
     daemon.token = "the-operate-token"
-    assert targets_of(daemon) == ["b", "d"]
+    eventually(lambda: targets_of(daemon) == ["b", "d"])
 
 
 def test_a_dry_run_revokes_no_access_key(gateway):
@@ -45,9 +47,37 @@ def test_each_kind_of_error_has_its_exit_code(daemon):
     assert daemon.cli("status", "--ready", expect=1).stdout.startswith("not ready: ")
 
 
-def test_a_new_primary_setting_needs_a_restart_and_removes_no_target(daemon):
-    daemon.configure().start().wait_settled()
-    daemon.configure(primary="b")
-    refused = json.loads(daemon.cli("reload", "--json", expect=1).stdout)["refused"]
-    assert refused and all(each["needs_restart"] for each in refused)
+def test_the_first_primary_is_retired_after_a_switchover(daemon):
+    group = 'mode = "semi_sync"\n'
+    daemon.configure(group=group).start().wait_settled()
+    daemon.configure(stores=stores(daemon, "bc"), group=group)
+    assert "godwit switchover b" in daemon.cli("reload", expect=3).stdout
     assert targets_of(daemon) == ["b", "c"]
+
+    daemon.cli("switchover", "b", "--yes")
+    plan = json.loads(daemon.cli("reload", "--dry-run", "--json").stdout)
+    assert daemon.status()["configured_primary"] == "a"
+    assert json.loads(daemon.cli("reload", "--json").stdout) == {**plan, "dry_run": False}
+    assert daemon.status()["configured_primary"] == "b"
+    eventually(lambda: targets_of(daemon) == ["c"])
+    daemon.put("key")
+    assert daemon.cli("reload").stdout == "The config is unchanged.\n"
+    daemon.stop()
+    daemon.start().put("key")
+
+
+def test_the_first_primary_can_stay_as_a_target(daemon):
+    daemon.configure().start().wait_settled().cli("switchover", "b", "--yes")
+    daemon.configure(primary="b")
+    daemon.write_config(daemon.config_path.read_text().replace('"a" }', '"a", workers = 3 }'))
+    daemon.cli("reload")
+    assert [target["workers"] for target in daemon.status()["targets"]] == [3, 64]
+    eventually(lambda: daemon.cli("status"))
+
+
+def test_a_new_primary_setting_needs_a_restart_with_detect_changes(daemon):
+    group = 'detect_changes = "scan"\n'
+    daemon.configure(group=group).start().wait_settled().cli("switchover", "b", "--yes")
+    daemon.configure(stores=stores(daemon, "bc"), group=group)
+    assert "because `detect_changes`" in daemon.cli("reload", expect=1).stdout
+    assert targets_of(daemon) == ["a", "c"]

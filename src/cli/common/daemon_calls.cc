@@ -47,6 +47,7 @@ std::string reload_view(const ServiceJson& report) {
     add(needs_restart(refusal) ? "needs restart" : "failed",
         text_of(refusal, "key") + (why == "requires a restart" ? "" : ": " + why));
   }
+  for (const ServiceJson& note : list_of(report, "notes")) add("note", note.get<std::string>());
   if (text.empty()) text = "The config is unchanged.\n";
   return text;
 }

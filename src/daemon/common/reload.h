@@ -20,6 +20,7 @@ struct ReloadReport {
   };
   std::vector<std::string> applied;
   std::vector<Refused> refused;
+  std::vector<std::string> notes;  ///< about applied changes that take time
 };
 
 enum class ReloadMode : std::uint8_t { apply, dry_run };

@@ -40,6 +40,7 @@ std::vector<Schema> process_schemas() {
           {"Reloaded",
            {{"applied", "[string]", "config keys whose new values are in effect"},
             {"refused", "[NotReloaded]"},
+            {"notes?", "[string]", "about applied changes that take time"},
             {"dry_run", "boolean"}}},
           {"NotReloaded",
            {{"key", "string"},

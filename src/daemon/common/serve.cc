@@ -280,6 +280,7 @@ Task<Reply> reload_reply(ApiService& service, const ApiRequest& request) {
     reply.body["refused"].push_back(
         {{"key", refused.key}, {"why", refused.why}, {"needs_restart", refused.needs_restart}});
   }
+  if (!report.notes.empty()) reply.body["notes"] = report.notes;
   co_return reply;
 }
 
