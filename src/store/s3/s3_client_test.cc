@@ -421,6 +421,15 @@ TEST_F(ClientTest, drops_conditions_that_the_service_wrongly_rejects) {
   EXPECT_FALSE(store->capabilities().put_if_match) << "callers must check the version with a HEAD";
 }
 
+TEST_F(ClientTest, a_strict_store_never_drops_the_condition_of_a_put) {
+  open(std::string(kUrl) + "&conditional_put=strict", [](const Asked&) -> Result<ScriptedResponse> {
+    return refusal(409, "ConditionalRequestConflict");
+  });
+  const PutOptions match{.condition = Condition::matches, .etag = "e1"};
+  EXPECT_EQ(put("bytes", match).error().code(), Code::precondition_failed);
+  EXPECT_EQ(requests(), 1);
+}
+
 TEST_F(ClientTest, a_batch_delete_has_a_result_per_key) {
   open(kUrl, [](const Asked&) -> Result<ScriptedResponse> {
     return ScriptedResponse{

@@ -115,7 +115,8 @@ Result<void> read_service(const OptionReader& options, Config& config) {
   GODWIT_TRY(const std::string etag, options.choice("etag"));
   config.etag = etag == "opaque" || kms ? EtagKind::opaque : EtagKind::md5;
   GODWIT_TRY(const std::string conditional, options.choice("conditional_put"));
-  config.conditional_put = conditional == "yes" ? Support::yes : Support::no;
+  config.conditional_put = conditional == "no" ? Support::no : Support::yes;
+  config.unconditional_retry = conditional == "strict" ? Support::no : Support::yes;
   GODWIT_TRY(const std::string version, options.choice("list_version"));
   config.list_version = version == "1" ? ListVersion::v1 : ListVersion::v2;
   GODWIT_TRY(const std::string payload, options.choice("payload"));
@@ -153,8 +154,9 @@ const std::vector<OptionInfo>& option_table() {
        .help = "`opaque` if server-side encryption produces ETags that are not MD5s",
        .choices = {"md5", "opaque"}},
       {.name = "conditional_put",
-       .help = "`no` for a service that ignores If-None-Match and If-Match",
-       .choices = {"yes", "no"}},
+       .help = "`no` for a service that ignores If-None-Match and If-Match; `strict` never repeats "
+               "a wrongly refused put without its condition",
+       .choices = {"yes", "no", "strict"}},
       {.name = "payload",
        .help = "`signed` to include object data in the signature (about 0.8 CPU-s per GiB)",
        .choices = {"unsigned", "signed"}},

@@ -40,6 +40,7 @@ struct Config {
   Signing signing = Signing::signed_requests;
   EtagKind etag = EtagKind::md5;
   Support conditional_put = Support::yes;
+  Support unconditional_retry = Support::yes;  ///< of a put whose If-Match is wrongly refused
   ListVersion list_version = ListVersion::v2;
   Payload payload = Payload::unsigned_bytes;
   ChecksumKind checksum = ChecksumKind::none;

@@ -162,7 +162,7 @@ class S3Store final : public Store {
     auto stored = co_await put_once(context, key, upload, options);
     const bool is_refused = !stored && options.condition == Condition::matches &&
                             stored.error().code() == Code::precondition_failed;
-    if (!is_refused) co_return stored;
+    if (!is_refused || client_.config().unconditional_retry == Support::no) co_return stored;
     // In versioned buckets, Ceph RGW 16 rejects every If-Match and ignores If-None-Match. If a HEAD
     // shows that the ETag did match, disable conditional writes and put unconditionally.
     const auto existing = co_await send_head(context, key, "");
