@@ -1,5 +1,4 @@
 """Options, markers and shared fixtures for all Python tests. See tests/README.md."""
-import os
 import pathlib
 import shutil
 import sys
@@ -11,7 +10,9 @@ from support.ceph import Ceph
 from support.daemon import Cli, Daemon, sanitizer_report_in
 from support.databases import postgres_url, redis_url
 from support.etcd import Etcd, EtcdUnavailable
+from support.minio import Minio
 from support.ports import release_ports
+from support.tools import find_tool
 
 pytest_plugins = ["support.buckets", "support.small_disk"]
 
@@ -110,10 +111,8 @@ def tool():
     Skips the test if the program is missing. Using this fixture adds the marker `tools`. PATH is
     not searched, because Debian's `mc` and `docker-compose` are different programs.
     """
-    cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
-
     def find(name):
-        return shutil.which(name, path=cache / "godwit/tools/bin") or pytest.skip(
+        return find_tool(name) or pytest.skip(
             f"{name} is not installed: install micromamba, then run scripts/setup")
 
     return find
@@ -186,6 +185,15 @@ def etcd(tmp_path):
         server = Etcd(tmp_path)
     except EtcdUnavailable as error:
         pytest.skip(str(error))
+    yield server
+    server.kill()
+
+
+@pytest.fixture
+def minio(tool, tmp_path):
+    """A running MinIO server with a bucket for a witness."""
+    tool("minio")
+    server = Minio(tmp_path)
     yield server
     server.kill()
 

@@ -3,4 +3,5 @@ godwit_add_library(coordination
   DEPS base world http clock store
   LINK nlohmann_json::nlohmann_json
   TESTS coordinator_test.cc etcd_test.cc group_file_test.cc last_markers_test.cc local_coordinator_crash_test.cc
-        local_coordinator_test.cc)
+        local_coordinator_test.cc witness_test.cc
+  TEST_DEPS store_memory store_layers)

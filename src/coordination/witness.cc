@@ -15,23 +15,27 @@ namespace {
 
 constexpr TextKind kWitnessKind{.name = "godwit-witness", .format = 1};
 
+/// The low bits of a lease's ID are its period in seconds, so any node can restore a deleted object
+/// with the lease intact.
+constexpr LeaseId kPeriodMask = (LeaseId{1} << 24U) - 1;
+
 /// The content of the witness's object, and its ETag.
 struct WitnessRecord {
   std::uint64_t nonce = 0;
-  std::uint64_t renewal = 0;    ///< changes when the lease is acquired or renewed
-  std::chrono::seconds ttl{0};  ///< of the lease that the state names; 0: the lease has ended
+  /// Changes when the lease that the state names is acquired or renewed; 0: the lease has ended.
+  std::uint64_t renewal = 0;
   GroupSnapshot snapshot = {};
   std::string etag = {};  ///< empty if the object does not exist
 
   [[nodiscard]] Result<void> check_holds(LeaseId lease) const {
-    if (snapshot.state.lease == lease && ttl.count() > 0) return {};
+    if (snapshot.state.lease == lease && renewal != 0) return {};
     return fail(Code::not_found, "the lease has ended");
   }
 };
 
 std::string encode_witness(const std::string& group, const WitnessRecord& record) {
   return with_checksum(kWitnessKind,
-                       fmt::format("{} {} {}\n{}", record.nonce, record.renewal, record.ttl.count(),
+                       fmt::format("{} {}\n{}", record.nonce, record.renewal,
                                    encode_group({.group = group, .snapshot = record.snapshot})));
 }
 
@@ -40,11 +44,9 @@ Result<WitnessRecord> decode_witness(std::string_view text) {
   const std::size_t end = body.find('\n');
   std::istringstream line{std::string(body.substr(0, end))};
   WitnessRecord record;
-  std::chrono::seconds::rep ttl = 0;
-  if (end == std::string_view::npos || !(line >> record.nonce >> record.renewal >> ttl)) {
+  if (end == std::string_view::npos || !(line >> record.nonce >> record.renewal)) {
     return damaged_group("the lease is unreadable");
   }
-  record.ttl = std::chrono::seconds(ttl);
   GODWIT_TRY(GroupRecord group, decode_group(body.substr(end + 1)));
   record.snapshot = std::move(group.snapshot);
   return record;
@@ -72,10 +74,7 @@ class Witness final : public Coordinator {
                     "another node changed the group's state concurrently");
       }
       GODWIT_CHECK(check_succession(record.snapshot.state, next.state));
-      if (next.state.lease != record.snapshot.state.lease) {
-        record.renewal = record.nonce;
-        record.ttl = next.state.lease == granted_ ? granted_ttl_ : std::chrono::seconds(0);
-      }
+      if (next.state.lease != record.snapshot.state.lease) record.renewal = record.nonce;
       record.snapshot = {.state = next.state, .revision = next.revision + 1};
       return {};
     };
@@ -84,15 +83,18 @@ class Witness final : public Coordinator {
   }
 
   Task<LeaseId> grant_lease(const Context& context, std::chrono::seconds ttl) override {
-    granted_ = static_cast<LeaseId>(1 + (context.world().random() >> 2U));
-    granted_ttl_ = ttl;
+    if (ttl.count() < 1 || ttl.count() > kPeriodMask) {
+      co_return fail(Code::invalid_argument, "the lease period is out of range");
+    }
+    granted_ = (static_cast<LeaseId>(context.world().random() >> 1U) & ~kPeriodMask) | ttl.count();
     co_return granted_;
   }
 
   Task<void> renew_lease(const Context& context, LeaseId lease) override {
-    const Edit renew = [lease](WitnessRecord& record) {
+    const Edit renew = [lease](WitnessRecord& record) -> Result<void> {
+      GODWIT_CHECK(record.check_holds(lease));
       record.renewal = record.nonce;
-      return record.check_holds(lease);
+      return {};
     };
     co_return co_await update(context, renew);
   }
@@ -100,15 +102,18 @@ class Witness final : public Coordinator {
   Task<void> check_lease(const Context& context, LeaseId lease) override {
     const MonoTime requested = context.world().mono_now();
     GODWIT_CO_TRY(const WitnessRecord seen, co_await load(context));
+    // The holder may still rely on the lease. The next change of the state restores the object.
+    if (seen.etag.empty()) co_return fail(Code::unavailable, key_ + " is missing in the witness");
     GODWIT_CO_CHECK(seen.check_holds(lease));
-    const bool has_expired = seen.renewal == renewal_ && requested >= renewal_seen_ + seen.ttl;
+    const std::chrono::seconds ttl(lease & kPeriodMask);
+    const bool has_expired = seen.renewal == renewal_ && requested >= renewal_seen_ + ttl;
     if (lease == granted_ || !has_expired) co_return Result<void>();
     bool is_renewed = false;
     const Edit expire = [&](WitnessRecord& record) -> Result<void> {
       GODWIT_CHECK(record.check_holds(lease));
       is_renewed = record.renewal != seen.renewal;
       if (is_renewed) return fail(Code::precondition_failed, "the lease was renewed");
-      record.ttl = {};
+      record.renewal = 0;
       return {};
     };
     const Result<void> expired = co_await update(context, expire);
@@ -119,7 +124,7 @@ class Witness final : public Coordinator {
   Task<void> revoke_lease(const Context& context, LeaseId lease) override {
     const Edit revoke = [lease](WitnessRecord& record) -> Result<void> {
       GODWIT_CHECK(record.check_holds(lease));
-      record.ttl = {};
+      record.renewal = 0;
       return {};
     };
     co_return co_await update(context, revoke);
@@ -162,14 +167,14 @@ class Witness final : public Coordinator {
   /// Applies `edit` to the stored record. Starts from the last known record to save a request.
   Task<void> update(const Context& context, const Edit& edit) {
     constexpr int kMaxAttempts = 4;
-    const std::uint64_t nonce = context.world().random();
+    const std::uint64_t nonce = context.world().random() | 1U;
     Outcome outcome = Outcome::not_applied;
     for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
       const bool is_cached = attempt == 0 && last_;
       Result<WitnessRecord> record = last_.value_or(WitnessRecord());
       if (!is_cached) record = co_await load(context);
       if (!record) co_return fail(std::move(record).error().with(outcome));
-      // The store repeats a put whose response is lost, and the repetition fails its condition.
+      // A put that was repeated after a lost response has failed its own condition.
       if (std::exchange(record->nonce, nonce) == nonce) co_return Result<void>();
       Result<void> edited = edit(*record);
       if (!edited && is_cached) continue;
@@ -183,8 +188,11 @@ class Witness final : public Coordinator {
         last_ = *std::move(record);
         co_return Result<void>();
       }
-      outcome = Outcome::unknown;
-      if (!is_refusal(written)) co_return fail(std::move(written).error().with(outcome));
+      const bool is_refused = is_refusal(written);
+      if (is_refused || written.error().outcome() != Outcome::not_applied) {
+        outcome = Outcome::unknown;
+      }
+      if (!is_refused) co_return fail(std::move(written).error().with(outcome));
     }
     co_return fail(
         Error(Code::unavailable, "other nodes keep changing the group's state").with(outcome));
@@ -195,10 +203,11 @@ class Witness final : public Coordinator {
     constexpr std::size_t kEtagSize = 32;
     const std::string key = group_ + ".probe";
     const std::string text = "godwit tests conditional writes with this object.\n";
-    GODWIT_CO_CHECK(co_await put(context, key, text, Condition::none, ""));
+    GODWIT_CO_CHECK(co_await put(context, key, text, Condition::none, std::string()));
     for (const Condition condition : {Condition::absent, Condition::matches}) {
       const std::string etag(condition == Condition::matches ? kEtagSize : 0, '0');
-      const auto written = co_await put(context, key, text, condition, etag);
+      // Send other bytes, or the store could mistake the first put for this put's lost success.
+      const auto written = co_await put(context, key, "refuse this put\n", condition, etag);
       if (is_refusal(written)) continue;
       if (!written && written.error().code() != Code::unsupported) {
         co_return fail(Error(written.error()));
@@ -212,12 +221,23 @@ class Witness final : public Coordinator {
     co_return Result<void>();
   }
 
+  /// Puts an object, and repeats the put once after a broken connection: MinIO closes a connection
+  /// without notice after a refusal. The condition keeps the put from taking effect twice.
   Task<PutResult> put(const Context& context, const std::string& key, std::string text,
                       Condition condition, std::string etag) {
-    const Bytes size = text.size();
-    MemoryBody body(std::move(text));
     const PutOptions options{.condition = condition, .etag = std::move(etag)};
-    co_return co_await store_->put(context, key, {&body, size}, options);
+    for (bool is_repeated = false;; is_repeated = true) {
+      MemoryBody body(text);
+      Result<PutResult> written = co_await store_->put(context, key, {&body, text.size()}, options);
+      if (written) co_return written;
+      Error error = std::move(written).error();
+      // The bucket is missing. To the callers, not_found would mean that the lease has ended.
+      if (error.code() == Code::not_found) error = Error(Code::unavailable, error.to_string());
+      if (is_repeated) co_return fail(std::move(error).with(Outcome::unknown));
+      if (error.code() != Code::unavailable || error.outcome() != Outcome::unknown) {
+        co_return fail(std::move(error));
+      }
+    }
   }
 
   static bool is_refusal(const Result<PutResult>& written) {
@@ -230,9 +250,8 @@ class Witness final : public Coordinator {
   bool is_probed_ = false;
   std::optional<WitnessRecord> last_;  ///< may be outdated
   LeaseId granted_ = 0;                ///< the last lease that this process has requested
-  std::chrono::seconds granted_ttl_{0};
-  std::uint64_t renewal_ = 0;  ///< of the last record that was read
-  MonoTime renewal_seen_{};    ///< when that renewal was first read
+  std::uint64_t renewal_ = 0;          ///< of the last record that was read
+  MonoTime renewal_seen_{};            ///< when that renewal was first read
 };
 
 }  // namespace

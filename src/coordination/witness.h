@@ -11,7 +11,7 @@ namespace godwit {
 /// Creates a coordinator that keeps the state and the lease of `group` in one object of `store`,
 /// without connecting. Each change is a put with If-Match, and has a random nonce so that no ETag
 /// recurs. The first call probes the store, and all calls fail with `unsupported` if the store
-/// ignores conditions.
+/// ignores conditions. REQUIRES: `store` never replaces a conditional put by an unconditional put.
 ///
 /// The store has no clock, so another node ends a lease. For example, with a lease of 3 s:
 ///

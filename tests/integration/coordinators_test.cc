@@ -1,4 +1,5 @@
-// Contract of Coordinator, tested against the local coordinator and a real etcd at $GODWIT_ETCD.
+// Contract of Coordinator, tested against the local coordinator, a real etcd at $GODWIT_ETCD, and a
+// witness in the real bucket $GODWIT_WITNESS.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -7,7 +8,9 @@
 
 #include "coordination/etcd_coordinator.h"
 #include "coordination/local_coordinator.h"
+#include "coordination/witness.h"
 #include "http/client.h"
+#include "store/s3/s3_store.h"
 #include "support/eventually.h"
 #include "support/run_task.h"
 #include "world/real/real_world.h"
@@ -33,11 +36,19 @@ class Contract : public testing::TestWithParam<std::string> {
       coordinator_ = run(LocalCoordinator::open(context_, place_)).value();
       return;
     }
-    const char* const url = std::getenv("GODWIT_ETCD");
+    const char* const url = std::getenv(is_witness() ? "GODWIT_WITNESS" : "GODWIT_ETCD");
     ASSERT_NE(url, nullptr) << "run with tests/integration/test_servers.py";
+    if (is_witness()) {
+      StoreSpec spec = parse_store_url(url, "/").value();
+      spec.prefix = std::filesystem::path(place_).filename().string() + "/";
+      spec.options["conditional_put"] = "strict";
+      coordinator_ = make_witness(s3::s3_scheme(*client_).open(world_, spec).value(), group_);
+      return;
+    }
     coordinator_ =
         make_etcd_coordinator(etcd::Client::make(*client_, {.endpoints = {url}}).value(), place_);
   }
+  bool is_witness() const { return GetParam() == "witness"; }
   template <class T>
   Result<T> run(Task<T> task) {
     return test::run_task(world_, std::move(task));
@@ -48,13 +59,21 @@ class Contract : public testing::TestWithParam<std::string> {
                              .revision = revision};
     co_return co_await coordinator_->compare_and_swap(context_, group_, next);
   }
-  Task<std::ptrdiff_t> winners_of_swaps_side_by_side() {
+  Task<std::ptrdiff_t> winners_of_swaps_side_by_side(std::uint64_t revision) {
     std::vector<std::optional<Result<std::uint64_t>>> results(8);
     TaskGroup swaps(world_.executor());
     for (std::uint32_t i = 0; i < results.size(); ++i)
-      swaps.spawn(test::keep(write(i + 1, 0), results[i]));
+      swaps.spawn(test::keep(write(static_cast<std::uint32_t>(10 * revision) + i + 1, revision),
+                             results[i]));
     co_await swaps.join();
     co_return std::ranges::count_if(results, [](const auto& each) { return each->has_value(); });
+  }
+  /// Grants a lease and records it in the group's state, as a primary does.
+  LeaseId acquire(std::chrono::seconds ttl) {
+    const LeaseId lease = run(coordinator_->grant_lease(context_, ttl)).value();
+    const GroupSnapshot next{.state = {.epoch = 1, .primary = "sgp1", .lease = lease}};
+    EXPECT_TRUE(run(coordinator_->compare_and_swap(context_, group_, next)));
+    return lease;
   }
   bool has_ended(Task<void> call) {
     const auto answer = run(std::move(call));
@@ -72,6 +91,7 @@ class Contract : public testing::TestWithParam<std::string> {
 TEST_P(Contract, starts_with_an_unwritten_group) {
   ASSERT_TRUE(run(write(1, 0)));
   group_ = "backup";
+  restart();
   EXPECT_EQ(read().value(), GroupSnapshot());
 }
 
@@ -87,8 +107,10 @@ TEST_P(Contract, swaps_only_an_unchanged_value) {
 }
 
 TEST_P(Contract, lets_one_of_many_swaps_win) {
-  EXPECT_EQ(run(winners_of_swaps_side_by_side()).value(), 1);
-  EXPECT_EQ(read()->revision, 1U);
+  for (std::uint64_t revision = 0; revision < 10; ++revision) {
+    EXPECT_EQ(run(winners_of_swaps_side_by_side(revision)).value(), 1);
+    EXPECT_EQ(read()->revision, revision + 1);
+  }
 }
 
 TEST_P(Contract, rejects_names_that_could_escape_the_directory) {
@@ -99,6 +121,7 @@ TEST_P(Contract, rejects_names_that_could_escape_the_directory) {
 }
 
 TEST_P(Contract, a_lease_lasts_while_it_is_renewed) {
+  if (is_witness()) GTEST_SKIP() << "a witness has only one lease; see witness_test.cc";
   const LeaseId kept = run(coordinator_->grant_lease(context_, 3s)).value();
   const LeaseId left = run(coordinator_->grant_lease(context_, 3s)).value();
   ASSERT_TRUE(test::eventually(world_, [&] {
@@ -109,15 +132,25 @@ TEST_P(Contract, a_lease_lasts_while_it_is_renewed) {
   EXPECT_TRUE(run(coordinator_->check_lease(context_, kept)));
 }
 
+TEST_P(Contract, the_lease_of_a_dead_process_ends) {
+  const LeaseId lease = acquire(2s);
+  restart();
+  ASSERT_TRUE(test::eventually(
+      world_, [&] { return has_ended(coordinator_->check_lease(context_, lease)); }));
+  EXPECT_TRUE(has_ended(coordinator_->renew_lease(context_, lease)));
+}
+
 TEST_P(Contract, a_revoked_lease_cannot_be_renewed) {
-  const LeaseId lease = run(coordinator_->grant_lease(context_, 60s)).value();
+  const LeaseId lease = acquire(60s);
+  EXPECT_TRUE(run(coordinator_->renew_lease(context_, lease)));
   EXPECT_TRUE(run(coordinator_->revoke_lease(context_, lease)));
   EXPECT_TRUE(has_ended(coordinator_->renew_lease(context_, lease)));
   EXPECT_TRUE(has_ended(coordinator_->check_lease(context_, lease)));
   EXPECT_TRUE(has_ended(coordinator_->revoke_lease(context_, lease)));
 }
 
-INSTANTIATE_TEST_SUITE_P(Coordinators, Contract, testing::Values("local", "etcd"));
+INSTANTIATE_TEST_SUITE_P(Coordinators, Contract, testing::Values("local", "etcd", "witness"),
+                         [](const auto& each) { return each.param; });
 
 }  // namespace
 }  // namespace godwit

@@ -37,7 +37,23 @@ def test_conformance_on_databases(programs, databases):
 
 
 def test_coordinators(programs, etcd):
-    run_gtest(programs / "coordinators_test", GODWIT_ETCD=etcd.url)
+    run_gtest(programs / "coordinators_test", "--gtest_filter=-*/witness", GODWIT_ETCD=etcd.url)
+
+
+def test_witness_on_minio(programs, minio):
+    run_gtest(
+        programs / "coordinators_test",
+        "--gtest_filter=*/witness",
+        GODWIT_WITNESS=minio.store_url,
+        AWS_ACCESS_KEY_ID=minio.ACCESS_KEY,
+        AWS_SECRET_ACCESS_KEY=minio.SECRET_KEY,
+        no_proxy="127.0.0.1",
+    )
+
+
+def test_witness_on_ceph(programs, ceph):
+    url = ceph.a.url(ceph.a.new_bucket())
+    run_gtest(programs / "coordinators_test", "--gtest_filter=*/witness", GODWIT_WITNESS=url)
 
 
 def test_regions(build, programs, ceph, tmp_path):

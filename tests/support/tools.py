@@ -1,0 +1,9 @@
+"""Finds the programs that scripts/setup installs from conda-forge."""
+import os
+import shutil
+
+
+def find_tool(name):
+    """Returns the path of the program, or None."""
+    cache = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
+    return shutil.which(name, path=os.path.join(cache, "godwit/tools/bin"))
