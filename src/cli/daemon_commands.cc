@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <filesystem>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -219,15 +220,35 @@ Result<void> recover_service(const config::Starter& starter, const RecoverArgume
   return {};
 }
 
+/// Returns what the operator must know or do about the coordinator of a generated config.
+std::string coordinator_advice(const std::string& coordinator) {
+  if (coordinator == "etcd") return "";
+  if (coordinator == "witness") {
+    return R"(
+Failover is automatic. The witness bucket must exist, and must not depend on a node's site. Unless
+[stores.witness] has keys, the nodes use their usual AWS credentials. `godwit doctor` tests it.
+)";
+  }
+  return R"(
+FAILOVER IS MANUAL: two sites need a third place to decide between them. If the primary's site is
+lost, requests fail until you run `godwit failover --yes` at the other site. For automatic
+failover, use --witness s3://BUCKET with a bucket at a third location.
+)";
+}
+
 int init_cluster(const config::ClusterStarter& starter, const GlobalOptions& options,
                  const Streams& streams) {
   RealWorld world;
   const std::filesystem::path file = generated_path(options, streams);
   const auto nodes = config::write_cluster(world, starter, file, streams.working_directory);
   if (!nodes) return report_failure(nodes.error(), streams);
+  const bool runs_etcd = std::ranges::any_of(*nodes, &config::StartedNode::runs_etcd);
+  std::string coordinator = starter.witness.empty() ? "none" : "witness";
+  if (runs_etcd || !starter.etcd.empty()) coordinator = "etcd";
   std::vector<std::vector<std::string>> rows = {{"NODE", "S3", "CONSOLE", "ETCD"}};
   nlohmann::ordered_json json{{"config", file.string()},
-                              {"access_key", config::Starter::kAccessKey}};
+                              {"access_key", config::Starter::kAccessKey},
+                              {"coordinator", coordinator}};
   for (const config::StartedNode& node : *nodes) {
     rows.push_back(
         {node.name, node.s3_url, node.api_url, node.runs_etcd ? node.name + "/etcd.env" : "-"});
@@ -238,19 +259,24 @@ int init_cluster(const config::ClusterStarter& starter, const GlobalOptions& opt
     streams.out << json.dump() << "\n";
     return kDone;
   }
+  if (!runs_etcd) {
+    for (auto& row : rows) row.pop_back();
+  }
+  const char* const etcd_step =
+      runs_etcd ? "  2. If the node has an etcd.env, start etcd with those variables.\n" : "";
   const std::string directory = file.parent_path();
   streams.out << fmt::format(R"({0}
 Wrote {1}/{2}. For each node:
   1. Copy {2}, ca.pem, secrets/ and NODE/ to {3} on its machine.
-  2. If the node has an etcd.env, start etcd with those variables.
-  3. Start the daemon: godwit run --config '{3}/{2}' --node NODE
+{5}  {6}. Start the daemon: godwit run --config '{3}/{2}' --node NODE
 
 Clients trust ca.pem. The access key '{4}' has the secret in secrets/s3_secret, and the console's
 token is in secrets/api_token. Keep ca.key off the nodes: only `godwit certificate` needs it.
-)",
+{7})",
                              table(rows), directory, file.filename().string(),
                              starter.install_dir.empty() ? directory : starter.install_dir,
-                             config::Starter::kAccessKey);
+                             config::Starter::kAccessKey, etcd_step, runs_etcd ? 3 : 2,
+                             coordinator_advice(coordinator));
   return kDone;
 }
 
@@ -338,10 +364,15 @@ void add_init_command(CLI::App& app, StandaloneCommand& chosen) {
           ->allow_extra_args(false);
   command
       .add_option("--etcd", cluster->etcd,
-                  "URL,... of an existing etcd (default: write settings for a new one)")
+                  "URL,... of an existing etcd (default for three or more nodes: a new one)")
       ->delimiter(',')
       ->allow_extra_args(false)
       ->needs(nodes);
+  command
+      .add_option("--witness", cluster->witness,
+                  "URL of a bucket at a third location, for automatic failover without etcd")
+      ->needs(nodes)
+      ->excludes("--etcd");
   command
       .add_option("--install-dir", cluster->install_dir,
                   "where the nodes will find the files (default: the folder of the config)")
@@ -355,8 +386,13 @@ settings. Give one STORE per node, or one for all in which {node} stands for the
 defaults become semi_sync, /var/lib/godwit and TLS on all addresses. Each further node on the same
 HOST adds 10 to the ports.
 
+Two nodes get no etcd, and fail over automatically only with --witness. The witness's credentials
+are saved from WITNESS_ACCESS_KEY and WITNESS_SECRET_KEY, if those variables are set. With two
+stores, writes continue on one store while the other is lost.
+
 Examples:
   godwit init /mnt/disk1/objects /mnt/disk2/objects && godwit run
+  godwit init --nodes a=10.0.1.5,b=10.0.2.5 --witness s3://my-witness /srv/objects
   godwit init --nodes a=10.0.1.5,b=10.0.2.5,c=10.0.3.5 --install-dir /etc/godwit /srv/objects
   godwit init --nodes a=localhost,b=localhost,c=localhost '{node}/objects')");
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cctype>
 #include <filesystem>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -29,13 +30,10 @@ constexpr std::string_view kClusterTemplate =
 {nodes}[groups.main]
 primary = "{primary}"
 targets = [{targets}]
-mode = {mode}
-{versions}nodes_token = "file:{dir}/secrets/nodes_token"
+{write_settings}nodes_token = "file:{dir}/secrets/nodes_token"
 nodes_certificate = "{dir}/{{node}}/node.pem"
 nodes_client_ca = "{dir}/ca.pem"
-etcd = [{etcd}]
-etcd_certificate = "{dir}/{{node}}/node.pem"
-
+{coordinator}
 [node]
 data_dir = {data_dir}
 ca_file = "{dir}/ca.pem"
@@ -108,6 +106,7 @@ struct ClusterPlan {
   ListenAt api = {};
   ListenAt s3 = {};
   std::string data_dir = {};
+  std::optional<StoreSpec> witness = {};
 
   [[nodiscard]] bool has_shared_machine() const {
     return std::ranges::any_of(nodes, &PlannedNode::shares_machine);
@@ -186,7 +185,22 @@ Result<void> check_distinct_ports(const ClusterPlan& plan) {
   return {};
 }
 
-Result<ClusterPlan> plan_cluster(const ClusterStarter& starter,
+/// Returns the witness at `url`, with the credentials from the environment.
+Result<StoreSpec> plan_witness(World& world, const ClusterPlan& plan, const std::string& url) {
+  GODWIT_TRY(StoreSpec spec, parse_store_url(url, "/"));
+  if (std::ranges::count(plan.nodes, "witness", &PlannedNode::name) > 0) {
+    return fail(Code::invalid_argument, "the node name 'witness' is reserved");
+  }
+  const std::string access_key = world.environment("WITNESS_ACCESS_KEY").value_or("");
+  const std::string secret_key = world.environment("WITNESS_SECRET_KEY").value_or("");
+  if (access_key.empty() != secret_key.empty()) {
+    return fail(Code::invalid_argument, "set both $WITNESS_ACCESS_KEY and $WITNESS_SECRET_KEY");
+  }
+  if (!access_key.empty()) spec.secrets = {{"access_key", access_key}, {"secret_key", secret_key}};
+  return spec;
+}
+
+Result<ClusterPlan> plan_cluster(World& world, const ClusterStarter& starter,
                                  const std::string& working_directory) {
   const std::vector<std::string>& stores = starter.group.stores;
   const std::size_t count = starter.nodes.size();
@@ -197,13 +211,18 @@ Result<ClusterPlan> plan_cluster(const ClusterStarter& starter,
   ClusterPlan plan{.starter = starter};
   GODWIT_TRY(plan.api, parse_listen(starter.group.api_listen));
   GODWIT_TRY(plan.s3, parse_listen(starter.group.s3_listen));
+  // With two sites, etcd would stop the group whenever the site with its only member is lost.
+  const bool needs_etcd = starter.etcd.empty() && starter.witness.empty() && count > 2;
   // An even number of etcd members tolerates no more failures than one member fewer.
   const std::size_t members = std::min(count % 2 == 0 ? count - 1 : count, kMaxEtcdMembers);
   for (std::size_t i = 0; i < count; ++i) {
     GODWIT_CHECK(add_planned(plan, starter.nodes[i], stores[i % stores.size()], working_directory));
-    plan.nodes.back().runs_etcd = starter.etcd.empty() && i < members;
+    plan.nodes.back().runs_etcd = needs_etcd && i < members;
   }
   GODWIT_CHECK(check_distinct_ports(plan));
+  if (!starter.witness.empty()) {
+    GODWIT_TRY(plan.witness, plan_witness(world, plan, starter.witness));
+  }
   if (!starter.group.data_dir.empty()) {
     plan.data_dir = std::filesystem::path(working_directory) / starter.group.data_dir / "{node}";
   }
@@ -220,32 +239,45 @@ std::string render_node(const ClusterPlan& plan, const PlannedNode& node) {
                             toml_string(node.store));
 }
 
+/// Returns the last lines of the group's table, and the witness's table. `dir` is escaped for TOML.
+std::string render_coordinator(const ClusterPlan& plan, const std::string& dir) {
+  if (plan.witness) {
+    std::string text = fmt::format("coordinator = \"witness\"\n\n[stores.witness]\nurl = {}\n",
+                                   toml_string(plan.witness->to_url()));
+    for (const auto& [name, value] : plan.witness->secrets) {
+      text += fmt::format("{0} = \"file:{1}/secrets/witness_{0}\"\n", name, dir);
+    }
+    return text;
+  }
+  std::vector<std::string> etcd;
+  for (const std::string& endpoint : plan.starter.etcd) etcd.push_back(toml_string(endpoint));
+  for (const PlannedNode& node : plan.nodes) {
+    if (node.runs_etcd) etcd.push_back(toml_string(node.url_at(kEtcdClientPort)));
+  }
+  if (etcd.empty()) return "# Failover is manual until `coordinator` names a witness bucket.\n";
+  return fmt::format("etcd = [{}]\netcd_certificate = \"{}/{{node}}/node.pem\"\n",
+                     fmt::join(etcd, ", "), dir);
+}
+
 /// Returns the config for files that are in `directory`.
 std::string render_cluster(const ClusterPlan& plan, const std::string& directory) {
   const Starter& group = plan.starter.group;
   std::string nodes;
   std::vector<std::string> targets;
-  std::vector<std::string> etcd;
-  for (const std::string& endpoint : plan.starter.etcd) etcd.push_back(toml_string(endpoint));
   for (const PlannedNode& node : plan.nodes) {
     if (!nodes.empty()) targets.push_back(fmt::format(R"({{ store = "{}" }})", node.name));
-    if (node.runs_etcd) etcd.push_back(toml_string(node.url_at(kEtcdClientPort)));
     nodes += render_node(plan, node);
   }
   std::string data_dir =
       plan.has_shared_machine() ? directory + "/{node}/data" : NodeConfig().data_dir;
   if (!plan.data_dir.empty()) data_dir = plan.data_dir;
-  const std::string versions =
-      group.keep_versions.empty()
-          ? ""
-          : fmt::format("keep_versions = {}\n", toml_string(group.keep_versions));
   const std::string quoted = toml_string(directory);
+  const std::string dir = quoted.substr(1, quoted.size() - 2);
   return fmt::format(
       kClusterTemplate, fmt::arg("nodes", nodes), fmt::arg("primary", plan.nodes.front().name),
       fmt::arg("targets", fmt::to_string(fmt::join(targets, ", "))),
-      fmt::arg("mode", toml_string(group.mode)), fmt::arg("versions", versions),
-      fmt::arg("dir", quoted.substr(1, quoted.size() - 2)),
-      fmt::arg("etcd", fmt::to_string(fmt::join(etcd, ", "))),
+      fmt::arg("write_settings", render_write_settings(group, plan.nodes.size())),
+      fmt::arg("dir", dir), fmt::arg("coordinator", render_coordinator(plan, dir)),
       fmt::arg("data_dir", toml_string(data_dir)),
       fmt::arg("api_listen", toml_string(group.api_listen)),
       fmt::arg("s3_listen", toml_string(group.s3_listen)), fmt::arg("key", Starter::kAccessKey));
@@ -323,10 +355,16 @@ Result<std::vector<StartedNode>> write_cluster(World& world, const ClusterStarte
   const std::string& installed = starter.install_dir.empty() ? directory : starter.install_dir;
   if (!installed.starts_with('/'))
     return fail(Code::invalid_argument, "--install-dir must be an absolute path");
-  GODWIT_TRY(const ClusterPlan plan, plan_cluster(starter, working_directory));
+  GODWIT_TRY(const ClusterPlan plan, plan_cluster(world, starter, working_directory));
   GODWIT_CHECK(create_ca(world, directory));
   for (const char* const name : {"cluster_secret", "nodes_token", "api_token", "s3_secret"}) {
     GODWIT_CHECK(create_secret(world, directory + "/secrets", directory + "/secrets/" + name));
+  }
+  if (plan.witness) {
+    for (const auto& [name, value] : plan.witness->secrets) {
+      GODWIT_CHECK(save_text(world, fmt::format("{}/secrets/witness_{}", directory, name),
+                             value + "\n", Access::owner_only));
+    }
   }
   std::vector<StartedNode> started;
   for (const PlannedNode& node : plan.nodes) {

@@ -14,7 +14,10 @@ struct ClusterStarter {
   /// Each node's data directory is below `data_dir`.
   Starter group;
   std::vector<std::string> nodes;  ///< each NAME=HOST[:PORT]; the first is the initial primary
-  std::vector<std::string> etcd;  ///< an existing etcd; if empty, the first nodes each run a member
+  /// An existing etcd. Without `etcd` and `witness`, the first of three or more nodes each run a
+  /// member, and two nodes have no coordinator.
+  std::vector<std::string> etcd;
+  std::string witness;      ///< the URL of a bucket
   std::string install_dir;  ///< where the nodes will find the files; empty: where they are written
 };
 
@@ -29,7 +32,8 @@ struct StartedNode {
 
 /// Writes the config to the absolute path `file`, and next to it the CA, the secrets, and a folder
 /// per node with its certificate and etcd settings. Reuses an existing CA and existing secrets, and
-/// writes the config last, so a failed call can be repeated.
+/// writes the config last, so a failed call can be repeated. The witness's credentials come from
+/// $WITNESS_ACCESS_KEY and $WITNESS_SECRET_KEY, if set.
 /// Errors: precondition_failed if `file` exists; invalid_argument; those of `Disk`.
 [[nodiscard]] Result<std::vector<StartedNode>> write_cluster(World& world,
                                                              const ClusterStarter& starter,

@@ -57,6 +57,7 @@ class Reader : private TableReader {
   Result<void> read_replica(const toml::node& node, const std::string& group,
                             ReplicationConfig& into);
   Result<void> read_primary(const toml::table& table, GroupDraft& draft);
+  Result<void> read_coordinator(const toml::table& table, GroupDraft& draft);
   /// Calls `read` for each table in the array `key`, if present.
   Result<void> read_stores(const toml::table& table, const char* key,
                            const std::function<Result<void>(const toml::node&)>& read) const;
@@ -231,6 +232,7 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
   const bool has_primary = group.topology == Topology::primary_replica || !draft.primary.empty() ||
                            !draft.primary_node.empty();
   if (has_primary) GODWIT_CHECK(read_primary(table, draft));
+  GODWIT_CHECK(read_coordinator(table, draft));
   GODWIT_CHECK(read_detection(table, draft));
   auto valid = group.validate();
   if (!valid) return error_at_key(table, valid.error());
@@ -265,6 +267,16 @@ Result<void> Reader::read_primary(const toml::table& table, GroupDraft& draft) {
   GODWIT_TRY(const StoreSpec* spec, find_store(draft.primary, table, "primary"));
   group.primary.url = spec->to_url();
   group.primary.secrets = spec->secrets;
+  return {};
+}
+
+Result<void> Reader::read_coordinator(const toml::table& table, GroupDraft& draft) {
+  StoreConfig& witness = draft.config.coordinator;
+  witness.url = draft.coordinator;
+  if (draft.coordinator.empty() || is_store_url(draft.coordinator)) return {};
+  GODWIT_TRY(const StoreSpec* spec, find_store(draft.coordinator, table, "coordinator"));
+  witness.url = spec->to_url();
+  witness.secrets = spec->secrets;
   return {};
 }
 

@@ -78,7 +78,7 @@ Keys<GroupDraft> make_quorum_keys() {
               "allow quorums that do not overlap; a read may then miss a write")};
 }
 
-/// Keys for replication between nodes, including etcd.
+/// Keys for replication between nodes, including the witness and etcd.
 Keys<GroupDraft> make_node_link_keys() {
   using T = GroupDraft;
   Keys<T> keys = {
@@ -101,9 +101,13 @@ Keys<GroupDraft> make_node_link_keys() {
                "PEM CA certificates; if set, other nodes must present a certificate from "
                "these CAs, and this node presents `nodes_certificate`"));
   keys.push_back(
+      key("coordinator", GODWIT_FIELD(coordinator),
+          "the [witness](../guides/two-sites.md), which replaces etcd: the URL of an S3 bucket, or "
+          "the name of a store in `[stores]` without a `node`"));
+  keys.push_back(
       key("etcd", GODWIT_FIELD(config.etcd.endpoints),
           "etcd endpoints, such as `http://a:2379`, for a group with a primary and several nodes "
-          "(default: none, and no automatic failover)"));
+          "(default: none; automatic failover then needs `coordinator`)"));
   keys.push_back(key("etcd_prefix", GODWIT_FIELD(config.etcd.prefix),
                      "the group's etcd key is PREFIX/NAME/state"));
   keys.push_back(

@@ -50,6 +50,7 @@ struct GroupDraft {
   std::string primary;
   std::string primary_region;
   std::string primary_node;
+  std::string coordinator;
 };
 
 /// A [s3.keys.ID] table before `all` is added to each right.

@@ -93,5 +93,28 @@ TEST_F(SharedConfig, init_separates_the_ports_and_stores_of_nodes_on_one_host) {
   }
 }
 
+TEST_F(SharedConfig, every_node_reads_the_witness_and_its_credentials) {
+  EXPECT_EQ(parse("b", kSharedConfig + "coordinator = \"s3://w\"")->groups[0].coordinator.url,
+            "s3://w");
+  const auto named =
+      parse("b", kSharedConfig +
+                     "coordinator = \"w\"\n[stores.w]\nurl = \"s3://w\"\nsecret_key = \"hidden\"");
+  EXPECT_EQ(named.value().groups[0].coordinator.secrets.at("secret_key"), "hidden");
+}
+
+TEST_F(SharedConfig, a_witness_is_a_plain_bucket_and_replaces_etcd) {
+  const std::string key = kSharedConfig + "coordinator = ";
+  for (const char* const url : {"file:///w", "s3://*", "s3://w/prefix"}) {
+    expect_error(key + toml_string(url), "a witness must be a bucket");
+  }
+  for (const char* const url : {"s3://w?compression=zstd", "s3://w?conditional_put=no"}) {
+    expect_error(key + toml_string(url), "a witness takes no options");
+  }
+  expect_error(key + "\"w\"", "there is no [stores.w]");
+  expect_error(key + "\"s3://w\"\netcd = [\"http://e\"]", "not both");
+  expect_error("stores.s.url = \"/s\"\ngroups.g = { primary = \"s\", coordinator = \"s3://w\" }",
+               "a primary and several nodes");
+}
+
 }  // namespace
 }  // namespace godwit::config

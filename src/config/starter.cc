@@ -26,8 +26,7 @@ listen = {api_listen}
 [groups.{group_key}]
 primary = {primary}
 targets = [{targets}]
-mode = {mode}
-{versions}
+{write_settings}
 [s3]
 listen = {s3_listen}
 new_buckets_in = {group}
@@ -49,6 +48,14 @@ std::string toml_string(const std::string& text) {
   std::ostringstream out;
   out << toml::toml_formatter(toml::value(text), toml::format_flags::allow_unicode_strings);
   return out.str();
+}
+
+std::string render_write_settings(const Starter& starter, std::size_t stores) {
+  std::string text = fmt::format("mode = {}\n", toml_string(starter.mode));
+  // Otherwise the loss of either store would stop all writes.
+  if (stores == 2 && starter.mode != "async") text += "on_insufficient_acks = \"degrade\"\n";
+  if (starter.keep_versions.empty()) return text;
+  return text + fmt::format("keep_versions = {}\n", toml_string(starter.keep_versions));
 }
 
 Result<void> create_secret(World& world, const std::string& directory, const std::string& path) {
@@ -77,18 +84,14 @@ Result<StarterConfig> prepare_starter(World& world, const Starter& starter,
       starter.ca_file.empty() ? "" : fmt::format("ca_file = {}\n", toml_string(starter.ca_file));
   StarterConfig result{.secret_file = data_dir + "/s3_secret"};
   const std::string cluster_secret_file = cluster_secret_path(data_dir);
-  const std::string versions =
-      starter.keep_versions.empty()
-          ? ""
-          : fmt::format("keep_versions = {}\n", toml_string(starter.keep_versions));
   result.text = fmt::format(
       kTemplate, fmt::arg("cluster_secret", toml_string("file:" + cluster_secret_file)),
-      fmt::arg("versions", versions), fmt::arg("data_dir", toml_string(data_dir)),
+      fmt::arg("data_dir", toml_string(data_dir)),
       fmt::arg("api_listen", toml_string(starter.api_listen)), fmt::arg("stores", stores),
       fmt::arg("primary", toml_string(roster.primary)), fmt::arg("ca_file", ca_file),
       fmt::arg("group_key", toml_key(roster.group)), fmt::arg("group", toml_string(roster.group)),
       fmt::arg("targets", fmt::to_string(fmt::join(targets, ", "))),
-      fmt::arg("mode", toml_string(starter.mode)),
+      fmt::arg("write_settings", render_write_settings(starter, roster.members.size())),
       fmt::arg("s3_listen", toml_string(starter.s3_listen)), fmt::arg("key", Starter::kAccessKey),
       fmt::arg("secret_key", toml_string("file:" + result.secret_file)));
   GODWIT_CHECK(create_secret(world, data_dir, result.secret_file));

@@ -40,6 +40,8 @@ struct StarterConfig {
   return data_dir + "/cluster_secret";
 }
 
+/// Returns the lines of the group's table from `mode` on, for a group of `stores` stores.
+[[nodiscard]] std::string render_write_settings(const Starter& starter, std::size_t stores);
 /// Returns `text` as a quoted TOML string.
 [[nodiscard]] std::string toml_string(const std::string& text);
 /// Writes a random secret to `path` in the private `directory`, unless the file exists. Blocks.

@@ -27,9 +27,11 @@ struct LocatedStore {
   std::string group;
   std::string store;
   StoreIdentity identity;
+  bool is_witness = false;
 };
 
 Result<void> check_apart(const LocatedStore& first, const LocatedStore& other) {
+  if (first.is_witness && other.is_witness) return {};  // each group has its own objects there
   return node::in_field(
       fmt::format("'{}' of {} and '{}' of {}", first.store, first.group, other.store, other.group),
       godwit::check_apart(first.identity, other.identity));
@@ -86,6 +88,7 @@ Result<void> check_places(std::span<const ReplicationConfig> groups, const std::
   std::vector<LocatedStore> earlier;
   for (const ReplicationConfig& group : groups) {
     GODWIT_TRY(node::Plan plan, node::make_plan(group));
+    if (plan.witness) plan.members.push_back(*plan.witness);
     for (node::Member& member : plan.members) {
       // Memory stores are private to a group, and application stores have no known location.
       if (member.spec.scheme == "memory" || member.items) continue;
@@ -95,8 +98,10 @@ Result<void> check_places(std::span<const ReplicationConfig> groups, const std::
       }
       GODWIT_CHECK(coding::take_coding(member.spec));
       GODWIT_TRY(const auto store, node::in_field(member.name, registry.open(world, member.spec)));
-      LocatedStore located{
-          .group = group.name, .store = member.name, .identity = store->identity()};
+      LocatedStore located{.group = group.name,
+                           .store = member.name,
+                           .identity = store->identity(),
+                           .is_witness = plan.witness && &member == &plan.members.back()};
       for (const LocatedStore& other : earlier) GODWIT_CHECK(check_apart(located, other));
       earlier.push_back(std::move(located));
     }

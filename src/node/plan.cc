@@ -11,6 +11,7 @@
 #include "clock/version.h"
 #include "coordination/coordinator.h"
 #include "http/url.h"
+#include "store/coding/coding_spec.h"
 #include "store/schemes/schemes.h"
 #include "transfer/bandwidth.h"
 
@@ -264,6 +265,34 @@ Result<void> check_primary_and_targets(const ReplicationConfig& config) {
   return check_mergers(config);
 }
 
+/// Returns the witness, or nullopt if the group has none.
+Result<std::optional<Member>> witness_of(const ReplicationConfig& config) {
+  if (config.coordinator.url.empty()) return std::nullopt;
+  if (config.topology != Topology::primary_replica || config.remote_stores().empty()) {
+    return invalid_config("coordinator applies only to a group with a primary and several nodes",
+                          "remove the setting");
+  }
+  if (!config.etcd.endpoints.empty()) {
+    return invalid_config("coordinator: a group has a witness or etcd, not both", "remove one");
+  }
+  GODWIT_TRY(StoreSpec spec, in_field("coordinator", parse_url(config.coordinator.url)));
+  const bool is_folder = spec.prefix.empty() || spec.prefix.ends_with('/');
+  if (spec.scheme != "s3" || spec.name == "*" || !is_folder) {
+    return invalid_config("coordinator: a witness must be a bucket, or a folder in a bucket",
+                          "such as s3://BUCKET or s3://BUCKET/FOLDER/");
+  }
+  GODWIT_TRY(const auto coding, in_field("coordinator", coding::take_coding(spec)));
+  if (coding || spec.options.contains("escape_keys") || spec.options.contains("conditional_put")) {
+    return invalid_config(
+        "coordinator: a witness takes no options for compression, encryption, escape_keys or "
+        "conditional_put",
+        "remove the option");
+  }
+  spec.options["conditional_put"] = "strict";
+  spec.secrets = config.coordinator.secrets;
+  return Member{.name = "coordinator", .spec = std::move(spec)};
+}
+
 }  // namespace
 
 Quorums quorums_of(const ReplicationConfig& config) {
@@ -304,6 +333,7 @@ Result<Plan> make_plan(const ReplicationConfig& config) {
   if (config.data_dir.empty()) return fail(Code::invalid_argument, "data_dir is empty");
   GODWIT_TRY(plan.data_dir, absolute(config.data_dir));
   GODWIT_CHECK(check_numbers(config));
+  GODWIT_TRY(plan.witness, witness_of(config));
   if (config.topology != Topology::primary_replica) {
     GODWIT_CHECK(check_replicas(config));
     for (const StoreConfig& store : config.replicas) {

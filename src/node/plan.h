@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,7 @@ struct Member {
 struct Plan {
   std::vector<Member> members;  ///< this node's stores, the primary first
   std::string data_dir;         ///< absolute
+  std::optional<Member> witness;
 };
 
 /// Prefixes the error of `result`, if any, with the config field or the store that it concerns.

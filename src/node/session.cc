@@ -8,6 +8,7 @@
 #include "coordination/etcd_coordinator.h"
 #include "coordination/local_coordinator.h"
 #include "node/settings.h"
+#include "node/witness_opener.h"
 #include "world/disk.h"
 
 namespace godwit::node {
@@ -105,11 +106,12 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
     group_ = std::move(base);
     co_return Result<void>();
   }
-  primary::PrimaryReplicaOptions roles{.first = config.primary.name,
-                                       .read_preference = config.read_preference,
-                                       .failover = config.failover,
-                                       .nodes = links_->nodes(),
-                                       .has_shared_coordinator = !config.etcd.endpoints.empty()};
+  primary::PrimaryReplicaOptions roles{
+      .first = config.primary.name,
+      .read_preference = config.read_preference,
+      .failover = config.failover,
+      .nodes = links_->nodes(),
+      .has_shared_coordinator = plan.witness || !config.etcd.endpoints.empty()};
   roles.on_change = std::bind_front(update_settings, std::ref(*links_));
   GODWIT_CO_TRY(auto group, co_await primary::PrimaryReplica::open(
                                 context, *coordinator_, std::move(roles), std::move(base)));
@@ -120,6 +122,12 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
 
 Task<void> Session::open_coordinator(const Context& context, const ReplicationConfig& config,
                                      const Plan& plan) {
+  if (plan.witness) {
+    auto check = [&config] { return check_places(std::span(&config, 1), ""); };
+    GODWIT_CO_CHECK(co_await run_blocking(world(), std::move(check)));
+    GODWIT_CO_TRY(coordinator_, open_witness(world(), *node_client_, *plan.witness, config.name));
+    co_return Result<void>();
+  }
   if (config.etcd.endpoints.empty()) {
     auto local = co_await LocalCoordinator::open(context, plan.data_dir + "/coordinator");
     GODWIT_CO_TRY(coordinator_, in_field("data_dir", std::move(local)));

@@ -38,6 +38,9 @@ peers::NodeInfo node_info_of(const ReplicationConfig& config, const Plan& plan) 
       node.settings[read_replica_setting(target.name)] = target.is_read_replica ? "true" : "false";
     }
     node.settings["etcd"] = config.etcd.endpoints.empty() ? "none" : "below " + config.etcd.prefix;
+    // Omit the endpoint, because each site may reach the same service at another address.
+    node.settings["coordinator"] =
+        plan.witness ? without_options(plan.witness->spec.to_url()) : "none";
   }
   return node;
 }

@@ -182,7 +182,7 @@ def test_run_needs_a_node_and_config_check_covers_all(cluster):
 
 @pytest.mark.parametrize("nodes, message", [
     ("a=h:7071,b=h:7071", "port 7071"), ("a=h:7081,b=h", "port 7081"), ("a=h:7070,b=g", "port 7070"),
-    ("a=h:2379,b=g", "port 2379"), ("a=localhost,b=127.0.0.1", "port 7071"),
+    ("a=h:2379,b=g,c=f", "port 2379"), ("a=localhost,b=127.0.0.1", "port 7071"),
     ("all=h,b=g", "is reserved"), ("a=127.0.0.1,b=g", "mixes loopback"),
     ("a=h:0,b=g", "is not NAME=HOST"), ("a=0.0.0.0,b=g", "is not NAME=HOST")])
 def test_init_rejects_addresses_that_cannot_work(cluster, nodes, message):
