@@ -1,4 +1,4 @@
-"""A group of three stores, the daemons that serve the group, and a log of events."""
+"""A group of three stores (two with a witness), the daemons that serve the group, and a log of events."""
 import glob
 import http.client
 import json
@@ -18,6 +18,7 @@ from chaos.stores import BucketStore, DirectoryStore, read_tree
 from support.daemon import CONNECTION_ERRORS, GROUP, is_started
 from support.daemon import Daemon as Node
 from support.etcd import Etcd
+from support.minio import Minio
 from support.ports import reserve_port
 from support.relay import Relay
 from support.sick_disk import SickDisk
@@ -60,6 +61,11 @@ url = "{url}"
 KEYS = """access_key = "key"
 secret_key = "secret"
 """
+WITNESS = """[stores.witness]
+url = "s3://{minio.BUCKET}?endpoint={url}"
+access_key = "{minio.ACCESS_KEY}"
+secret_key = "{minio.SECRET_KEY}"
+"""
 SECRET_KEY = "the-secret-of-the-key"
 GATEWAY = """[s3]
 listen = "127.0.0.1:{port}"
@@ -87,16 +93,18 @@ class Cluster:
     def __init__(self, options):
         self.options, self.home, self.began = options, options.home, time.monotonic()
         self.events, self.violations = [], []
+        self.names = NAMES[:2] if options.witness else NAMES
         self.disk = SickDisk(self.home) if options.sick_disks else None
-        self.volumes = {name: self.make_volume(name) for name in (*NAMES, "data")}
+        self.volumes = {name: self.make_volume(name) for name in (*self.names, "data")}
         self.stores = {name: self.make_store(name, kind)
-                       for name, kind in zip(NAMES, KINDS[options.stores])}
+                       for name, kind in zip(self.names, KINDS[options.stores])}
         self.primary = "a"
         self.etags = {}  # The name of each value sent to the S3 gateway, by ETag.
         self.versions = OlderVersions(options.keep_versions)
-        needs_etcd = options.nodes and options.topology == "primary_replica"
-        self.etcd = Etcd(self.home) if needs_etcd else None
-        self.relays = {}  # By (source daemon, destination daemon or None for etcd).
+        self.coordinator = None
+        if options.nodes and options.topology == "primary_replica":
+            self.coordinator = (Minio if options.witness else Etcd)(self.home)
+        self.relays = {}  # By (source daemon, destination daemon or None for the coordinator).
         stores = list(self.stores.values())
         shares = [[store] for store in stores] if options.nodes else [stores]
         self.daemons = [self.make_daemon(share) for share in shares]
@@ -108,8 +116,8 @@ class Cluster:
     def close(self):
         for daemon in self.daemons:
             daemon.terminate()
-        if self.etcd:
-            self.etcd.kill()
+        if self.coordinator:
+            self.coordinator.kill()
         for relay in self.relays.values():
             relay.close()
         for store in self.stores.values():
@@ -135,9 +143,10 @@ class Cluster:
         return fault in (planned or self.options.faults)
 
     def url(self, daemon, other=None):
-        """Returns the URL at which `daemon` reaches `other`, or etcd if `other` is None."""
-        port = other.peer_port if other else self.etcd.port
-        if any(map(self.may_inject, ("cut_off", "one_way", "strand"))) or self.options.round_trip:
+        """Returns the URL at which `daemon` reaches `other`, or the coordinator if `other` is None."""
+        port = other.peer_port if other else self.coordinator.port
+        if any(map(self.may_inject, ("cut_off", "one_way", "strand", "link_cut"))) \
+                or self.options.round_trip:
             if (daemon, other) not in self.relays:
                 self.relays[daemon, other] = Relay(port, round_trip=self.options.round_trip / 1000)
             port = self.relays[daemon, other].port
@@ -147,16 +156,16 @@ class Cluster:
         return [relay for (_, other), relay in list(self.relays.items()) if other is daemon]
 
     def disconnect(self, daemon, peers):
-        """Silently stops all traffic between `daemon` and `peers`, a subset of {"nodes", "etcd"}.
+        """Silently stops all traffic between `daemon` and `peers`.
 
-        Replaces the previous setting for this daemon.
+        `peers` is a subset of {"nodes", "coordinator"}. Replaces the previous setting for this daemon.
         """
         daemon.cut_from = peers
         for (source, other), relay in list(self.relays.items()):
             if other:
                 is_cut = "nodes" in source.cut_from | other.cut_from
             else:
-                is_cut = "etcd" in source.cut_from
+                is_cut = "coordinator" in source.cut_from
             if is_cut:
                 relay.hang()
             else:
@@ -278,12 +287,14 @@ class Daemon:
         if options.topology == "primary_replica":
             timeout = "" if options.guarantees else ", sync_timeout_seconds = 5"
             targets = ", ".join(f"{{ {self.replica(name)}{timeout} }}"
-                                for name in NAMES if name != primary)
+                                for name in self.cluster.names if name != primary)
             members = PRIMARY.format(primary=primary, targets=targets)
             if primary not in self.names:
                 url = self.cluster.url(self, self.cluster.daemon_of(primary))
                 members += f'\nprimary_node = "{url}"'
-            if self.cluster.etcd:
+            if options.witness:
+                members += '\ncoordinator = "witness"\non_insufficient_acks = "degrade"'
+            elif self.cluster.coordinator:
                 members += f'\netcd = ["{self.cluster.url(self)}"]'
         else:
             replicas = ", ".join(f"{{ {self.replica(name)} }}" for name in NAMES)
@@ -300,6 +311,8 @@ class Daemon:
             region = f'region = "{self.names[-1]}"\n' + CLUSTER_SECRET * options.new_buckets
         stores = "".join(STORE.format(name=store.name, url=store.url)
                          + (KEYS if store.kind == "s3" else "") for store in self.stores)
+        if options.witness:
+            stores += WITNESS.format(minio=Minio, url=self.cluster.url(self))
         timeouts = "" if options.guarantees else SHORT_TIMEOUTS.format(window=options.window)
         self.node.write_config(CONFIG.format(
             data=self.data_dir, port=self.node.port, stores=stores, members=members,

@@ -57,7 +57,7 @@ def may_partition(options):
     return without_primary(options) and not (options.gateway and gateway_mode(options) == "sync")
 
 
-def with_etcd(options):
+def with_coordinator(options):
     return with_primary(options) and options.nodes
 
 
@@ -152,7 +152,7 @@ def restart(daemon):
 
 def choose_daemon(round_, rng):
     cluster = round_.cluster
-    if cluster.etcd and rng.random() < 0.6:
+    if cluster.coordinator and rng.random() < 0.6:
         return cluster.daemon_of(cluster.primary)
     return rng.choice(cluster.daemons)
 
@@ -263,19 +263,29 @@ def data_restored(round_, seconds, rng):
             restart(daemon)
 
 
-@fault(with_etcd)
+@fault(with_coordinator)
 def cut_off(round_, seconds, rng):
-    """Disconnects a daemon from the other daemons, from etcd, or from both, but not from clients.
-    """
+    """Disconnects a daemon from the other daemons, from the coordinator or from both."""
     daemon = choose_daemon(round_, rng)
-    peers = rng.choice([{"nodes", "etcd"}, {"nodes", "etcd"}, {"nodes"}, {"etcd"}])
+    both = {"nodes", "coordinator"}
+    peers = rng.choice([both, both, {"nodes"}, {"coordinator"}])
     round_.cluster.disconnect(daemon, peers)
     round_.cluster.log(f"{daemon} is cut off from {sorted(peers)} for {seconds:.1f} s")
     time.sleep(seconds)
     round_.cluster.disconnect(daemon, set())
 
 
-@fault(lambda options: options.guarantees and with_etcd(options))
+@fault(lambda options: options.witness)
+def link_cut(round_, seconds, _rng):
+    """Disconnects the two sites from each other, but not from the witness."""
+    cluster = round_.cluster
+    cluster.disconnect(cluster.daemons[0], {"nodes"})
+    cluster.log(f"the link is cut for {seconds:.1f} s")
+    time.sleep(seconds)
+    cluster.disconnect(cluster.daemons[0], set())
+
+
+@fault(lambda options: options.guarantees and with_coordinator(options))
 def strand(round_, seconds, rng):
     """Cuts off the primary's daemon, so that its next writes reach no other store. Often kills the
     daemon afterwards, so that its clients continue in another region before the daemon returns.
@@ -283,7 +293,7 @@ def strand(round_, seconds, rng):
     cluster = round_.cluster
     daemon = cluster.daemon_of(cluster.primary)
     with daemon.lock:
-        cluster.disconnect(daemon, {"nodes", "etcd"})
+        cluster.disconnect(daemon, {"nodes", "coordinator"})
         cluster.log(f"{daemon} is cut off for {seconds:.1f} s")
         delay = min(seconds, rng.choice([1, 4, seconds]))
         time.sleep(delay)
@@ -296,7 +306,7 @@ def strand(round_, seconds, rng):
             restart(daemon)
 
 
-@fault(with_etcd)
+@fault(with_coordinator)
 def one_way(round_, seconds, rng):
     """Silently stops the connections from other daemons to a daemon, or those that it opens."""
     cluster, daemon = round_.cluster, choose_daemon(round_, rng)
@@ -311,17 +321,17 @@ def one_way(round_, seconds, rng):
         relay.resume()
 
 
-@fault(with_etcd)
-def etcd_killed(round_, seconds, _rng):
+@fault(with_coordinator)
+def coordinator_killed(round_, seconds, _rng):
     cluster = round_.cluster
-    with cluster.etcd.lock:
-        cluster.etcd.kill()
-        cluster.log(f"etcd is down for {seconds:.1f} s")
+    with cluster.coordinator.lock:
+        cluster.coordinator.kill()
+        cluster.log(f"the coordinator is down for {seconds:.1f} s")
         time.sleep(seconds)
-        cluster.etcd.start()
+        cluster.coordinator.start()
 
 
-@fault(with_etcd)
+@fault(with_coordinator)
 def machine_restored(round_, seconds, rng):
     """Rolls a machine back to a snapshot of its store and its data_dir."""
     cluster, daemon = round_.cluster, choose_daemon(round_, rng)

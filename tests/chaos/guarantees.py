@@ -79,7 +79,7 @@ class RegisterClient(GatewayClient):
 
     def __init__(self, load, name):
         super().__init__(load, name)
-        self.home = NAMES[int(name.rpartition("-")[2]) % len(NAMES)]
+        self.home = self.cluster.names[int(name.rpartition("-")[2]) % len(self.cluster.names)]
         self.began = self.cluster.now()
         self.completed_upload = None  # The key, completion request and ETag of the last upload.
         self.failed_key = None  # The key of the last write, if that write failed.

@@ -12,6 +12,7 @@ examples:
   python3 tests/chaos guarantees GODWIT --rounds 100 --jobs 4 --partial
   python3 tests/chaos guarantees GODWIT --rounds 60 --jobs 4 --versions
   python3 tests/chaos guarantees GODWIT --rounds 100 --jobs 4 --protections
+  python3 tests/chaos guarantees GODWIT --rounds 100 --jobs 4 --witness
   python3 tests/chaos guarantees GODWIT --rounds 1 --seed 17 -v
   python3 tests/chaos guarantees GODWIT --daemons 3 --mode sync --plan 2:stop:7
 
@@ -45,6 +46,9 @@ NODE_FAULTS = ("down", "down", "stop", "stop", "stop", "cut_off", "cut_off")
 SINGLE_DAEMON_FAULTS = ("kill", "stop")
 STORE_FAULTS = {"file": ("primary_gone", "primary_unmounted", "primary_wiped", "target_gone"),
                 "s3": ("primary_s3_down", "primary_s3_down", "primary_s3_hang", "target_s3_down")}
+# The faults of --witness. None destroys a store, which may hold the only copy of a write.
+WITNESS_FAULTS = (*NODE_FAULTS, "link_cut", "link_cut", "strand", "one_way", "coordinator_killed",
+                  "primary_gone", "target_gone")
 # The faults of --partial.
 PARTIAL_NODE_FAULTS = ("data_hung", "one_way", "one_way")
 PARTIAL_STORE_FAULTS = {
@@ -59,7 +63,7 @@ class Scenario:
     """The settings of one round."""
 
     seed: int
-    daemons: int
+    daemons: int  # Two daemons have a witness, and three have etcd.
     mode: str
     plan: list  # Of (start, fault, seconds).
     round_trip: int = 0  # Milliseconds.
@@ -72,7 +76,7 @@ class Scenario:
     has_protections: bool = False
 
     def __str__(self):
-        words = [f"seed {self.seed:<3}", "1 daemon " if self.daemons == 1 else "3 daemons",
+        words = [f"seed {self.seed:<3}", "1 daemon " if self.daemons == 1 else f"{self.daemons} daemons",
                  f"{self.mode:9} {self.stores:4} {self.round_trip:3} ms",
                  runner.format_plan(self.plan)]
         words += ["skew " + "/".join(map(str, self.skews))] if self.skews else []
@@ -91,6 +95,8 @@ class Report:
 def choose_scenario(seed, options):
     """Returns the Scenario of a seed, with the settings that the command line fixes."""
     rng = random.Random(f"{seed} scenario")
+    if options.witness:
+        return choose_witness_scenario(seed, rng, options)
     if options.protections:
         return choose_protections_scenario(seed, rng, options)
     daemons = options.daemons or (1, 3)[seed % 2]
@@ -128,6 +134,15 @@ def choose_protections_scenario(seed, rng, options):
                     skews=tuple(rng.sample(SKEWS, 3)) if has_skew else (), has_protections=True)
 
 
+def choose_witness_scenario(seed, rng, options):
+    plan = options.plan or choose_plan(rng, WITNESS_FAULTS)
+    round_trip = rng.choice(ROUND_TRIPS) if options.round_trip is None else options.round_trip
+    has_skew = rng.random() < 0.3 and Clock.is_installed()
+    return Scenario(seed, 2, options.mode or rng.choice(["sync", "semi_sync"]), plan, round_trip,
+                    skews=tuple(rng.sample(SKEWS, 2)) if has_skew else (),
+                    has_versions=options.versions, has_protections=options.protections)
+
+
 def choose_plan(rng, faults):
     """Returns a fault that lasts long enough for a failover, and often a second, shorter fault."""
     first = rng.choice(faults)
@@ -147,10 +162,10 @@ def make_cluster(scenario, godwit, home, is_verbose):
          f"--stores={scenario.stores}", f"--round-trip={scenario.round_trip}",
          f"--load={0 if scenario.has_protections else LOAD_SECONDS}",
          f"--recovery={RECOVERY_SECONDS}",
-         *["--nodes"] * (scenario.daemons == 3), *["--verbose"] * is_verbose])
+         *["--nodes"] * (scenario.daemons > 1), *["--verbose"] * is_verbose])
     options.guarantees, options.direct_writer = True, scenario.has_direct_writer
     options.plan, options.home, options.sick_disks = scenario.plan, home, scenario.has_sick_disks
-    options.new_buckets = scenario.has_protections
+    options.new_buckets, options.witness = scenario.has_protections, scenario.daemons == 2
     cluster = Cluster(options)
     for daemon, skew in zip(cluster.daemons, scenario.skews):
         daemon.environment = Clock.skewed(skew)
@@ -241,6 +256,8 @@ def parse_options(arguments):
         help="check S3 versioning and object lock instead of G1 and G2")
     add("--protections", action="store_true",
         help="check buckets, versions, locks and access keys; half of the rounds use async mode")
+    add("--witness", action="store_true",
+        help="use two sites, a witness in MinIO, and on_insufficient_acks = degrade")
     add("--daemons", type=int, choices=(1, 3), help="three daemons also run etcd")
     add("--mode", choices=("sync", "semi_sync", "async"), help="async needs --protections")
     add("--round-trip", type=int, metavar="MS", help="latency between the regions")
@@ -250,4 +267,6 @@ def parse_options(arguments):
     options = parser.parse_args(arguments)
     if options.mode == "async" and not options.protections:
         parser.error("--mode async needs --protections")
+    if options.witness and (options.partial or options.daemons):
+        parser.error("--witness excludes --partial and --daemons")
     return options

@@ -86,7 +86,7 @@ class VersionsClient(GatewayClient):
 
     def __init__(self, load, name):
         super().__init__(load, name)
-        self.home = NAMES[int(name.rpartition("-")[2]) % len(NAMES)]
+        self.home = self.cluster.names[int(name.rpartition("-")[2]) % len(self.cluster.names)]
 
     def region(self, _key):
         return self.home
@@ -196,7 +196,7 @@ class VersionsRound(GuaranteesRound):
     def check_final_values(self):
         """Makes each region the primary in turn, so that its own catalog serves the listing."""
         listings = {}
-        for name in sorted(NAMES, key=lambda name: name != self.cluster.primary):
+        for name in sorted(self.cluster.names, key=lambda name: name != self.cluster.primary):
             eventually(lambda name=name: self.promote(name), timeout=self.options.recovery,
                        interval=0.2)
             client = self.client(self.load, f"final-{NAMES.index(name)}")

@@ -124,7 +124,7 @@ class ProtectionsClient(VersionsClient):
         except ConnectionRefusedError:
             outcome = Outcome.UNKNOWN
         if outcome is Outcome.UNKNOWN:
-            self.home = self.rng.choice([name for name in NAMES if name != self.home])
+            self.home = self.rng.choice([name for name in self.cluster.names if name != self.home])
             self.remaining = self.rng.randint(1, 3)
         else:
             self.remaining -= 1
@@ -138,7 +138,7 @@ class ProtectionsClient(VersionsClient):
             ("bucket", self.change_bucket), ("key", self.change_access_key)])
         self.subject, self.remaining = f"{kind}-{self.name}-{self.subjects}", MAX_REQUESTS
         # Only the clients of a primary that is cut off can leave writes behind.
-        self.home = self.rng.choice([*NAMES, *[self.cluster.primary] * 3])
+        self.home = self.rng.choice([*self.cluster.names, *[self.cluster.primary] * 3])
 
     def history(self):
         with self.load.changed:
@@ -271,7 +271,7 @@ class ProtectionsRound(GuaranteesRound):
     def check_final_values(self):
         """Makes each region the primary in turn, so that its own catalog is checked."""
         states = {}
-        for name in sorted(NAMES, key=lambda name: name != self.cluster.primary):
+        for name in sorted(self.cluster.names, key=lambda name: name != self.cluster.primary):
             eventually(lambda name=name: self.promote(name), timeout=self.options.recovery,
                        interval=0.2)
             deadline = self.cluster.now() + SETTINGS_DELAY

@@ -118,7 +118,7 @@ class Round:
             if check_daemons:
                 self.check_daemons_live()
             status = self.cluster.status()
-            assert status and is_settled(status), json.dumps(status)
+            assert status and is_settled(status, self.cluster.names), json.dumps(status)
             return True
 
         try:
@@ -327,8 +327,8 @@ class PrimaryRound(Round):
         return self.load.counts["moves"] > 0 or self.rolled_back > -math.inf
 
 
-def is_settled(status):
+def is_settled(status, names):
     stores = {target["name"] for target in status["targets"]} | {status["primary"]} - {"", None}
-    return not status["in_doubt"] and len(stores) == len(NAMES) and all(
+    return not status["in_doubt"] and len(stores) == len(names) and all(
         target["caught_up"] and not target["lag_ms"] and target["state"] == "active"
-        for target in status["targets"])
+        and target["standing"] == "in_sync" for target in status["targets"])

@@ -33,19 +33,27 @@ def test_guarantees_hold(scenario, build, tmp_path):
     assert report.verdict == "passed", report.text
 
 
+@pytest.mark.chaos
+def test_guarantees_hold_with_a_witness(tool, build, tmp_path):
+    tool("minio")
+    plan = [(2, "link_cut", 6), (6, "down", 4)]
+    report = run_round(Scenario(31, 2, "semi_sync", plan), str(build / "godwit"), tmp_path)
+    assert report.verdict == "passed", report.text
+
+
 def test_consecutive_seeds_cover_both_topologies_and_half_have_latency():
     scenarios = [choose_scenario(seed, parse_options(["godwit"])) for seed in range(5, 13)]
     assert collections.Counter((each.daemons, each.round_trip) for each in scenarios) == {
         (1, 0): 2, (1, 70): 1, (1, 230): 1, (3, 0): 2, (3, 70): 1, (3, 230): 1}
 
 
-@pytest.mark.parametrize("arguments", [[], ["--partial"], ["--protections"]])
+@pytest.mark.parametrize("arguments", [[], ["--partial"], ["--protections"], ["--witness"]])
 def test_random_plans_name_only_applicable_faults(arguments):
     for seed in range(200):
         scenario = choose_scenario(seed, parse_options(["godwit", *arguments]))
         options = runner.parse_options(["godwit", "--stores", scenario.stores])
         options.guarantees, options.nodes = True, scenario.daemons > 1
-        options.sick_disks = scenario.has_sick_disks
+        options.sick_disks, options.witness = scenario.has_sick_disks, scenario.daemons == 2
         assert all(FAULTS[name].applies(options) for _, name, _ in scenario.plan), scenario
 
 
