@@ -33,14 +33,18 @@ export function headlineOf(group) {
   const refusal = group.refusal?.why ?? group.attention.find(({kind}) => kind === 'no_quorum')?.message;
   if (refusal) return {tone: 'bad', title, text: `Writes are refused: ${refusal}.`};
   if (!title) return null;
-  if (move?.hasRejoined && !outage) return {tone: 'good', title, text: `${move.from} is back as a target.`};
+  const hasOneCopy = group.copies_written === 1;
+  if (move?.hasRejoined && !outage && !hasOneCopy) {
+    return {tone: 'good', title, text: `${move.from} is back as a target.`};
+  }
   // A sync write needs every target, except for a primary that a failover has replaced.
   const needsAll = group.mode === 'sync' && down.some((name) => name !== move?.from);
   const usable = group.targets.filter(({name, state}) => !down.includes(name) && state !== 'paused');
   const needsMore = group.mode === 'semi_sync' && usable.length < group.min_sync_replicas;
   const mayWait = group.primary && !group.may_degrade && (needsAll || needsMore);
   const risk = move && !move.hasRejoined ? `; ${riskOf(group, move, down)}` : '';
-  return {tone: 'warn', title, text: `Writes ${mayWait ? 'may wait for a target' : 'continue'}${risk}.`};
+  const copies = hasOneCopy ? ' Only one copy is being written.' : '';
+  return {tone: 'warn', title, text: `Writes ${mayWait ? 'may wait for a target' : 'continue'}${risk}.${copies}`};
 }
 
 /** Returns the last move of the primary if it was a recent failover, or the old primary is down. */

@@ -38,7 +38,7 @@ function flowTo(target, group, history) {
   if (target.tasks === null) return {tone: 'warn', text: 'unknown'};
   const speed = history?.targets.find(({name}) => name === target.name)?.bytes_per_second.at(-1);
   if (speed > 0) return {tone: 'accent', text: rate(speed), isMoving: true};
-  return {tone: 'accent', text: target.caught_up ? 'caught up' : 'behind'};
+  return {tone: 'accent', text: target.caught_up ? 'caught up' : 'catching up'};
 }
 
 const Store = ({name, region, health, badges, action, children}) => html`
@@ -92,8 +92,10 @@ function Target({group, target}) {
     <${Button} kind="small" label="${capitalize(verb)} ${target.name}" action=${toggle}>${capitalize(verb)}<//>`;
   // The list of problems has the full error.
   const note = target.health === 'unhealthy' ? 'writes are queued until this store is back' : target.note;
-  const badges = target.state !== 'active' &&
-      html`<${Badge} tone=${target.state === 'failed' ? 'bad' : 'warn'}>${target.state}<//>`;
+  const standing = target.leaving ? 'leaving' : target.standing;
+  const label = target.state === 'active' ? standing : target.state;
+  const badges = label !== 'in_sync' &&
+      html`<${Badge} tone=${label === 'failed' ? 'bad' : 'warn'}>${label}<//>`;
   return html`
     <${Store} name=${target.name} region=${target.region} health=${target.health} ...${{badges, action}}>
       ${target.sync ? html`<${InitialSync} sync=${target.sync}/>`

@@ -29,13 +29,34 @@ groups:
         annotations:
           summary: "{{ $labels.group }}: writes are refused"
           action: "`godwit status` shows which disk is full or not writable, or which required target is missing."
-      - alert: GodwitEtcdFailing
-        expr: godwit_etcd_failing == 1
+      - alert: GodwitCoordinatorFailing
+        expr: godwit_coordinator_failing == 1
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.group }}: no failover is possible while etcd fails"
+          summary: "{{ $labels.group }}: no failover is possible while etcd or the witness fails"
           action: "`godwit status` shows the cause. Writes stop if a daemon is lost too."
+      - alert: GodwitOneCopyWritten
+        expr: godwit_copies_written == 1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.group }}: only one copy is being written"
+          action: "`godwit status` shows which target is missing. Restore or replace it."
+      - alert: GodwitTargetBehind
+        expr: godwit_target_standing{state="behind"} == 1
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.group }}: {{ $labels.target }} is behind, and cannot take over automatically"
+          action: "`godwit status` shows why the target has not caught up."
+      - alert: GodwitMembershipChangeStalled
+        expr: godwit_target_standing{state="joining"} == 1 or godwit_target_leaving == 1
+        for: 1d
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.group }}: {{ $labels.target }} has been joining or leaving for a day"
+          action: "`godwit status` shows the progress. Check that all nodes have the same config."
       - alert: GodwitEtcdMemberFailing
         expr: godwit_etcd_members_failing > 0
         for: 10m

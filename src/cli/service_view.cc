@@ -31,6 +31,15 @@ std::string tasks_of(const ServiceJson& target) {
   return is_unknown(target, "tasks") ? "unknown" : count_text(target, "tasks");
 }
 
+/// Returns a target's state. An active target that is leaving or not in sync shows that instead.
+std::string target_state_of(const ServiceJson& target) {
+  const std::string state = text_of(target, "state");
+  const std::string standing = text_of(target, "standing");
+  if (state != "active") return state;
+  if (target.value("leaving", false)) return "leaving";
+  return standing.empty() || standing == "in_sync" ? state : standing;
+}
+
 /// Returns the progress of a target or a new primary that is syncing, and "" for any other.
 std::string sync_text_of(const ServiceJson& owner) {
   return owner.contains("sync") ? text_of(owner["sync"], "text") : "";
@@ -148,7 +157,7 @@ std::string group_view(const ServiceJson& group) {
                                                  ""}};
   for (const ServiceJson& target : targets_of(group)) {
     rows.push_back({text_of(target, "name"), text_of(target, "region"), text_of(target, "health"),
-                    text_of(target, "state"), lag_of(target), tasks_of(target),
+                    target_state_of(target), lag_of(target), tasks_of(target),
                     text_of(target, "compared"), text_of(target, "note")});
   }
   // Without a primary, stores are compared only on request, so there may be no comparison to show.

@@ -6,13 +6,14 @@
 #include "daemon/forwarding.h"
 #include "daemon/service.h"
 #include "node/admin.h"
+#include "node/witness_opener.h"
 
 namespace godwit::daemon {
 namespace {
 
 enum class Probing : std::uint8_t { no, yes };
 
-Task<GroupFacts> group_facts(const ServedGroup& group, Probing probing) {
+Task<GroupFacts> group_facts(const Context& context, const ServedGroup& group, Probing probing) {
   GroupFacts facts{
       .config = *group.config, .detects = group.detect.any(), .open = group.host != nullptr};
   if (!facts.open) co_return facts;
@@ -21,6 +22,8 @@ Task<GroupFacts> group_facts(const ServedGroup& group, Probing probing) {
   facts.last_drill = group.drills->last();
   if (probing == Probing::no) co_return facts;
   GODWIT_CO_TRY(facts.probes, co_await group.host->call(node::probe));
+  if (facts.config.coordinator.url.empty()) co_return facts;
+  facts.witness = co_await node::probe_witness(context, facts.config);
   co_return facts;
 }
 
@@ -28,6 +31,7 @@ Task<Reply> diagnosis_reply(Call& call, Probing probing) {
   Service& service = call.service;
   const std::string only = call.via_group.empty() ? call.argument("group") : call.via_group;
   if (!only.empty()) GODWIT_CO_CHECK(service.groups().find(only));
+  const Context context = Context(service.world()).with_cancel(call.exchange.stopping());
   Facts facts{.node = service.node_facts(), .groups = {}, .state = service.monitor().state()};
   auto measure = [&disk = service.world().disk(), data_dir = service.config().node.data_dir] {
     return disk.space(data_dir);
@@ -36,11 +40,10 @@ Task<Reply> diagnosis_reply(Call& call, Probing probing) {
     facts.node.space = *space;
   for (const auto& [name, group] : service.groups().all()) {
     if (!only.empty() && only != name) continue;
-    GODWIT_CO_TRY(facts.groups.emplace_back(), co_await group_facts(group, probing));
+    GODWIT_CO_TRY(facts.groups.emplace_back(), co_await group_facts(context, group, probing));
   }
   facts.exposure = find_open_ports(service.config());
   if (probing == Probing::yes) {
-    const Context context = Context(service.world()).with_cancel(call.exchange.stopping());
     const auto stores = co_await find_public_versions(context, service.config());
     facts.exposure.insert(facts.exposure.end(), stores.begin(), stores.end());
   }

@@ -125,6 +125,25 @@ std::optional<Attention> recent_error(const TargetStatus& target) {
   return problem_at(target, "warning", target.last_error);
 }
 
+/// Reports a target that is leaving or is outside the in-sync set.
+std::optional<Attention> standing_problem(const TargetStatus& target) {
+  if (target.is_leaving) {
+    return problem_at(target, "leaving", "is leaving, but the group still needs this store",
+                      "keep the store running until the remaining targets are in sync");
+  }
+  if (target.standing == Standing::in_sync) return std::nullopt;
+  const char* const standing = target.standing == Standing::joining ? "joining" : "behind";
+  std::string message = fmt::format("is {}, and cannot take over automatically", standing);
+  if (!target.last_error.empty()) message += "; " + target.last_error;
+  return problem_at(target, standing, std::move(message),
+                    "wait until the store has caught up; a forced failover to it can lose writes");
+}
+
+/// Returns the name of the group's coordinator, for messages.
+std::string coordinator_name(const ReplicationConfig& config) {
+  return config.coordinator.url.empty() ? "etcd" : "the witness";
+}
+
 /// Reports that too few stores are available for the write or read quorum.
 std::optional<Attention> quorum_problem(const GroupStatus& status) {
   const auto available = std::ranges::count_if(status.targets, [](const TargetStatus& store) {
@@ -141,7 +160,7 @@ std::optional<Attention> quorum_problem(const GroupStatus& status) {
 }
 
 /// Returns the problems that concern the group or its primary.
-std::vector<Attention> group_problems(const GroupStatus& status,
+std::vector<Attention> group_problems(const GroupStatus& status, const ReplicationConfig& config,
                                       const std::string& last_scan_error) {
   std::vector<Attention> problems;
   const auto add = [&problems](const char* kind, std::string message) {
@@ -165,11 +184,15 @@ std::vector<Attention> group_problems(const GroupStatus& status,
     add("failover_paused", "failovers are paused: no store takes over if the primary is lost");
   }
   if (!status.coordinator_error.empty()) {
-    add("etcd",
-        "automatic failover is unavailable because etcd fails: " + status.coordinator_error);
+    add("coordinator", fmt::format("automatic failover is unavailable because {} fails: {}",
+                                   coordinator_name(config), status.coordinator_error));
   }
   if (auto problem = quorum_problem(status)) problems.push_back(*std::move(problem));
-  if (status.targets.empty()) add("one_copy", status.primary + " has the only copy");
+  if (status.targets.empty()) {
+    add("one_copy", status.primary + " has the only copy");
+  } else if (status.copies_written == 1U && status.primary_health != Health::unhealthy) {
+    add("one_copy_written", "only one copy is being written, at " + status.primary);
+  }
   if (!last_scan_error.empty()) {
     add("scan", "some external changes may be undetected: " + last_scan_error);
   }
@@ -260,9 +283,11 @@ std::string describe_failover_hold(const FailoverHold& hold, WallTime now) {
 std::string group_remedy(const std::string& kind, const GroupStatus& status,
                          const ReplicationConfig& config) {
   const std::string group = " --group " + config.name;
+  const std::string coordinator = coordinator_name(config);
   const bool has_not_started = status.epoch == 0 && !status.coordinator_error.empty();
-  if (has_not_started && (kind == "primary_away" || kind == "etcd")) {
-    return "start etcd: a new group accepts no requests until etcd responds";
+  if (has_not_started && (kind == "primary_away" || kind == "coordinator")) {
+    return fmt::format("make {} reachable: a new group accepts no requests until then",
+                       coordinator);
   }
   if (kind == "primary_away") {
     std::string failover = "godwit failover" + group;
@@ -277,7 +302,9 @@ std::string group_remedy(const std::string& kind, const GroupStatus& status,
       return fmt::format("{}; to fail over now: {} --yes", describe_failover_hold(*hold, status.at),
                          failover);
     }
-    if (!status.coordinator_error.empty()) return "make the primary or etcd reachable again";
+    if (!status.coordinator_error.empty()) {
+      return fmt::format("make the primary or {} reachable again", coordinator);
+    }
     return "automatic failover should follow within seconds; otherwise run: " + failover;
   }
   if (kind == "writes_refused") {
@@ -298,8 +325,15 @@ std::string group_remedy(const std::string& kind, const GroupStatus& status,
            "is normal after a mirror tool has deleted .godwit/";
   }
   if (kind == "failover_paused") return "godwit failover --resume" + group;
-  if (kind == "etcd")
-    return "restore access to etcd; until then writes continue while all daemons are reachable";
+  if (kind == "coordinator") {
+    return fmt::format(
+        "restore access to {}; until then writes continue while all daemons are reachable",
+        coordinator);
+  }
+  if (kind == "one_copy_written") {
+    return "restore or replace the targets; until one has caught up, no store can take over "
+           "automatically";
+  }
   if (kind == "no_quorum") return "make the stores listed below available again";
   if (kind == "one_copy") return "godwit targets add STORE" + group;
   return "restore the daemon's read access to that location; the warning may last until a scan";
@@ -337,7 +371,7 @@ std::string target_remedy(const Attention& attention, const std::string& group) 
 
 std::vector<Attention> attention_of(const GroupStatus& status, const ReplicationConfig& config,
                                     const std::string& last_scan_error) {
-  std::vector<Attention> problems = group_problems(status, last_scan_error);
+  std::vector<Attention> problems = group_problems(status, config, last_scan_error);
   for (Attention& problem : problems) problem.todo = group_remedy(problem.kind, status, config);
   std::ranges::move(review_problems(status, config), std::back_inserter(problems));
   for (const TargetStatus& target : status.targets) {
@@ -345,6 +379,7 @@ std::vector<Attention> attention_of(const GroupStatus& status, const Replication
     if (!found) found = sync_problem(target);
     if (!found) found = comparison_problem(target, status);
     if (!found) found = threshold_problem(target, config);
+    if (!found) found = standing_problem(target);
     if (!found) found = recent_error(target);
     if (!found) continue;
     if (found->todo.empty()) found->todo = target_remedy(*found, config.name);
@@ -398,6 +433,7 @@ std::string role_of(const GroupStatus& status, const std::string& store) {
 std::string summary_of(const TargetStatus& target, const GroupStatus& status) {
   if (const auto problem = target_problem(target)) return problem->message;
   if (target.sync) return to_string(*target.sync);
+  if (const auto problem = standing_problem(target)) return problem->message;
   if (target.caught_up) {
     const std::string unreachable = unreachable_replicas(status);
     if (unreachable.empty()) return "has every write made through godwit";

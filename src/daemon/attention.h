@@ -13,10 +13,11 @@ namespace godwit::daemon {
 
 /// Returns the problems of the group and its primary, then the worst problem of each target. An
 /// empty result means healthy. `last_scan_error` comes from `ChangeDetector::last_scan_error`.
-/// Kinds for a group: "primary_away", "writes_refused", "failover_paused", "etcd", "etcd_member",
-/// "background", "no_quorum", "one_copy", "scan", "conflicts", "removals_held", "primary_moved".
+/// Kinds for a group: "primary_away", "writes_refused", "failover_paused", "coordinator",
+/// "etcd_member", "background", "no_quorum", "one_copy", "one_copy_written", "scan", "conflicts",
+/// "removals_held", "primary_moved".
 /// For a target: "failed", "paused", "away", "full", "dead_letters", "differs", "extra", "lag",
-/// "queue", "warning". For both: "syncing".
+/// "queue", "warning", "joining", "behind", "leaving". For both: "syncing".
 [[nodiscard]] std::vector<Attention> attention_of(const GroupStatus& status,
                                                   const ReplicationConfig& config,
                                                   const std::string& last_scan_error = {});

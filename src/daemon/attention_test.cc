@@ -44,10 +44,36 @@ TEST(Attention, says_that_a_new_group_needs_etcd_to_begin) {
   GroupStatus status{.primary = "a", .primary_health = Health::unhealthy};
   status.targets = {target("b")};
   status.coordinator_error = "refused";
-  EXPECT_TRUE(attention_of(status, group_config()).front().todo.starts_with("start etcd"));
+  EXPECT_TRUE(attention_of(status, group_config()).front().todo.starts_with("make etcd"));
   status.epoch = 1;
   EXPECT_EQ(attention_of(status, group_config()).front().todo,
             "make the primary or etcd reachable again");
+}
+
+TEST(Attention, names_a_failing_witness) {
+  GroupStatus status{.primary = "a", .primary_health = Health::healthy};
+  status.targets = {target("b")};
+  status.coordinator_error = "refused";
+  ReplicationConfig config = group_config();
+  config.coordinator.url = "s3://witness";
+  EXPECT_EQ(
+      lines_of(status, config),
+      std::vector<std::string>{
+          "coordinator||automatic failover is unavailable because the witness fails: refused"});
+}
+
+TEST(Attention, reports_a_single_written_copy_and_targets_outside_the_in_sync_set) {
+  GroupStatus status{.primary = "a", .primary_health = Health::healthy};
+  status.copies_written = 1;
+  status.targets = {target("b"), target("c"), target("d"), target("e")};
+  status.targets[0].standing = Standing::behind;
+  status.targets[1].standing = Standing::joining;
+  status.targets[2].is_leaving = true;
+  EXPECT_EQ(lines_of(status), (std::vector<std::string>{
+                                  "one_copy_written||only one copy is being written, at a",
+                                  "behind|b|is behind, and cannot take over automatically",
+                                  "joining|c|is joining, and cannot take over automatically",
+                                  "leaving|d|is leaving, but the group still needs this store"}));
 }
 
 TEST(Attention, reports_comparison_results_with_a_remedy) {

@@ -112,10 +112,12 @@ void check_failover(const GroupFacts& group, CheckList& checks) {
     check.severity = Severity::advice;
     check.what = "automatic failover is off";
     check.todo = "set enable_failover = true, unless you prefer manual failover";
-  } else if (!group.config.remote_stores().empty() && group.config.etcd.endpoints.empty()) {
+  } else if (!group.config.remote_stores().empty() && group.config.etcd.endpoints.empty() &&
+             group.config.coordinator.url.empty()) {
     check.severity = Severity::advice;
-    check.what = "automatic failover requires etcd";
-    check.todo = "etcd = [\"http://HOST:2379\"] on all nodes";
+    check.what = "automatic failover requires a witness or etcd";
+    check.todo =
+        "set coordinator = \"s3://BUCKET\" on all nodes, with a bucket at another location";
   } else if (std::ranges::none_of(group.config.targets, is_promotable)) {
     check.severity = Severity::warning;
     check.what = "no target may become primary: all are read replicas";
@@ -142,7 +144,8 @@ void check_configured_primary(const GroupFacts& group, CheckList& checks) {
 Severity severity_of(const std::string& kind) {
   const bool is_warning = kind == "paused" || kind == "lag" || kind == "queue" ||
                           kind == "conflicts" || kind == "extra" || kind == "removals_held" ||
-                          kind == "certificate_expiring";
+                          kind == "certificate_expiring" ||
+                          kind == "joining" || kind == "behind" || kind == "leaving";
   return is_warning ? Severity::warning : Severity::problem;
 }
 
@@ -197,6 +200,17 @@ void check_access(const StoreProbe& probe, CheckList& checks) {
                .what = probe.error->to_string(),
                .why = "godwit must be able to write, read, list and remove at every store",
                .todo = std::move(todo)});
+}
+
+void check_witness(const Result<void>& probed, CheckList& checks) {
+  if (probed)
+    return checks.pass("witness", "the witness is readable, and enforces conditional writes");
+  checks.flag(
+      {.id = "witness",
+       .severity = Severity::problem,
+       .what = "the witness fails: " + probed.error().to_string(),
+       .why = "without the witness, writes stop when any daemon is lost",
+       .todo = "check that the bucket exists, and that this node may get and put its objects"});
 }
 
 void check_clock(const GroupFacts& group, const StoreProbe& probe, CheckList& checks) {
@@ -310,6 +324,7 @@ void check_group(const Facts& facts, const GroupFacts& group, std::vector<CheckR
   }
   check_versions(group, checks);
   check_in_doubt(group, checks);
+  if (group.witness) check_witness(*group.witness, checks);
   for (const StoreProbe& probe : group.probes) {
     check_access(probe, checks);
     check_clock(group, probe, checks);

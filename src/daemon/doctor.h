@@ -23,9 +23,10 @@ struct GroupFacts {
   bool detects = false;  ///< external change detection is enabled
   bool open = true;      ///< if false, the fields below are not set
   GroupStatus status;
-  std::string last_scan_error;     ///< from `ChangeDetector::last_scan_error`
-  Json last_drill;                 ///< from `DrillRecord::last`
-  std::vector<StoreProbe> probes;  ///< empty unless the stores were probed
+  std::string last_scan_error;          ///< from `ChangeDetector::last_scan_error`
+  Json last_drill;                      ///< from `DrillRecord::last`
+  std::vector<StoreProbe> probes;       ///< empty unless the stores were probed
+  std::optional<Result<void>> witness;  ///< set if the group has a witness, and it was probed
 };
 
 /// The inputs for all checks.

@@ -74,15 +74,6 @@ const std::vector<GroupMetric>& group_metrics() {
        [](G g) { return double(g.status.refusal.has_value()); }},
       {"godwit_primary_syncing", Kind::gauge, "1 while the primary itself lacks objects.",
        [](G g) { return double(g.status.primary_sync.has_value()); }},
-      {"godwit_etcd_failing", Kind::gauge,
-       "1 if this node cannot use etcd, which prevents failover.",
-       [](G g) { return double(!g.status.coordinator_error.empty()); }},
-      {"godwit_etcd_members_failing", Kind::gauge,
-       "etcd members that keep failing this node's health checks.",
-       [](G g) {
-         const auto is_failing = [](const EtcdMember& member) { return !member.error.empty(); };
-         return double(std::ranges::count_if(g.status.etcd_members, is_failing));
-       }},
       {"godwit_background_errors_total", Kind::counter,
        "Failures of background work, such as scans and expiry; the log shows the causes.",
        [](G g) { return double(g.status.background_errors); }},
@@ -106,6 +97,24 @@ const std::vector<GroupMetric>& group_metrics() {
   return metrics;
 }
 
+const std::vector<GroupMetric>& redundancy_metrics() {
+  using G = const GroupMetricsInput&;
+  static const std::vector<GroupMetric> metrics = {
+      {"godwit_copies_written", Kind::gauge,
+       "Stores that hold a new write when it is acknowledged; absent if async or without a "
+       "primary.",
+       [](G g) { return g.status.copies_written ? double(*g.status.copies_written) : kUnknown; }},
+      {"godwit_coordinator_failing", Kind::gauge,
+       "1 if this node cannot use etcd or the witness, which prevents failover.",
+       [](G g) { return double(!g.status.coordinator_error.empty()); }},
+      {"godwit_etcd_members_failing", Kind::gauge,
+       "etcd members that keep failing this node's health checks.", [](G g) {
+         const auto is_failing = [](const EtcdMember& member) { return !member.error.empty(); };
+         return double(std::ranges::count_if(g.status.etcd_members, is_failing));
+       }}};
+  return metrics;
+}
+
 const std::vector<TargetMetric>& target_metrics() {
   using T = const TargetStatus&;
   static const std::vector<TargetMetric> metrics = {
@@ -122,6 +131,9 @@ const std::vector<TargetMetric>& target_metrics() {
       {"godwit_caught_up", Kind::gauge,
        "1 if the target durably holds every write made through godwit.",
        [](T t) { return double(t.caught_up); }},
+      {"godwit_target_leaving", Kind::gauge,
+       "1 while the group still needs a target that is no longer configured.",
+       [](T t) { return double(t.is_leaving); }},
       {"godwit_syncing", Kind::gauge,
        "1 until the target holds a complete copy; absent if unknown.",
        [](T t) { return t.is_known ? double(t.sync.has_value()) : kUnknown; }},
@@ -200,6 +212,9 @@ void add_targets(MetricsWriter& out, const Subjects& subjects) {
   for (const auto& [labels, target] : subjects.targets) out.states(labels, target->health);
   out.begin("godwit_target_state", Kind::gauge, "1 for the target's current replication state.");
   for (const auto& [labels, target] : subjects.targets) out.states(labels, target->state);
+  out.begin("godwit_target_standing", Kind::gauge,
+            "1 for the target's current standing. Only in_sync permits automatic promotion.");
+  for (const auto& [labels, target] : subjects.targets) out.states(labels, target->standing);
 }
 
 void add_histograms(MetricsWriter& out, const Subjects& subjects) {
@@ -287,6 +302,7 @@ std::string metrics_text(const std::vector<GroupMetricsInput>& groups,
   out.begin("godwit_jobs_running", Kind::gauge, "Running syncs, verifies, repairs and drills.");
   out.value("", double(process.jobs_running));
   for (const GroupMetric& metric : group_metrics()) out.add(metric, subjects.groups);
+  for (const GroupMetric& metric : redundancy_metrics()) out.add(metric, subjects.groups);
   add_primaries(out, subjects.groups);
   add_targets(out, subjects);
   add_histograms(out, subjects);

@@ -260,19 +260,49 @@ tests:
             exp_annotations:
               summary: "g: background work keeps failing"
               action: "`godwit status` shows the work and the error."
+  - name: targets stay outside the in-sync set
+    interval: 5m
+    input_series:
+      - {series: 'godwit_copies_written{group="g"}', values: '2 1x10'}
+      - {series: 'godwit_target_standing{group="g",target="b",state="behind"}', values: '0 1x10'}
+      - {series: 'godwit_target_leaving{group="g",target="c"}', values: '1x300'}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: GodwitOneCopyWritten, exp_alerts: []}
+      - {eval_time: 15m, alertname: GodwitTargetBehind, exp_alerts: []}
+      - eval_time: 15m
+        alertname: GodwitOneCopyWritten
+        exp_alerts:
+          - exp_labels: {severity: page, group: g}
+            exp_annotations:
+              summary: "g: only one copy is being written"
+              action: "`godwit status` shows which target is missing. Restore or replace it."
+      - eval_time: 40m
+        alertname: GodwitTargetBehind
+        exp_alerts:
+          - exp_labels: {severity: ticket, group: g, target: b, state: behind}
+            exp_annotations:
+              summary: "g: b is behind, and cannot take over automatically"
+              action: "`godwit status` shows why the target has not caught up."
+      - eval_time: 1d10m
+        alertname: GodwitMembershipChangeStalled
+        exp_alerts:
+          - exp_labels: {severity: ticket, group: g, target: c}
+            exp_annotations:
+              summary: "g: c has been joining or leaving for a day"
+              action: "`godwit status` shows the progress. Check that all nodes have the same config."
   - name: etcd fails for longer than it takes to replace its leader
     interval: 1m
     input_series:
       - {series: 'godwit_build_info', values: '1x15'}
-      - {series: 'godwit_etcd_failing{group="g"}', values: '0 1 0 0 1x10'}
+      - {series: 'godwit_coordinator_failing{group="g"}', values: '0 1 0 0 1x10'}
     alert_rule_test:
-      - {eval_time: 3m, alertname: GodwitEtcdFailing, exp_alerts: []}
+      - {eval_time: 3m, alertname: GodwitCoordinatorFailing, exp_alerts: []}
       - eval_time: 8m
-        alertname: GodwitEtcdFailing
+        alertname: GodwitCoordinatorFailing
         exp_alerts:
           - exp_labels: {severity: page, group: g}
             exp_annotations:
-              summary: "g: no failover is possible while etcd fails"
+              summary: "g: no failover is possible while etcd or the witness fails"
               action: "`godwit status` shows the cause. Writes stop if a daemon is lost too."
   - name: a certificate expires after two hours, and another after a year
     interval: 1m

@@ -1,0 +1,118 @@
+"""Two sites from `godwit init --nodes`, as docs/guides/two-sites.md shows. Default timeouts."""
+import json
+import secrets
+
+import pytest
+
+from support.wait import eventually
+
+MAIN = "/api/v1/groups/main"
+
+
+@pytest.fixture
+def sites(make_daemon):
+    """The daemons `a` and `b`, on loopback addresses of their own."""
+    network = f"127.{1 + secrets.randbelow(250)}.{secrets.randbelow(250)}"
+    daemons = make_daemon("a"), make_daemon("b")
+    for number, site in enumerate(daemons, start=1):
+        site.host, site.port = f"{network}.{number}", 7070
+    return daemons
+
+
+def init(sites, *options, **more):
+    nodes = ",".join(f"{site.name}={site.host}" for site in sites)
+    return sites[0].godwit("init", "--nodes", nodes, "{node}/objects", *options, **more).stdout
+
+
+def start(*sites):
+    for site in sites:
+        site.trust(site.home / "ca.pem")
+        site.token = (site.home / "secrets/api_token").read_text().strip()
+        site.launch("--node", site.name, env={"no_proxy": "*"})
+    for site in sites:
+        site.wait_ready()
+
+
+def cli(site, *arguments, **options):
+    return site.godwit(*arguments, "--node", site.name, **options).stdout
+
+
+def write(site, key):
+    eventually(lambda: site.request("PUT", f"{MAIN}/objects/docs/{key}", key.encode())[0] == 200)
+
+
+def assert_serves(site, *keys):
+    for key in keys:
+        path = f"{MAIN}/objects/docs/{key}"
+        status, body = eventually(lambda: (got := site.request("GET", path))[0] != 503 and got)
+        assert (status, body) == (200, key.encode())
+
+
+def wait_in_sync(sites):
+    def is_in_sync():
+        for site in sites:
+            status = site.status(MAIN)
+            [target] = status["targets"]
+            assert (target["standing"], target["caught_up"]) == ("in_sync", True), status
+            assert site.name != status["primary"] or status["copies_written"] == 2, status
+        return True
+
+    eventually(is_in_sync)
+
+
+def test_with_a_witness_either_site_can_be_lost(sites, minio):
+    a, b = sites
+    keys = {"WITNESS_ACCESS_KEY": minio.ACCESS_KEY, "WITNESS_SECRET_KEY": minio.SECRET_KEY}
+    assert "Failover is automatic" in init(sites, "--witness", minio.store_url, env=keys)
+    config = a.home / "godwit.toml"
+    assert "etcd" not in config.read_text() and minio.SECRET_KEY not in config.read_text()
+    config.write_text(config.read_text().replace("\nmode =", '\nfailover_cooldown = "0s"\nmode ='))
+    start(a, b)
+    write(b, "first")
+    wait_in_sync(sites)
+    assert "enforces conditional writes" in cli(b, "doctor", "--json", expect=None)
+
+    a.kill()
+    write(b, "without-a")
+    assert_serves(b, "first")
+    assert "only one copy is being written, at b" in cli(b, "status", expect=None)
+    metrics = b.request("GET", "/metrics")[1].decode()
+    assert 'godwit_copies_written{group="main"} 1' in metrics
+    assert 'godwit_target_standing{group="main",target="a",region="a",state="behind"} 1' in metrics
+
+    start(a)
+    wait_in_sync(sites)
+    b.kill()
+    write(a, "without-b")
+    assert_serves(a, "first", "without-a")
+
+    minio.kill()
+    eventually(lambda: "because the witness fails" in cli(a, "status", expect=None))
+
+
+def test_without_a_witness_the_other_site_takes_over_on_command(sites):
+    a, b = sites
+    assert "FAILOVER IS MANUAL" in init(sites)
+    assert not list(a.home.glob("*/etcd.*"))
+    start(a, b)
+    write(b, "first")
+    wait_in_sync(sites)
+    a.kill()
+    eventually(lambda: "godwit failover" in cli(b, "status", expect=None))
+    cli(b, "failover", "--yes")
+    write(b, "without-a")
+    assert_serves(b, "first", "without-a")
+
+
+@pytest.mark.parametrize("arguments, degrades", [
+    ("a b --mode semi_sync", True), ("a b --mode sync", True), ("a b", False),
+    ("a b c --mode semi_sync", False), ("--nodes a=h,b=g /objects", True)])
+def test_init_lets_two_stores_write_without_each_other(godwit, arguments, degrades):
+    godwit("init", *arguments.split())
+    assert ('"degrade"' in (godwit.home / "godwit.toml").read_text()) == degrades
+
+
+def test_a_witness_must_not_overlap_a_store(godwit):
+    printed = godwit("init", "--json", "--nodes", "a=h,b=g", "--witness", "s3://a/w/", "s3://{node}")
+    assert json.loads(printed.stdout)["coordinator"] == "witness"
+    assert "overlap" in godwit("config", "check", expect=2).stderr
