@@ -113,6 +113,7 @@ def test_init_lets_two_stores_write_without_each_other(godwit, arguments, degrad
 
 
 def test_a_witness_must_not_overlap_a_store(godwit):
-    printed = godwit("init", "--json", "--nodes", "a=h,b=g", "--witness", "s3://a/w/", "s3://{node}")
+    printed = godwit("init", "--json", "--nodes", "a=h,b=g",
+                     "--witness", "s3://at-a/w/", "s3://at-{node}")
     assert json.loads(printed.stdout)["coordinator"] == "witness"
     assert "overlap" in godwit("config", "check", expect=2).stderr
