@@ -148,8 +148,8 @@ nlohmann::ordered_json recovery_json(const daemon::Recovery& recovery) {
   const char* const secret = recovery.cluster_secret.empty() ? "new"
                              : inventory.accepted > 0        ? "verified"
                                                              : "unverified";
-  return {{"group", placement.roster.group},
-          {"store", placement.roster.primary},
+  return {{"group", placement.manifest.group},
+          {"store", placement.manifest.primary},
           {"buckets", inventory.buckets},
           {"keys", inventory.keys},
           {"secret", secret},
@@ -158,11 +158,11 @@ nlohmann::ordered_json recovery_json(const daemon::Recovery& recovery) {
 }
 
 std::string recovery_text(const daemon::Recovery& recovery) {
-  const config::Roster& roster = recovery.placement.roster;
+  const config::Manifest& manifest = recovery.placement.manifest;
   const auto& inventory = recovery.inventory;
   std::string text = fmt::format("{} is the store '{}' of the group '{}', with {} and {}.\n",
-                                 roster.urls.at(roster.primary), roster.primary, roster.group,
-                                 counted(inventory.buckets.size(), "bucket"),
+                                 manifest.urls.at(manifest.primary), manifest.primary,
+                                 manifest.group, counted(inventory.buckets.size(), "bucket"),
                                  counted(inventory.keys.size(), "access key"));
   std::vector<std::vector<std::string>> rows = {{"BUCKET", "SETTINGS"}};
   for (const auto& [name, settings] : inventory.buckets) {

@@ -71,14 +71,14 @@ Result<StarterConfig> prepare_starter(World& world, const Starter& starter,
                                       const Placement& placement,
                                       const std::string& working_directory) {
   const std::string& data_dir = placement.data_dir;
-  const Roster& roster = placement.roster;
+  const Manifest& manifest = placement.manifest;
   std::vector<std::string> targets;
   std::string stores;
-  for (const std::string& name : roster.members) {
-    if (name != roster.primary) {
+  for (const std::string& name : manifest.members) {
+    if (name != manifest.primary) {
       targets.push_back(fmt::format("{{ store = {} }}", toml_string(name)));
     }
-    stores += fmt::format("{}.url = {}\n", toml_key(name), toml_string(roster.urls.at(name)));
+    stores += fmt::format("{}.url = {}\n", toml_key(name), toml_string(manifest.urls.at(name)));
   }
   const std::string ca_file =
       starter.ca_file.empty() ? "" : fmt::format("ca_file = {}\n", toml_string(starter.ca_file));
@@ -88,10 +88,11 @@ Result<StarterConfig> prepare_starter(World& world, const Starter& starter,
       kTemplate, fmt::arg("cluster_secret", toml_string("file:" + cluster_secret_file)),
       fmt::arg("data_dir", toml_string(data_dir)),
       fmt::arg("api_listen", toml_string(starter.api_listen)), fmt::arg("stores", stores),
-      fmt::arg("primary", toml_string(roster.primary)), fmt::arg("ca_file", ca_file),
-      fmt::arg("group_key", toml_key(roster.group)), fmt::arg("group", toml_string(roster.group)),
+      fmt::arg("primary", toml_string(manifest.primary)), fmt::arg("ca_file", ca_file),
+      fmt::arg("group_key", toml_key(manifest.group)),
+      fmt::arg("group", toml_string(manifest.group)),
       fmt::arg("targets", fmt::to_string(fmt::join(targets, ", "))),
-      fmt::arg("write_settings", render_write_settings(starter, roster.members.size())),
+      fmt::arg("write_settings", render_write_settings(starter, manifest.members.size())),
       fmt::arg("s3_listen", toml_string(starter.s3_listen)), fmt::arg("key", Starter::kAccessKey),
       fmt::arg("secret_key", toml_string("file:" + result.secret_file)));
   GODWIT_CHECK(create_secret(world, data_dir, result.secret_file));

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "config/config.h"
-#include "config/roster.h"
+#include "config/manifest.h"
 
 // The config that `godwit serve` runs and `godwit init` writes.
 namespace godwit::config {

@@ -144,8 +144,8 @@ void check_configured_primary(const GroupFacts& group, CheckList& checks) {
 Severity severity_of(const std::string& kind) {
   const bool is_warning = kind == "paused" || kind == "lag" || kind == "queue" ||
                           kind == "conflicts" || kind == "extra" || kind == "removals_held" ||
-                          kind == "certificate_expiring" ||
-                          kind == "joining" || kind == "behind" || kind == "leaving";
+                          kind == "certificate_expiring" || kind == "joining" || kind == "behind" ||
+                          kind == "leaving";
   return is_warning ? Severity::warning : Severity::problem;
 }
 

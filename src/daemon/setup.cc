@@ -52,18 +52,19 @@ std::string given_data_dir(const config::Starter& starter, const std::string& wo
 
 /// Returns the store that replaces an omitted primary, preferably the configured primary, or "".
 std::string successor_among(const std::vector<config::GivenStore>& stores,
-                            const config::Roster& roster) {
-  if (std::ranges::count(stores, roster.primary, &config::GivenStore::name) > 0) {
-    return roster.primary;
+                            const config::Manifest& manifest) {
+  if (std::ranges::count(stores, manifest.primary, &config::GivenStore::name) > 0) {
+    return manifest.primary;
   }
   const auto marked = std::ranges::find_if(stores, &config::GivenStore::is_marked);
   return marked == stores.end() ? "" : marked->name;
 }
 
-node::Lineup lineup_of(const Setup& setup, const config::Roster& roster, std::string successor) {
+node::Lineup lineup_of(const Setup& setup, const config::Manifest& manifest,
+                       std::string successor) {
   return {.data_dir = setup.generated.config.groups.front().data_dir,
-          .group = roster.group,
-          .stores = roster.members,
+          .group = manifest.group,
+          .stores = manifest.members,
           .successor = std::move(successor)};
 }
 
@@ -101,7 +102,8 @@ Result<void> check_unused(Disk& disk, const Recovery& recovery) {
   const bool has_other_secret =
       disk.stat(secret_file) &&
       read_cluster_secret(secret_file).value_or("") != recovery.cluster_secret;
-  if (!has_other_secret && !disk.stat(data_dir + "/" + recovery.placement.roster.group)) return {};
+  if (!has_other_secret && !disk.stat(data_dir + "/" + recovery.placement.manifest.group))
+    return {};
   return fail(Error(Code::precondition_failed, data_dir + " already holds the state of a service")
                   .with_hint("move that directory aside, or choose another --data-dir"));
 }
@@ -125,16 +127,16 @@ Result<Setup> set_up(const config::Starter& starter, const std::string& working_
   GODWIT_TRY(setup.generated,
              config::prepare_starter(world, starter, placement, working_directory));
   const node::Lineup lineup =
-      lineup_of(setup, placement.roster, successor_among(stores, placement.roster));
+      lineup_of(setup, placement.manifest, successor_among(stores, placement.manifest));
   GODWIT_TRY(const std::optional<std::string> former, node::replace_absent_primary(lineup));
-  if (!former) return setup;  // the roster describes the process that has the group open
+  if (!former) return setup;  // the manifest describes the process that has the group open
   if (!former->empty()) {
     setup.warnings.push_back(
         fmt::format("the primary '{0}' is omitted, so '{1}' takes over; writes that only '{0}' "
                     "holds are missing until you add that store again",
                     *former, lineup.successor));
   }
-  GODWIT_CHECK(config::save_roster(world, placement));
+  GODWIT_CHECK(config::save_manifest(world, placement));
   return setup;
 }
 
@@ -151,7 +153,7 @@ Result<Recovery> plan_recovery(const config::Starter& starter, const std::string
                                             given_data_dir(starter, working_directory)));
   GODWIT_CHECK(check_unused(world.disk(), recovery));
   GODWIT_TRY(recovery.inventory,
-             node::read_inventory(specs.front(), starter.ca_file, recovery.placement.roster.group,
+             node::read_inventory(specs.front(), starter.ca_file, recovery.placement.manifest.group,
                                   cluster_secret));
   GODWIT_CHECK(check_inventory(url, recovery.inventory, cluster_secret));
   return recovery;
@@ -172,10 +174,10 @@ Result<Setup> set_up_recovery(const config::Starter& starter, const Recovery& re
              config::prepare_starter(world, starter, placement, working_directory));
   // A failover discards writes whose epoch is earlier than that of their bucket.
   if (recovery.inventory.epoch > 1) {
-    const node::Lineup lineup = lineup_of(setup, placement.roster, placement.roster.primary);
+    const node::Lineup lineup = lineup_of(setup, placement.manifest, placement.manifest.primary);
     GODWIT_CHECK(node::begin_in_epoch(lineup, recovery.inventory.epoch));
   }
-  GODWIT_CHECK(config::save_roster(world, placement));
+  GODWIT_CHECK(config::save_manifest(world, placement));
   return setup;
 }
 

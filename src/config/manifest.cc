@@ -1,4 +1,4 @@
-#include "config/roster.h"
+#include "config/manifest.h"
 
 #include <fmt/format.h>
 
@@ -14,50 +14,50 @@
 namespace godwit::config {
 namespace {
 
-std::string roster_path(const std::string& data_dir) { return data_dir + "/stores.toml"; }
+std::string manifest_path(const std::string& data_dir) { return data_dir + "/stores.toml"; }
 
-/// Returns the roster in `data_dir`, which is empty if the file does not exist.
-Result<Roster> load_roster(Disk& disk, const std::string& data_dir) {
-  const std::string path = roster_path(data_dir);
+/// Returns the manifest in `data_dir`, which is empty if the file does not exist.
+Result<Manifest> load_manifest(Disk& disk, const std::string& data_dir) {
+  const std::string path = manifest_path(data_dir);
   GODWIT_TRY(const auto text, read_file_if_there(disk, path, kMiB));
-  Roster roster;
-  if (!text) return roster;
+  Manifest manifest;
+  if (!text) return manifest;
   try {
     const toml::table file = toml::parse(*text);
-    roster.group = file["group"].value_or(roster.group);
-    roster.primary = file["primary"].value_or("");
+    manifest.group = file["group"].value_or(manifest.group);
+    manifest.primary = file["primary"].value_or("");
     if (const toml::array* const members = file["members"].as_array()) {
-      for (const toml::node& name : *members) roster.members.emplace_back(name.value_or(""));
+      for (const toml::node& name : *members) manifest.members.emplace_back(name.value_or(""));
     }
     if (const toml::table* const urls = file["urls"].as_table()) {
-      for (const auto& [name, url] : *urls) roster.urls.emplace(name.str(), url.value_or(""));
+      for (const auto& [name, url] : *urls) manifest.urls.emplace(name.str(), url.value_or(""));
     }
-    return roster;
+    return manifest;
   } catch (const toml::parse_error& error) {
     return fail(Error(Code::corrupted, fmt::format("{}: {}", path, error.description()))
                     .with_hint("mount all disks, then delete the file"));
   }
 }
 
-/// Returns the name under which the roster lists the store's URL, or "".
-std::string listed_name(const Roster& roster, const GivenStore& store) {
+/// Returns the name under which the manifest lists the store's URL, or "".
+std::string listed_name(const Manifest& manifest, const GivenStore& store) {
   const std::string url = store.spec.to_url();
-  for (const auto& [name, listed] : roster.urls) {
+  for (const auto& [name, listed] : manifest.urls) {
     if (listed == url) return name;
   }
   return "";
 }
 
-/// Returns true if the roster lists the store's URL, and the store's marker, if any, agrees.
-bool is_listed(const Roster& roster, const GivenStore& store) {
-  const std::string name = listed_name(roster, store);
+/// Returns true if the manifest lists the store's URL, and the store's marker, if any, agrees.
+bool is_listed(const Manifest& manifest, const GivenStore& store) {
+  const std::string name = listed_name(manifest, store);
   if (!store.is_marked()) return !name.empty();
-  // Disks can swap their mount points, so the marker may have any of the roster's names.
-  return !name.empty() && store.group == roster.group && roster.urls.contains(store.name);
+  // Disks can swap their mount points, so the marker may have any of the manifest's names.
+  return !name.empty() && store.group == manifest.group && manifest.urls.contains(store.name);
 }
 
 /// Names a store after its directory, bucket or service.
-std::string name_for(const StoreSpec& spec, const Roster& taken) {
+std::string name_for(const StoreSpec& spec, const Manifest& taken) {
   constexpr std::size_t kMaxLength = 40;
   std::string path = spec.name.empty() ? spec.prefix : spec.name;
   if (path == "*") path = spec.options.contains("endpoint") ? spec.options.at("endpoint") : "s3";
@@ -84,27 +84,27 @@ std::string default_data_dir(const std::string& folder, const StoreSpec& first) 
   return fmt::format("{}/{}-{}", folder, name_for(first, {}), hash.substr(0, 12));
 }
 
-/// Returns the readable rosters below `folder`, the most recently saved first.
-std::vector<Placement> rosters_in(Disk& disk, const std::string& folder) {
+/// Returns the readable manifests below `folder`, the most recently saved first.
+std::vector<Placement> manifests_in(Disk& disk, const std::string& folder) {
   std::multimap<WallTime, Placement, std::greater<>> by_time;
   for (const DirectoryEntry& entry : disk.list(folder).value_or(std::vector<DirectoryEntry>())) {
     const std::string data_dir = folder + "/" + entry.name;
-    const Result<FileStat> file = disk.stat(roster_path(data_dir));
-    const Result<Roster> roster = load_roster(disk, data_dir);
-    if (file && roster) by_time.emplace(file->modified, Placement{data_dir, *roster});
+    const Result<FileStat> file = disk.stat(manifest_path(data_dir));
+    const Result<Manifest> manifest = load_manifest(disk, data_dir);
+    if (file && manifest) by_time.emplace(file->modified, Placement{data_dir, *manifest});
   }
-  std::vector<Placement> rosters;
-  for (auto& [time, placement] : by_time) rosters.push_back(std::move(placement));
-  return rosters;
+  std::vector<Placement> manifests;
+  for (auto& [time, placement] : by_time) manifests.push_back(std::move(placement));
+  return manifests;
 }
 
 Result<std::string> find_data_dir(World& world, const std::vector<GivenStore>& stores) {
   GODWIT_TRY(const std::string folder, state_folder(world));
-  const std::vector<Placement> rosters = rosters_in(world.disk(), folder);
-  const auto home_of = [&rosters](const GivenStore& store) {
+  const std::vector<Placement> manifests = manifests_in(world.disk(), folder);
+  const auto home_of = [&manifests](const GivenStore& store) {
     const auto found = std::ranges::find_if(
-        rosters, [&store](const Placement& each) { return is_listed(each.roster, store); });
-    return found == rosters.end() ? "" : found->data_dir;
+        manifests, [&store](const Placement& each) { return is_listed(each.manifest, store); });
+    return found == manifests.end() ? "" : found->data_dir;
   };
   std::string data_dir;
   for (const GivenStore& store : stores) {
@@ -144,31 +144,31 @@ Result<std::vector<std::string>> marked_names(const std::vector<GivenStore>& sto
   return names;
 }
 
-/// Names the stores, and adds them to the roster.
+/// Names the stores, and adds them to the manifest.
 Result<Placement> add_stores(Placement placement, const std::vector<GivenStore>& stores) {
-  Roster& roster = placement.roster;
-  GODWIT_TRY(std::vector<std::string> names, marked_names(stores, roster.group));
+  Manifest& manifest = placement.manifest;
+  GODWIT_TRY(std::vector<std::string> names, marked_names(stores, manifest.group));
   for (const std::string& name : names) {
-    if (!name.empty()) roster.urls.try_emplace(name);
+    if (!name.empty()) manifest.urls.try_emplace(name);
   }
   const auto first_marked = std::ranges::find_if(stores, &GivenStore::is_marked);
   for (std::size_t i = 0; i < stores.size(); ++i) {
     if (stores[i].is_marked()) continue;
-    const std::string listed = listed_name(roster, stores[i]);
+    const std::string listed = listed_name(manifest, stores[i]);
     const bool keeps_name =
-        std::ranges::count(roster.members, listed) > 0 && std::ranges::count(names, listed) == 0;
-    names[i] = keeps_name ? listed : name_for(stores[i].spec, roster);
-    roster.urls.try_emplace(names[i]);
+        std::ranges::count(manifest.members, listed) > 0 && std::ranges::count(names, listed) == 0;
+    names[i] = keeps_name ? listed : name_for(stores[i].spec, manifest);
+    manifest.urls.try_emplace(names[i]);
   }
   for (const GivenStore& store : stores) {
-    const std::string listed = listed_name(roster, store);
-    if (!listed.empty()) roster.urls[listed].clear();
+    const std::string listed = listed_name(manifest, store);
+    if (!listed.empty()) manifest.urls[listed].clear();
   }
-  for (std::size_t i = 0; i < stores.size(); ++i) roster.urls[names[i]] = stores[i].spec.to_url();
-  if (std::ranges::count(names, roster.primary) == 0) {
-    roster.primary = first_marked == stores.end() ? names.front() : first_marked->name;
+  for (std::size_t i = 0; i < stores.size(); ++i) manifest.urls[names[i]] = stores[i].spec.to_url();
+  if (std::ranges::count(names, manifest.primary) == 0) {
+    manifest.primary = first_marked == stores.end() ? names.front() : first_marked->name;
   }
-  roster.members = std::move(names);
+  manifest.members = std::move(names);
   return placement;
 }
 
@@ -180,13 +180,13 @@ Result<Placement> place_stores(World& world, const std::vector<GivenStore>& stor
   if (data_dir.empty()) {
     GODWIT_TRY(placement.data_dir, find_data_dir(world, stores));
   }
-  GODWIT_TRY(placement.roster, load_roster(world.disk(), placement.data_dir));
+  GODWIT_TRY(placement.manifest, load_manifest(world.disk(), placement.data_dir));
   return add_stores(std::move(placement), stores);
 }
 
 Result<Placement> place_recovered_stores(World& world, const std::vector<GivenStore>& stores,
                                          const std::string& data_dir) {
-  Placement placement{.data_dir = data_dir, .roster = {.group = stores.front().group}};
+  Placement placement{.data_dir = data_dir, .manifest = {.group = stores.front().group}};
   if (data_dir.empty()) {
     GODWIT_TRY(const std::string folder, state_folder(world));
     const std::string base = default_data_dir(folder, stores.front().spec);
@@ -198,20 +198,20 @@ Result<Placement> place_recovered_stores(World& world, const std::vector<GivenSt
   return add_stores(std::move(placement), stores);
 }
 
-Result<void> save_roster(World& world, const Placement& placement) {
-  const Roster& roster = placement.roster;
+Result<void> save_manifest(World& world, const Placement& placement) {
+  const Manifest& manifest = placement.manifest;
   toml::table urls;
-  for (const auto& [name, url] : roster.urls) urls.insert(name, url);
+  for (const auto& [name, url] : manifest.urls) urls.insert(name, url);
   toml::array members;
-  for (const std::string& name : roster.members) members.push_back(name);
+  for (const std::string& name : manifest.members) members.push_back(name);
   std::ostringstream text;
   text << "# The stores that this directory has served. Written by godwit; do not edit.\n"
-       << toml::table{{"group", roster.group},
-                      {"primary", roster.primary},
+       << toml::table{{"group", manifest.group},
+                      {"primary", manifest.primary},
                       {"members", members},
                       {"urls", urls}}
        << "\n";
-  GODWIT_CHECK(replace_file(world.disk(), roster_path(placement.data_dir), as_bytes(text.str()),
+  GODWIT_CHECK(replace_file(world.disk(), manifest_path(placement.data_dir), as_bytes(text.str()),
                             Access::owner_only));
   return {};
 }

@@ -20,7 +20,7 @@ struct GivenStore {
 };
 
 /// The stores that a generated config has ever had. Kept in the file `stores.toml` in `data_dir`.
-struct Roster {
+struct Manifest {
   std::string group = "main";
   std::string primary;               ///< the configured primary
   std::vector<std::string> members;  ///< the names of the stores last given, in their order
@@ -31,12 +31,12 @@ struct Roster {
 
 struct Placement {
   std::string data_dir;
-  Roster roster;  ///< its members are the given stores
+  Manifest manifest;  ///< its members are the given stores
 };
 
 /// Chooses `data_dir`, unless it is given, and names the stores. Blocks, and writes nothing.
 ///
-/// `data_dir` is the most recently used directory under $XDG_STATE_HOME whose roster lists one of
+/// `data_dir` is the most recently used directory under $XDG_STATE_HOME whose manifest lists one of
 /// the stores, and otherwise depends only on the first store, so unrelated stores never share
 /// state. A store has the name in its marker. A member without a marker keeps the name of its URL,
 /// so that an unmounted disk is not taken for a new store. Errors: invalid_argument if the stores
@@ -48,7 +48,7 @@ struct Placement {
 [[nodiscard]] Result<Placement> place_recovered_stores(World& world,
                                                        const std::vector<GivenStore>& stores,
                                                        const std::string& data_dir);
-/// Writes the roster to `data_dir`, which must exist. Blocks. Errors: disk errors.
-[[nodiscard]] Result<void> save_roster(World& world, const Placement& placement);
+/// Writes the manifest to `data_dir`, which must exist. Blocks. Errors: disk errors.
+[[nodiscard]] Result<void> save_manifest(World& world, const Placement& placement);
 
 }  // namespace godwit::config
