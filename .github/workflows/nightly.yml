@@ -67,9 +67,6 @@ jobs:
           cache: fresh-seeds
       - run: scripts/setup --test
       - id: swarm
-        # This step may fail as long as tests/sim/swarm/expected_failures.txt has entries: fresh
-        # seeds find the same known defects. Remove continue-on-error when that file is empty.
-        continue-on-error: true
         run: scripts/swarm --fresh 5000 2>&1 | tee swarm.log
       - if: ${{ !cancelled() && steps.swarm.outcome == 'failure' }}
         uses: actions/upload-artifact@v4

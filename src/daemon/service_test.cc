@@ -377,9 +377,9 @@ TEST_F(ServiceTest, a_reload_replaces_a_required_target) {
   targets = R"({ store = "c" })";
   const Response got = ask("POST", "/api/v1/reload");
   EXPECT_TRUE(got.json()["refused"].empty()) << got.body;
-  const Json status = ask("GET", kGroup).json();
-  ASSERT_EQ(status["targets"].size(), 1U) << status.dump();
-  EXPECT_EQ(status["targets"][0]["name"], "c");
+  EXPECT_TRUE(eventually_responds(kGroup, [](const Json& json) {
+    return json["targets"].size() == 1 && json["targets"][0]["name"] == "c";
+  }));
 }
 
 TEST_F(ServiceTest, a_reload_keeps_a_target_whose_store_was_renamed) {

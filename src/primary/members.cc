@@ -131,13 +131,15 @@ Task<void> Members::drop(const Context& context, const StoreNames& targets) {
 }
 
 Task<void> Members::drop_all(const Context& context) {
+  // Name every target, because more of them can enter the set before `drop` has its lock.
   StoreNames targets;
+  bool is_needed = false;
   for (const auto& [store, seat] : replicas_.roster().seats) {
-    if (store != state_.primary && votes(store) &&
-        (seat.is_counted || seat.standing == Standing::in_sync))
-      targets.insert(store);
+    if (store == state_.primary || !votes(store)) continue;
+    targets.insert(store);
+    is_needed = is_needed || seat.is_counted || seat.standing == Standing::in_sync;
   }
-  if (targets.empty()) co_return Result<void>();
+  if (!is_needed) co_return Result<void>();
   co_return co_await drop(context, targets);
 }
 
@@ -299,11 +301,13 @@ void Members::observe(const Member& primary) {
   };
   std::erase_if(progress_.catching_up, has_given_up);
   std::erase_if(progress_.admitted, has_given_up);
+  // An upload that is still running must not delay the admission.
+  const Goal finished{primary.replica->self().clock, now};
   for (const std::string& store : entering) {
-    Goal& goal = progress_.catching_up.try_emplace(store, begun).first->second;
+    Goal& goal = progress_.catching_up.try_emplace(store, finished).first->second;
     // After a long round, the writes that were made meanwhile need another round.
     const bool was_long = now - goal.since > std::max(node_.failover.max_lag, kMinLagLimit);
-    if (was_long && holds(store, goal)) goal = begun;
+    if (was_long && holds(store, goal)) goal = finished;
   }
 
   const StoreNames leaving = unwanted();

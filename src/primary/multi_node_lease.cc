@@ -264,8 +264,9 @@ class MultiNodeLease final : public PrimaryLease {
       ++targets;
       if (unreachable.contains(name) || replicas_.peer(name) == nullptr) missing.insert(name);
     }
-    const bool may_hide_writes =
-        options.mode == Mode::semi_sync && missing.size() >= options.min_sync_replicas;
+    // In an `async` group, a protection commits on one target.
+    const std::size_t acks = options.mode == Mode::async ? 1 : options.min_sync_replicas;
+    const bool may_hide_writes = options.mode != Mode::sync && missing.size() >= acks;
     if (missing.empty() || (2 * missing.size() < targets && !may_hide_writes)) return {};
     return fail(
         Code::unavailable,
@@ -631,6 +632,14 @@ class MultiNodeLease final : public PrimaryLease {
            2 * (1 + std::ranges::count_if(others_, agrees)) > std::ssize(others_);
   }
 
+  /// Returns true if a check of the primary's lease is worthwhile. A primary whose heartbeats
+  /// arrive does not renew its lease at a witness, and must keep that lease.
+  bool may_lease_have_expired() const {
+    const bool is_due =
+        !coordinator_.is_billed() || world_.mono_now() >= lease_checked_ + kBilledRenewalInterval;
+    return is_due && silence() >= ttl_;
+  }
+
   /// Promotes `to` once the primary's lease has expired. A manual failover revokes the lease.
   Task<void> replace_remote_primary(const Context& context, const std::string& to,
                                     const MoveOptions& options) {
@@ -646,7 +655,10 @@ class MultiNodeLease final : public PrimaryLease {
       const bool is_certain = !options.automatic || is_primary_dead();
       Result<void> held;
       if (is_certain) held = co_await coordinator_.revoke_lease(limited, from.lease);
-      if (!is_certain) held = co_await coordinator_.check_lease(limited, from.lease);
+      if (!is_certain && may_lease_have_expired()) {
+        lease_checked_ = world_.mono_now();
+        held = co_await coordinator_.check_lease(limited, from.lease);
+      }
       if (!held && held.error().code() != Code::not_found) co_return held;
       if (held && !is_certain) {
         if (outage() >= ttl_) GODWIT_CO_CHECK(co_await offer_successor(limited, from, to));
@@ -684,7 +696,8 @@ class MultiNodeLease final : public PrimaryLease {
   bool is_confirming_ = false;
   const std::uint64_t process_ = world_.random();  ///< see ClockReading
   MonoTime last_primary_heartbeat_{};
-  MonoTime offered_ = MonoTime::min();  ///< when this node last offered a successor
+  MonoTime lease_checked_ = MonoTime::min();  ///< when this node last checked the primary's lease
+  MonoTime offered_ = MonoTime::min();        ///< when this node last offered a successor
   /// The state whose primary this node has tried to replace, or from which it has stepped down.
   std::optional<GroupState> replaced_;
   std::optional<Error> coordinator_error_;  ///< the error of the last `renew`, if it failed

@@ -2,18 +2,14 @@
 """Runs many seeds of the swarm simulation, and shrinks those that fail.
 
 examples:
-  scripts/swarm                      run the fixed seeds, and compare with expected_failures.txt
+  scripts/swarm                      run the 1,000 fixed seeds
   scripts/swarm --fresh 5000         run 5,000 seeds, starting at a random one
   scripts/swarm --seeds 1 200 --without joining,leaving
   scripts/swarm --shrink 17          find the features and faults that seed 17 needs to fail
-  scripts/swarm --update             rewrite expected_failures.txt
 
 To replay one seed, run build/release/tests/sim/swarm/godwit_swarm --seed N.
 
-A fixed seed must break exactly the rules under which expected_failures.txt lists it. Any other seed
-may break the rules that the file names, but no further rule.
-
-Exits with 0 if all results are as expected, 1 if not, and 2 for a usage error.
+Exits with 0 if all seeds pass, 1 if not, and 2 for a usage error.
 """
 import argparse
 import dataclasses
@@ -29,22 +25,13 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 HERE = Path(__file__).parent
-EXPECTED_FAILURES = HERE / "expected_failures.txt"
 COVERAGE_MARKS = HERE / "coverage_marks.txt"
 FIRST_SEEDS = range(1, 1001)
 CRASH, HANG = "the process crashes", "the process hangs"
-NEVER_EXPECTED = {CRASH, HANG, "the history is too complex to check"}
 TIMEOUT_SECONDS = 600
 # Leaving out an ingredient shifts all latencies, which can hide a race, so try several timings.
-TIMINGS, TIMINGS_FOR_EXAMPLES = 16, 4
+TIMINGS = 16
 MAX_SHRUNK_RULES = 5
-HEADER = """\
-# The fixed seeds that fail today, under the rule that they break. A fix deletes lines of this file.
-# Any change of godwit's timing moves some seeds: run `scripts/swarm --update`, and review the diff.
-# A new rule, or many more seeds under one rule, means a new defect.
-# The fixed seeds are 1 to 1000, and any other seed that is listed here.
-# To replay an example, pass its options to build/release/tests/sim/swarm/godwit_swarm.
-"""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -106,33 +93,13 @@ class Simulator:
                     print(f"{len(results)} of {len(items)}", end="\r\033[K" if len(results) == len(items) else "\r", file=sys.stderr)
         return results
 
-    def shrink(self, run, rule, timings=TIMINGS):
+    def shrink(self, run, rule):
         """Leaves out each ingredient in turn, and returns the smallest run that still breaks `rule`."""
         for ingredient in reversed(run.ingredients if rule != HANG else ()):
             fewer = [each for each in run.ingredients if each != ingredient]
-            attempts = (self.run(run.seed, fewer, timing) for timing in range(timings))
+            attempts = (self.run(run.seed, fewer, timing) for timing in range(TIMINGS))
             run = next((attempt for attempt in attempts if rule in attempt.rules), run)
         return run
-
-
-def read_expected():
-    """Returns the expected seeds of each rule, and the comment above each rule."""
-    seeds, comments, comment = {}, {}, ""
-    for line in EXPECTED_FAILURES.read_text(encoding="utf-8").splitlines():
-        if not line or line.startswith("#"):
-            comment = comment + line + "\n" if line else ""
-            continue
-        entry = re.fullmatch(r"(.+): (\d+(?: \d+)*)", line)
-        if not entry or entry[1] in seeds or entry[1] in NEVER_EXPECTED:
-            print(f"{EXPECTED_FAILURES}: each line needs a new rule of the model, a colon and seeds: {line}", file=sys.stderr)
-            sys.exit(2)
-        seeds[entry[1]], comments[entry[1]], comment = set(map(int, entry[2].split())), comment, ""
-    return seeds, comments
-
-
-def fixed_seeds():
-    """Returns the first seeds, and any further seeds that the expected failures list."""
-    return sorted(set(FIRST_SEEDS).union(*read_expected()[0].values()))
 
 
 def by_rule(runs):
@@ -154,37 +121,12 @@ def print_shrunk(simulator, failures):
               f"replay: {shlex.join([simulator.program, *run.arguments])}")
 
 
-def update_expected(simulator, runs):
-    """Rewrites the file. Keeps the comments, and gives each rule a freshly shrunk example."""
-    _, comments = read_expected()
-    failures = {rule: failed for rule, failed in by_rule(runs).items() if rule not in NEVER_EXPECTED}
-    examples = simulator.map(lambda rule: simulator.shrink(failures[rule][0], rule, TIMINGS_FOR_EXAMPLES), list(failures))
-    text = HEADER
-    for (rule, failed), example in zip(failures.items(), examples):
-        comment = re.sub(r"^# Example, .*\n", "", comments.get(rule, ""), flags=re.MULTILINE)
-        seeds = " ".join(map(str, sorted(run.seed for run in failed)))
-        text += f"\n{comment}# Example, {example.describe()}\n{rule}: {seeds}\n"
-    EXPECTED_FAILURES.write_text(text, encoding="utf-8")
-
-
-def check(simulator, runs):
-    """Compares the runs with the expected failures, and returns the seeds that differ."""
-    expected, _ = read_expected()
-    exact = set() if simulator.without else {run.seed for run in runs} & set(fixed_seeds())
-    wrong, new = set(), []
-    for rule, failed in by_rule(runs).items():
-        unexpected = [run for run in failed if rule not in expected or run.seed in exact - expected[rule]]
-        print(f"{len(failed):5} seeds, {len(unexpected)} unexpected: {rule}", *sorted(run.seed for run in unexpected)[:10])
-        wrong |= {run.seed for run in unexpected}
-        new += [(rule, run) for run in unexpected[:1]]
-    for rule, seeds in expected.items():
-        if passing := sorted(run.seed for run in runs if run.seed in seeds & exact and rule not in run.rules):
-            print(f"listed, but no longer failing: {rule}:", *passing)
-            wrong.update(passing)
-    print_shrunk(simulator, sorted(new, key=lambda pair: pair[0] in expected)[:MAX_SHRUNK_RULES])
-    if wrong & exact:
-        print("If godwit's timing has changed on purpose, run `scripts/swarm --update`, and review the diff.")
-    return wrong
+def report(simulator, runs):
+    """Prints the failing seeds of each rule, and a shrunk example."""
+    failures = by_rule(runs)
+    for rule, failed in failures.items():
+        print(f"{len(failed):5} seeds: {rule}:", *sorted(run.seed for run in failed)[:10])
+    print_shrunk(simulator, [(rule, failed[0]) for rule, failed in failures.items()][:MAX_SHRUNK_RULES])
 
 
 def check_simulator(simulator, runs):
@@ -206,19 +148,16 @@ def parse_arguments():
     action.add_argument("--seeds", nargs=2, type=int, metavar=("FIRST", "LAST"), help="run these seeds")
     action.add_argument("--fresh", type=int, metavar="COUNT", help="run seeds from a random start")
     action.add_argument("--shrink", type=int, metavar="SEED", help="shrink each violation of one seed")
-    action.add_argument("--update", action="store_true", help="rewrite expected_failures.txt")
     parser.add_argument("--without", metavar="NAMES", help="leave out these features and faults (plan.h)")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="parallel runs (default: one per core)")
     parser.add_argument("--program", default="build/release/tests/sim/swarm/godwit_swarm", help="the simulator")
     options = parser.parse_args()
-    options.range = range(options.seeds[0], options.seeds[1] + 1) if options.seeds else fixed_seeds()
+    options.range = range(options.seeds[0], options.seeds[1] + 1) if options.seeds else FIRST_SEEDS
     if options.fresh is not None:
         first = random.randrange(FIRST_SEEDS.stop, 10**9)
         options.range = range(first, first + options.fresh)
     if not options.range or options.jobs < 1:
         parser.error("the numbers of seeds and of jobs must be positive")
-    if options.update and options.without:
-        parser.error("--update needs all features and faults")
     return options
 
 
@@ -230,16 +169,15 @@ def main():
         print_shrunk(simulator, [(rule, run) for rule in sorted(run.rules)])
         print(f"seed {run.seed} {'fails' if run.rules else 'passes'}")
         return 1 if run.rules else 0
-    read_expected()  # A malformed file should stop the program before the runs.
     begun = time.monotonic()
     runs = simulator.map(simulator.run, options.range)
     print(f"{sum(bool(run.rules) for run in runs)} of {len(runs)} seeds from {options.range[0]} "
           f"break a rule; {time.monotonic() - begun:.0f} s with {options.jobs} jobs", flush=True)
-    if options.update:
-        update_expected(simulator, runs)
-    wrong, problems = check(simulator, runs), check_simulator(simulator, runs)
-    print(*problems, f"{len(wrong)} seeds have an unexpected result", sep="\n")
-    return 1 if wrong or problems else 0
+    report(simulator, runs)
+    problems = check_simulator(simulator, runs)
+    for problem in problems:
+        print(problem)
+    return 1 if problems or any(run.rules for run in runs) else 0
 
 
 if __name__ == "__main__":
