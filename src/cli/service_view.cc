@@ -232,8 +232,8 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
            fmt::format(
                "  NOT EXACT: this node cannot determine which writes only {} has. They are at risk "
                "until it returns.\n"
-               "  Writes acknowledged as semi_sync or sync are also on a target.\n",
-               from);
+               "  Writes acknowledged as semi_sync or sync are also on a target{}.\n",
+               from, group.value("may_degrade", false) ? ", unless all were behind" : "");
   }
   text += missing_keys_text(report) + risk_of(report, group);
   if (!report.value("exact", true)) {
