@@ -18,6 +18,12 @@ constexpr Duration kRecordTimeout = std::chrono::seconds(3);
 /// Lower limit of `max_failover_lag`, where it limits an absence or a round of catching up.
 constexpr Duration kMinLagLimit = std::chrono::seconds(10);
 
+const char* describe_change(Standing from, Standing to) {
+  if (to == Standing::joining) return "a store is joining the group";
+  if (to == Standing::behind) return "a store is behind, and cannot take over automatically";
+  return from == Standing::joining ? "a store has joined the group" : "a store is in sync again";
+}
+
 StoreNames without(StoreNames stores, const StoreNames& omitted) {
   std::erase_if(stores, [&](const std::string& store) { return omitted.contains(store); });
   return stores;
@@ -60,7 +66,7 @@ void Members::publish() {
 
   group::Roster& roster = replicas_.roster();
   roster.requires_all = !node_.role.is_verified() && local_primary() != nullptr;
-  roster.seats.clear();
+  const group::Roster::Seats before = std::exchange(roster.seats, {});
   StoreNames stores = desired_;
   for (const MemberState& member : state_.members) stores.insert(member.name);
   for (const std::string& store : stores) {
@@ -72,6 +78,11 @@ void Members::publish() {
                            .is_leaving = member.is_leaving || !desired_.contains(store),
                            .is_former = member.is_former,
                            .is_counted = is_counted};
+    const auto old = before.find(store);
+    if (old == before.end() || old->second.standing == member.standing || !state_.has(store))
+      continue;
+    replicas_.options().log->write(
+        LogLevel::info, describe_change(old->second.standing, member.standing), {{"store", store}});
   }
 }
 
