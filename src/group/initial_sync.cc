@@ -70,6 +70,9 @@ SyncSources sync_sources_of(const ReplicaSet& replicas, const Member& member) {
   if (replicas.roles().has_primary) return {std::move(all)};
   // Without a primary, the regions of a new group must work while another region is unavailable.
   const std::size_t omitted = std::erase_if(all, [&](const Follower* follower) {
+    // A node that rejects this node belongs to an existing group.
+    const auto* const remote = as_remote(replicas, follower->peer());
+    if (remote != nullptr && remote->refusal()) return false;
     return follower->peer().self().id == 0 || replicas.is_unavailable(follower->peer());
   });
   return {.followers = std::move(all), .omits_peers = omitted > 0};

@@ -374,7 +374,8 @@ Task<WritePath::Acks> WritePath::collect(const Context& context, const Member& w
       if (!dropped)
         acks.last_error = "cannot record the target as behind: " + dropped.error().message();
     }
-    if (voters_for(writer, mode) == acks.voters) co_return acks;
+    const bool is_deposed = writer.name() != replicas_.roles().primary;
+    if (is_deposed || voters_for(writer, mode) == acks.voters) co_return acks;
   }
 }
 

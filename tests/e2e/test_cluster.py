@@ -285,10 +285,10 @@ def test_a_sync_group_keeps_its_last_target_until_the_replacement_joins(cluster)
     cluster.drop("nyc3")
     cluster.drop("fra1")
     cluster.cli("sgp1", "reload")
-    cluster.wait_logged(["sgp1"], "a store has left the group")
     status, body = cluster["sgp1"].request("PUT", MAIN + "/objects/docs/key", b"1")
     assert status == 200 and b'"acknowledged"' in body
     cluster.launch("syd1")
+    cluster.wait_logged(["sgp1"], "a store has left the group")
     cluster.wait_for(["sgp1", "syd1"])
 
 

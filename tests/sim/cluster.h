@@ -78,6 +78,7 @@ class Cluster {
     Names config = {};   ///< the stores that the node's config file lists; empty on a spare node
     bool is_up = false;  ///< the node serves clients
     std::string last_primary = {};  ///< when the last process ended
+    bool takes_clients = true;      ///< false: the operator sends the clients to other nodes
     bool reaches_etcd = true;
     std::size_t calls = 0;    ///< client calls in flight, awaited before the process ends
     CancelSource ended = {};  ///< cancels those calls

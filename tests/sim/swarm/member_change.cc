@@ -46,6 +46,7 @@ asio::awaitable<void> MemberChange::advance() {
   const Duration now = world_.mono_now().time_since_epoch();
   if (is_complete_ || now < start_) co_return;
   if (plan_.has_primary() && cluster_.primary() == leaving_) co_return co_await move_primary_away();
+  if (!plan_.has_primary() && !move_clients()) co_return;
   for (Node& node : cluster_.nodes()) {
     const auto due = reloads_.find(node.name);
     if (due != reloads_.end() && due->second <= now && !node.world->is_frozen())
@@ -64,8 +65,31 @@ asio::awaitable<void> MemberChange::advance() {
     if (node.is_up) co_await cluster_.stop(node);
     node.config.clear();
   }
+  if (!std::ranges::all_of(cluster_.nodes(), [](const Node& node) {
+        return node.takes_clients || node.config.empty();
+      }))
+    co_return;
   world_.mark("the members have changed");
   is_complete_ = true;
+}
+
+/// Without a primary, a node serves from its own store. Clients therefore use a new node only once
+/// it is complete, and leave an old node first. Returns true when the old node's writes are
+/// replicated.
+bool MemberChange::move_clients() {
+  for (Node& node : cluster_.nodes()) {
+    if (node.name == kJoiningStore && node.is_up &&
+        node.stores().replicas().home().replica->self().has_synced)
+      node.takes_clients = true;
+  }
+  if (leaving_.empty() || is_drained_) return true;
+  Node& node = cluster_.node_of(leaving_);
+  const bool had_clients = std::exchange(node.takes_clients, false) || node.calls > 0;
+  if (had_clients || !node.is_up) return false;
+  const GroupStatus status = node.replicas().status();
+  is_drained_ =
+      status.in_doubt == 0 && std::ranges::all_of(status.targets, &TargetStatus::caught_up);
+  return is_drained_;
 }
 
 asio::awaitable<void> MemberChange::move_primary_away() {
@@ -88,7 +112,9 @@ asio::awaitable<void> MemberChange::reload(Node& node) {
   }
   reloads_.erase(node.name);
   story_.add(fmt::format("the config of {} lists {}", node.name, fmt::join(wanted_, " ")));
-  if (is_new) co_await cluster_.start(node);
+  if (!is_new) co_return;
+  node.takes_clients = plan_.has_primary();
+  co_await cluster_.start(node);
 }
 
 bool MemberChange::is_dropped_everywhere() const {

@@ -31,6 +31,7 @@ class MemberChange {
  private:
   using Node = sim::Cluster::Node;
 
+  [[nodiscard]] bool move_clients();
   [[nodiscard]] asio::awaitable<void> move_primary_away();
   [[nodiscard]] asio::awaitable<void> reload(Node& node);
   [[nodiscard]] bool is_dropped_everywhere() const;
@@ -44,6 +45,7 @@ class MemberChange {
   Duration start_ = Duration::max();
   std::map<std::string, Duration> reloads_;  ///< when each remaining node is reloaded
   std::string last_error_;
+  bool is_drained_ = false;  ///< see `move_clients`
   bool is_complete_ = true;
 };
 

@@ -111,7 +111,9 @@ asio::awaitable<void> Nemesis::inject(Ingredient fault, const std::string& store
   co_await wait_until(now() + 2s);
   if (Node* const survivor = running_node_of(other);
       survivor != nullptr && cluster_.primary() == store) {
-    co_await move_primary(*survivor, {.kind = MoveKind::failover});
+    // They also exempt the promotion of a store that is behind, which members_test.cc covers.
+    if (survivor->stores().replicas().roster().of(other).standing == Standing::in_sync)
+      co_await move_primary(*survivor, {.kind = MoveKind::failover, .to = other});
   }
 }
 

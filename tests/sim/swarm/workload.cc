@@ -169,7 +169,7 @@ asio::awaitable<void> Workload::write_at_fault(Duration start, std::size_t slot)
 asio::awaitable<void> Workload::act(Node& node, Slot& slot, Verb last_verb, Dice dice,
                                     std::string name) {
   Dice for_renewal{dice.next()};
-  if (!node.is_up || (slot.needs && !plan_.has(*slot.needs))) co_return;
+  if (!node.is_up || !node.takes_clients || (slot.needs && !plan_.has(*slot.needs))) co_return;
   if (slot.subject == nullptr || (slot.subject->writes_left == 0 && slot.kind != kSettings)) {
     renew(slot, for_renewal);
   }
