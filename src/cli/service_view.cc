@@ -227,13 +227,25 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
     return text +
            fmt::format("  {} is {}. The sync must finish first.\n", to, sync_text_of(report));
   }
+  const auto is_stale_successor = [&to](const ServiceJson& target) {
+    return text_of(target, "name") == to && target.value("standing", "in_sync") != "in_sync";
+  };
+  const bool is_stale =
+      failover && std::ranges::any_of(list_of(group, "targets"), is_stale_successor);
+  if (is_stale) {
+    text += fmt::format(
+        "  {1} IS BEHIND: acknowledged writes are missing until {0} returns, and are lost if {0} "
+        "is replaced.\n",
+        from, to);
+  }
   if (failover && !report.value("exact", true) && list_of(report, "at_risk").empty()) {
+    if (is_stale) return text;
     return text +
            fmt::format(
                "  NOT EXACT: this node cannot determine which writes only {} has. They are at risk "
                "until it returns.\n"
                "  Writes acknowledged as semi_sync or sync are also on a target{}.\n",
-               from, group.value("may_degrade", false) ? ", unless all were behind" : "");
+               from, group.value("may_degrade", false) ? ", unless it fell behind unnoticed" : "");
   }
   text += missing_keys_text(report) + risk_of(report, group);
   if (!report.value("exact", true)) {

@@ -159,6 +159,15 @@ TEST(StatusView, tolerates_responses_from_another_version) {
   EXPECT_FALSE(event_view(ServiceJson::object()).empty());
 }
 
+TEST(MoveView, warns_of_a_successor_that_is_behind) {
+  const ServiceJson report{{"from", "a"}, {"to", "b"}, {"kind", "failover"}, {"exact", false}};
+  ServiceJson group;
+  group["targets"].push_back({{"name", "b"}, {"standing", "in_sync"}});
+  EXPECT_EQ(move_view(report, group).find("IS BEHIND"), std::string::npos);
+  group["targets"][0]["standing"] = "behind";
+  EXPECT_NE(move_view(report, group).find("b IS BEHIND"), std::string::npos);
+}
+
 TEST(MoveView, lists_writes_at_risk_and_flags_an_inexact_list) {
   ServiceJson report{{"from", "a"},     {"to", "b"},      {"kind", "failover"}, {"lacking", 30},
                      {"backfilled", 5}, {"exact", false}, {"dry_run", true}};

@@ -135,8 +135,9 @@ std::optional<Attention> standing_problem(const TargetStatus& target) {
   const char* const standing = target.standing == Standing::joining ? "joining" : "behind";
   std::string message = fmt::format("is {}, and cannot take over automatically", standing);
   if (!target.last_error.empty()) message += "; " + target.last_error;
-  return problem_at(target, standing, std::move(message),
-                    "wait until the store has caught up; a forced failover to it can lose writes");
+  return problem_at(
+      target, standing, std::move(message),
+      "the store catches up while the primary works; a forced failover to it can lose writes");
 }
 
 /// Returns the name of the group's coordinator, for messages.
@@ -297,6 +298,13 @@ std::string group_remedy(const std::string& kind, const GroupStatus& status,
       return fmt::format("{}; make {} reachable again, or see what a failover would lack: {}",
                          hold ? describe_failover_hold(*hold, status.at) : "no target is complete",
                          status.primary, failover);
+    }
+    const auto is_stale = [](const auto& each) { return each.standing != Standing::in_sync; };
+    if (std::ranges::all_of(status.targets, is_stale)) {
+      return fmt::format(
+          "bring {} back, because no target is in sync; a failover would hide acknowledged writes: "
+          "{}",
+          status.primary, failover);
     }
     if (hold) {
       return fmt::format("{}; to fail over now: {} --yes", describe_failover_hold(*hold, status.at),

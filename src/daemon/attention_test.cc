@@ -76,6 +76,14 @@ TEST(Attention, reports_a_single_written_copy_and_targets_outside_the_in_sync_se
                                   "leaving|d|is leaving, but the group still needs this store"}));
 }
 
+TEST(Attention, does_not_advise_a_failover_to_a_target_that_is_behind) {
+  GroupStatus status{.primary = "a", .primary_health = Health::unhealthy};
+  status.failover_hold = FailoverHold{.why = "the last failover was a minute ago"};
+  status.targets = {target("b")};
+  status.targets[0].standing = Standing::behind;
+  EXPECT_TRUE(attention_of(status, group_config(), "").front().todo.starts_with("bring a back"));
+}
+
 TEST(Attention, reports_comparison_results_with_a_remedy) {
   using namespace std::chrono_literals;
   const WallTime now(20'000h);

@@ -49,7 +49,9 @@ bool has_primary(const GroupFacts& group) {
 void check_copies(const GroupFacts& group, CheckList& checks) {
   const std::size_t copies = group.status.targets.size() + (has_primary(group) ? 1 : 0);
   const std::string what = fmt::format("{} {}", copies, copies == 1 ? "copy" : "copies");
-  if (copies >= kMinCopies) return checks.pass("copies", what);
+  // A witness shows that the operator has chosen two sites.
+  if (copies >= kMinCopies || !group.config.coordinator.url.empty())
+    return checks.pass("copies", what);
   checks.flag({.id = "copies",
                .severity = Severity::warning,
                .what = fmt::format("{} of each object, fewer than {}", what, kMinCopies),
