@@ -95,6 +95,15 @@ bool MemberChange::move_clients() {
 asio::awaitable<void> MemberChange::move_primary_away() {
   Node& node = cluster_.node_of(leaving_);
   if (!node.is_up || node.world->is_frozen()) co_return;
+  // A node that has restarted without the leaving store asks for that store in its config.
+  for (Node& other : cluster_.nodes()) {
+    if (!other.is_up || other.world->is_frozen() ||
+        other.stores().replicas().peer(leaving_) != nullptr)
+      continue;
+    sim::Cluster::Names stores = other.config;
+    stores.insert(leaving_);
+    if (co_await cluster_.reconfigure(other, stores)) reloads_[other.name] = start_;
+  }
   const Context context = Context(*node.world).with_timeout(3s);
   const MoveOptions options{.patience = 1s};
   if (co_await node.group->move_primary(context, options))
