@@ -291,10 +291,7 @@ Task<void> PrimaryReplica::add_target(const Context& context, group::ReplicaStor
   role_.begin_reconfiguration();
   auto added = co_await group_->add_store(context, std::move(store), role);
   role_.end_reconfiguration();
-  GODWIT_CO_CHECK(added);
-  members_.set_desired(name, true);
-  // `run` repeats a step that fails.
-  std::ignore = co_await members_.advance(context);
+  if (added) members_.set_desired(name, true);
   co_return added;
 }
 

@@ -155,7 +155,7 @@ def test_while_etcd_is_down_the_primary_keeps_serving_and_is_not_replaced(region
 def test_without_etcd_a_manual_failover_keeps_the_writes_of_both_primaries(regions):
     regions.start()
     regions["sgp1"].kill()
-    eventually(lambda: "the group has no etcd" in regions.cli("nyc3", "status"))
+    eventually(lambda: "the group has neither a witness nor etcd" in regions.cli("nyc3", "status"))
     eventually(lambda: "sgp1 -> fra1 done" in regions.cli("nyc3", "failover", "fra1", "--yes"))
     assert regions.put("nyc3", "k", b"written at fra1") == 200
     for region in TARGETS:
