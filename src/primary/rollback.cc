@@ -55,6 +55,14 @@ Task<bool> is_replaced_null(const Context& context, const Member& primary,
   co_return epoch_of(tombstone.record) > epoch_of_write(row);
 }
 
+/// Returns true if a later primary has written `theirs` without having accepted the write in `row`,
+/// as a rollback does. `own` is the current primary's state of the row.
+bool was_passed_over(const catalog::FeedEntry& row, const catalog::FeedEntry& theirs,
+                     const catalog::Record& own) {
+  if (!theirs.own || epoch_of(theirs.record) <= epoch_of_write(row)) return false;
+  return holds(theirs.record.hidden, row.own->id) || holds(own.versions, theirs.own->base);
+}
+
 /// Returns the changes of `former` that belong together with `offer`, in the order of their steps.
 Task<std::vector<catalog::FeedEntry>> related_rows(const Context& context, const Member& primary,
                                                    replica::Peer& former,
@@ -249,10 +257,13 @@ Task<Rollback::Verdict> Rollback::ask_others(const Context& context, Member& pri
       co_return fail(Code::unavailable, other->name() + " has not learned of the new primary");
     const Context limited = context.with_timeout(kWitnessTimeout);
     GODWIT_CO_TRY(const catalog::FeedEntry theirs, co_await other->read_key(limited, row.key));
-    if (theirs.record.context.covers(row.own->id)) co_return Verdict::merge;
-
     GODWIT_CO_TRY(const auto own,
                   co_await primary.replica->record_of(row.key, replica::Pending::left_out));
+    if (theirs.record.context.covers(row.own->id)) {
+      if (!was_passed_over(row, theirs, own)) co_return Verdict::merge;
+      node_.world.mark("a new primary repeats the rollback of its predecessor");
+      continue;
+    }
     const bool has_base =
         theirs.record.context.covers(row.own->base) && !own.context.covers(row.own->base);
     if (!has_base && !is_news(theirs.record, own)) continue;

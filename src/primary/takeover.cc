@@ -357,13 +357,15 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
       is_removed(source) || (member != nullptr && member->health.health() == Health::unknown);
   if (is_unusable) co_return Result<void>();
   const Context limited = context.with_timeout(kSourceTimeout);
-  if (source.feed != feed) {
+  if (source.feed != feed) source.begun.reset();
+  if (source.feed != feed || source.finished < source.begun.value_or(0)) {
     // Until a node learns of this epoch, it may still acknowledge writes of the former primary.
     if (!lease_.node_of(peer.name()).knows_epoch) co_return Result<void>();
     GODWIT_CO_TRY(const auto end, co_await peer.read_feed(limited, catalog::kEndOfFeed, 1));
     if (epoch != role_.epoch()) co_return Result<void>();
     source.feed = feed;
     source.end = end.end;
+    source.finished = end.clock.of(feed);
     source.was_incomplete = source.is_required && !peer.self().has_synced;
   }
   GODWIT_CO_TRY(const Member* const primary, replicas_.find(role_.primary()));
@@ -376,8 +378,9 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
   if (!has_all && !may_ask) co_return Result<void>();
   if (is_former && !co_await is_working(limited, peer)) co_return Result<void>();
   if (epoch != role_.epoch()) co_return Result<void>();
-  source.is_caught_up = has_all;
-  source.is_back = !has_all;
+  if (is_former && !source.begun) source.begun = peer.self().counter;
+  source.is_caught_up = has_all && source.finished >= source.begun.value_or(0);
+  source.is_back = !source.is_caught_up && (may_ask || source.is_back);
   co_return Result<void>();
 }
 

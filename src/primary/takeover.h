@@ -73,6 +73,10 @@ class Takeover {
     const Member* member = nullptr;  ///< null for a store on another node
     catalog::ReplicaId feed = 0;     ///< the store's replica ID when `end` was read; 0: unknown
     catalog::FeedPosition end = 0;
+    std::uint64_t finished = 0;  ///< the number of the store's own writes that `end` includes
+    /// The number that `finished` must reach at a former primary, whose in-doubt writes can still
+    /// become leftovers. Absent until that store works.
+    std::optional<std::uint64_t> begun = {};
     bool is_caught_up = false;
     bool is_required = false;  ///< the store was in the group and not behind when the epoch began
     bool was_incomplete = false;  ///< the store was in initial sync when `end` was read

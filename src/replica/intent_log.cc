@@ -372,7 +372,12 @@ Task<void> IntentLog::resolve_all(const Context& context) {
 Task<void> IntentLog::check_late_writes(const Context& context, const Held& held) {
   const std::string& key = held.key();
   const MonoTime begun = core_.world.mono_now();
-  GODWIT_CO_TRY(const bool is_resolved, co_await try_resolve(context, held, IfUnknown::wait));
+  // A former primary rejoins only when its writes have ended, so it does not wait for them.
+  const auto pending = core_.catalog.pending().find(key);
+  const bool has_epoch_ended = pending != core_.catalog.pending().end() && core_.is_target() &&
+                               predates(pending->second.change, core_.roles.epoch);
+  const IfUnknown action = has_epoch_ended ? IfUnknown::abandon : IfUnknown::wait;
+  GODWIT_CO_TRY(const bool is_resolved, co_await try_resolve(context, held, action));
   if (!is_resolved || !core_.exposed.contains(key)) co_return Result<void>();
   GODWIT_CO_CHECK(co_await reconcile_(context, held));
   if (!core_.exposed.forget_before(key, begun)) co_return Result<void>();

@@ -82,7 +82,7 @@ class IntentLog {
   /// Like `resolve`, but polls the store until `context` ends.
   [[nodiscard]] Task<void> until_resolved(const Context& context, const Held& held);
   /// Checks each in-doubt write, undoes late writes of exposed keys, and ends expired exposures.
-  /// Exposes no further key. Returns the first error. Call this periodically.
+  /// Abandons only the writes of earlier epochs. Returns the first error. Call this periodically.
   [[nodiscard]] Task<void> resolve_all(const Context& context);
   /// If the key is exposed, makes a safety copy of its current version. Call this after recording a
   /// version that was not written through this log, such as an external write.

@@ -285,6 +285,77 @@ TEST_P(FailedPut, never_appears_but_can_be_restored_from_the_review_list) {
   EXPECT_EQ(send_unjudged({"GET", "/docs/k"}).body, "failed");
 }
 
+class SecondFailover : public ScriptedTest {
+ protected:
+  void force_failover(const std::string& to) {
+    const MoveOptions forced{.kind = MoveKind::failover, .to = to};
+    EXPECT_TRUE(until([&] {
+      return cluster_.primary() == to ||
+             result_of(cluster_.node_of(to).group->move_primary(context_, forced));
+    }));
+  }
+  void set_workers(const std::string& store, std::size_t workers) {
+    ASSERT_TRUE(cluster_.node_of(store).stores().set_workers(store, workers));
+  }
+  /// Lets the primary roll back the writes of "a", and replaces that primary before any target has
+  /// copied the result. The next primary meets the writes of "a" first.
+  void interrupt_rollback() {
+    const std::string second = cluster_.primary();
+    const std::string third = second == "b" ? "c" : "b";
+    wait(5s);
+    set_workers("a", 0);
+    set_workers(third, 0);
+    reconnect_all();
+    wait(20s);
+    force_failover(third);
+    set_workers(third, 1);
+    wait(20s);
+    set_workers("a", 1);
+  }
+};
+INSTANTIATE_TEST_SUITE_P(, SecondFailover,
+                         Values(Variant{Mode::semi_sync},
+                                Variant{.mode = Mode::semi_sync, .versioning = "Enabled"}),
+                         PrintToStringParamName());
+
+TEST_P(SecondFailover, does_not_undo_the_rollback_of_a_put) {
+  put("good");
+  settle();
+  interrupt({Verb::put, "docs", "k", "", "failed"}, "failed");
+  ASSERT_EQ(read(), "good");
+  interrupt_rollback();
+  bring_back();
+  EXPECT_EQ(read(), "good");
+}
+
+TEST_P(SecondFailover, does_not_undo_the_rollback_of_a_delete) {
+  const std::string id = put("good");
+  settle();
+  interrupt(id.empty() ? Request{Verb::remove, "docs", "k"} : remove_version(id));
+  ASSERT_EQ(read(), "good");
+  interrupt_rollback();
+  bring_back();
+  EXPECT_EQ(read(), "good");
+}
+
+TEST_P(SecondFailover, does_not_finish_a_delete_that_a_crash_left_in_doubt) {
+  const std::string id = put("good");
+  settle();
+  start(id.empty() ? Request{Verb::remove, "docs", "k"} : remove_version(id));
+  ASSERT_TRUE(until_changed("a"));
+  run(cluster_.kill(cluster_.node_of("a"), Crash::process));
+  finish();
+  ASSERT_TRUE(until([this] { return cluster_.primary() != "a"; }));
+  ASSERT_EQ(read(), "good");
+  run(cluster_.start(cluster_.node_of("a")));
+  const group::Roster& roster = primary_node().stores().replicas().roster();
+  ASSERT_TRUE(until([&] { return roster.of("a").standing == Standing::in_sync; }, 20s));
+  force_failover("a");
+  wait(2min);
+  bring_back();
+  EXPECT_EQ(read(), "good");
+}
+
 class DeletedBucket : public ScriptedTest {};
 INSTANTIATE_TEST_SUITE_P(, DeletedBucket,
                          Values(Variant{Mode::semi_sync},
