@@ -186,17 +186,15 @@ bool InitialSync::has_reached_goal(const Follower& source) {
   if (!has_whole_feed(replicas_, source.peer())) return false;
   auto& goals = attempts_[&source.member()].goals;
   Goal& goal = goals[&source];
-  // Before the peer has synced, its feed lists only part of the group's objects. A goal from that
-  // time suffices only together with the goals for all other peers, so that feed gets another ID.
-  const catalog::ReplicaId partial_feed = ~peer.id;
   const auto is_reached = [](const auto& entry) {
     return entry.first->has_all_up_to(entry.second.end);
   };
-  if (goal.feed == partial_feed && goals.size() + 1 >= replicas_.size() &&
+  // A partial goal suffices only together with the goals for all other peers.
+  if (goal.feed == peer.id && goal.is_partial && goals.size() + 1 >= replicas_.size() &&
       std::ranges::all_of(goals, is_reached))
     return true;
-  const catalog::ReplicaId feed = peer.has_synced ? peer.id : partial_feed;
-  if (goal.feed != feed) goal = {.feed = feed, .end = peer.last};
+  if (goal.feed != peer.id || goal.is_partial == peer.has_synced)
+    goal = {.feed = peer.id, .end = peer.last, .is_partial = !peer.has_synced};
   return source.has_all_up_to(goal.end);
 }
 

@@ -42,6 +42,7 @@ class InitialSync {
   struct Goal {
     catalog::ReplicaId feed = 0;
     catalog::FeedPosition end = 0;
+    bool is_partial = false;  ///< the source had not synced, so its feed lists only some objects
   };
   /// The state of one replica's sync.
   struct Attempt {
