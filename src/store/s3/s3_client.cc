@@ -289,6 +289,7 @@ Task<http::Response> Client::send(const Context& context, Call& call) {
     Signed made = sign(attempt, call, call.body == nullptr ? nullptr : &body);
     Result<http::Response> response = co_await transport_.send(context, made.request);
     if (!response) co_return fail(failed(call, std::move(response).error()));
+    traits_.is_versioned |= response->headers.find("x-amz-version-id").value_or("null") != "null";
     if (response->status < 300) co_return response;
     const std::string error_body =
         (co_await read_all(*response->body, kLargestErrorBody)).value_or("");

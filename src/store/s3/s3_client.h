@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "http/sigv4.h"
@@ -29,6 +30,13 @@ struct Call {
   std::string_view upload_id = {};  ///< the ID in `query`, if the request addresses an upload
 };
 
+/// What the responses so far have shown about a bucket. See s3_fit.h.
+struct BucketTraits {
+  std::optional<bool> keeps_tags;  ///< nullopt until the first tagged write
+  bool is_versioned = false;       ///< a response has had a version ID
+  bool refuses_purges = false;     ///< versions cannot be listed or deleted
+};
+
 inline constexpr Bytes kMaxResponseSize = 64 * kMiB;
 
 /// Signs and sends requests for one bucket, and converts error responses to Errors.
@@ -55,6 +63,7 @@ class Client {
   /// Returns the service's listing order, as detected by earlier listings.
   [[nodiscard]] ListOrder list_order() const { return list_order_; }
   void set_list_order(ListOrder order) { list_order_ = order; }
+  [[nodiscard]] BucketTraits& traits() { return traits_; }
   [[nodiscard]] Where error_location(const Call& call) const;
   /// Fails with invalid_argument if the key is invalid or too long with the store's prefix.
   [[nodiscard]] Result<void> check_key(const Call& call) const;
@@ -100,6 +109,7 @@ class Client {
   CredentialsProvider credentials_;
   http::Signer signer_;
   Route route_;
+  BucketTraits traits_;
   Duration clock_offset_{};  // server clock minus local clock
   ListOrder list_order_ = ListOrder::unknown;
 };

@@ -19,7 +19,7 @@ void serve(Peer& peer, int) {
       "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>";
   for (std::string head = peer.read_head(); !head.empty(); head = peer.read_head()) {
     if (head.starts_with("PUT")) peer.read_exactly(5);
-    const std::string body = head.starts_with("PUT")                      ? ""
+    const std::string body = !head.starts_with("GET")                     ? ""
                              : head.find("?tagging") != std::string::npos ? tags
                                                                           : "hello";
     peer.write(

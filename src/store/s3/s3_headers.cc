@@ -7,6 +7,7 @@
 #include "base/integer.h"
 #include "base/text.h"
 #include "http/url.h"
+#include "store/s3/s3_fit.h"
 #include "store/s3/s3_xml.h"
 
 namespace godwit::s3 {
@@ -141,6 +142,7 @@ Result<ObjectInfo> read_info(const std::string& key, const http::Headers& header
   }
   if (!size) return fail(Code::corrupted, "the response has no valid object size");
   if (!modified) return fail(Code::corrupted, "the response has no valid Last-Modified header");
+  restore_tags(info.metadata);
   info.size = *size;
   info.modified = *modified;
   return info;

@@ -4,6 +4,7 @@
 
 #include "store/etag.h"
 #include "store/s3/s3_errors.h"
+#include "store/s3/s3_fit.h"
 #include "store/s3/s3_headers.h"
 #include "store/s3/s3_in_doubt.h"
 #include "store/s3/s3_xml.h"
@@ -53,13 +54,9 @@ Task<UploadId> S3Multipart::create(const Context& context, const std::string& ke
   Call call{.operation = "create upload", .method = "POST", .key = &key, .query = "uploads="};
   GODWIT_CO_CHECK(client_.check_key(call));
   add_metadata(call.headers, options, client_.config());
-  const ChecksumKind kind = client_.config().checksum;
-  if (kind != ChecksumKind::none) {
-    // Request a full-object checksum, so that CompleteMultipartUpload needs no per-part checksums.
-    call.headers.add("x-amz-checksum-algorithm",
-                     kind == ChecksumKind::crc32c ? "CRC32C" : "CRC64NVME");
-    call.headers.add("x-amz-checksum-type", "FULL_OBJECT");
-  }
+  GODWIT_CO_CHECK(co_await fit_to_service(context, client_, call));
+  // Declare no checksum algorithm, or the completion would have to list each part's checksum. The
+  // service verifies the checksum that comes with a part anyway.
   GODWIT_CO_TRY(const std::string response_text, co_await client_.send_for_text(context, call));
   const std::string id = find_text(response_text, "UploadId");
   if (id.empty())
@@ -120,9 +117,6 @@ Task<PutResult> S3Multipart::complete(const Context& context, const UploadId& up
   Result<void> checked = check_parts(parts);
   if (!checked) co_return fail(std::move(checked).error().at(client_.error_location(call)));
   add_condition(call.headers, options);
-  if (client_.config().checksum != ChecksumKind::none) {
-    call.headers.add("x-amz-checksum-type", "FULL_OBJECT");
-  }
   const std::string xml = complete_request(parts);
   MemoryBody body(xml);
   call.body = &body;

@@ -50,8 +50,8 @@ TEST_F(MultipartTest, creating_an_upload_requires_an_id_in_the_response) {
   EXPECT_EQ(begun->id, "u/1");
   EXPECT_EQ(begun->key, key);
   EXPECT_EQ(transport.asked[0].line(), "POST http://h:1/buck/p/k?uploads=");
-  EXPECT_EQ(transport.asked[0].header("x-amz-checksum-algorithm"), "CRC32C");
-  EXPECT_EQ(transport.asked[0].header("x-amz-checksum-type"), "FULL_OBJECT");
+  EXPECT_EQ(transport.asked[0].header("x-amz-checksum-algorithm"), "")
+      << "MinIO would then require each part's checksum in the completion";
   serve({xml("InitiateMultipartUploadResult", "")});
   EXPECT_EQ(run(uploads().create(context, key, {})).error().code(), Code::corrupted);
   EXPECT_EQ(run(uploads().create(context, std::string(2000, 'k'), {})).error().code(),

@@ -13,6 +13,7 @@
 #include "store/s3/s3_chunked_body.h"
 #include "store/s3/s3_client.h"
 #include "store/s3/s3_errors.h"
+#include "store/s3/s3_fit.h"
 #include "store/s3/s3_headers.h"
 #include "store/s3/s3_in_doubt.h"
 #include "store/s3/s3_listing.h"
@@ -85,7 +86,8 @@ Capabilities capabilities_of(const Config& config) {
   can.max_put_size = 5 * kGiB;
   can.min_part_size = 5 * kMiB;
   can.max_part_size = 5 * kGiB;
-  can.max_parts = 10'000;
+  // Scaleway Object Storage, "Managing multipart uploads".
+  can.max_parts = config.endpoint.host.ends_with(".scw.cloud") ? 1'000 : 10'000;
   can.max_removes = kKeysPerRemove;
   return can;
 }
@@ -189,6 +191,7 @@ class S3Store final : public Store {
     call.headers.add("x-amz-metadata-directive", replace ? "REPLACE" : "COPY");
     const PutOptions none;
     add_metadata(call.headers, replace ? options : none, client_.config());
+    GODWIT_CO_CHECK(co_await fit_to_service(context, client_, call));
     GODWIT_CO_TRY(const std::string response_text, co_await client_.send_for_text(context, call));
     std::string etag = unquote(find_text(response_text, "ETag"));
     if (etag.empty()) co_return fail(no_etag().at(client_.error_location(call)));
@@ -200,6 +203,7 @@ class S3Store final : public Store {
     std::vector<Result<void>> outcome(keys.size());
     if (!options.if_match.empty()) {
       Result<void> removed = co_await remove_one(context, keys.front(), options);
+      if (removed) co_await purge_if_temporary(context, client_, keys.front());
       outcome.front() = std::move(removed);
       co_return outcome;
     }
@@ -214,6 +218,9 @@ class S3Store final : public Store {
       outcome[i] = std::move(removed);
     }
     if (!batch.empty()) GODWIT_CO_CHECK(co_await remove_batch(context, keys, batch, outcome));
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+      if (outcome[i]) co_await purge_if_temporary(context, client_, keys[i]);
+    }
     co_return outcome;
   }
 
@@ -236,6 +243,7 @@ class S3Store final : public Store {
     call.body = upload.body;
     call.body_size = upload.size;
     add_metadata(call.headers, options, client_.config());
+    GODWIT_CO_CHECK(co_await fit_to_service(context, client_, call));
     add_condition(call.headers, options);
     const auto promised = ContentEtag::parse(options.content_etag);
     const bool has_md5 = promised && promised->parts == 0;

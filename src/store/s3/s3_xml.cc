@@ -302,6 +302,36 @@ Result<std::map<std::string, WallTime>> parse_bucket_list(std::string_view xml) 
   return buckets;
 }
 
+Result<std::vector<std::string>> parse_dead_versions(std::string_view xml, std::string_view key) {
+  std::vector<std::string> versions;
+  std::vector<std::string> markers;
+  bool has_other_key = false;
+  bool is_truncated = true;
+  const auto take_row = [&](XmlReader& reader) {
+    const bool is_marker = reader.name() == "DeleteMarker";
+    if (!is_marker && reader.name() != "Version") return true;
+    std::string listed;
+    std::string id;
+    bool is_latest = true;
+    const auto take = [&](std::string_view name, std::string_view raw) {
+      if (name == "Key") return read_text(raw, listed);
+      if (name == "VersionId") return read_text(raw, id);
+      return name != "IsLatest" || read_flag(raw, is_latest);
+    };
+    if (!read_children(reader, take) || listed.empty() || id.empty()) return false;
+    has_other_key |= listed != key;
+    if (listed == key && (is_marker || !is_latest)) (is_marker ? markers : versions).push_back(id);
+    return true;
+  };
+  const auto take = [&](std::string_view name, std::string_view raw) {
+    return name != "IsTruncated" || read_flag(raw, is_truncated);
+  };
+  if (!read_document(xml, "ListVersionsResult", take_row, take)) return incomplete("version list");
+  if (!is_truncated || has_other_key)
+    versions.insert(versions.end(), markers.begin(), markers.end());
+  return versions;
+}
+
 std::string find_text(std::string_view xml, std::string_view element) {
   XmlReader reader(xml);
   for (;;) {

@@ -42,6 +42,11 @@ struct UploadsPage {
 /// response is only the first page.
 [[nodiscard]] Result<std::map<std::string, WallTime>> parse_bucket_list(std::string_view xml);
 
+/// Parses a ListObjectVersions response. Returns the IDs of the noncurrent versions of `key`, and
+/// then those of its delete markers, unless the page may omit a version. Errors: corrupted.
+[[nodiscard]] Result<std::vector<std::string>> parse_dead_versions(std::string_view xml,
+                                                                   std::string_view key);
+
 /// Returns the text of the first element named `element`, at any depth, or "" if there is none.
 [[nodiscard]] std::string find_text(std::string_view xml, std::string_view element);
 /// Returns the name of the root element, or "" if the input is not XML.
