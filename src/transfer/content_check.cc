@@ -90,7 +90,8 @@ Task<bool> compare_by_hashing(const Context& context, const StorePair& stores,
       verifiable_etag_of(stores.source, source.etag, source.size, source.part_size);
   const auto of_target =
       verifiable_etag_of(stores.target, target.etag, target.size, target.part_size);
-  if (of_source && !of_target) {
+  // Prefer a plain MD5, because the part size of a multipart ETag may be a wrong guess.
+  if (of_source && (!of_target || (!of_source->part_size && of_target->part_size))) {
     GODWIT_CO_TRY(const std::string etag, co_await hash_like(context, stores.target, key,
                                                              of_source->part_size, bytes_read));
     co_return etag == of_source->etag;

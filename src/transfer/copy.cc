@@ -95,6 +95,14 @@ struct Copier::Impl {
       from.if_match = info->etag;
     }
     auto done = co_await stores.target.copy(context, target_key, from, put);
+    if (!done && done.error().code() == Code::unsupported) {
+      const auto is_same = [info](const ObjectInfo& now) {
+        return !info || now.etag == info->etag;
+      };
+      const CopyGuard guard{.target = {}, .fits = is_same};
+      GODWIT_CO_TRY(const Copied streamed, co_await stream(context, entry, target_key, guard));
+      co_return streamed.source.size;
+    }
     if (!done && done.error().code() == Code::precondition_failed && !from.if_match.empty()) {
       co_return fail(Error(Code::unavailable, "the source changed while it was copied")
                          .at(location_of(stores.source, "copy", entry.key)));

@@ -148,7 +148,7 @@ Task<PutResult> put_parts(const Context& context, Store& store, const std::strin
     co_return fail(std::move(parts).error().with(Outcome::not_applied));
   }
   Result<PutResult> stored = co_await multipart.complete(context, *id, *parts, options);
-  if (!stored && stored.error().code() == Code::precondition_failed) {
+  if (!stored && stored.error().outcome() == Outcome::not_applied) {
     co_await abandon_upload(context.world(), multipart, *id);
   }
   co_return stored;

@@ -10,6 +10,8 @@ namespace {
 constexpr std::array<Bytes, 13> kCommonMiB = {5,   8,   15,  16,  10,   32, 64,
                                               100, 128, 256, 512, 1024, 20};
 
+constexpr std::uint32_t kMaxPortableParts = 1000;
+
 Bytes divide_up(Bytes value, Bytes by) { return (value + by - 1) / by; }
 
 }  // namespace
@@ -78,6 +80,23 @@ std::optional<PartLayout> choose_layout(Bytes size, Bytes wanted, const Capabili
   layout.part_size = std::min(layout.part_size, target.max_part_size);
   if (!fits(layout, target)) return std::nullopt;
   return layout;
+}
+
+bool is_portable(const PartLayout& layout) {
+  return layout.uneven_ends.empty() && layout.count() <= kMaxPortableParts;
+}
+
+std::optional<PartLayout> portable_layout(Bytes size, std::uint32_t source_parts,
+                                          Capabilities target) {
+  target.max_parts = std::min(target.max_parts, kMaxPortableParts);
+  const auto layout = choose_layout(size, kDefaultPartSize, target);
+  if (!layout || layout->count() != source_parts) return layout;
+  return choose_layout(size, 2 * layout->part_size, target);
+}
+
+bool is_refusal(const Error& error) {
+  return error.outcome() == Outcome::not_applied &&
+         (error.code() == Code::invalid_argument || error.code() == Code::unsupported);
 }
 
 Bytes part_of_unknown_body(Bytes first, std::uint32_t number, const Capabilities& target) {

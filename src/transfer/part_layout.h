@@ -41,6 +41,17 @@ inline constexpr std::size_t kMaxGuesses = 6;
 [[nodiscard]] std::optional<PartLayout> choose_layout(Bytes size, Bytes wanted,
                                                       const Capabilities& target);
 
+/// Returns true if every known service accepts `layout`: Cloudflare R2 requires equal parts, and
+/// Scaleway allows only 1,000.
+[[nodiscard]] bool is_portable(const PartLayout& layout);
+/// Like `choose_layout`, but returns a portable layout, for a store that has refused another.
+/// The layout does not have `source_parts` parts, because ETags with equal part counts are assumed
+/// to be comparable.
+[[nodiscard]] std::optional<PartLayout> portable_layout(Bytes size, std::uint32_t source_parts,
+                                                        Capabilities target);
+/// Returns true if a store has refused a request in this form, and may accept the data in another.
+[[nodiscard]] bool is_refusal(const Error& error);
+
 /// The default part size for incoming bodies.
 inline constexpr Bytes kDefaultPartSize = 16 * kMiB;
 

@@ -282,11 +282,20 @@ class PartsCopy {
     if (plan_.layout.part(number) == 0) co_return co_await send_empty(number);
     if (in_service_) {
       Result<PartInfo> copied = co_await copy_part(number);
-      if (copied || copied.error().code() != Code::precondition_failed) co_return copied;
-      // SeaweedFS rejects even the correct ETag of a multipart source. Streaming the part
-      // also fails if the source has really changed.
+      if (!must_stream(copied)) co_return copied;
     }
     co_return co_await send(number);
+  }
+
+  /// Returns true if the service has refused to copy a part, or has not reported the part's MD5.
+  [[nodiscard]] bool must_stream(const Result<PartInfo>& copied) const {
+    if (copied) {
+      const auto etag = ContentEtag::parse(copied->etag);
+      return plan_.must_match_source && target_returns_md5() && (!etag || etag->parts > 0);
+    }
+    // SeaweedFS rejects even the correct ETag of a multipart source. Streaming the part
+    // also fails if the source has really changed.
+    return is_refusal(copied.error()) || copied.error().code() == Code::precondition_failed;
   }
 
   /// Uploads an empty part without reading the source, because stores reject empty ranges.
@@ -423,6 +432,16 @@ Result<std::vector<Plan>> plans_for(const PartsCopyParams& params, const ObjectI
   return plans;
 }
 
+/// Returns the plan to try after `error`, if the target may have refused the layout of `failed`.
+std::optional<Plan> plan_after(const Error& error, const Plan& failed,
+                               const PartsCopyParams& params, const ObjectInfo& info) {
+  if (!is_refusal(error) || is_portable(failed.layout)) return std::nullopt;
+  const Capabilities& to = params.stores.target.capabilities();
+  const auto layout = portable_layout(info.size, failed.layout.count(), to);
+  if (!layout) return std::nullopt;
+  return Plan{*layout, to.put_returns_md5, false};
+}
+
 Error parts_mismatch(const ObjectInfo& source) {
   return Error(Code::corrupted, "the uploaded parts do not match the source's ETag " + source.etag)
       .with(Retry::later);
@@ -437,14 +456,18 @@ Task<Bytes> copy_in_parts(const Context& context, const PartsCopyParams& params,
     co_return fail(Error(Code::precondition_failed, "the source was replaced")
                        .at(location_of(params.stores.source, "get", source_key)));
   }
-  GODWIT_CO_TRY(const std::vector<Plan> plans, plans_for(params, info));
+  GODWIT_CO_TRY(std::vector<Plan> plans, plans_for(params, info));
   Bytes moved = 0;
-  for (const Plan& plan : plans) {
-    PartsCopy copy(context, params, info, nullptr, target_key, plan);
+  for (std::size_t i = 0; i < plans.size(); ++i) {
+    PartsCopy copy(context, params, info, nullptr, target_key, plans[i]);
     const Result<bool> done = co_await copy.run();
     moved += copy.moved();
-    if (!done) co_return fail(Error(done.error()));
-    if (*done) co_return moved;
+    if (done && *done) co_return moved;
+    if (done) continue;
+    const std::optional<Plan> next = plan_after(done.error(), plans[i], params, info);
+    if (!next) co_return fail(Error(done.error()));
+    plans.resize(i + 1);
+    plans.push_back(*next);
   }
   co_return fail(parts_mismatch(info));
 }
@@ -455,8 +478,15 @@ Task<void> stream_in_parts(const Context& context, const PartsCopyParams& params
   Plan plan = plans.front();
   // The body can be read only once, so a wrongly guessed layout must not fail the copy.
   if (plans.size() > 1) plan = {plan.layout, params.stores.target.capabilities().put_returns_md5};
-  PartsCopy copy(context, params, source.info, source.body.get(), target_key, std::move(plan));
-  GODWIT_CO_TRY(const bool matches, co_await copy.run());
+  PartsCopy copy(context, params, source.info, source.body.get(), target_key, plan);
+  Result<bool> done = co_await copy.run();
+  const auto next = done ? std::nullopt : plan_after(done.error(), plan, params, source.info);
+  if (next) {
+    source.body.reset();  // frees the connection for the ranged GETs
+    PartsCopy again(context, params, source.info, nullptr, target_key, *next);
+    done = co_await again.run();
+  }
+  GODWIT_CO_TRY(const bool matches, std::move(done));
   if (!matches) co_return fail(parts_mismatch(source.info));
   co_return Result<void>();
 }

@@ -28,7 +28,8 @@ struct PartsCopyParams {
                                          const Annotate* annotate);
 
 /// Copies one object in parts. Keeps the source's part boundaries, if any, so that the target
-/// computes the same ETag, which verifies the copy.
+/// computes the same ETag, which verifies the copy. If the target refuses those boundaries, copies
+/// the object again in a portable layout.
 ///
 /// Resumes from a checkpoint of the same source version. With a state directory, a transient
 /// failure or cancellation keeps the upload and checkpoint; other failures abort the upload. An

@@ -11,6 +11,8 @@
 #include "support/cut_uploads.h"
 #include "support/run_task.h"
 #include "support/store_calls.h"
+#include "support/strict_parts.h"
+#include "transfer/copies.h"
 #include "transfer/gc.h"
 #include "transfer/incoming.h"
 #include "transfer/list_diff.h"
@@ -219,6 +221,42 @@ TEST_F(SyncTest, a_dry_run_changes_nothing_and_reports_everything) {
   EXPECT_TRUE(notes.has("would_delete x"));
   EXPECT_EQ(get(*target, "a"), "(not_found)");
   EXPECT_EQ(get(*target, "x"), "1");
+}
+
+TEST_F(SyncTest, a_refused_part_layout_is_replaced_by_a_portable_layout) {
+  const test::PartRules rules{.needs_equal_parts = true};
+  test::StrictParts strict(std::move(target), rules);
+  const PutOptions none;
+  const UploadId upload = run(source->multipart()->create(context, "k", none)).value();
+  const std::vector parts = {run(test::put_part(context, *source, upload, {1, 0}, "a")).value(),
+                             run(test::put_part(context, *source, upload, {2, 1}, "bc")).value()};
+  const ListEntry entry{
+      .key = "k",
+      .size = 3,
+      .etag = run(source->multipart()->complete(context, upload, parts, none)).value().etag};
+  Copies copies(world, {});
+  for (const std::string key : {"from ranges", "from one get"}) {
+    Copier copier = copies.between({*source, strict});
+    copier.keep_etag({1, 2});
+    if (key == "from one get") copier.use_single_get();
+    EXPECT_TRUE(run(copier.copy_if(context, entry, key, {}))) << key;
+    EXPECT_EQ(get(strict, key), "abc");
+  }
+  EXPECT_TRUE(run(strict.list(context, "")).value().empty());
+}
+
+TEST_F(SyncTest, a_refused_server_side_copy_is_streamed) {
+  const test::PartRules rules{.refuses_copies = true};
+  test::StrictParts strict(std::move(source), rules);
+  put(strict, "small", "text");
+  put_in_parts(strict, "large");
+  Copies copies(world, {});
+  for (const std::string key : {"small", "large"}) {
+    const ObjectInfo info = run(strict.head(context, key)).value();
+    const ListEntry entry{.key = key, .size = info.size, .etag = info.etag};
+    ASSERT_TRUE(run(copies.between({strict, strict}).copy(context, entry, "copy"))) << key;
+    EXPECT_EQ(run(strict.head(context, "copy")).value().etag, info.etag);
+  }
 }
 
 TEST_F(SyncTest, metadata_is_copied_with_the_object) {
