@@ -64,13 +64,13 @@ class CodedMultipart::OpenUpload {
  public:
   /// `buffered_total` counts the buffered bytes of all uploads and must outlive this object.
   /// `before` is the progress of an earlier process, if this upload is being resumed.
-  OpenUpload(World& world, Store& inner, const UploadId& upload, const UploadEncoding& encoding,
-             const UploadSoFar& before, Bytes& buffered_total)
+  OpenUpload(World& world, Store& inner, PartCut& cut, const UploadId& upload,
+             const UploadEncoding& encoding, const UploadSoFar& before, Bytes& buffered_total)
       : id(upload),
         begun(encoding),
         world_(world),
         buffered_total_(buffered_total),
-        coded_(world, inner, inner_upload(upload), encoding.coding, before),
+        coded_(world, inner, cut, inner_upload(upload), encoding.coding, before),
         sent_before_(before.coded.plain_size()),
         last_progress_(world.mono_now()) {
     const auto& put = before.put;
@@ -324,7 +324,8 @@ Result<void> CodedMultipart::check_upload_limit() const {
 std::shared_ptr<CodedMultipart::OpenUpload> CodedMultipart::add(const UploadId& upload,
                                                                 const UploadEncoding& begun,
                                                                 const UploadSoFar& before) {
-  auto open = std::make_shared<OpenUpload>(world_, inner_, upload, begun, before, buffered_);
+  auto open = std::make_shared<OpenUpload>(world_, inner_, writer_.part_cut(), upload, begun,
+                                           before, buffered_);
   return open_.try_emplace(upload.id, std::move(open)).first->second;
 }
 
@@ -396,10 +397,13 @@ Task<PutResult> CodedMultipart::complete(const Context& context, const UploadId&
   GODWIT_CO_CHECK(co_await open->finish(context, parts));
   const auto& [coding, etag] = open->begun;
   const PutOptions marked = writer_.with_encoding(here, coding, std::nullopt, etag);
-  GODWIT_CO_TRY(const PutResult stored, co_await open->coded().complete(context, marked));
-  open_.erase(upload.id);
-  open->end();
-  co_return EncodingWriter::plaintext_result(stored, etag, open->coded().md5());
+  Result<PutResult> stored = co_await open->coded().complete(context, marked);
+  if (stored || open->coded().was_refused()) {
+    open_.erase(upload.id);
+    open->end();
+  }
+  if (!stored) co_return stored;
+  co_return EncodingWriter::plaintext_result(*stored, etag, open->coded().md5());
 }
 
 Task<void> CodedMultipart::abort(const Context& context, const UploadId& upload) {

@@ -14,10 +14,12 @@ constexpr Duration kPause = std::chrono::milliseconds(200);
 
 }  // namespace
 
-CodedUpload::CodedUpload(World& world, Store& inner, UploadId upload, const Coding& coding,
-                         const UploadSoFar& before)
+CodedUpload::CodedUpload(World& world, Store& inner, PartCut& cut, UploadId upload,
+                         const Coding& coding, const UploadSoFar& before)
     : world_(world),
       inner_(inner),
+      store_cut_(cut),
+      cut_(before.sent.empty() ? cut : PartCut::aligned),
       upload_(std::move(upload)),
       encoder_(coding, before.coded),
       offset_(before.sent_size),
@@ -26,7 +28,8 @@ CodedUpload::CodedUpload(World& world, Store& inner, UploadId upload, const Codi
 
 Bytes CodedUpload::part_size() const {
   const Capabilities& can = inner_.capabilities();
-  const Bytes size = kMaxInMemoryBody << (parts_.size() / kPartsOfOneSize);
+  const std::size_t doublings = cut_ == PartCut::equal ? 0 : parts_.size() / kPartsOfOneSize;
+  const Bytes size = kMaxInMemoryBody << doublings;
   return std::clamp(size, can.min_part_size, can.max_part_size);
 }
 
@@ -38,12 +41,12 @@ Task<void> CodedUpload::add(const Context& context, std::string plain) {
                    may_continue = sent.has_value()] {
       encoder_.add(as_bytes(piece), unsent_);
       const bool full = may_continue && unsent_.size() >= size;
-      if (full) encoder_.align(unsent_);
+      if (full && cut_ == PartCut::aligned) encoder_.align(unsent_);
       return full;
     };
     if (!co_await run_blocking(world_, std::move(encode))) continue;
     sent = co_await send(context);
-    if (sent) record_sent_part();
+    if (sent && cut_ == PartCut::aligned) record_sent_part();
   }
   co_return sent;
 }
@@ -56,17 +59,19 @@ Task<void> CodedUpload::finish(const Context& context) {
     };
     (void)co_await run_blocking(world_, std::move(end));
   }
-  if (unsent_.empty()) co_return Result<void>();
-  co_return co_await send(context);
+  while (!unsent_.empty()) GODWIT_CO_CHECK(co_await send(context));
+  co_return Result<void>();
 }
 
-/// Sends all unsent data as one part.
+/// Sends the next part.
 Task<void> CodedUpload::send(const Context& context) {
   const PartPosition position{.number = static_cast<std::uint32_t>(parts_.size() + 1),
                               .offset = offset_};
+  const std::string_view bytes =
+      std::string_view(unsent_).substr(0, cut_ == PartCut::equal ? part_size() : unsent_.size());
   for (std::size_t tries = 1;; ++tries) {
-    ViewBody body(as_bytes(unsent_));
-    const Upload part{&body, unsent_.size()};
+    ViewBody body(as_bytes(bytes));
+    const Upload part{&body, bytes.size()};
     Result<PartInfo> sent = co_await inner_.multipart()->put_part(context, upload_, position, part);
     if (sent) {
       parts_.push_back(*std::move(sent));
@@ -77,8 +82,8 @@ Task<void> CodedUpload::send(const Context& context) {
     }
     GODWIT_CO_CHECK(co_await context.sleep(kPause * tries));
   }
-  offset_ += unsent_.size();
-  unsent_.clear();
+  offset_ += bytes.size();
+  unsent_.erase(0, bytes.size());
   co_return Result<void>();
 }
 
@@ -94,7 +99,17 @@ void CodedUpload::record_sent_part() {
 }
 
 Task<PutResult> CodedUpload::complete(const Context& context, const PutOptions& options) {
-  return inner_.multipart()->complete(context, upload_, parts_, options);
+  auto stored = co_await inner_.multipart()->complete(context, upload_, parts_, options);
+  const bool may_be_uneven = cut_ == PartCut::aligned && parts_.size() > 1;
+  if (stored || stored.error().code() != Code::invalid_argument || !may_be_uneven) co_return stored;
+  store_cut_ = PartCut::equal;
+  GODWIT_CO_CHECK(co_await abort(context));
+  was_refused_ = true;
+  co_return fail(
+      Error(Code::unavailable, "the store refused unequal parts: " + stored.error().message())
+          .with(Retry::later)
+          .with_hint("repeat the write, which will use equal parts")
+          .at(stored.error().where()));
 }
 
 Task<void> CodedUpload::abort(const Context& context) {

@@ -9,6 +9,12 @@
 
 namespace godwit::coding {
 
+/// Where the parts of an encoded body end.
+enum class PartCut : std::uint8_t {
+  aligned,  ///< at a frame boundary, so that another process can resume the upload
+  equal     ///< after exactly 8 MiB, as Cloudflare R2 requires
+};
+
 /// Encodes a body as it arrives and sends the result to the inner store as a multipart upload.
 ///
 /// A part has 8 MiB of encoded data, rounded up to a frame boundary. The size doubles every 1000
@@ -18,8 +24,9 @@ namespace godwit::coding {
 class CodedUpload {
  public:
   /// Continues `upload`, an open multipart upload in the store `inner`, which must outlive this
-  /// object. `before` describes the parts that an earlier process has already sent.
-  CodedUpload(World& world, Store& inner, UploadId upload, const Coding& coding,
+  /// object. `before` describes the parts that an earlier process has already sent. `cut` is
+  /// shared by the store's uploads, and must also outlive this object.
+  CodedUpload(World& world, Store& inner, PartCut& cut, UploadId upload, const Coding& coding,
               const UploadSoFar& before = {});
 
   /// Encodes `plain` and sends any full parts. If sending fails, the data is kept for the next
@@ -27,11 +34,13 @@ class CodedUpload {
   [[nodiscard]] Task<void> add(const Context& context, std::string plain);
   /// Sends the remaining data. May be retried after a failure.
   [[nodiscard]] Task<void> finish(const Context& context);
-  /// Calls `Multipart::complete`. Requires a successful `finish`.
+  /// Calls `Multipart::complete`. Requires a successful `finish`. If the store refuses aligned
+  /// parts, aborts the upload, switches later uploads to equal parts, and fails with unavailable.
   [[nodiscard]] Task<PutResult> complete(const Context& context, const PutOptions& options);
   [[nodiscard]] Task<void> abort(const Context& context);
 
   [[nodiscard]] bool finished() const { return finished_; }
+  [[nodiscard]] bool was_refused() const { return was_refused_; }
   /// Returns the plaintext MD5 after `finish`, or nullopt: only compression computes an MD5.
   [[nodiscard]] std::optional<Md5Digest> md5() const { return encoder_.md5(); }
   /// Returns the parts that `add` has sent since the last call, for resuming in another process.
@@ -44,6 +53,8 @@ class CodedUpload {
 
   World& world_;
   Store& inner_;
+  PartCut& store_cut_;
+  PartCut cut_;
   UploadId upload_;
   Encoder encoder_;
   std::string unsent_;
@@ -52,6 +63,7 @@ class CodedUpload {
   std::vector<PartInfo> parts_;
   std::vector<SentPart> sent_;
   bool finished_ = false;
+  bool was_refused_ = false;
 };
 
 /// Bodies up to this size are encoded in memory. Also the initial part size.

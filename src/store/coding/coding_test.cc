@@ -12,6 +12,7 @@
 #include "support/random_bytes.h"
 #include "support/run_task.h"
 #include "support/store_calls.h"
+#include "support/strict_parts.h"
 
 namespace godwit::coding {
 namespace {
@@ -185,6 +186,18 @@ TEST_F(CodedTest, objects_are_compressed_or_encrypted_and_read_back_unchanged) {
   EXPECT_EQ(info.etag, to_hex(md5(as_bytes(plain))));
   EXPECT_TRUE(info.metadata.user.empty());
   EXPECT_EQ(get(*store_).value(), plain);
+}
+
+TEST_F(CodedTest, parts_have_equal_sizes_once_the_store_has_refused_unequal_parts) {
+  const test::PartRules rules{.needs_equal_parts = true};
+  const auto store =
+      with_coding(world_, std::make_unique<test::StrictParts>(raw(), rules), sealed_, Listed::once)
+          .value();
+  const std::string plain = text_of(17 * kMiB);
+  EXPECT_EQ(put(*store, plain).error().retry(), Retry::later);
+  EXPECT_TRUE(run(raw()->multipart()->list(context_, "")).value().empty());
+  ASSERT_TRUE(put(*store, plain));
+  EXPECT_TRUE(get(*store).value() == plain);
 }
 
 TEST_F(CodedTest, the_md5_of_an_encrypted_body_is_hidden_without_the_key) {

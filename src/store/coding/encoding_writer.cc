@@ -202,7 +202,7 @@ Task<PutResult> EncodingWriter::put_coded(const Context& context, const std::str
                                           const Coding& coding) {
   const PutOptions here = with_encoding(options, coding, upload.size, options.content_etag);
   GODWIT_CO_TRY(UploadId begun, co_await inner_.multipart()->create(context, key, here));
-  CodedUpload coded(world_, inner_, std::move(begun), coding);
+  CodedUpload coded(world_, inner_, part_cut_, std::move(begun), coding);
   Result<void> sent = co_await add_all(context, coded, upload);
   if (sent && coded.md5()) sent = check_md5(options.content_etag, to_hex(*coded.md5()));
   Result<PutResult> stored = fail(Code::internal, "");

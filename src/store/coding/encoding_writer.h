@@ -30,6 +30,7 @@ class EncodingWriter {
 
   /// Returns true if new bodies are compressed or encrypted.
   [[nodiscard]] bool changes() const { return spec_.changes(); }
+  [[nodiscard]] PartCut& part_cut() { return part_cut_; }
   /// Returns the compression and encryption parameters for a new body, with a fresh random salt.
   [[nodiscard]] Coding new_coding();
   /// Returns the parameters for resuming another process's upload: same salt, new nonce prefix.
@@ -66,6 +67,7 @@ class EncodingWriter {
   DecodingReader& reader_;
   CodingSpec spec_;
   const KeyRing* keys_;
+  PartCut part_cut_ = PartCut::aligned;
 };
 
 }  // namespace godwit::coding
