@@ -174,7 +174,7 @@ Result<void> CatalogTables::finish_applied(RowBatch& changes, const Intent& inte
   const auto written = std::ranges::find(next.versions, *intent.own, &Version::dot);
   if (written != next.versions.end()) {
     Content content = versions.front().content ? *versions.front().content : Content();
-    content.etag = stored.etag;
+    if (content.etag.empty()) content.etag = stored.etag;
     if (kind_of(intent.key).has_value_in_catalog) content.replaced = intent.change.context;
     written->content = std::make_shared<const Content>(std::move(content));
   }

@@ -29,6 +29,29 @@ TEST_F(GatewayMultipartTest, a_completed_upload_keeps_its_etag_and_metadata_afte
   EXPECT_EQ(object.header("x-amz-meta-a"), "1");
 }
 
+class PartRulesTest : public GatewayTest, public testing::WithParamInterface<test::PartRules> {};
+
+TEST_P(PartRulesTest, an_upload_fits_both_stores_and_keeps_its_etag) {
+  part_rules_ = GetParam();
+  const std::string upload = create_upload("/data/k");
+  const std::vector<std::string> parts = {pattern(5 * kMiB), pattern(5 * kMiB + 1)};
+  const std::string list =
+      completion_xml({upload_part(upload, 1, parts[0]), upload_part(upload, 2, parts[1])});
+  const std::string etag = test::multipart_etag({parts[0], parts[1]});
+  EXPECT_EQ(send({"POST", upload, list}).element("ETag"), etag);
+  EXPECT_EQ(send({"HEAD", "/data/k"}).header("ETag"), etag);
+  advance(5s);
+  ASSERT_TRUE(run(groups_["main"]->move_primary(context_, {.to = "main-target"})));
+  const S3Response object = send({"GET", "/data/k", "", {{"if-match", etag}}});
+  EXPECT_TRUE(object.body == parts[0] + parts[1]);
+  EXPECT_EQ(send({"GET", "/data"}).element("ETag"), etag);
+}
+
+INSTANTIATE_TEST_SUITE_P(Services, PartRulesTest,
+                         testing::Values(test::PartRules{.needs_equal_parts = true},
+                                         test::PartRules{.max_number = 1},
+                                         test::PartRules{.has_opaque_part_copies = true}));
+
 TEST_F(GatewayMultipartTest, an_invalid_completion_leaves_the_upload_open) {
   put("/data/k", "old");
   const std::string upload = create_upload("/data/k");

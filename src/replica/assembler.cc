@@ -7,6 +7,7 @@
 #include "store/errors.h"
 #include "store/etag.h"
 #include "store/receive.h"
+#include "transfer/part_layout.h"
 #include "world/for_each.h"
 
 namespace godwit::replica {
@@ -92,6 +93,31 @@ Task<void> verify_part(const Context& context, Store& store, PartSource part, By
   }
 }
 
+/// Writes the object of `upload` by reading the parts, in a layout that suits the store.
+Task<PutResult> rewrite_upload(const Context& context, Store& store, const std::string& key,
+                               const transfer::Uploaded& upload, const PutOptions& options,
+                               Bytes& counter) {
+  std::deque<PartSource> parts;
+  for (const transfer::UploadedPart& part : upload.parts) {
+    parts.push_back({part_key(upload.id, part), part.size, part.etag});
+  }
+  JoinedParts joined(context, store, std::move(parts), counter);
+  const Capabilities& can = store.capabilities();
+  const Bytes size = upload.size();
+  // With S3's ETags, a single PUT is best: its MD5 can be verified without knowing any part sizes.
+  transfer::PrefetchedBody body{.rest = {.body = &joined,
+                                         .size = size,
+                                         .s3_etag = can.s3_uploads || !upload.etag.contains('-'),
+                                         .etag = upload.etag},
+                                .is_whole = size == 0};
+  if (can.s3_uploads && size > can.max_put_size) {
+    const auto count = static_cast<std::uint32_t>(upload.parts.size());
+    const auto layout = transfer::portable_layout(size, count, can);
+    if (layout) body.rest.part_sizes = {layout->part_size};
+  }
+  co_return co_await transfer::put_body(context, store, key, body, options);
+}
+
 }  // namespace
 
 Task<bool> Assembler::has_object(const std::string& key) const {
@@ -152,18 +178,10 @@ Task<PutResult> Assembler::assemble(const Context& context, const std::string& k
   options.content_etag = upload.etag;
   // S3 cannot give a multipart object the plain MD5 that a staged PUT must have as its ETag.
   const bool can_copy = store.capabilities().s3_uploads && upload.etag.contains('-');
-  if (!can_copy && !drafts_early(store)) {
-    std::deque<PartSource> parts;
-    for (const transfer::UploadedPart& part : upload.parts) {
-      parts.push_back({part_key(upload.id, part), part.size, part.etag});
-    }
-    JoinedParts joined(context, store, std::move(parts), copied_bytes_);
-    transfer::PrefetchedBody body{.rest = {.body = &joined,
-                                           .size = upload.size(),
-                                           .s3_etag = !upload.etag.contains('-'),
-                                           .etag = upload.etag},
-                                  .is_whole = upload.size() == 0};
-    co_return co_await transfer::put_body(context, store, key, body, std::move(options));
+  const bool fits =
+      upload.parts.empty() || upload.parts.back().number <= store.capabilities().max_parts;
+  if (!fits || (!can_copy && !drafts_early(store))) {
+    co_return co_await rewrite_upload(context, store, key, upload, options, copied_bytes_);
   }
   GODWIT_CO_TRY(const Held held, co_await locks_.acquire(context, upload.id));
   const bool has_draft = drafts_.contains(upload.id);
@@ -177,7 +195,9 @@ Task<PutResult> Assembler::assemble(const Context& context, const std::string& k
   // The deletion of the parts cleans up after a success.
   drafts_.erase(upload.id);
   if (!stored) core_.report("discard a draft", co_await discard_draft(context, held));
-  co_return stored;
+  if (stored || !transfer::is_refusal(stored.error())) co_return stored;
+  core_.report("keep the parts of an upload, which is therefore rewritten", stored);
+  co_return co_await rewrite_upload(context, store, key, upload, options, copied_bytes_);
 }
 
 /// Copies the parts that the upload's draft lacks, and turns the draft into the object.
@@ -209,7 +229,17 @@ Task<void> Assembler::ensure_part(const Context& context, Draft& draft, const st
   if (drafts_early(core_.store) && draft.parts[part.number].source != source.key) {
     GODWIT_CO_CHECK(co_await verify_part(context, core_.store, source, copied_bytes_));
   }
-  co_return co_await copy_part(context, draft, source.key, source.size);
+  GODWIT_CO_CHECK(co_await copy_part(context, draft, source.key, source.size));
+  PartInfo& copy = draft.parts.at(part.number).info;
+  if (!core_.store.capabilities().put_returns_md5 || copy.etag == part.etag)
+    co_return Result<void>();
+  // The part is damaged, or the ETag of a copy is not an MD5, as in SeaweedFS. Streaming tells.
+  JoinedParts body(context, core_.store, {source}, copied_bytes_);
+  const PartPosition position{part.number, PartPosition::kAnyOffset};
+  const Upload data{&body, part.size};
+  GODWIT_CO_TRY(copy,
+                co_await core_.store.multipart()->put_part(context, draft.native, position, data));
+  co_return Result<void>();
 }
 
 /// Copies the part's data `source` into `draft`, unless the draft has that data already.

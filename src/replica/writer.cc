@@ -57,6 +57,7 @@ Task<catalog::SharedContent> content_of(const ReplicaCore& core, const ClientWri
       content.attributes = transfer::with_digest(content.attributes, body.rest);
     content.crc = co_await crc_of(core.world, body.begun);
   } else if (request.upload() != nullptr) {
+    content.etag = request.upload()->etag;  // the store may use other parts, or opaque ETags
     GODWIT_CO_TRY(content.crc, co_await crc_of_parts(core, *request.upload()));
   }
   co_return std::make_shared<const catalog::Content>(std::move(content));
@@ -125,10 +126,15 @@ Task<void> restore_parts(const Context& context, KeyLocks& locks, Reconciler& re
 }
 
 /// Returns true if an earlier attempt to complete `upload` has created `object`.
-bool is_result_of(const ObjectInfo& object, const transfer::Uploaded& upload) {
+Task<bool> is_result_of(const ReplicaCore& core, ObjectInfo object,
+                        const transfer::Uploaded& upload) {
   const auto list = object.metadata.user.find(kPartListMetadata);
-  return list != object.metadata.user.end() && upload_id_in(list->second) == upload.id &&
-         object.etag == upload.etag;
+  if (list == object.metadata.user.end() || upload_id_in(list->second) != upload.id)
+    co_return false;
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core.catalog.find_latest(object.key));
+  if (const auto current = core.winner(entry.record.versions))
+    set_public_attributes(object, *current);
+  co_return object.etag == upload.etag;
 }
 
 /// Checks that the put `request` is valid for a system record.
@@ -199,7 +205,7 @@ Task<Written> Writer::put(const Context& context, const ClientWrite& request,
   }
   GODWIT_CO_TRY(auto done, std::move(executed));
   Written written{.stamp = intents_.stamp(done.intent), .etag = std::move(done.stored.etag)};
-
+  if (upload != nullptr) written.etag = upload->etag;
   if (replication.is_pushed && !is_record)
     written.object = object_to_push(core_, body, std::move(options.metadata), written);
   if (!kind_of(key).is_user_data) GODWIT_CO_CHECK(co_await publish(context, held));
@@ -253,7 +259,10 @@ Task<Held> Writer::prepare(const Context& context, const ClientWrite& request) {
   // A late write may have arrived since the key was reconciled.
   if (!version && core_.exposed.contains(key)) co_return core_.in_doubt_error(key);
   if (!object) version.reset();
-  if (object && upload != nullptr && is_result_of(*object, *upload)) co_return held;
+  if (object && upload != nullptr) {
+    GODWIT_CO_TRY(const bool is_repeated, co_await is_result_of(core_, *object, *upload));
+    if (is_repeated) co_return held;
+  }
   const bool exists_as_expected = object.has_value() == expected->version.has_value();
   if (exists_as_expected && version == expected->version) co_return held;
   co_return fail(

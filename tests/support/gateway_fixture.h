@@ -13,6 +13,7 @@
 #include "store/memory/memory_store.h"
 #include "support/gateway_client.h"
 #include "support/run_task.h"
+#include "support/strict_parts.h"
 #include "world/sim/sim_world.h"
 
 /// A real Gateway over real groups of memory stores, on simulated time.
@@ -219,12 +220,14 @@ class GatewayTest : public testing::Test {
   const AccessKey admin_{"admin", "admin-secret", {"*"}, {"*"}, {"*"}, {"*"}};
   SimWorld world_{1};
   Context context_{world_};
-  StoreFaults faults_;   ///< faults of the primary stores
-  int open_bodies_ = 0;  ///< number of open GET bodies of the primary stores
+  test::PartRules part_rules_;  ///< of all stores
+  StoreFaults faults_;          ///< faults of the primary stores
+  int open_bodies_ = 0;         ///< number of open GET bodies of the primary stores
 
  private:
   std::unique_ptr<Store> open_store(const std::string& name) {
-    return registry_.open(world_, {.scheme = "memory", .name = name}).value();
+    auto store = registry_.open(world_, {.scheme = "memory", .name = name}).value();
+    return std::make_unique<test::StrictParts>(std::move(store), part_rules_);
   }
 
   std::unique_ptr<primary::PrimaryReplica> open_group(const std::string& name) {
