@@ -62,12 +62,12 @@ std::string decode_word(std::string_view value) {
   return fits_header ? decoded : std::string(value);
 }
 
+}  // namespace
+
 std::string mtime_text(WallTime time) {
   const auto seconds = std::chrono::floor<std::chrono::seconds>(time.time_since_epoch());
   return fmt::format("{}.{:09}", seconds.count(), (time.time_since_epoch() - seconds).count());
 }
-
-}  // namespace
 
 std::optional<Bytes> to_size(std::string_view text) { return parse_integer<Bytes>(text); }
 

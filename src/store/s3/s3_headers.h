@@ -33,6 +33,9 @@ void add_condition(http::Headers& headers, const RemoveOptions& options);
 /// Errors: corrupted if the length or Last-Modified is missing.
 [[nodiscard]] Result<ObjectInfo> read_info(const std::string& key, const http::Headers& headers);
 
+/// Formats the value of `kModifiedMetadata`.
+[[nodiscard]] std::string mtime_text(WallTime time);
+
 /// Parses a decimal byte count. Returns nullopt if `text` is malformed.
 [[nodiscard]] std::optional<Bytes> to_size(std::string_view text);
 

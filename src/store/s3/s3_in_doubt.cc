@@ -11,15 +11,13 @@ namespace {
 /// Last-Modified has whole seconds, and the clocks of a service's nodes differ slightly.
 constexpr Duration kTolerance = std::chrono::seconds(2);
 
-/// Returns the object's age at the time of the response, by the service's clock.
-std::optional<Duration> age_of(const http::Headers& headers) {
+}  // namespace
+
+bool is_written_since(World& world, const http::Headers& headers, MonoTime since) {
   const auto now = parse_http_date(headers.find("Date").value_or(""));
   const auto then = parse_http_date(headers.find("Last-Modified").value_or(""));
-  if (!now || !then) return std::nullopt;
-  return *now - *then;
+  return now && then && *now - *then <= world.mono_now() - since + kTolerance;
 }
-
-}  // namespace
 
 Task<PutResult> resolve_in_doubt_write(Client& client, const Context& context,
                                        const std::string& key, const ExpectedObject& expected,
@@ -31,13 +29,9 @@ Task<PutResult> resolve_in_doubt_write(Client& client, const Context& context,
   const Result<http::Response> response = co_await client.send(context, call);
   if (!response) co_return fail(std::move(error));
   std::string etag = unquote(response->headers.find("ETag").value_or(""));
-  bool is_confirmed = etag == expected.etag;
-  if (expected.since) {
-    const auto age = age_of(response->headers);
-    const Duration elapsed = context.world().mono_now() - *expected.since;
-    is_confirmed = is_confirmed && age && *age <= elapsed + kTolerance;
-  }
-  if (!is_confirmed) co_return fail(std::move(error));
+  const bool is_recent =
+      !expected.since || is_written_since(context.world(), response->headers, *expected.since);
+  if (etag != expected.etag || !is_recent) co_return fail(std::move(error));
   co_return PutResult{std::move(etag)};
 }
 

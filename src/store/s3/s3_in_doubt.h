@@ -13,6 +13,9 @@ struct ExpectedObject {
   std::optional<MonoTime> since;  ///< start of the call; nullopt accepts an object of any age
 };
 
+/// Returns true if the object in a HEAD response is not older than `since`, by the service's clock.
+[[nodiscard]] bool is_written_since(World& world, const http::Headers& headers, MonoTime since);
+
 /// Resolves an in-doubt write with a HEAD. The write succeeded if the object has the expected ETag
 /// and, by the service's clock, is not older than `since`. Returns the ETag in that case and
 /// `error` otherwise: a missing object may still appear, and a different object may have replaced

@@ -12,6 +12,7 @@
 #include "store/receive.h"
 #include "store/s3/s3_chunked_body.h"
 #include "store/s3/s3_client.h"
+#include "store/s3/s3_download.h"
 #include "store/s3/s3_errors.h"
 #include "store/s3/s3_fit.h"
 #include "store/s3/s3_headers.h"
@@ -32,44 +33,6 @@ constexpr const char* kCredentialSourcesHelp =
     "process is refused: `eval \"$(aws configure export-credentials --profile NAME\n--format "
     "env)\"` exports static keys. Files are reread every minute, and whenever the service "
     "rejects the credentials,\nso credentials can be rotated without a restart.";
-
-/// Larger than any object. Longer ranges are sent open-ended, so that no service overflows when it
-/// parses the last offset.
-constexpr Bytes kLargestObject = 1024 * kTiB;
-
-std::string range_header(const ByteRange& range) {
-  std::string from = fmt::format("bytes={}-", range.offset);
-  if (range.offset >= kLargestObject || range.size >= kLargestObject) return from;
-  return from + std::to_string(range.offset + range.size - 1);
-}
-
-/// Checks that the response's status and Content-Range match the requested range.
-Result<void> check_range(const http::Response& response, const std::optional<ByteRange>& range) {
-  if (!range && response.status == 200) return {};
-  if (!range) return fail(Code::corrupted, "the service sent a range that was not requested");
-  if (response.status != 206) return fail(Code::unsupported, "the service ignores ranges");
-  const std::string begins = fmt::format("bytes {}-", range->offset);
-  const auto content_range = response.headers.find("Content-Range");
-  if (content_range && content_range->starts_with(begins)) return {};
-  return fail(Code::corrupted,
-              "the service sent the wrong range: " + std::string(content_range.value_or("none")));
-}
-
-/// Adds the store and key to errors that occur while a response body is read.
-class LocatedErrorBody final : public Body {
- public:
-  LocatedErrorBody(std::unique_ptr<Body> inner, Where where)
-      : inner_(std::move(inner)), where_(std::move(where)) {}
-  Task<std::size_t> read(MutableByteSpan into) override {
-    Result<std::size_t> count = co_await inner_->read(into);
-    if (!count) co_return fail(std::move(count).error().at(where_));
-    co_return count;
-  }
-
- private:
-  std::unique_ptr<Body> inner_;
-  Where where_;
-};
 
 Capabilities capabilities_of(const Config& config) {
   Capabilities can;
