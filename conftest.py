@@ -14,7 +14,7 @@ from support.minio import Minio
 from support.ports import release_ports
 from support.tools import find_tool
 
-pytest_plugins = ["support.buckets", "support.small_disk"]
+pytest_plugins = ["support.azurite", "support.buckets", "support.small_disk"]
 
 sys.dont_write_bytecode = True
 ROOT = pathlib.Path(__file__).resolve().parent
@@ -54,7 +54,7 @@ def pytest_collection_modifyitems(config, items):
     for item in items:
         for name in {"ceph", "etcd"}.intersection(getattr(item, "fixturenames", ())):
             item.add_marker(name)
-        if "tool" in getattr(item, "fixturenames", ()):
+        if {"tool", "azurite_program"}.intersection(getattr(item, "fixturenames", ())):
             item.add_marker("tools")
     if config.getoption("quick"):
         extended = [item for item in items if any(map(item.get_closest_marker, MARKERS))]

@@ -4,7 +4,7 @@
 # (docs/internals/layers.md).
 set(GODWIT_LIBRARY_LAYERS
   base json world kv http store store_layers store_memory store_escaping store_file store_rocksdb
-  store_s3 store_table store_redis store_postgres store_schemes
+  store_s3 store_azure store_table store_redis store_postgres store_schemes
   store_coding clock crdt catalog coordination transfer
   replica group primary repair peers objects gateway node library)
 set(GODWIT_LAYERS ${GODWIT_LIBRARY_LAYERS}

@@ -102,8 +102,8 @@ Keys<GroupDraft> make_node_link_keys() {
                "these CAs, and this node presents `nodes_certificate`"));
   keys.push_back(
       key("coordinator", GODWIT_FIELD(coordinator),
-          "the [witness](../guides/two-sites.md), which replaces etcd: the URL of an S3 bucket, or "
-          "the name of a store in `[stores]` without a `node`"));
+          "the [witness](../guides/two-sites.md), which replaces etcd: the URL of an S3 bucket or "
+          "an Azure container, or the name of a store in `[stores]` without a `node`"));
   keys.push_back(
       key("etcd", GODWIT_FIELD(config.etcd.endpoints),
           "etcd endpoints, such as `http://a:2379`, for a group with a primary and several nodes "
@@ -435,6 +435,8 @@ Keys<StoreDraft> store_keys() {
   keys.back().is_confidential = false;  // the access key is only a name
   add_reloadable_secret("secret_key", "the secret key");
   add_reloadable_secret("session_token", "the session token");
+  add_reloadable_secret("account_key", "the account key for `azure:` stores");
+  add_reloadable_secret("sas_token", "the shared access signature for `azure:` stores");
   secret("password", "the password for `postgres:` and `redis:` stores");
   for (const OptionInfo& option : coding::coding_options()) keys.push_back(coding_key(option));
   return keys;

@@ -277,9 +277,9 @@ Result<std::optional<Member>> witness_of(const ReplicationConfig& config) {
   }
   GODWIT_TRY(StoreSpec spec, in_field("coordinator", parse_url(config.coordinator.url)));
   const bool is_folder = spec.prefix.empty() || spec.prefix.ends_with('/');
-  if (spec.scheme != "s3" || spec.name == "*" || !is_folder) {
+  if ((spec.scheme != "s3" && spec.scheme != "azure") || spec.name == "*" || !is_folder) {
     return invalid_config("coordinator: a witness must be a bucket, or a folder in a bucket",
-                          "such as s3://BUCKET or s3://BUCKET/FOLDER/");
+                          "such as s3://BUCKET, s3://BUCKET/FOLDER/ or azure://CONTAINER");
   }
   GODWIT_TRY(const auto coding, in_field("coordinator", coding::take_coding(spec)));
   if (coding || spec.options.contains("escape_keys") || spec.options.contains("conditional_put")) {
@@ -288,7 +288,7 @@ Result<std::optional<Member>> witness_of(const ReplicationConfig& config) {
         "conditional_put",
         "remove the option");
   }
-  spec.options["conditional_put"] = "strict";
+  if (spec.scheme == "s3") spec.options["conditional_put"] = "strict";
   spec.secrets = config.coordinator.secrets;
   return Member{.name = "coordinator", .spec = std::move(spec)};
 }

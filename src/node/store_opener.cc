@@ -27,7 +27,9 @@ Result<std::unique_ptr<Store>> StoreOpener::open(const Member& member) {
   StoreSpec spec = member.spec;
   if (spec.on_disk()) spec.options.try_emplace("missing", "empty");
   if (spec.scheme == "file") spec.options.try_emplace("odd_names", "skip");
-  if (spec.scheme == "file" || spec.scheme == "s3") spec.options.try_emplace("escape_keys", "yes");
+  if (spec.scheme == "file" || spec.scheme == "s3" || spec.scheme == "azure") {
+    spec.options.try_emplace("escape_keys", "yes");
+  }
   if (spec.scheme == "file" && overload_ == OnOverload::shed) {
     spec.options.try_emplace("overload", "shed");
   }

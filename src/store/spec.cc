@@ -15,11 +15,13 @@
 namespace godwit {
 namespace {
 
-constexpr std::array<std::string_view, 6> kSecretOptions = {
-    "access_key", "secret_key", "session_token", "password", "token", "secret"};
+constexpr std::array<std::string_view, 9> kSecretOptions = {
+    "access_key", "secret_key",  "session_token", "password", "token",
+    "secret",     "account_key", "sas_token",     "sig"};
 
 /// The URL option names of all store types.
-const std::vector<std::string> kOptionNames = {"addressing",
+const std::vector<std::string> kOptionNames = {"account",
+                                               "addressing",
                                                "anonymous",
                                                "ca_dir",
                                                "ca_file",

@@ -90,6 +90,18 @@ def test_with_a_witness_either_site_can_be_lost(sites, minio):
     eventually(lambda: "because the witness fails" in cli(a, "status", expect=None))
 
 
+def test_an_azure_container_is_a_witness(sites, azurite, monkeypatch):
+    a, b = sites
+    monkeypatch.setenv("AZURE_STORAGE_KEY", azurite.KEY)
+    init(sites, "--witness", f"azure://{azurite.new_container()}?{azurite.options}")
+    start(a, b)
+    write(b, "first")
+    wait_in_sync(sites)
+    a.kill()
+    write(b, "without-a")
+    assert_serves(b, "first", "without-a")
+
+
 def test_without_a_witness_the_other_site_takes_over_on_command(sites):
     a, b = sites
     assert "FAILOVER IS MANUAL" in init(sites)

@@ -36,6 +36,16 @@ def test_conformance_on_databases(programs, databases):
     )
 
 
+def test_conformance_on_azurite(programs, azurite):
+    run_gtest(
+        programs / "conformance_test",
+        "--gtest_filter=Azurite*",
+        GODWIT_TEST_AZURE=azurite.options,
+        AZURE_STORAGE_KEY=azurite.KEY,
+        no_proxy="127.0.0.1",
+    )
+
+
 def test_coordinators(programs, etcd):
     run_gtest(programs / "coordinators_test", "--gtest_filter=-*/witness", GODWIT_ETCD=etcd.url)
 

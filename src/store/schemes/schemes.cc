@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "store/azure/azure_store.h"
 #include "store/file/file_store.h"
 #include "store/memory/memory_store.h"
 #include "store/postgres/postgres_store.h"
@@ -19,6 +20,8 @@ struct Kind {
 
 constexpr std::array kKinds{
     Kind{"s3", [](http::Transport& transport, kv::Engine&) { return s3::s3_scheme(transport); }},
+    Kind{"azure",
+         [](http::Transport& transport, kv::Engine&) { return azure::azure_scheme(transport); }},
     Kind{"file", [](http::Transport&, kv::Engine&) { return file::file_scheme(); }},
     Kind{"memory", [](http::Transport&, kv::Engine&) { return memory_scheme(); }},
     Kind{"rocksdb",

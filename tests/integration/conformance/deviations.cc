@@ -9,6 +9,7 @@ namespace {
 
 /// Both regions run Ceph RGW 16.
 constexpr std::array kRgw = {Kind::s3_a, Kind::s3_b, Kind::s3_signed};
+constexpr std::array kAzure = {Kind::azure};
 
 struct Row {
   std::span<const Kind> stores;
@@ -17,6 +18,8 @@ struct Row {
 };
 
 constexpr std::array kDeviations = {
+    Row{kAzure, Law::uploads_of_one_key_coexist,
+        "a write discards the uncommitted blocks of its blob"},
     Row{kRgw, Law::complete_keeps_conditions,
         "the service ignores the conditions of CompleteMultipartUpload"},
     Row{kRgw, Law::complete_knows_its_uploads,

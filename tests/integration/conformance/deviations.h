@@ -15,6 +15,7 @@ enum class Law {
   /// Leading and trailing spaces in values are kept, or the put is rejected.
   metadata_keep_spaces_at_their_ends,
   metadata_names_keep_underscores,  ///< underscores in names are kept, or the put is rejected
+  uploads_of_one_key_coexist,       ///< an upload can be completed after another upload of its key
 };
 
 /// Succeeds if `kept` (the store obeyed the rule) agrees with the known violations listed in

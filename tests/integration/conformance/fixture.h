@@ -115,4 +115,5 @@ class Conformance : public testing::TestWithParam<Kind> {
       name_of);                                                                                   \
   INSTANTIATE_TEST_SUITE_P(Rgw, theme, testing::Values(Kind::s3_a, Kind::s3_b, Kind::s3_signed),  \
                            name_of);                                                              \
+  INSTANTIATE_TEST_SUITE_P(Azurite, theme, testing::Values(Kind::azure), name_of);                \
   INSTANTIATE_TEST_SUITE_P(Databases, theme, testing::Values(Kind::postgres, Kind::redis), name_of)

@@ -255,8 +255,12 @@ TEST_P(Parts, two_uploads_of_one_key_do_not_mix) {
   const PartList parts_of_two = two_parts(two, 5, bytes_of_two);
   ASSERT_TRUE(complete(two, parts_of_two));
   EXPECT_TRUE(get("k").value() == bytes_of_two);
-  ASSERT_TRUE(complete(one, parts_of_one));
-  EXPECT_TRUE(get("k").value() == bytes_of_one);
+  const bool is_completed = complete(one, parts_of_one).has_value();
+  EXPECT_TRUE(keeps(Law::uploads_of_one_key_coexist, is_completed));
+  EXPECT_TRUE(get("k").value() == (is_completed ? bytes_of_one : bytes_of_two));
+  if (!is_completed) {
+    EXPECT_TRUE(abort(one));
+  }
   EXPECT_EQ(open_uploads(), 0);
 }
 

@@ -5,6 +5,8 @@
 
 #include "integration/conformance/locked_engine.h"
 #include "kv/rocks_engine.h"
+#include "store/azure/azure_client.h"
+#include "store/azure/azure_store.h"
 #include "store/coding/coded_store.h"
 #include "store/coding/key_file.h"
 #include "store/file/file_store.h"
@@ -117,6 +119,23 @@ Result<Opened> open_database(World& world, const char* variable) {
   return opened;
 }
 
+Task<Opened> open_azure(Context context, http::Transport& transport) {
+  const char* const options = std::getenv("GODWIT_TEST_AZURE");
+  if (options == nullptr) {
+    co_return fail(Code::invalid_argument, "run this through tests/integration/test_servers.py");
+  }
+  World& world = context.world();
+  const std::string url = "azure://c" + std::to_string(world.random()) + "?escape_keys=yes&";
+  GODWIT_CO_TRY(const StoreSpec spec, parse_store_url(url + options, "/"));
+  GODWIT_CO_TRY(const azure::Config config, azure::read_config(world, spec));
+  azure::Client client(world, transport, config, spec);
+  const azure::Call create_container{.method = "PUT", .query = {{"restype", "container"}}};
+  GODWIT_CO_CHECK(co_await client.send(context, create_container));
+  Opened opened;
+  GODWIT_CO_TRY(opened.store, azure::azure_scheme(transport).open(world, spec));
+  co_return opened;
+}
+
 }  // namespace
 
 std::string to_string(Kind kind) {
@@ -136,6 +155,7 @@ std::string to_string(Kind kind) {
     case Kind::s3_signed: return "s3_signed";
     case Kind::postgres: return "postgres";
     case Kind::redis: return "redis";
+    case Kind::azure: return "azure";
   }
   return "none";
 }
@@ -169,6 +189,7 @@ Task<Opened> open_store(Context context, http::Transport& transport, Kind kind) 
     case Kind::s3_signed: co_return co_await open_s3(context, transport, kind);
     case Kind::postgres: co_return open_database(context.world(), "GODWIT_TEST_POSTGRES");
     case Kind::redis: co_return open_database(context.world(), "GODWIT_TEST_REDIS");
+    case Kind::azure: co_return co_await open_azure(context, transport);
   }
   co_return opened;
 }

@@ -29,7 +29,8 @@ enum class Kind {
   s3_signed,  ///< s3_a with payload=signed, which sends bodies in individually signed chunks
   postgres,   ///< the servers of GODWIT_TEST_POSTGRES and GODWIT_TEST_REDIS
               ///< (tests/integration/test_servers.py)
-  redis
+  redis,
+  azure  ///< Azurite at GODWIT_TEST_AZURE, holding every key as in a group
 };
 
 [[nodiscard]] std::string to_string(Kind kind);
