@@ -8,9 +8,9 @@
 #include <cerrno>
 #include <utility>
 
-#include "patroni/command.h"
 #include "postgres/connection.h"
 #include "postgres/number.h"
+#include "world/command.h"
 
 namespace godwit::patroni {
 namespace {
@@ -116,7 +116,8 @@ class RealMachines final : public Machines {
 
   Task<void> fence(const Context& context, const Member& leader) override {
     const std::vector<std::string> arguments{leader.name, leader.host};
-    GODWIT_CO_CHECK(co_await run_command(context, fence_command_, arguments));
+    const std::string command = "exec >&2; " + fence_command_;  // errors quote both streams
+    GODWIT_CO_CHECK(co_await run_command(context, command, arguments));
     co_return Result<void>();
   }
 
