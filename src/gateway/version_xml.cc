@@ -5,7 +5,7 @@
 #include <string>
 
 #include "base/integer.h"
-#include "store/s3/s3_xml.h"
+#include "store/s3/s3_time.h"
 
 namespace godwit::gateway {
 namespace {
@@ -33,16 +33,9 @@ std::optional<RetentionMode> parse_retention_mode(std::string_view name) {
 }
 
 std::optional<RetentionDate> parse_retention_date(std::string_view text) {
-  const std::optional<WallTime> local = s3::parse_timestamp(text);
-  if (!local) return std::nullopt;
-  const auto date = std::chrono::ceil<std::chrono::milliseconds>(*local);
-  if (text.ends_with('Z')) return date;
-  const std::string_view zone = text.substr(text.size() - std::string_view("+00:00").size());
-  const auto hours = parse_integer<unsigned>(zone.substr(1, 2));
-  const auto minutes = parse_integer<unsigned>(zone.substr(4));
-  if (!hours || !minutes || (zone[0] != '+' && zone[0] != '-')) return std::nullopt;
-  const std::chrono::minutes offset(*hours * 60 + *minutes);
-  return zone[0] == '+' ? date - offset : date + offset;
+  const std::optional<WallTime> time = s3::parse_zoned_time(text);
+  if (!time) return std::nullopt;
+  return std::chrono::ceil<std::chrono::milliseconds>(*time);
 }
 
 S3Result<Versioning> parse_versioning(std::string_view xml) {

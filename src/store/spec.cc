@@ -23,6 +23,7 @@ constexpr std::array<std::string_view, 9> kSecretOptions = {
 const std::vector<std::string> kOptionNames = {"account",
                                                "addressing",
                                                "anonymous",
+                                               "as_of",
                                                "ca_dir",
                                                "ca_file",
                                                "checksum",

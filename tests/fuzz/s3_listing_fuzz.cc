@@ -1,5 +1,6 @@
 #include <cstdint>
 
+#include "store/s3/s3_snapshot.h"
 #include "store/s3/s3_xml.h"
 #include "support/must.h"
 
@@ -18,6 +19,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   if (const auto page = parse_uploads_page(xml)) {
     for (const auto& upload : page->uploads) must(!upload.key.empty() && !upload.id.empty());
+  }
+  if (const auto page = parse_versions_page(xml)) {
+    for (const auto& version : page->versions) must(!version.entry.key.empty());
   }
   (void)parse_remove_response(xml);
   (void)parse_tags(xml);

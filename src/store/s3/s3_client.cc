@@ -6,6 +6,7 @@
 #include <array>
 #include <utility>
 
+#include "base/text.h"
 #include "http/url.h"
 #include "store/s3/s3_chunked_body.h"
 #include "store/s3/s3_errors.h"
@@ -76,6 +77,7 @@ Client::Client(World& world, http::Transport& transport, Config config, const St
       transport_(transport),
       config_(std::move(config)),
       credentials_(world, transport, config_, spec),
+      snapshot_(config_.as_of ? std::make_unique<Snapshot>(*this, *config_.as_of) : nullptr),
       signer_(config_.region, "s3"),
       route_(config_) {}
 
@@ -143,6 +145,10 @@ http::Request Client::make_request(const Attempt& attempt, const Call& call) con
   request.headers = call.headers;
   request.target = attempt.route.path_of(call.key);
   if (!call.query.empty()) request.target += "?" + call.query;
+  if (!call.version_id.empty()) {
+    request.target += call.query.empty() ? "?versionId=" : "&versionId=";
+    request.target += encode_query_value(call.version_id);
+  }
   if (call.body_size > kExpectContinueThreshold) request.expect = http::Expect::continue_100;
   request.tls = &config_.tls;
   request.lane = call.body == nullptr ? call.lane : http::Lane::second;
@@ -166,7 +172,7 @@ Client::Signed Client::sign(const Attempt& attempt, const Call& call, Body* body
   if (!chunked && sums) headers.add(sum_header, Checksum(config_.checksum).text());
   if (!attempt.keys.anonymous() || chunked) headers.add("x-amz-content-sha256", payload);
   ChunkOptions chunks{.signer = {}, .checksum = config_.checksum};
-  if (!attempt.keys.anonymous()) chunks.signer = authorize(attempt, call, payload, made.request);
+  if (!attempt.keys.anonymous()) chunks.signer = authorize(attempt, payload, made.request);
   made.request.body = body;
   made.request.body_size = call.body_size;
   if (!chunked) return made;
@@ -177,8 +183,7 @@ Client::Signed Client::sign(const Attempt& attempt, const Call& call, Body* body
 }
 
 /// Signs the request. Returns a chunk signer if `payload` calls for signed chunks.
-std::optional<http::ChunkSigner> Client::authorize(const Attempt& attempt, const Call& call,
-                                                   std::string_view payload,
+std::optional<http::ChunkSigner> Client::authorize(const Attempt& attempt, std::string_view payload,
                                                    http::Request& request) {
   const WallTime time = world_.wall_now() + attempt.clock_offset;
   request.headers.add("x-amz-date", http::amz_date(time));
@@ -189,13 +194,14 @@ std::optional<http::ChunkSigner> Client::authorize(const Attempt& attempt, const
   headers.reserve(request.headers.fields().size() + 1);
   headers.emplace_back("host", attempt.route.authority());
   for (const auto& [name, value] : request.headers.fields()) headers.emplace_back(name, value);
-  const http::SigningInput input{
-      .method = request.method,
-      .path = std::string_view(request.target).substr(0, request.target.find('?')),
-      .query = call.query,
-      .headers = headers,
-      .payload_hash = payload,
-      .time = time};
+  std::string_view query = request.target;
+  const std::string_view path = take_until(query, '?');
+  const http::SigningInput input{.method = request.method,
+                                 .path = path,
+                                 .query = query,
+                                 .headers = headers,
+                                 .payload_hash = payload,
+                                 .time = time};
   std::string authorization = signer_.authorization(attempt.keys, input);
   std::optional<http::ChunkSigner> chunks;
   if (payload.starts_with(http::kSignedChunks)) {
@@ -279,6 +285,10 @@ Task<http::Response> Client::send(const Context& context, Call& call) {
   if (!check_segments(call.upload_id) || call.upload_id.find_first_of("%?#") != std::string::npos) {
     co_return fail(Error(Code::not_found, "there is no such upload").at(error_location(call)));
   }
+  if (snapshot_) {
+    Result<void> pinned = co_await snapshot_->pin(context, call);
+    if (!pinned) co_return fail(std::move(pinned).error().at(error_location(call)));
+  }
   WatchedBody body(call.body);
   Attempt attempt{route_, signer_.region(), clock_offset_, {}};
   for (int tries = 1;; ++tries) {
@@ -306,6 +316,7 @@ Task<http::Response> Client::send(const Context& context, Call& call) {
 
 Task<std::string> Client::presign(const Context& context, const Call& call,
                                   std::chrono::seconds lifetime) {
+  if (snapshot_) co_return fail(Code::unsupported, "a store with the option as_of has no links");
   const Result<http::Credentials> found = co_await credentials_.get(context);
   if (!found) co_return fail(Error(found.error()).at(error_location(call)));
   if (found->anonymous()) {

@@ -8,6 +8,7 @@
 #include "store/s3/s3_config.h"
 #include "store/s3/s3_credentials.h"
 #include "store/s3/s3_route.h"
+#include "store/s3/s3_snapshot.h"
 #include "world/context.h"
 
 namespace godwit::s3 {
@@ -18,6 +19,7 @@ struct Call {
   const char* method = "GET";
   const std::string* key = nullptr;  ///< relative to the store; null for a bucket request
   std::string query;                 ///< URL-encoded, without '?'
+  std::string version_id = {};       ///< set by `Snapshot::pin`
   http::Headers headers;
   Body* body = nullptr;
   Bytes body_size = 0;
@@ -60,6 +62,8 @@ class Client {
                                           std::chrono::seconds lifetime);
 
   [[nodiscard]] const Config& config() const { return config_; }
+  /// Returns the past state to which `send` confines all requests, or null without `as_of`.
+  [[nodiscard]] Snapshot* snapshot() { return snapshot_.get(); }
   /// Returns the service's listing order, as detected by earlier listings.
   [[nodiscard]] ListOrder list_order() const { return list_order_; }
   void set_list_order(ListOrder order) { list_order_ = order; }
@@ -89,7 +93,7 @@ class Client {
   [[nodiscard]] http::Request make_request(const Attempt& attempt, const Call& call) const;
   void refresh(Attempt& attempt) const;
   [[nodiscard]] Signed sign(const Attempt& attempt, const Call& call, Body* body);
-  [[nodiscard]] std::optional<http::ChunkSigner> authorize(const Attempt& attempt, const Call& call,
+  [[nodiscard]] std::optional<http::ChunkSigner> authorize(const Attempt& attempt,
                                                            std::string_view payload,
                                                            http::Request& request);
   [[nodiscard]] std::string payload_of(const Attempt& attempt, const Call& call) const;
@@ -107,6 +111,7 @@ class Client {
   http::Transport& transport_;
   Config config_;
   CredentialsProvider credentials_;
+  std::unique_ptr<Snapshot> snapshot_;
   http::Signer signer_;
   Route route_;
   BucketTraits traits_;

@@ -5,8 +5,10 @@
 #include <algorithm>
 #include <boost/asio/ip/address.hpp>
 
+#include "base/timestamp.h"
 #include "store/escaping/escaping_store.h"
 #include "store/s3/s3_profile.h"
+#include "store/s3/s3_time.h"
 
 namespace godwit::s3 {
 namespace {
@@ -109,6 +111,17 @@ Result<void> read_tls(World& world, const OptionReader& options, Config& config)
                   .with_hint("set client_cert as well"));
 }
 
+Result<void> read_as_of(World& world, const OptionReader& options, Config& config) {
+  const auto text = options.text("as_of");
+  if (!text) return {};
+  if (config.bucket == kAllBuckets) return fail(Code::invalid_argument, "s3://* cannot have as_of");
+  config.as_of = parse_zoned_time(*text);
+  if (config.as_of && *config.as_of <= world.wall_now()) return {};
+  return fail(Error(Code::invalid_argument,
+                    fmt::format("as_of: '{}' is not a past time with a time zone", *text))
+                  .with_hint("the time is now " + timestamp(world.wall_now())));
+}
+
 /// Reads the options that describe the service's features.
 Result<void> read_service(const OptionReader& options, Config& config) {
   const bool kms = config.server_side_encryption.starts_with("aws:kms");
@@ -149,6 +162,10 @@ const std::vector<OptionInfo>& option_table() {
        .help = "section of `~/.aws/config` and `~/.aws/credentials`; a profile in the URL takes "
                "precedence over credentials in the environment",
        .fallback = "`AWS_PROFILE`, else default"},
+      {.name = "as_of",
+       .help = "opens a versioned bucket read-only as it was at this time, such as "
+               "2026-11-21T05:31:10Z ([guide](../guides/ransomware.md))",
+       .fallback = "none"},
       {.name = "anonymous", .help = "`yes` to send requests unsigned", .choices = {"no", "yes"}},
       {.name = "etag",
        .help = "`opaque` if server-side encryption produces ETags that are not MD5s",
@@ -206,6 +223,7 @@ Result<Config> read_config(World& world, const StoreSpec& spec) {
   GODWIT_TRY(const Defaults defaults, read_defaults(world, options, config));
   config.region = defaults.region.value_or(kDefaultRegion);
   GODWIT_CHECK(read_endpoint(options, defaults.endpoint, config));
+  GODWIT_CHECK(read_as_of(world, options, config));
   GODWIT_TRY(const std::string anonymous, options.choice("anonymous"));
   if (anonymous == "yes") config.signing = Signing::anonymous;
   config.storage_class = options.text("storage_class").value_or("");

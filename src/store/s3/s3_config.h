@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -45,6 +46,7 @@ struct Config {
   Payload payload = Payload::unsigned_bytes;
   ChecksumKind checksum = ChecksumKind::none;
   Support requester_pays = Support::no;
+  std::optional<WallTime> as_of;  ///< see Snapshot
   http::TlsOptions tls;
   std::string storage_class;
   std::string server_side_encryption;

@@ -45,16 +45,27 @@ std::unexpected<Error> broken(const Client& client, const std::string& why) {
                   .at(client.error_location({.operation = "list"})));
 }
 
-/// Fetches a page and strips the store's prefix from its keys. An object named exactly like the
-/// prefix gets an empty key.
-Task<ListPage> fetch_page(const Context& context, Client& client, const PageRequest& request) {
+Task<ListPage> request_page(const Context& context, Client& client, const PageRequest& request) {
+  if (Snapshot* const snapshot = client.snapshot()) {
+    const std::string& own = client.config().prefix;
+    ListOptions range{.prefix = own + request.prefix, .depth = request.depth};
+    if (request.start_after) range.start_after = own + *request.start_after;
+    co_return co_await snapshot->list(context, range);
+  }
   Call call{.operation = "list", .query = query_of(client.config(), request)};
   GODWIT_CO_TRY(const std::string response_text, co_await client.send_for_text(context, call));
   Result<ListPage> page = parse_list_page(response_text);
   if (!page) co_return fail(std::move(page).error().at(client.error_location(call)));
+  co_return page;
+}
+
+/// Fetches a page and strips the store's prefix from its keys. An object named exactly like the
+/// prefix gets an empty key.
+Task<ListPage> fetch_page(const Context& context, Client& client, const PageRequest& request) {
+  GODWIT_CO_TRY(ListPage page, co_await request_page(context, client, request));
   const std::string& own = client.config().prefix;
   const std::string within = own + request.prefix;
-  for (ListEntry& entry : page->entries) {
+  for (ListEntry& entry : page.entries) {
     if (!entry.key.starts_with(within)) {
       co_return broken(client,
                        fmt::format("'{}' is outside of the prefix '{}'", entry.key, within));

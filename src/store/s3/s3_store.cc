@@ -29,10 +29,10 @@ constexpr std::size_t kKeysPerRemove = 1000;
 constexpr const char* kCredentialSourcesHelp =
     "Credentials are read from: `godwit.toml`; `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, "
     "`AWS_SESSION_TOKEN`;\n`~/.aws/credentials` and `~/.aws/config`; the container's and the "
-    "instance's metadata service. A profile that gets\ncredentials from a role, SSO or a "
-    "process is refused: `eval \"$(aws configure export-credentials --profile NAME\n--format "
-    "env)\"` exports static keys. Files are reread every minute, and whenever the service "
-    "rejects the credentials,\nso credentials can be rotated without a restart.";
+    "instance's metadata service. The environment or a\nprofile can also name "
+    "[a role, a web identity or a process](../guides/aws-credentials.md). Files are reread every "
+    "minute,\nand whenever the service "
+    "rejects the credentials, so credentials can be rotated without a restart.";
 
 Capabilities capabilities_of(const Config& config) {
   Capabilities can;
@@ -70,6 +70,8 @@ class S3Store final : public Store {
                  .service = fmt::format("{} {} {}", endpoint, config.profile,
                                         keys == spec.secrets.end() ? "" : keys->second),
                  .location = fmt::format("{}/{}/{}", endpoint, config.bucket, config.prefix)};
+    // A server-side copy would read the current version.
+    if (config.as_of) identity_.service.insert(0, "snapshot of ");
   }
 
   const StoreIdentity& identity() const override { return identity_; }
