@@ -4,12 +4,12 @@ godwit_add_library(store_s3
           s3_buckets.cc s3_service.cc s3_service_listing.cc s3_store.cc s3_xml.cc
           s3_xml_reader.cc
           s3_fit.cc
-          s3_snapshot.cc
+          s3_roles.cc s3_snapshot.cc
   DEPS store store_escaping http
   LINK nlohmann_json::nlohmann_json
   TESTS s3_test.cc s3_chunked_body_test.cc s3_client_test.cc s3_connections_test.cc s3_credentials_test.cc
         s3_listing_test.cc s3_multipart_test.cc s3_profile_test.cc s3_random_input_test.cc s3_in_doubt_test.cc
         s3_xml_reader_test.cc
         s3_fit_test.cc
-        s3_snapshot_test.cc
+        s3_roles_test.cc s3_snapshot_test.cc
   TEST_DEPS store_memory)

@@ -17,9 +17,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration kRefreshBefore = 5min;
-/// Assumed lifetime of credentials from files, which have no expiry time. A refresh is due
-/// `kRefreshBefore` ahead of expiry, so the files are reread every minute to pick up rotated keys.
-constexpr Duration kFileCredentialsLifetime = kRefreshBefore + 1min;
+static_assert(kFileCredentialsLifetime == kRefreshBefore + 1min);
 /// Minimum interval between credential refreshes caused by rejected requests. Without a limit, many
 /// requests denied for other reasons would each trigger a refresh.
 constexpr Duration kRenewPause = 1s;
@@ -46,7 +44,8 @@ CredentialsProvider::CredentialsProvider(World& world, http::Transport& transpor
       transport_(transport),
       signing_(config.signing),
       profile_(config.profile),
-      profile_from_(config.profile_from) {
+      profile_from_(config.profile_from),
+      roles_(transport, config) {
   const OptionReader options(spec, option_table());
   const auto secret = [&options](const char* name) {
     const std::string* value = options.secret(name);
@@ -132,13 +131,15 @@ Task<ExpiringCredentials> CredentialsProvider::find(const Context& context) {
     auto read = [this] { return from_spec(); };
     co_return co_await run_blocking(world_, std::move(read));
   }
-  GODWIT_CO_TRY(std::optional<http::Credentials> keys, from_environment());
-  if (keys) co_return ExpiringCredentials{*std::move(keys)};
-  GODWIT_CO_TRY(keys, co_await from_profile());
-  if (keys)
-    co_return ExpiringCredentials{*std::move(keys), world_.wall_now() + kFileCredentialsLifetime};
-  GODWIT_CO_TRY(std::optional<ExpiringCredentials> fetched,
-                co_await keys_of_container(context, transport_));
+  FoundCredentials fetched;
+  // A profile in the URL is specific to this store, so it overrides the environment.
+  if (profile_from_ != ProfileFrom::option) {
+    GODWIT_CO_TRY(fetched, co_await roles_.from_environment(context));
+    if (fetched) co_return *std::move(fetched);
+  }
+  GODWIT_CO_TRY(fetched, co_await roles_.from_profile(context));
+  if (fetched) co_return *std::move(fetched);
+  GODWIT_CO_TRY(fetched, co_await keys_of_container(context, transport_));
   if (fetched) co_return *std::move(fetched);
   GODWIT_CO_TRY(fetched, co_await keys_of_instance(context, transport_));
   if (fetched) co_return *std::move(fetched);
@@ -162,40 +163,6 @@ ExpiringCredentials CredentialsProvider::from_spec() const {
   return {{read(files_.access_key, given_.access_key), read(files_.secret_key, given_.secret_key),
            read(files_.session_token, given_.session_token)},
           world_.wall_now() + kFileCredentialsLifetime};
-}
-
-Result<std::optional<http::Credentials>> CredentialsProvider::from_environment() const {
-  // A profile in the URL is specific to this store, so it overrides the environment.
-  if (profile_from_ == ProfileFrom::option) return std::nullopt;
-  const std::string access_key = world_.environment("AWS_ACCESS_KEY_ID").value_or("");
-  const std::string secret_key = world_.environment("AWS_SECRET_ACCESS_KEY").value_or("");
-  if (access_key.empty() != secret_key.empty()) {
-    const std::string missing = access_key.empty() ? "AWS_ACCESS_KEY_ID" : "AWS_SECRET_ACCESS_KEY";
-    return fail(Error(Code::invalid_argument, "the environment has incomplete credentials")
-                    .with_hint("set " + missing));
-  }
-  if (!access_key.empty()) {
-    return http::Credentials{access_key, secret_key,
-                             world_.environment("AWS_SESSION_TOKEN").value_or("")};
-  }
-  if (world_.environment("AWS_WEB_IDENTITY_TOKEN_FILE")) {
-    return fail(Error(Code::invalid_argument,
-                      "godwit does not support credentials from AWS_WEB_IDENTITY_TOKEN_FILE")
-                    .with_hint("use the AWS CLI: eval \"$(aws configure export-credentials "
-                               "--format env)\""));
-  }
-  return std::nullopt;
-}
-
-Task<std::optional<http::Credentials>> CredentialsProvider::from_profile() {
-  auto load = [&world = world_, profile = profile_] { return load_profile(world, profile); };
-  GODWIT_CO_TRY(const std::optional<Settings> settings,
-                co_await run_blocking(world_, std::move(load)));
-  if (settings) co_return keys_of(*settings, profile_);
-  if (profile_from_ == ProfileFrom::fallback) co_return std::nullopt;
-  // Do not fall back to other credentials when an explicitly named profile is missing.
-  co_return fail(Error(Code::invalid_argument, fmt::format("there is no profile '{}'", profile_))
-                     .with_hint("see ~/.aws/config and ~/.aws/credentials"));
 }
 
 }  // namespace godwit::s3

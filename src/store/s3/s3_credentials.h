@@ -6,14 +6,15 @@
 
 #include "http/sigv4.h"
 #include "store/s3/s3_config.h"
-#include "store/s3/s3_metadata_service.h"
+#include "store/s3/s3_roles.h"
 #include "world/context.h"
 
 namespace godwit::s3 {
 
 /// Finds and refreshes credentials, and never logs them. The order follows the AWS SDKs: the spec,
 /// the environment (skipped if the URL names a profile), the profile in the shared credentials and
-/// config files, then the container and instance metadata services.
+/// config files, then the container and instance metadata services. The environment and the
+/// profile can name a role or a process instead of keys (RoleResolver).
 /// Source: docs.aws.amazon.com, "AWS SDKs and Tools standardized credential providers".
 ///
 /// Temporary credentials are refreshed five minutes before they expire. Files are reread every
@@ -32,7 +33,7 @@ class CredentialsProvider {
   /// Returns valid credentials, fetching them if needed. A failed refresh is ignored while the old
   /// credentials are valid.
   /// Errors: permission_denied if no source has credentials; invalid_argument for a bad file or
-  /// setting; the metadata service's error; cancelled and timed_out, for this caller only.
+  /// setting; the error of a service or process; cancelled and timed_out, for this caller only.
   [[nodiscard]] Task<http::Credentials> get(const Context& context);
   /// Returns the cached credentials, or null if they are missing or due for a refresh.
   [[nodiscard]] const http::Credentials* ready() const;
@@ -48,8 +49,6 @@ class CredentialsProvider {
   asio::awaitable<void> leave(Fetch& fetch);
   [[nodiscard]] Task<ExpiringCredentials> find(const Context& context);
   [[nodiscard]] ExpiringCredentials from_spec() const;
-  [[nodiscard]] Result<std::optional<http::Credentials>> from_environment() const;
-  [[nodiscard]] Task<std::optional<http::Credentials>> from_profile();
   void take(const ExpiringCredentials& found);
   [[nodiscard]] bool valid() const;
 
@@ -58,6 +57,7 @@ class CredentialsProvider {
   Signing signing_;
   std::string profile_;
   ProfileFrom profile_from_;
+  RoleResolver roles_;
   http::Credentials given_;
   http::Credentials files_;  ///< paths of the files that hold the secrets, or empty
   std::optional<http::Credentials> current_;

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "store/s3/s3_profile.h"
-#include "store/s3/s3_xml.h"
+#include "store/s3/s3_time.h"
 #include "world/disk.h"
 
 namespace godwit::s3 {
@@ -96,18 +96,18 @@ Result<ExpiringCredentials> parse_keys(std::string_view json) {
   const auto document = nlohmann::json::parse(json, nullptr, false);
   ExpiringCredentials found;
   found.keys = {text_of(document, "AccessKeyId"), text_of(document, "SecretAccessKey"),
-                text_of(document, "Token")};
+                text_of(document, document.contains("Token") ? "Token" : "SessionToken")};
   if (found.keys.access_key.empty() || found.keys.secret_key.empty()) {
-    return fail(Code::permission_denied, "the credentials service returned no keys");
+    return fail(Code::permission_denied,
+                "the returned JSON has no AccessKeyId and SecretAccessKey");
   }
   const std::string expiration = text_of(document, "Expiration");
   if (expiration.empty()) return found;
-  const auto when = parse_timestamp(expiration);
+  const auto when = parse_zoned_time(expiration);
   if (!when) {
     return fail(
         Code::permission_denied,
-        fmt::format("the credentials service returned the expiry '{}', which is not a valid time",
-                    expiration));
+        fmt::format("the credentials have the expiry '{}', which is not a valid time", expiration));
   }
   found.expires = *when;
   return found;

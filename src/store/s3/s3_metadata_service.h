@@ -27,7 +27,8 @@ struct ExpiringCredentials {
 [[nodiscard]] Task<std::optional<ExpiringCredentials>> keys_of_instance(const Context& context,
                                                                         http::Transport& transport);
 
-/// Parses the response of either service. Errors: permission_denied if there are no credentials.
+/// Parses the response of either service, or the output of a `credential_process`.
+/// Errors: permission_denied if there are no credentials.
 [[nodiscard]] Result<ExpiringCredentials> parse_keys(std::string_view json);
 
 }  // namespace godwit::s3

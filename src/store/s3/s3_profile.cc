@@ -13,11 +13,10 @@ namespace {
 
 constexpr std::string_view kBlanks = " \t\r\n";
 
-/// AWS profile settings for credential sources that godwit lacks. In the AWS tools, all except
-/// `credential_process` override the profile's static keys, so godwit must not use those keys.
-constexpr std::array<std::string_view, 7> kUnsupportedSources = {
-    "role_arn",      "source_profile", "web_identity_token_file", "sso_session",
-    "sso_start_url", "sso_account_id", "credential_process"};
+/// AWS profile settings for single sign-on. In the AWS tools, they override the profile's
+/// static keys, so godwit must not use those keys.
+constexpr std::array<std::string_view, 3> kUnsupportedSources = {"sso_session", "sso_start_url",
+                                                                 "sso_account_id"};
 
 /// Normalizes a section title: `profile "my own"` → `profile my own`.
 std::string title_of(std::string_view inside) {
@@ -109,8 +108,7 @@ Result<std::optional<http::Credentials>> keys_of(const Settings& settings,
                          value_of(settings, "aws_session_token")};
   const bool whole = !keys.access_key.empty() && !keys.secret_key.empty();
   for (const std::string_view source : kUnsupportedSources) {
-    const bool is_used = settings.contains(std::string(source));
-    if (!is_used || (whole && source == kUnsupportedSources.back())) continue;
+    if (!settings.contains(std::string(source))) continue;
     return fail(
         Error(Code::invalid_argument,
               fmt::format("profile '{}' gets credentials from '{}', which godwit does not support",

@@ -28,9 +28,9 @@ using Settings = std::map<std::string, std::string>;
 [[nodiscard]] Result<std::optional<Settings>> load_profile(World& world,
                                                            const std::string& profile);
 
-/// Returns a profile's credentials, or nullopt if the profile has none.
+/// Returns a profile's static keys, or nullopt if the profile has none.
 /// Errors: invalid_argument, with a hint, for an incomplete key pair or an unsupported source
-/// (role, single sign-on, credential process).
+/// (single sign-on).
 [[nodiscard]] Result<std::optional<http::Credentials>> keys_of(const Settings& settings,
                                                                const std::string& profile);
 

@@ -42,17 +42,11 @@ TEST(Section, names_the_line_that_it_cannot_read) {
 
 TEST(ProfileKeys, an_unsupported_credential_source_is_rejected_with_a_hint) {
   const Settings keys = {{"aws_access_key_id", "A"}, {"aws_secret_access_key", "B"}};
-  for (const char* way : {"role_arn", "source_profile", "web_identity_token_file", "sso_session",
-                          "sso_start_url", "credential_process"}) {
+  for (const char* way : {"sso_session", "sso_start_url", "sso_account_id"}) {
     for (const Settings& beside : {Settings(), keys}) {
       Settings settings = beside;
       settings[way] = "x";
       const auto found = keys_of(settings, "p");
-      // Like the AWS tools, prefer static keys to a credential process.
-      if (!beside.empty() && std::string_view(way) == "credential_process") {
-        EXPECT_TRUE(found && *found);
-        continue;
-      }
       ASSERT_FALSE(found) << way;
       EXPECT_EQ(found.error().code(), Code::invalid_argument);
       EXPECT_NE(found.error().message().find(way), std::string::npos);
