@@ -183,7 +183,7 @@ std::string recovery_text(const daemon::Recovery& recovery) {
   return text;
 }
 
-Result<void> recover_service(const config::Starter& starter, const RecoverArguments& arguments,
+Result<void> recover_service(config::Starter starter, const RecoverArguments& arguments,
                              const GlobalOptions& options, const Streams& streams) {
   const std::filesystem::path directory = streams.working_directory;
   std::string secret;
@@ -195,7 +195,11 @@ Result<void> recover_service(const config::Starter& starter, const RecoverArgume
   }
   const std::string path = generated_path(options, streams);
   GODWIT_CHECK(check_absent(path));
-  GODWIT_TRY(const daemon::Recovery recovery, daemon::plan_recovery(starter, secret, directory));
+  GODWIT_TRY(daemon::Recovery recovery, daemon::plan_recovery(starter, secret, directory));
+  if (recovery.is_from_vault && !arguments.dry_run) {
+    GODWIT_CHECK(daemon::restore_vault(starter, directory));
+    GODWIT_TRY(recovery, daemon::plan_recovery(starter, secret, directory));
+  }
   nlohmann::ordered_json json = recovery_json(recovery);
   json["dry_run"] = arguments.dry_run;
   const bool is_json = options.format == Format::json;
@@ -424,10 +428,15 @@ At its first start, the daemon rebuilds the catalog from the store: objects, ver
 settings and access keys. A store does not hold the config, so repeat --mode and --keep-versions.
 The access key 'admin' gets a new secret.
 
+If the first store is a versioned bucket with the option as_of, its state at that time is first
+copied to the second store, which takes its place. All other stores must be empty. Repeat the
+command to resume an interrupted copy.
+
 Examples:
   godwit recover /mnt/disk2/objects --secret-file cluster_secret --dry-run
   godwit recover /mnt/disk2/objects /mnt/disk3/objects --secret-file cluster_secret && godwit run
-  godwit recover 's3://copy?endpoint=https://s3.example.com' --secret-file cluster_secret)");
+  godwit recover 's3://copy?endpoint=https://s3.example.com' --secret-file cluster_secret
+  godwit recover 's3://vault?as_of=2026-11-21T05:00:00Z' /mnt/new --secret-file cluster_secret)");
 }
 
 void add_certificate_command(CLI::App& app, StandaloneCommand& chosen) {

@@ -148,6 +148,7 @@ Result<Recovery> plan_recovery(const config::Starter& starter, const std::string
   const auto markers = node::read_markers(specs, starter.ca_file, kRecoveryMarkerTimeout);
   GODWIT_CHECK(check_survivor(url, markers.front()));
   Recovery recovery{.cluster_secret = cluster_secret};
+  recovery.is_from_vault = specs.front().options.contains("as_of");
   GODWIT_TRY(recovery.placement,
              config::place_recovered_stores(world, with_markers(specs, markers),
                                             given_data_dir(starter, working_directory)));
@@ -157,6 +158,17 @@ Result<Recovery> plan_recovery(const config::Starter& starter, const std::string
                                   cluster_secret));
   GODWIT_CHECK(check_inventory(url, recovery.inventory, cluster_secret));
   return recovery;
+}
+
+Result<void> restore_vault(config::Starter& starter, const std::string& working_directory) {
+  GODWIT_TRY(const std::vector<StoreSpec> specs, parse_stores(starter, working_directory));
+  if (specs.size() < 2) {
+    return fail(Error(Code::invalid_argument, "a store with the option as_of cannot be served")
+                    .with_hint("append an empty store, which receives a copy"));
+  }
+  GODWIT_CHECK(node::restore_vault(specs, starter.ca_file));
+  starter.stores.erase(starter.stores.begin());
+  return {};
 }
 
 Result<Setup> set_up_recovery(const config::Starter& starter, const Recovery& recovery,

@@ -25,6 +25,7 @@ struct Recovery {
   config::Placement placement;
   objects::Inventory inventory;
   std::string cluster_secret;  ///< never printed; empty: a new secret is generated
+  bool is_from_vault = false;  ///< the first store is read-only, because of `as_of`
 };
 
 /// Reads the first store, and checks `cluster_secret` against its records, unless the secret is
@@ -34,6 +35,10 @@ struct Recovery {
 [[nodiscard]] Result<Recovery> plan_recovery(const config::Starter& starter,
                                              const std::string& cluster_secret,
                                              const std::string& working_directory);
+/// Copies the first store, a vault, to the second store, and removes the vault from `starter`. Plan
+/// the recovery again afterwards. Errors: invalid_argument; those of `node::copy_vault`.
+[[nodiscard]] Result<void> restore_vault(config::Starter& starter,
+                                         const std::string& working_directory);
 /// Creates `data_dir` with the secrets, but without catalogs, so that the daemon rebuilds the
 /// catalogs from the stores. Errors: those of `config::prepare_starter`.
 [[nodiscard]] Result<Setup> set_up_recovery(const config::Starter& starter,

@@ -9,6 +9,7 @@
 #include "coordination/local_coordinator.h"
 #include "http/client.h"
 #include "node/store_opener.h"
+#include "node/vault.h"
 #include "world/real/real_world.h"
 #include "world/signal.h"
 
@@ -34,17 +35,47 @@ asio::awaitable<void> visit_store(const Context& context, StoreOpener& opener, V
   std::ignore = co_await (*store)->close();  // nothing was written
 }
 
-asio::awaitable<void> visit_all(const Context& context, const std::string& ca_file,
-                                std::vector<Visit>& visits) {
+auto client_with(World& world, const std::string& ca_file) {
   http::ClientOptions options;
   options.tls.ca_file = ca_file;
-  const auto client = http::make_client(context.world(), options);
+  return http::make_client(world, options);
+}
+
+asio::awaitable<void> visit_all(const Context& context, const std::string& ca_file,
+                                std::vector<Visit>& visits) {
+  const auto client = client_with(context.world(), ca_file);
   kv::RocksEngine databases;
   StoreOpener opener(context.world(), *client, databases, "", {}, OnOverload::wait);
   TaskGroup tasks(context.world().executor());
   for (Visit& visit : visits) tasks.spawn(visit_store(context, opener, visit));
   co_await tasks.join();
   std::ignore = co_await client->close();  // nothing was written
+}
+
+/// Opens all `specs`, appends them to `stores`, and copies the first store to the second.
+Task<void> open_and_copy(const Context& context, StoreOpener& opener,
+                         const std::vector<StoreSpec>& specs,
+                         std::vector<std::unique_ptr<Store>>& stores) {
+  for (const StoreSpec& spec : specs) {
+    GODWIT_CO_TRY(auto store, opener.open({.name = spec.to_url(), .spec = spec}));
+    stores.push_back(std::move(store));
+  }
+  co_return co_await copy_vault(context, *stores.front(), std::span(stores).subspan(1));
+}
+
+Task<void> copy_first_store(const Context& context, const std::string& ca_file,
+                            const std::vector<StoreSpec>& specs) {
+  const auto client = client_with(context.world(), ca_file);
+  kv::RocksEngine databases;
+  StoreOpener opener(context.world(), *client, databases, "", {}, OnOverload::wait);
+  std::vector<std::unique_ptr<Store>> stores;
+  Result<void> result = co_await open_and_copy(context, opener, specs, stores);
+  for (const auto& store : stores) {
+    const Result<void> closed = co_await store->close();
+    if (result) result = closed;
+  }
+  std::ignore = co_await client->close();  // all requests have ended
+  co_return result;
 }
 
 /// Stores the value of `task` in `into`.
@@ -139,6 +170,14 @@ Result<objects::Inventory> read_inventory(const StoreSpec& store, const std::str
   world.run(visit_all(context, ca_file, visits));
   GODWIT_CHECK(visits.front().result);
   return inventory;
+}
+
+Result<void> restore_vault(const std::vector<StoreSpec>& stores, const std::string& ca_file) {
+  RealWorld world;
+  const Context context(world);
+  Result<void> copied;
+  world.run(keep_result(copy_first_store(context, ca_file, stores), copied));
+  return copied;
 }
 
 Result<std::optional<std::string>> replace_absent_primary(const Lineup& lineup) {

@@ -24,6 +24,10 @@ using FoundMarker = Result<std::optional<replica::MarkerNames>>;
                                                         const std::string& group,
                                                         const std::string& cluster_secret);
 
+/// Calls `copy_vault` with the first of `stores` as the vault. REQUIRES: at least two stores.
+[[nodiscard]] Result<void> restore_vault(const std::vector<StoreSpec>& stores,
+                                         const std::string& ca_file);
+
 /// The stores with which a single node is about to open a group.
 struct Lineup {
   std::string data_dir;  ///< of the group
