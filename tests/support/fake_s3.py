@@ -245,7 +245,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
 
     def send(self, response):
         self.send_response_only(response.status)
-        length = {} if response.status == 204 else {"Content-Length": len(response.body)}
+        has_no_length = response.status == 204 or "Transfer-Encoding" in response.headers
+        length = {} if has_no_length else {"Content-Length": len(response.body)}
         headers = {"Date": self.date_time_string(), **length, **response.headers}
         for name, value in headers.items():
             self.send_header(name, value)

@@ -15,7 +15,8 @@ class Minio:
 
     BUCKET, ACCESS_KEY, SECRET_KEY = "witness", "witness", "the-secret-of-the-witness"
 
-    def __init__(self, home):
+    def __init__(self, home, environment=None):
+        self.environment = environment or {}
         self.home, self.port, self.process = pathlib.Path(home), reserve_port(), None
         self.url = f"http://127.0.0.1:{self.port}"
         self.store_url = f"s3://{self.BUCKET}?endpoint={self.url}"
@@ -33,7 +34,7 @@ class Minio:
         with (self.home / "minio.log").open("ab") as log:
             self.process = subprocess.Popen(
                 [program, "server", f"--address=127.0.0.1:{self.port}", self.home / "minio"],
-                env={**os.environ, **settings}, stdout=log, stderr=log)
+                env={**os.environ, **settings, **self.environment}, stdout=log, stderr=log)
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
         def is_healthy():
