@@ -72,7 +72,9 @@ Task<ResponseHead> ClientExchange::run() {
   // reason before it closes the connection.
   Result<ResponseHead> response = co_await receive();
   if (response) {
-    if (!sent) response->keep_alive = false;
+    // MinIO closes the connection without notice after it has refused a conditional write.
+    const bool is_refused_write = response->status == 412 && request_.body != nullptr;
+    if (!sent || is_refused_write) response->keep_alive = false;
     co_return response;
   }
   const bool explains_failure = sent || response.error().retry() == Retry::never;
