@@ -2,6 +2,7 @@
 #include "cli/common/json_fields.h"
 #include "cli/job_view.h"
 #include "cli/service_command.h"
+#include "cli/store_doctor.h"
 
 namespace godwit::cli {
 namespace {
@@ -66,6 +67,12 @@ Task<int> run_drill(Session& session, const UpkeepArguments& a) {
 }
 
 Task<int> run_doctor(Session& session, const UpkeepArguments& a) {
+  if (const auto store = store_named(session, a.service.group)) {
+    if (a.no_probe || !a.at.empty()) {
+      co_return usage_error("--no-probe and --at apply only to a daemon", "omit the option");
+    }
+    co_return co_await run_store_doctor(session, *store);
+  }
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
   ServiceCall call{.method = a.no_probe ? "GET" : "POST", .path = "/api/v1/doctor"};
   if (!a.service.group.empty()) call.path += "?group=" + url_encode(a.service.group);
@@ -166,9 +173,11 @@ Examples:
   godwit drill --json)");
 
   a = std::make_shared<UpkeepArguments>();
-  CLI::App& doctor = add_service_command(app, chosen, a, "doctor",
-                                         "check a daemon's setup for common problems", &run_doctor);
-  doctor.add_option("GROUP", a->service.group, "check only this group");
+  CLI::App& doctor =
+      add_service_command(app, chosen, a, "doctor",
+                          "check a daemon's setup, or test what a store supports", &run_doctor);
+  doctor.add_option("WHAT", a->service.group,
+                    "a group, or a store's name or URL (default: all groups)");
   doctor.add_option("--at", a->at, "check the node that serves this store (default: this node)");
   doctor.add_flag("--no-probe", a->no_probe,
                   "skip the access and clock probes of the stores; needs only a read token");
@@ -176,11 +185,15 @@ Examples:
 Checks copies, regions, drills, clocks, disk space, store access, lag, dead letters, conflicts,
 failover, tokens, TLS and alerts. Each finding states the problem, its impact and the remedy.
 
+For a store, needs no daemon. Writes and deletes a few small objects below .godwit/, and prints
+what the store supports and how godwit adapts. The output has no secrets: add it to bug reports.
+
 Exit codes: 0 no findings or only advice, 1 a problem, 3 a warning, 4 the checks could not run.
 
 Examples:
   godwit doctor
   godwit doctor backups --json
+  godwit doctor 's3://photos?endpoint=https://fsn1.your-objectstorage.com'
   GODWIT_TOKEN=... godwit doctor --no-probe --api https://node:7070)");
 }
 

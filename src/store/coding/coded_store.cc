@@ -39,7 +39,14 @@ class CodedStore final : public ForwardingStore {
   }
 
   const StoreIdentity& identity() const override { return identity_; }
-  const Capabilities& capabilities() const override { return capabilities_; }
+  const Capabilities& capabilities() const override {
+    // A backend may withdraw a capability at any time.
+    const Capabilities& backend = ForwardingStore::capabilities();
+    capabilities_.put_if_absent = backend.put_if_absent;
+    capabilities_.put_if_match = backend.put_if_match;
+    capabilities_.max_removes = backend.max_removes;
+    return capabilities_;
+  }
   /// Returns this wrapper, not the backend, so that a server-side copy cannot bypass the encoding.
   Store& driver() override { return *this; }
   Multipart* multipart() override { return capabilities_.multipart ? &multipart_ : nullptr; }
@@ -94,7 +101,7 @@ class CodedStore final : public ForwardingStore {
   Listed listed_;
   PlaintextCache cache_;
   StoreIdentity identity_;
-  Capabilities capabilities_;
+  mutable Capabilities capabilities_;
   DecodingReader reader_;
   EncodingWriter writer_;
   CodedMultipart multipart_;

@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "http/url.h"
+#include "store/s3/s3_adapter.h"
 #include "store/s3/s3_chunked_body.h"
 #include "store/s3/s3_errors.h"
 #include "store/s3/s3_xml.h"
@@ -27,25 +28,6 @@ constexpr Duration kMinSkew = std::chrono::minutes(4);
 constexpr Duration kMinReportedSkew = std::chrono::seconds(2);
 constexpr const char* kChunkedSize = "x-amz-decoded-content-length";
 
-/// Tracks whether a body has been read. An unread body can be resent without rewinding.
-class WatchedBody final : public Body {
- public:
-  explicit WatchedBody(Body* inner) : inner_(inner) {}
-  Task<std::size_t> read(MutableByteSpan into) override {
-    touched_ = true;
-    return inner_->read(into);
-  }
-  Result<void> rewind() override {
-    if (inner_ != nullptr && touched_) GODWIT_CHECK(inner_->rewind());
-    touched_ = false;
-    return {};
-  }
-
- private:
-  Body* inner_;
-  bool touched_ = false;
-};
-
 ErrorResponse parse_error_response(unsigned status, const std::string& body) {
   return {.status = status, .code = find_text(body, "Code"), .message = find_text(body, "Message")};
 }
@@ -64,6 +46,10 @@ bool rejects_credentials(const ErrorResponse& failure) {
   return failure.status == 400 &&
          (failure.code.empty() ||
           std::ranges::find(kExpiryCodes, failure.code) != kExpiryCodes.end());
+}
+
+ChecksumKind checksum_of(const Config& config, const Call& call) {
+  return config.checksum == ChecksumKind::none ? call.checksum : config.checksum;
 }
 
 bool is_redirect(unsigned status) { return status == 301 || status == 307 || status == 308; }
@@ -127,7 +113,7 @@ std::string Client::payload_of(const Attempt& attempt, const Call& call) const {
   static const std::string kEmpty = payload_hash("");
   if (!call.body_hash.empty()) return call.body_hash;
   if (call.body == nullptr) return kEmpty;
-  const bool sums = config_.checksum != ChecksumKind::none;
+  const bool sums = checksum_of(config_, call) != ChecksumKind::none;
   // Over plain HTTP, services accept a trailing checksum only if the chunks are signed.
   const bool open = attempt.route.endpoint().scheme == http::Scheme::http;
   const bool chunk_signed = config_.payload == Payload::signed_bytes || (sums && open);
@@ -163,15 +149,16 @@ Client::Signed Client::sign(const Attempt& attempt, const Call& call, Body* body
   http::Headers& headers = made.request.headers;
   const std::string payload = payload_of(attempt, call);
   const bool chunked = payload.starts_with("STREAMING-");
+  const ChecksumKind checksum = checksum_of(config_, call);
   const bool sums =
-      call.body != nullptr && call.body_hash.empty() && config_.checksum != ChecksumKind::none;
-  const std::string sum_header(checksum_header(config_.checksum));
+      call.body != nullptr && call.body_hash.empty() && checksum != ChecksumKind::none;
+  const std::string sum_header(checksum_header(checksum));
   if (chunked) headers.add(kChunkedSize, std::to_string(call.body_size));
   if (chunked && sums) headers.add("x-amz-trailer", sum_header);
   // The checksum of an empty body is known in advance, so send it as a header.
-  if (!chunked && sums) headers.add(sum_header, Checksum(config_.checksum).text());
+  if (!chunked && sums) headers.add(sum_header, Checksum(checksum).text());
   if (!attempt.keys.anonymous() || chunked) headers.add("x-amz-content-sha256", payload);
-  ChunkOptions chunks{.signer = {}, .checksum = config_.checksum};
+  ChunkOptions chunks{.signer = {}, .checksum = checksum};
   if (!attempt.keys.anonymous()) chunks.signer = authorize(attempt, payload, made.request);
   made.request.body = body;
   made.request.body_size = call.body_size;
@@ -190,10 +177,14 @@ std::optional<http::ChunkSigner> Client::authorize(const Attempt& attempt, std::
   if (!attempt.keys.session_token.empty()) {
     request.headers.add("x-amz-security-token", attempt.keys.session_token);
   }
+  use_one_header_prefix(request.headers);
   std::vector<std::pair<std::string_view, std::string_view>> headers;
   headers.reserve(request.headers.fields().size() + 1);
   headers.emplace_back("host", attempt.route.authority());
-  for (const auto& [name, value] : request.headers.fields()) headers.emplace_back(name, value);
+  for (const auto& [name, value] : request.headers.fields()) {
+    // Proxies, and the front end of Google Cloud Storage, rewrite Accept-Encoding.
+    if (name != "accept-encoding") headers.emplace_back(name, value);
+  }
   std::string_view query = request.target;
   const std::string_view path = take_until(query, '?');
   const http::SigningInput input{.method = request.method,
@@ -278,6 +269,10 @@ Client::ShouldRetry Client::apply_corrections(Attempt& attempt, const Call& call
 }
 
 Task<http::Response> Client::send(const Context& context, Call& call) {
+  return send_adapted(context, *this, call);
+}
+
+Task<http::Response> Client::send_as_is(const Context& context, Call& call) {
   if (auto safe = check_segments(call.key == nullptr ? std::string_view() : *call.key); !safe) {
     co_return fail(std::move(safe).error().at(error_location(call)));
   }
@@ -300,6 +295,7 @@ Task<http::Response> Client::send(const Context& context, Call& call) {
     Result<http::Response> response = co_await transport_.send(context, made.request);
     if (!response) co_return fail(failed(call, std::move(response).error()));
     traits_.is_versioned |= response->headers.find("x-amz-version-id").value_or("null") != "null";
+    dialect().observe(response->headers);
     if (response->status < 300) co_return response;
     const std::string error_body =
         (co_await read_all(*response->body, kLargestErrorBody)).value_or("");

@@ -13,6 +13,8 @@
 
 namespace godwit::s3 {
 
+class Client;
+
 /// One S3 API request.
 struct Call {
   const char* operation = "";  ///< name for error messages, such as "put"
@@ -30,6 +32,28 @@ struct Call {
   /// Requests with a body always use `second`, because the body may come from an open response.
   http::Lane lane = http::Lane::first;
   std::string_view upload_id = {};  ///< the ID in `query`, if the request addresses an upload
+  Client* source = nullptr;         ///< the bucket that a server-side copy reads
+  std::string source_key = {};
+  ChecksumKind checksum = ChecksumKind::none;  ///< sent as a trailer, if the URL names none
+};
+
+/// Tracks whether a body has been read. An unread body can be resent without rewinding.
+class WatchedBody final : public Body {
+ public:
+  explicit WatchedBody(Body* inner) : inner_(inner) {}
+  Task<std::size_t> read(MutableByteSpan into) override {
+    touched_ = true;
+    return inner_->read(into);
+  }
+  Result<void> rewind() override {
+    if (inner_ != nullptr && touched_) GODWIT_CHECK(inner_->rewind());
+    touched_ = false;
+    return {};
+  }
+
+ private:
+  Body* inner_;
+  bool touched_ = false;
 };
 
 /// What the responses so far have shown about a bucket. See s3_fit.h.
@@ -52,6 +76,8 @@ class Client {
 
   /// Sends a request and returns any response with a status below 300. Other responses become
   /// errors (see s3_errors.h) that name the store, operation and key.
+  [[nodiscard]] Task<http::Response> send_as_is(const Context& context, Call& call);
+  /// Like `send_as_is`, but in the service's dialect (s3_adapter.h).
   [[nodiscard]] Task<http::Response> send(const Context& context, Call& call);
   /// Like `send`, but returns the response body. A 200 response with an <Error> body is an error.
   [[nodiscard]] Task<std::string> send_for_text(const Context& context, Call& call);
@@ -64,6 +90,7 @@ class Client {
   [[nodiscard]] const Config& config() const { return config_; }
   /// Returns the past state to which `send` confines all requests, or null without `as_of`.
   [[nodiscard]] Snapshot* snapshot() { return snapshot_.get(); }
+  [[nodiscard]] Dialect& dialect() const { return *config_.dialect; }
   /// Returns the service's listing order, as detected by earlier listings.
   [[nodiscard]] ListOrder list_order() const { return list_order_; }
   void set_list_order(ListOrder order) { list_order_ = order; }

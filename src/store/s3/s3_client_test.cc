@@ -340,7 +340,8 @@ TEST_F(ClientTest, a_wrong_range_in_the_response_is_rejected) {
 TEST_F(ClientTest, a_copy_response_without_an_etag_is_rejected) {
   ScriptedResponse answer{.body =
                               "<CopyObjectResult><ETag>&quot;e&quot;</ETag></CopyObjectResult>"};
-  open(kUrl, [&](const Asked&) -> Result<ScriptedResponse> { return answer; });
+  open("s3://buck/?endpoint=http://h:1",
+       [&](const Asked&) -> Result<ScriptedResponse> { return answer; });
   CopySource source;
   source.store = store.get();
   source.key = "from";

@@ -128,7 +128,9 @@ Result<void> read_service(const OptionReader& options, Config& config) {
   GODWIT_TRY(const std::string etag, options.choice("etag"));
   config.etag = etag == "opaque" || kms ? EtagKind::opaque : EtagKind::md5;
   GODWIT_TRY(const std::string conditional, options.choice("conditional_put"));
-  config.conditional_put = conditional == "no" ? Support::no : Support::yes;
+  config.dialect->has_opaque_etags = config.etag == EtagKind::opaque;
+  config.dialect->is_probed = conditional == "no";
+  if (conditional == "no") config.dialect->conditions = Conditions::disabled;
   config.unconditional_retry = conditional == "strict" ? Support::no : Support::yes;
   GODWIT_TRY(const std::string version, options.choice("list_version"));
   config.list_version = version == "1" ? ListVersion::v1 : ListVersion::v2;
@@ -168,11 +170,11 @@ const std::vector<OptionInfo>& option_table() {
        .fallback = "none"},
       {.name = "anonymous", .help = "`yes` to send requests unsigned", .choices = {"no", "yes"}},
       {.name = "etag",
-       .help = "`opaque` if server-side encryption produces ETags that are not MD5s",
+       .help = "`opaque` if ETags are not MD5s; detected for encryption with KMS or customer keys",
        .choices = {"md5", "opaque"}},
       {.name = "conditional_put",
-       .help = "`no` for a service that ignores If-None-Match and If-Match; `strict` never repeats "
-               "a wrongly refused put without its condition",
+       .help = "`yes` uses conditional writes if the service has them; `no` checks with a HEAD "
+               "instead; `strict` fails without them",
        .choices = {"yes", "no", "strict"}},
       {.name = "payload",
        .help = "`signed` to include object data in the signature (about 0.8 CPU-s per GiB)",

@@ -1,10 +1,12 @@
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "http/transport.h"
+#include "store/s3/s3_dialect.h"
 #include "store/spec.h"
 
 namespace godwit::s3 {
@@ -40,8 +42,8 @@ struct Config {
   Addressing addressing = Addressing::path;
   Signing signing = Signing::signed_requests;
   EtagKind etag = EtagKind::md5;
-  Support conditional_put = Support::yes;
-  Support unconditional_retry = Support::yes;  ///< of a put whose If-Match is wrongly refused
+  std::shared_ptr<Dialect> dialect = std::make_shared<Dialect>();  ///< shared by copies
+  Support unconditional_retry = Support::yes;  ///< of a write whose condition the service lacks
   ListVersion list_version = ListVersion::v2;
   Payload payload = Payload::unsigned_bytes;
   ChecksumKind checksum = ChecksumKind::none;

@@ -7,6 +7,7 @@
 #include "base/integer.h"
 #include "base/text.h"
 #include "http/url.h"
+#include "store/etag.h"
 #include "store/s3/s3_fit.h"
 #include "store/s3/s3_xml.h"
 
@@ -82,6 +83,9 @@ void add_metadata(http::Headers& headers, const PutOptions& options, const Confi
   if (options.modified && !metadata.user.contains(kModifiedMetadata)) {
     headers.add(kModifiedHeader, mtime_text(*options.modified));
   }
+  if (config.dialect->has_opaque_etags && ContentEtag::parse(options.content_etag)) {
+    headers.set(kRecordedEtag, options.content_etag);
+  }
   std::string tags;
   for (const auto& [name, value] : metadata.tags) {
     if (!tags.empty()) tags += '&';
@@ -100,7 +104,6 @@ void add_metadata(http::Headers& headers, const PutOptions& options, const Confi
   }
 }
 
-// ETags are sent unquoted: AWS accepts both forms, but Ceph RGW compares the header literally.
 void add_condition(http::Headers& headers, const PutOptions& options) {
   switch (options.condition) {
     case Condition::none: break;

@@ -71,6 +71,7 @@ Task<ListPage> fetch_page(const Context& context, Client& client, const PageRequ
                        fmt::format("'{}' is outside of the prefix '{}'", entry.key, within));
     }
     entry.key.erase(0, own.size());
+    if (client.dialect().has_opaque_etags) entry.etag = mark_opaque(std::move(entry.etag));
   }
   co_return page;
 }

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "store/etag.h"
+#include "store/s3/s3_adapter.h"
 #include "store/s3/s3_errors.h"
 #include "store/s3/s3_fit.h"
 #include "store/s3/s3_headers.h"
@@ -38,12 +39,14 @@ std::unexpected<Error> listing_is_stuck(Where where) {
 }  // namespace
 
 Result<void> add_copy_source(const Client& client, const CopySource& source, Call& call) {
-  const Client* from = client_of(source.store);
+  Client* const from = client_of(source.store);
   if (from == nullptr) {
     return fail(
         Error(Code::unsupported, "the source is not an s3: store").at(client.error_location(call)));
   }
   GODWIT_CHECK(check_segments(source.key));
+  call.source = from;
+  call.source_key = source.key;
   call.headers.add("x-amz-copy-source", from->copy_source(source.key));
   if (!source.if_match.empty()) call.headers.add("x-amz-copy-source-if-match", source.if_match);
   return {};
@@ -139,12 +142,9 @@ Task<PutResult> S3Multipart::complete(const Context& context, const UploadId& up
                                               std::move(error));
   }
   const std::string etag = unquote(find_text(*response_text, "ETag"));
-  if (!etag.empty()) co_return PutResult{etag};
   // Ceph RGW omits the ETag from the response.
-  Call head_call{.operation = "head", .method = "HEAD", .key = &upload.key};
-  const Result<http::Response> head = co_await client_.send(context, head_call);
-  if (!head) co_return fail(Error(head.error()).with(Outcome::unknown));
-  co_return PutResult{unquote(head->headers.find("ETag").value_or(""))};
+  if (!etag.empty() && !client_.dialect().has_opaque_etags) co_return PutResult{etag};
+  co_return co_await read_written_etag(context, client_, upload.key);
 }
 
 Task<void> S3Multipart::abort(const Context& context, const UploadId& upload) {

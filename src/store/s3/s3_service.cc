@@ -22,10 +22,14 @@ class ServiceStore final : public Driver, public Multipart {
                   .url = config.url,
                   .service = "all of " + sample.identity().service,
                   .location = fmt::format("s3 {}/", config.endpoint.to_string())},
+        dialect_(config.dialect),
         capabilities_(sample.capabilities()) {}
 
   const StoreIdentity& identity() const override { return identity_; }
-  const Capabilities& capabilities() const override { return capabilities_; }
+  const Capabilities& capabilities() const override {
+    dialect_->restrict(capabilities_);
+    return capabilities_;
+  }
   Multipart* multipart() override { return this; }
   Task<void> flush(const Context&) override { co_return Result<void>(); }
   Task<void> close() override { co_return Result<void>(); }
@@ -63,10 +67,7 @@ class ServiceStore final : public Driver, public Multipart {
                         key);
     }
     GODWIT_CO_TRY(Store* const bucket, co_await buckets_->find_or_create(context, at.bucket));
-    Result<PutResult> stored = co_await bucket->put(context, at.key, upload, options);
-    // A bucket withdraws conditional writes when it finds that they do not work.
-    if (!bucket->capabilities().put_if_match) capabilities_ = bucket->capabilities();
-    co_return check_bucket_exists(std::move(stored), at);
+    co_return check_bucket_exists(co_await bucket->put(context, at.key, upload, options), at);
   }
 
   Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
@@ -245,7 +246,8 @@ class ServiceStore final : public Driver, public Multipart {
 
   std::unique_ptr<BucketSet> buckets_;
   StoreIdentity identity_;
-  Capabilities capabilities_;
+  std::shared_ptr<const Dialect> dialect_;
+  mutable Capabilities capabilities_;
 };
 
 }  // namespace

@@ -10,6 +10,7 @@
 #include "store/escaping/escaping_store.h"
 #include "store/etag.h"
 #include "store/receive.h"
+#include "store/s3/s3_adapter.h"
 #include "store/s3/s3_chunked_body.h"
 #include "store/s3/s3_client.h"
 #include "store/s3/s3_download.h"
@@ -36,11 +37,10 @@ constexpr const char* kCredentialSourcesHelp =
 
 Capabilities capabilities_of(const Config& config) {
   Capabilities can;
-  can.put_if_absent = can.put_if_match = can.remove_if_match =
-      config.conditional_put == Support::yes;
+  can.put_if_absent = can.put_if_match = can.remove_if_match = true;
   can.get_if_match = true;
   can.list_has_etag = true;
-  can.etag_is_md5 = can.put_returns_md5 = config.etag == EtagKind::md5;
+  can.etag_is_md5 = can.put_returns_md5 = true;
   can.list_after_write = true;
   can.user_metadata = can.tags = true;
   can.server_side_copy = true;
@@ -52,6 +52,7 @@ Capabilities capabilities_of(const Config& config) {
   // Scaleway Object Storage, "Managing multipart uploads".
   can.max_parts = config.endpoint.host.ends_with(".scw.cloud") ? 1'000 : 10'000;
   can.max_removes = kKeysPerRemove;
+  config.dialect->restrict(can);
   return can;
 }
 
@@ -75,7 +76,10 @@ class S3Store final : public Store {
   }
 
   const StoreIdentity& identity() const override { return identity_; }
-  const Capabilities& capabilities() const override { return capabilities_; }
+  const Capabilities& capabilities() const override {
+    client_.dialect().restrict(capabilities_);
+    return capabilities_;
+  }
   Multipart* multipart() override { return &multipart_; }
   Client& client() { return client_; }
 
@@ -88,7 +92,8 @@ class S3Store final : public Store {
     const auto token = ContentEtag::parse(info.etag);
     if (token && token->parts > 0) {
       info.parts = token->parts;
-      co_await add_part_size(context, info);
+      // A recorded ETag may stem from other parts than those in this bucket.
+      if (!client_.dialect().has_opaque_etags) co_await add_part_size(context, info);
     }
     co_return info;
   }
@@ -129,15 +134,17 @@ class S3Store final : public Store {
     auto stored = co_await put_once(context, key, upload, options);
     const bool is_refused = !stored && options.condition == Condition::matches &&
                             stored.error().code() == Code::precondition_failed;
-    if (!is_refused || client_.config().unconditional_retry == Support::no) co_return stored;
+    const bool may_be_ceph = client_.dialect().conditions == Conditions::bare &&
+                             client_.config().unconditional_retry == Support::yes;
+    if (!is_refused || !may_be_ceph) co_return stored;
     // In versioned buckets, Ceph RGW 16 rejects every If-Match and ignores If-None-Match. If a HEAD
     // shows that the ETag did match, disable conditional writes and put unconditionally.
     const auto existing = co_await send_head(context, key, "");
     const bool holds =
         existing && unquote(existing->headers.find("ETag").value_or("")) == options.etag;
     if (!holds || !upload.body->rewind()) co_return stored;
-    capabilities_.put_if_absent = capabilities_.put_if_match = capabilities_.remove_if_match =
-        false;
+    client_.dialect().conditions = Conditions::refused;
+    client_.dialect().is_probed = true;
     PutOptions unconditional = options;
     unconditional.condition = Condition::none;
     co_return co_await put_once(context, key, upload, unconditional);
@@ -160,7 +167,8 @@ class S3Store final : public Store {
     GODWIT_CO_TRY(const std::string response_text, co_await client_.send_for_text(context, call));
     std::string etag = unquote(find_text(response_text, "ETag"));
     if (etag.empty()) co_return fail(no_etag().at(client_.error_location(call)));
-    co_return PutResult{std::move(etag)};
+    if (!client_.dialect().has_opaque_etags) co_return PutResult{std::move(etag)};
+    co_return co_await read_written_etag(context, client_, key);
   }
 
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
@@ -174,7 +182,7 @@ class S3Store final : public Store {
     }
     std::vector<std::size_t> batch;
     for (std::size_t i = 0; i < keys.size(); ++i) {
-      if (fits_xml(keys[i]) && check_segments(keys[i])) {
+      if (client_.dialect().has_bulk_delete && fits_xml(keys[i]) && check_segments(keys[i])) {
         batch.push_back(i);
         continue;
       }
@@ -266,8 +274,8 @@ class S3Store final : public Store {
   /// the condition. Such a put is resolved with `resolve_in_doubt_write`.
   Task<PutResult> put_and_verify(const Context& context, Call& call, std::string token,
                                  Condition condition) {
-    const bool may_resolve = condition != Condition::none && capabilities_.etag_is_md5;
-    const bool hashes = may_resolve || (capabilities_.put_returns_md5 && !checks_bodies());
+    const bool may_resolve = condition != Condition::none;
+    const bool hashes = may_resolve || (capabilities().put_returns_md5 && !checks_bodies());
     const MonoTime began = context.world().mono_now();
     std::optional<Md5Body> hashed;
     if (hashes && token.empty() && call.body != nullptr) {
@@ -277,7 +285,7 @@ class S3Store final : public Store {
     if (hashed) token = co_await hashed->finish();
     if (response) {
       std::string stored = unquote(response->headers.find("ETag").value_or(""));
-      const bool is_verified = !capabilities_.put_returns_md5 || token.empty() || stored == token;
+      const bool is_verified = !capabilities().put_returns_md5 || token.empty() || stored == token;
       if (!is_verified)
         co_return fail(etag_mismatch(token, stored).at(client_.error_location(call)));
       co_return PutResult{std::move(stored)};
@@ -340,7 +348,7 @@ class S3Store final : public Store {
 
   Client client_;
   S3Multipart multipart_;
-  Capabilities capabilities_;
+  mutable Capabilities capabilities_;
   StoreIdentity identity_;
 };
 
@@ -381,13 +389,14 @@ Result<std::unique_ptr<Store>> open_store(World& world, http::Transport& transpo
   GODWIT_TRY(const Config config, read_config(world, spec));
   std::unique_ptr<Store> store;
   if (config.bucket == kAllBuckets) {
-    auto open_bucket = [&world, &transport,
-                        spec](const std::string& name) -> Result<std::unique_ptr<Store>> {
+    auto open_bucket = [&world, &transport, spec, dialect = config.dialect](
+                           const std::string& name) -> Result<std::unique_ptr<Store>> {
       StoreSpec bucket = spec;
       bucket.name = name;
       GODWIT_TRY(Config settings, read_config(world, bucket));
       // Callers use the URL in an error to determine which store has failed.
       settings.url = spec.to_url();
+      settings.dialect = dialect;
       settings.key_label = name + "/";
       return std::make_unique<S3Store>(world, transport, settings, bucket);
     };

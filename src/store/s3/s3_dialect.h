@@ -1,0 +1,51 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "http/transport.h"
+#include "store/capabilities.h"
+
+namespace godwit::s3 {
+
+/// How a service takes the precondition of a write.
+enum class Conditions : std::uint8_t {
+  bare,         ///< If-Match without quotes, which Ceph requires and most services accept
+  quoted,       ///< If-Match with quotes
+  generations,  ///< x-goog-if-generation-match, on Google Cloud Storage
+  refused,      ///< the service rejects conditions, or rejects conditions that hold
+  ignored,      ///< the service applies a write whose condition does not hold
+  disabled,     ///< by the URL option
+};
+
+/// The user metadata that records an object's content ETag in a bucket with opaque ETags.
+inline constexpr std::string_view kRecordedEtag = "x-amz-meta-godwit-etag";
+/// Precedes an ETag that looks like an MD5 but is none.
+inline constexpr std::string_view kOpaquePrefix = "opaque-";
+
+/// The ways in which a service differs from plain S3, as learned from its responses. The buckets of
+/// `s3://*` share one dialect. s3_adapter.h applies the dialect to requests.
+struct Dialect {
+  Conditions conditions = Conditions::bare;
+  bool is_probed = false;  ///< `conditions` is known, not assumed
+  bool has_conditional_delete = true;
+  bool has_conditional_completion = true;
+  bool has_bulk_delete = true;
+  bool needs_checksums = false;   ///< as a bucket with a default retention does
+  bool has_opaque_etags = false;  ///< some or all ETags are not MD5s
+
+  [[nodiscard]] bool has_conditions() const { return conditions <= Conditions::generations; }
+  /// Learns from the headers of any response.
+  void observe(const http::Headers& headers);
+  /// Withdraws the capabilities that the service lacks.
+  void restrict(Capabilities& can) const;
+  bool operator==(const Dialect&) const = default;
+};
+
+/// Returns true if the response is about an object that is encrypted with a KMS or customer key.
+[[nodiscard]] bool has_opaque_etag(const http::Headers& headers);
+/// Returns `etag` in a form that cannot be mistaken for a hash of the content.
+[[nodiscard]] std::string mark_opaque(std::string etag);
+
+}  // namespace godwit::s3
