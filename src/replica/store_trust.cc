@@ -151,7 +151,10 @@ Task<bool> StoreTrust::compare_store(const Context& context, Continuity continui
     // Mark a new store before its first scan, or a store that vanishes during the scan would pass
     // for an empty one. A read-only store is still scanned: `verify` then reports the same error.
     const Context probe = context.with_timeout(core_.options.probe_timeout);
-    core_.report("write the first marker", co_await identity_.mark(probe, std::nullopt));
+    const Result<void> marked = co_await identity_.mark(probe, std::nullopt);
+    // One scan is enough until the store accepts a marker, because each listing may be billed.
+    if (is_known_ && core_.catalog.self().is_complete) GODWIT_CO_CHECK(marked);
+    core_.report("write the first marker", marked);
   }
   GODWIT_CO_TRY(Comparison compared, co_await compare_(context, Remedy::refill));
   if (is_verify_stale_) co_return false;
