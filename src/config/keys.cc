@@ -476,11 +476,11 @@ Keys<TargetDraft> target_keys() {
                    "how long a write waits for this target while no data arrives there"),
           key("max_retry_attempts", GODWIT_FIELD(target.max_retry_attempts),
               "failed attempts to copy a write to this target before the write is reported as a "
-              "dead letter; retries then continue every `longest_retry_delay`"),
+              "dead letter; the delay then doubles from `longest_retry_delay` up to a day"),
           unit_key("retry_delay_seconds", seconds(1), GODWIT_FIELD(target.retry_delay),
                    "delay before the first retry; doubles with each attempt"),
           key("longest_retry_delay", GODWIT_FIELD(target.longest_retry_delay),
-              "maximum delay between attempts"),
+              "maximum delay between attempts until the write is a dead letter"),
           key("workers", GODWIT_FIELD(target.workers),
               "maximum concurrent copies, 1 to 128; can be reloaded"),
           key("bandwidth", GODWIT_FIELD(target.bandwidth),

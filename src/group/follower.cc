@@ -159,6 +159,10 @@ asio::awaitable<void> Follower::work(Context context) {
       if (!queue_.has_failures()) last_error_.reset();
     } else {
       const Fault fault = co_await classify(context, member_, peer_, *attempt, applied.error());
+      if (fault == Fault::rejected) {
+        failures_.report({"record a rejected object", member_.name()},
+                         co_await applier_.rejected().add(attempt->offer));
+      }
       record_failure(*attempt, applied.error(), fault);
     }
     wake();
@@ -271,9 +275,13 @@ bool Follower::should_save() const {
          (is_due && (reader.second > saved_position() || reader != acknowledged_position_));
 }
 
-Duration Follower::lag(WallTime now) const {
-  if (const auto oldest = queue_.oldest()) return age_of(*oldest, now);
+Duration Follower::lag(WallTime now, Rejected rejected) const {
+  const auto is_ignored = [&](const std::string& key) {
+    return rejected == Rejected::ignored && is_reading() && applier_.rejected().contains(key);
+  };
+  if (const auto oldest = queue_.oldest_except(is_ignored)) return age_of(*oldest, now);
   const catalog::FeedPosition last = peer_.self().last;
+  if (!queue_.empty()) return read_position_ >= last ? Duration() : age_of(read_position_, now);
   if (position() >= last) return {};
   const catalog::FeedPosition first =
       catalog::position_of(peer_.self().missing, member_.replica->self().id);

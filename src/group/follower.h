@@ -15,6 +15,9 @@ namespace godwit::group {
 using Arbiter = std::function<Task<replica::Applied>(
     const Context&, Member& primary, replica::Peer& peer, const catalog::FeedEntry& offer)>;
 
+/// Whether the keys in the local replica's RejectedKeys count as lag.
+enum class Rejected : std::uint8_t { counted, ignored };
+
 /// Replicates from one peer to one local replica (the member): reads the peer's change feed from
 /// the saved position, applies each change to the member's store, and saves its progress.
 ///
@@ -49,7 +52,7 @@ class Follower {
   /// position. REQUIRES: `end` was read after this process started.
   [[nodiscard]] bool has_all_up_to(catalog::FeedPosition end) const;
   /// Returns the age of the peer's oldest unapplied change, or 0 if there is none.
-  [[nodiscard]] Duration lag(WallTime now) const;
+  [[nodiscard]] Duration lag(WallTime now, Rejected rejected = Rejected::counted) const;
   /// Returns an upper bound on the number of the peer's writes that the local replica is missing.
   [[nodiscard]] std::uint64_t backlog() const;
   /// Returns the changes that were read from the peer's change feed but are not yet applied.

@@ -83,6 +83,7 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
     if (pause > min_pause) (void)co_await until_failure.context().sleep(pause - min_pause);
   }
   maintained_.erase(&member);
+  member.replica->applier().kept_bodies().expire(MonoTime::max());
   failures_.forget(member.name());
   co_await scans.join();
   co_await scrubs.join();

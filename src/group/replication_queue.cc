@@ -145,7 +145,8 @@ void ReplicationQueue::fail(const Attempt& attempt, const Error& error, Fault fa
   ++failure->tries;
   if (fault != Fault::store || !failure->dead_since) failure->error = error;
   if (fault != Fault::store) ++failure->key_failures;
-  if (fault == Fault::rejected) failure->key_failures = limits_.attempts;
+  if (fault == Fault::rejected)
+    failure->key_failures = std::max(failure->key_failures, limits_.attempts);
   const bool is_dead = fault == Fault::permanent || failure->key_failures >= limits_.attempts;
   if (is_dead && !failure->dead_since) {
     failure->dead_since = now;
@@ -158,7 +159,13 @@ Duration ReplicationQueue::retry_delay_of(const Item& item, Fault fault) const {
   if (fault == Fault::store) return kUnreachablePause;
   constexpr std::uint32_t kMaxDoublings = 20;
   const std::uint32_t key_failures = item.failure->key_failures;
-  if (key_failures >= limits_.attempts) return limits_.longest_retry_delay;
+  if (key_failures >= limits_.attempts) {
+    Duration delay = limits_.longest_retry_delay;
+    const std::uint32_t doublings = std::min(key_failures - limits_.attempts, kMaxDoublings);
+    for (std::uint32_t i = 0; i < doublings && delay < kMaxDeadLetterDelay; ++i)
+      delay = std::min(2 * delay, kMaxDeadLetterDelay);
+    return delay;
+  }
   const Duration pause =
       std::min(limits_.retry_delay * (1U << std::min(key_failures - 1, kMaxDoublings)),
                limits_.longest_retry_delay);
@@ -218,6 +225,14 @@ void ReplicationQueue::clear() {
 
 std::optional<catalog::FeedPosition> ReplicationQueue::oldest() const {
   return items_.empty() ? std::nullopt : std::optional(items_.begin()->first);
+}
+
+std::optional<catalog::FeedPosition> ReplicationQueue::oldest_except(
+    const std::function<bool(const std::string&)>& is_skipped) const {
+  for (const auto& [position, item] : items_) {
+    if (!is_skipped(item.offer.key)) return position;
+  }
+  return std::nullopt;
 }
 
 void ReplicationQueue::enqueue(Items::iterator item, MonoTime due) {

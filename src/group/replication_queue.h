@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -49,6 +50,8 @@ class ReplicationQueue {
  public:
   /// Maximum number of large objects in flight.
   static constexpr std::size_t kMaxLargeCopies = 16;
+  /// The delay of a dead letter doubles up to this limit, because each retry may be a download.
+  static constexpr Duration kMaxDeadLetterDelay = std::chrono::days(1);
 
   /// Objects of more than `large` bytes count as large. `limits` must outlive this, and may change.
   ReplicationQueue(Bytes large, const CopyLimits& limits)
@@ -119,6 +122,9 @@ class ReplicationQueue {
   [[nodiscard]] bool has_failures() const { return failing_ > 0; }
   /// Returns the position of the oldest unapplied change.
   [[nodiscard]] std::optional<catalog::FeedPosition> oldest() const;
+  /// Like `oldest`, but skips the keys that `is_skipped` accepts.
+  [[nodiscard]] std::optional<catalog::FeedPosition> oldest_except(
+      const std::function<bool(const std::string&)>& is_skipped) const;
 
  private:
   struct Item {

@@ -122,6 +122,17 @@ TEST_F(ReplicationQueueTest, a_failing_key_backs_off_and_becomes_a_dead_letter) 
   EXPECT_FALSE(queue_.has_failures());
 }
 
+TEST_F(ReplicationQueueTest, the_delay_of_a_dead_letter_doubles_up_to_a_day) {
+  add("a", 1);
+  for (Duration delay = 1min; delay < 100h; delay *= 2) {
+    ASSERT_EQ(begin(), Keys{"a"});
+    fail("a", Fault::rejected);
+    const MonoTime next_try = queue_.dead_letters().at(0).next_try;
+    EXPECT_EQ(next_try - now_, std::min<Duration>(delay, 24h));
+    now_ = next_try;
+  }
+}
+
 TEST_F(ReplicationQueueTest, retries_of_an_unreachable_store_are_rate_limited) {
   for (catalog::FeedPosition i = 1; i <= 1000; ++i) add("k" + std::to_string(i), i);
   EXPECT_FALSE(queue_.wants_more(now_));

@@ -266,7 +266,7 @@ Task<replica::Written> WritePath::attempt(const Context& context, const Member& 
     GODWIT_CO_CHECK(co_await catch_up(context, to, write.key));
   }
   const replica::Replication replication = replication_of(to, write);
-  co_return co_await to.replica->apply(context, write, replication);
+  co_return co_await relay_.apply(context, to, write, replication);
 }
 
 /// Copies the other local stores' changes of `key` to `to`, before a conditional write there. Waits

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "group/body_relay.h"
 #include "group/commit_tracker.h"
 #include "group/group_interface.h"
 #include "group/key_rw_locks.h"
@@ -99,6 +100,7 @@ class WritePath {
   World& world_ = background_.world();
   const GroupOptions& options_ = replicas_.options();
   CommitTracker commits_{world_, replicas_};
+  BodyRelay relay_{replicas_};
   StreamedPuts streamed_;
   KeyRwLocks locks_{world_};  ///< exclusive for a conditional write, shared for other writes
 };

@@ -275,7 +275,7 @@ Duration PrimaryMover::missing_span(const replica::Peer& target) const {
   if (target.self().clock.covers(source.clock)) return {};
   const WallTime last = HybridTime{source.last}.wall();
   if (const auto member = replicas_.find(target.name())) {
-    return replicas_.follower(**member, primary.peer()).lag(last);
+    return replicas_.follower(**member, primary.peer()).lag(last, group::Rejected::ignored);
   }
   // The primary's node knows what each target has yet to read. Other nodes use the target's report.
   const catalog::FeedPosition unread = catalog::position_of(source.missing, target.self().id);

@@ -90,7 +90,10 @@ Task<T> ReadRouter::at_primary(const Context& context, const Local& local, const
   for (bool is_ready = lease_.may_read_primary();; is_ready = false) {
     if (!is_ready) GODWIT_CO_CHECK(co_await locator_.until_serving(context));
     const PrimaryLocation primary = lease_.locate_primary();
-    if (primary.local != nullptr) primary.local->idle.record_use(node_.world.mono_now());
+    // A listing comes from the catalog: it neither uses the store nor shows the store's health.
+    constexpr bool kUsesStore = !std::is_same_v<T, std::vector<ListEntry>>;
+    if (kUsesStore && primary.local != nullptr)
+      primary.local->idle.record_use(node_.world.mono_now());
     const std::uint32_t epoch = node_.role.epoch();
     CancelSource cancel(context.cancel());
     const CancelRegistration on_failover =
@@ -98,8 +101,6 @@ Task<T> ReadRouter::at_primary(const Context& context, const Local& local, const
     const Context call = context.with_cancel(cancel.token());
     auto reading =
         primary.local != nullptr ? local(call, *primary.local) : remote(call, *primary.remote);
-    // A listing comes from the catalog, so it says nothing about the health of the store.
-    constexpr bool kUsesStore = !std::is_same_v<T, std::vector<ListEntry>>;
     if (kUsesStore) node_.detector.client_reads().begin();
     Result<T> result = co_await std::move(reading);
     if (kUsesStore) node_.detector.client_reads().end(result);
@@ -119,6 +120,8 @@ template <class T, class Local>
 Task<T> ReadRouter::read_committed(const Context& context, Member& primary, const std::string& key,
                                    const Local& local) {
   const std::uint32_t epoch = node_.role.epoch();
+  replica::RejectedKeys& rejected = primary.replica->applier().rejected();
+  if (rejected.contains(key)) GODWIT_CO_CHECK(co_await rejected.check_known(key));
   std::vector<catalog::Version> uncopied;  // large versions, which `local` tries to stream
   if (!takeover_.is_done()) {
     GODWIT_CO_TRY(uncopied,

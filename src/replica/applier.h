@@ -2,6 +2,7 @@
 
 #include "replica/history.h"
 #include "replica/reconciler.h"
+#include "replica/rejected_keys.h"
 
 namespace godwit::replica {
 
@@ -60,6 +61,8 @@ class Applier {
   /// object for another reason, or a repair may have replaced the write.
   [[nodiscard]] Task<Holding> holding_of(const Push& push);
   [[nodiscard]] PushInbox& pushes() { return core_.pushes; }
+  [[nodiscard]] KeptBodies& kept_bodies() { return fetcher_.kept_bodies(); }
+  [[nodiscard]] RejectedKeys& rejected() { return rejected_; }
   /// Fetches each reachable peer's versions of `key` and updates this replica now. Best effort.
   [[nodiscard]] asio::awaitable<void> catch_up(const Context& context, const std::string& key);
   /// Copies `key` from `peer`, unless this store has an object for the key.
@@ -112,6 +115,7 @@ class Applier {
   Installer& installer_;
   Reconciler& reconciler_;
   History& history_;
+  RejectedKeys rejected_{core_};
 };
 
 }  // namespace godwit::replica

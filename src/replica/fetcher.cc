@@ -16,10 +16,6 @@
 namespace godwit::replica {
 namespace {
 
-/// Objects up to this size are streamed even if a server-side copy is possible, because one GET and
-/// one conditional PUT suffice.
-constexpr Bytes kMaxStreamedSize = kMiB;
-
 bool can_check(const Store& store, Condition condition) {
   const Capabilities& can = store.capabilities();
   return condition == Condition::matches ? can.put_if_match : can.put_if_absent;
@@ -202,6 +198,7 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
     // The object to be replaced is gone. Callers would take not_found for the loss of the version.
     co_return fail(Code::precondition_failed, stored.error().message());
   }
+  GetResult kept = kept_.take(request.key, request.version.dot);
   const auto pushed = core_.pushes.object_of(request.key, request.version.dot);
   if (pushed && !request.stamp) {
     co_return co_await put_pushed(context, core_.store, request, *pushed);
@@ -216,6 +213,7 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
   }
   std::vector<Source> all;
   if (first.replica != nullptr) all.push_back(first);
+  if (first.replica != nullptr && kept.body) all.front().opened = &kept;
   if (auto safety_copy = core_.exposed.safety_key(request.key, request.version.dot)) {
     all.push_back({&self_, {.key = *std::move(safety_copy)}});
   }
@@ -290,14 +288,22 @@ Task<catalog::FeedEntry> Fetcher::open_latest(const Context& context, Peer& peer
 }
 
 Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const CopyRequest& request,
-                                              const std::string& etag) {
-  GODWIT_CO_TRY(const ObjectInfo object, co_await core_.store.head(context, request.key));
-  const auto stamp = core_.stamp(object, request.key);
-  const bool is_stamped = stamp && stamp->dot == request.version.dot;
+                                              const std::string& etag, const ObjectInfo* known) {
+  const auto has_stamp = [&](const ObjectInfo& info) {
+    const auto stamp = core_.stamp(info, request.key);
+    return stamp && stamp->dot == request.version.dot;
+  };
+  ObjectInfo object;
+  if (known != nullptr && has_stamp(*known)) {
+    object = *known;
+  } else {
+    GODWIT_CO_TRY(object, co_await core_.store.head(context, request.key));
+  }
+  const bool is_stamped = has_stamp(object);
   // If the ETag is unknown or unreliable, identify the version by the write ID in its metadata.
   const bool is_same = etag.empty() || is_doubtful(object.etag) ? is_stamped : object.etag == etag;
   if (!is_same) co_return fail(Code::not_found, "the store holds a different version");
-  const Source own{&self_, row_of(object)};
+  const Source own{.replica = &self_, .row = row_of(object), .info = &object};
   co_return co_await copy(context, own, request);
 }
 
@@ -358,7 +364,7 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   const transfer::CopyGuard guard{.target = request.replaced, .fits = fits};
   Result<catalog::StoredObject> copied;
   if (is_in_service) {
-    copied = co_await copy_in_service(context, copier, row, request.target_key, guard);
+    copied = co_await copy_in_service(context, copier, source, row, request.target_key, guard);
   } else {
     copied = co_await copy_streamed(context, copier, row, request.target_key, guard);
   }
@@ -387,11 +393,16 @@ Task<catalog::StoredObject> Fetcher::copy_streamed(const Context& context, trans
 
 /// Makes a server-side copy. The destination's precondition is checked only by a preceding HEAD.
 Task<catalog::StoredObject> Fetcher::copy_in_service(const Context& context,
-                                                     transfer::Copier& copier, const ListEntry& row,
-                                                     const std::string& key,
+                                                     transfer::Copier& copier, const Source& source,
+                                                     const ListEntry& row, const std::string& key,
                                                      const transfer::CopyGuard& guard) {
-  GODWIT_CO_CHECK(co_await check_replaced(context, core_.store, key, guard.target));
-  GODWIT_CO_CHECK(co_await copier.copy_in_service(context, row, key, guard.fits));
+  // The key of an older version contains the version's unique ID, so no other object has that key.
+  const bool is_unique = kind_of(key).is_in_history && guard.target.condition == Condition::absent;
+  if (!is_unique) GODWIT_CO_CHECK(co_await check_replaced(context, core_.store, key, guard.target));
+  GODWIT_CO_TRY(const transfer::Copied copied,
+                co_await copier.copy_in_service(context, row, key, guard.fits, source.info));
+  if (!copied.etag.empty() && copied.etag == copied.source.etag && !is_doubtful(copied.etag))
+    co_return catalog::StoredObject{copied.source.size, copied.etag};
   auto object = co_await core_.store.head(context, key);
   if (!object) co_return fail(std::move(object).error().with(Outcome::applied));
   co_return catalog::StoredObject{object->size, object->etag};

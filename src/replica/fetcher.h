@@ -5,12 +5,17 @@
 #include <vector>
 
 #include "replica/assembler.h"
+#include "replica/kept_bodies.h"
 #include "replica/rewritten_keys.h"
 #include "replica/store_trust.h"
 #include "store/objects.h"
 #include "transfer/copies.h"
 
 namespace godwit::replica {
+
+/// Objects up to this size are streamed even if a server-side copy is possible, because one GET and
+/// one conditional PUT suffice.
+inline constexpr Bytes kMaxStreamedSize = kMiB;
 
 /// Copies versions from the group's other stores into a replica's store.
 ///
@@ -29,6 +34,7 @@ class Fetcher {
   /// Returns the bytes that all copies to this replica have transferred, including unfinished ones.
   [[nodiscard]] Bytes copied_bytes() const { return copies_.bytes() + assembler_.copied_bytes(); }
   [[nodiscard]] Assembler& assembler() { return assembler_; }
+  [[nodiscard]] KeptBodies& kept_bodies() { return kept_; }
 
   /// Returns every peer's versions of `key`. Errors: unavailable if any peer does not respond.
   [[nodiscard]] Task<std::vector<catalog::Record>> peer_records(const Context& context,
@@ -47,6 +53,7 @@ class Fetcher {
     const Assembly* assembly = nullptr;  ///< if set, `fetch` tries the local parts first
     bool is_only = false;  ///< the copy has been verified, so `fetch` must use no other source
     GetResult* opened = nullptr;  ///< if it has a body, the copy takes that instead of a new GET
+    const ObjectInfo* info = nullptr;  ///< if set, a server-side copy needs no HEAD of the source
 
     /// Returns the location of the object that `peer` announced in the change feed entry `offer`.
     [[nodiscard]] static Source of(Peer& peer, const catalog::FeedEntry& offer) {
@@ -78,10 +85,12 @@ class Fetcher {
   [[nodiscard]] Task<catalog::FeedEntry> open_latest(const Context& context, Peer& peer,
                                                      const std::string& key, GetResult& opened);
   /// Copies the current version of a key, identified by `etag`, within this replica's store.
+  /// `known` is null, or the result of a HEAD that the caller sent while it held the key's lock.
   /// Errors: as for `fetch`; not_found if the store holds a different version.
   [[nodiscard]] Task<catalog::StoredObject> copy_own(const Context& context,
                                                      const CopyRequest& request,
-                                                     const std::string& etag);
+                                                     const std::string& etag,
+                                                     const ObjectInfo* known = nullptr);
   /// Copies `loser`, the losing version of a conflict, from any replica to the local conflict
   /// archive. Succeeds without a copy if no replica holds the version.
   [[nodiscard]] Task<void> archive_version(const Context& context, const std::string& key,
@@ -114,11 +123,9 @@ class Fetcher {
                                                           const ListEntry& row,
                                                           const std::string& key,
                                                           transfer::CopyGuard guard);
-  [[nodiscard]] Task<catalog::StoredObject> copy_in_service(const Context& context,
-                                                            transfer::Copier& copier,
-                                                            const ListEntry& row,
-                                                            const std::string& key,
-                                                            const transfer::CopyGuard& guard);
+  [[nodiscard]] Task<catalog::StoredObject> copy_in_service(
+      const Context& context, transfer::Copier& copier, const Source& source, const ListEntry& row,
+      const std::string& key, const transfer::CopyGuard& guard);
 
   const ReplicaCore& core_;
   Peer& self_;
@@ -127,6 +134,7 @@ class Fetcher {
   transfer::BandwidthLimiter bandwidth_{core_.world, {}};
   Assembler assembler_{core_};
   RewrittenKeys rewritten_;
+  KeptBodies kept_;
   std::uint64_t archived_ = 0;
 };
 

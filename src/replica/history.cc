@@ -50,7 +50,8 @@ Task<void> History::keep_current(const Context& context, const Held& held, Hybri
 }
 
 Task<void> History::keep(const Context& context, const Held& held, const catalog::Version& version,
-                         const std::string& etag, LocalWrite write, Audience audience) {
+                         const std::string& etag, LocalWrite write, Audience audience,
+                         const ObjectInfo* known) {
   if (audience == Audience::tenants && write.epoch) {
     write.content =
         content_of_copy(version, Label::of(version));  // the primary settles the history
@@ -66,7 +67,7 @@ Task<void> History::keep(const Context& context, const Held& held, const catalog
   Fetcher::CopyRequest request{held.key(), version, copy_key, {}};
   const IntentLog::Send send = [&](const catalog::Intent& intent) {
     request.stamp = intents_.stamp(intent);
-    return fetcher_.copy_own(context, request, etag);
+    return fetcher_.copy_own(context, request, etag, known);
   };
   const auto kept =
       co_await intents_.execute(context, copy, write, send, IntentLog::Resend::if_in_doubt);

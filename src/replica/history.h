@@ -31,10 +31,11 @@ class History {
   /// Returns the settings of the buckets with S3 versioning.
   [[nodiscard]] PolicyCache& policies() { return core_.policies; }
   /// Adds `version`, whose object has `etag`, to the history. `write.time` is when the
-  /// version was replaced.
+  /// version was replaced. For `known`, see Fetcher::copy_own.
   [[nodiscard]] Task<void> keep(const Context& context, const Held& held,
                                 const catalog::Version& version, const std::string& etag,
-                                LocalWrite write, Audience audience);
+                                LocalWrite write, Audience audience,
+                                const ObjectInfo* known = nullptr);
   /// Adds the version in `offer`, which a former primary has acknowledged, to the history. Does
   /// nothing if the history has, or has had, that version.
   [[nodiscard]] Task<void> join(const Context& context, Peer& former,

@@ -97,6 +97,7 @@ Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& h
   const bool is_pending = core_.catalog.pending().contains(key);
   if (is_pending) GODWIT_CO_CHECK(co_await core_.catalog.find_latest(key));
   GODWIT_CO_TRY(const auto version, co_await match(key, object ? &*object : nullptr));
+  if (version && options.matched != nullptr) *options.matched = object;
   if (version) co_return ExternalChange::none;
   GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
   const auto stamp = object ? core_.stamp(*object, key) : Stamp{.dot = kNoObject};

@@ -15,6 +15,8 @@ struct ReconcileOptions {
   /// changing nothing (`ignore`), or by holding the delete for review instead of propagating it
   /// (`hold`). `review` always holds the delete, and is for Remedy::hold_removals.
   enum class Absence : std::uint8_t { import, ignore, hold, review } absence = Absence::import;
+  /// If set, receives the store's object if that object matches the catalog.
+  std::optional<ObjectInfo>* matched = nullptr;
 };
 
 /// Why an object is repaired.

@@ -33,6 +33,7 @@ Task<std::unique_ptr<Replica>> Replica::open(World& world, const NodeResources& 
   auto loaded = co_await replica->trust_.load();
   if (loaded) loaded = co_await replica->intents_.load();
   if (loaded) loaded = co_await replica->scrubber_.load();
+  if (loaded) loaded = co_await replica->applier_.rejected().load();
   if (loaded) loaded = co_await replica->core_.policies.refresh();
   if (!loaded) {
     replica->core_.report("close the replica", co_await replica->close());
@@ -67,7 +68,10 @@ Task<void> Replica::set_sync_stage(SyncStage stage) {
 }
 
 Task<void> Replica::run_maintenance(const Context& context) {
-  const Result<void> collected = co_await tombstones_.collect(context);
+  fetcher_.kept_bodies().expire(core_.world.mono_now());
+  // Prune first, because a tombstone may be the only sign that a rejected version was replaced.
+  Result<void> collected = co_await applier_.rejected().prune();
+  if (collected) collected = co_await tombstones_.collect(context);
   (void)co_await trust_.begin_to_vote();  // join quorums if caught up; else `status` says why not
   // Change nothing while the catalog may be outdated, or after another process has taken over.
   if (trust_.is_open()) GODWIT_CO_CHECK(co_await intents_.resolve_all(context));

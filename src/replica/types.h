@@ -69,7 +69,7 @@ struct Written {
   std::string etag;  ///< empty for a delete
   /// Nothing was written, because the key has a version with the same or a later time.
   bool is_superseded = false;
-  /// The object, if it is small and Replication::is_pushed was set. Otherwise null.
+  /// The object, if it is small and Replication::is_pushed was set, or if `is_kept` was set.
   std::shared_ptr<const PushedObject> object = {};
 };
 
@@ -132,6 +132,7 @@ struct ClientWrite {
 /// How the group replicates a write.
 struct Replication {
   bool is_pushed = false;  ///< the write will be pushed; see Written::object
+  bool is_kept = false;    ///< the object stays in memory for this node's other stores
   catalog::Firmness firmness = catalog::Firmness::internal;  ///< of every step of the write
 };
 

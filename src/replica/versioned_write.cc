@@ -85,7 +85,8 @@ Task<void> VersionedWrite::recover() {
 Task<void> VersionedWrite::resolve_in_doubt() {
   if (!core_.keeps_versions_of(key_)) {  // otherwise, the Writer has done this
     GODWIT_CO_CHECK(co_await replica_.intents.until_resolved(context_, held_));
-    GODWIT_CO_CHECK(co_await replica_.reconciler.reconcile(context_, held_));
+    const ReconcileOptions options{.matched = &matched_};
+    GODWIT_CO_CHECK(co_await replica_.reconciler.reconcile(context_, held_, options));
   }
   const std::set<std::string> in_doubt = replica_.intents.in_doubt_keys();
   for (const std::string& key : in_doubt) {
@@ -391,7 +392,7 @@ Task<Written> VersionedWrite::set_lock(const SetLock& request, HybridTime time) 
 /// Copies the current version to the history, as replaced at `time`.
 Task<void> VersionedWrite::keep_current(HybridTime time) {
   return replica_.history.keep(context_, held_, *current_, current_etag_, step(time),
-                               Audience::tenants);
+                               Audience::tenants, matched_ ? &*matched_ : nullptr);
 }
 
 /// Makes an older version current. Its copy stays, so that a read by ID cannot miss the version.

@@ -110,6 +110,7 @@ class VersionedWrite {
   VersioningPolicy policy_;
   std::optional<catalog::Version> current_;  ///< as of `find_current`
   std::string current_etag_;                 ///< in this store
+  std::optional<ObjectInfo> matched_;  ///< the key's object as of `resolve_in_doubt`, if known
 };
 
 }  // namespace godwit::replica

@@ -63,13 +63,38 @@ Task<catalog::SharedContent> content_of(const ReplicaCore& core, const ClientWri
   co_return std::make_shared<const catalog::Content>(std::move(content));
 }
 
+/// A body that appends the bytes that are read to `copy`, unless `copy` is null.
+class TeeBody final : public Body {
+ public:
+  TeeBody(Body& source, std::string* copy) : source_(source), copy_(copy) {}
+  Task<std::size_t> read(MutableByteSpan into) override {
+    return copy_ == nullptr ? source_.read(into) : read_and_copy(into);
+  }
+
+ private:
+  Task<std::size_t> read_and_copy(MutableByteSpan into) {
+    GODWIT_CO_TRY(const std::size_t count, co_await source_.read(into));
+    copy_->append(as_text(into.first(count)));
+    co_return count;
+  }
+
+  Body& source_;
+  std::string* copy_;
+};
+
 /// Writes a streamed body to the store, and then adds its checksums to the key's intent. The store
 /// has applied the write by then, so a failure of the catalog only leaves the object without them.
+/// Unless `copy` is null, it receives the bytes.
 Task<PutResult> stream_body(const Context& context, ReplicaCore& core, const ClientWrite& request,
-                            const PutOptions& options) {
+                            const PutOptions& options, std::string* copy) {
   transfer::PrefetchedBody& body = *request.body();
+  if (copy != nullptr) {
+    *copy = body.begun;
+    copy->reserve(body.rest.size.value_or(0));
+  }
+  TeeBody source_and_copy(*body.rest.body, copy);
   const PartCrc begun{body.begun.size(), co_await crc_of(core.world, body.begun)};
-  CrcBody rest(core.world, *body.rest.body);
+  CrcBody rest(core.world, source_and_copy);
   Body* const source = std::exchange(body.rest.body, &rest);
   Result<PutResult> put =
       co_await transfer::put_body(context, core.store, request.key, body, options);
@@ -90,11 +115,11 @@ Task<PutResult> stream_body(const Context& context, ReplicaCore& core, const Cli
 
 /// Writes the request's body to the store, and describes the stored object for the catalog.
 Task<StoredObject> store_body(const Context& context, ReplicaCore& core, const ClientWrite& request,
-                              const PutOptions& options) {
+                              const PutOptions& options, std::string* streamed) {
   transfer::PrefetchedBody& body = *request.body();
   std::vector<Bytes> part_sizes = transfer::part_sizes_of(body);
   auto storing = body.is_whole ? transfer::put_body(context, core.store, request.key, body, options)
-                               : stream_body(context, core, request, options);
+                               : stream_body(context, core, request, options, streamed);
   GODWIT_CO_TRY(PutResult put, co_await std::move(storing));
   co_return StoredObject{.size = body.is_whole ? body.begun.size() : body.rest.size.value_or(0),
                          .etag = std::move(put.etag),
@@ -144,11 +169,9 @@ Result<void> check_record(const ClientWrite& request) {
   return fail(Code::limit_exceeded, "a system record holds at most 64 KiB");
 }
 
-/// Returns the object that was just stored as `written`, or null if it is too large for a push.
-std::shared_ptr<const PushedObject> object_to_push(const ReplicaCore& core,
-                                                   const transfer::PrefetchedBody& body,
+/// Returns the object that was just stored as `written`, with the content `bytes`.
+std::shared_ptr<const PushedObject> object_to_push(const ReplicaCore& core, std::string bytes,
                                                    Metadata metadata, const Written& written) {
-  if (!body.is_whole || body.begun.size() > kMaxPushedSize) return nullptr;
   const auto etag = ContentEtag::parse(written.etag);
   const bool is_md5 = core.store.capabilities().etag_is_md5 && etag && etag->parts == 0;
   ObjectInfo info{.modified = core.world.wall_now(), .metadata = std::move(metadata)};
@@ -157,7 +180,7 @@ std::shared_ptr<const PushedObject> object_to_push(const ReplicaCore& core,
   return std::make_shared<const PushedObject>(PushedObject{.metadata = std::move(info.metadata),
                                                            .md5 = is_md5 ? written.etag : "",
                                                            .modified = modified,
-                                                           .body = body.begun});
+                                                           .body = std::move(bytes)});
 }
 
 }  // namespace
@@ -188,10 +211,11 @@ Task<Written> Writer::put(const Context& context, const ClientWrite& request,
   VersionedWrite versions(components_, context, held, request, write);
   GODWIT_CO_CHECK(co_await versions.begin_put());
   write.expected_object.part_sizes = transfer::part_sizes_of(body);
+  std::string streamed;
   const IntentLog::Send send = [&](const catalog::Intent& intent) {
     put_stamp(options.metadata, core_.options.owner_of(key), intents_.stamp(intent));
     if (upload != nullptr) return store_upload(context, fetcher_.assembler(), key, body, options);
-    return store_body(context, core_, request, options);
+    return store_body(context, core_, request, options, replication.is_kept ? &streamed : nullptr);
   };
   const auto resend = body.is_whole ? IntentLog::Resend::if_in_doubt : IntentLog::Resend::never;
   auto executed = co_await intents_.execute(context, held, write, send, resend);
@@ -206,8 +230,11 @@ Task<Written> Writer::put(const Context& context, const ClientWrite& request,
   GODWIT_CO_TRY(auto done, std::move(executed));
   Written written{.stamp = intents_.stamp(done.intent), .etag = std::move(done.stored.etag)};
   if (upload != nullptr) written.etag = upload->etag;
-  if (replication.is_pushed && !is_record)
-    written.object = object_to_push(core_, body, std::move(options.metadata), written);
+  const bool is_small = body.is_whole && body.begun.size() <= kMaxPushedSize;
+  if (replication.is_kept || (replication.is_pushed && is_small && !is_record)) {
+    written.object = object_to_push(core_, body.is_whole ? body.begun : std::move(streamed),
+                                    std::move(options.metadata), written);
+  }
   if (!kind_of(key).is_user_data) GODWIT_CO_CHECK(co_await publish(context, held));
   co_return written;
 }

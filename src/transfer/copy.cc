@@ -81,9 +81,9 @@ struct Copier::Impl {
         bandwidth(shared.bandwidth != nullptr ? *shared.bandwidth : own_bandwidth) {}
 
   /// Copies an object server-side. `info` identifies the source version to copy; null copies the
-  /// source's current version and metadata.
-  Task<Bytes> in_service(const Context& context, const ListEntry& entry,
-                         const std::string& target_key, const ObjectInfo* info) {
+  /// source's current version and metadata. Returns the ETag of the copy.
+  Task<std::string> in_service(const Context& context, const ListEntry& entry,
+                               const std::string& target_key, const ObjectInfo* info) {
     CopySource from;
     from.store = &stores.source;
     from.key = entry.key;
@@ -101,7 +101,7 @@ struct Copier::Impl {
       };
       const CopyGuard guard{.target = {}, .fits = is_same};
       GODWIT_CO_TRY(const Copied streamed, co_await stream(context, entry, target_key, guard));
-      co_return streamed.source.size;
+      co_return streamed.etag;
     }
     if (!done && done.error().code() == Code::precondition_failed && !from.if_match.empty()) {
       co_return fail(Error(Code::unavailable, "the source changed while it was copied")
@@ -116,7 +116,7 @@ struct Copier::Impl {
       if (now.etag != copied.etag) co_return fail(etag_mismatch(now.etag, copied.etag));
     }
     resources.progress.bytes += entry.size;
-    co_return entry.size;
+    co_return copied.etag;
   }
 
   /// Opens the source's current version, if `guard.fits` accepts that version.
@@ -241,26 +241,37 @@ Task<Bytes> Copier::copy(const Context& context, const ListEntry& entry,
   }
   if (same_service(impl_->stores)) {
     if (impl_->resources.annotate == nullptr) {
-      co_return co_await impl_->in_service(context, entry, target_key, nullptr);
+      GODWIT_CO_CHECK(co_await impl_->in_service(context, entry, target_key, nullptr));
+      co_return entry.size;
     }
     const SourcePredicate any;
-    co_return co_await copy_in_service(context, entry, target_key, any);
+    GODWIT_CO_CHECK(co_await copy_in_service(context, entry, target_key, any));
+    co_return entry.size;
   }
   GODWIT_CO_TRY(const Copied copied, co_await impl_->stream(context, entry, target_key, guard));
   co_return copied.source.size;
 }
 
-Task<Bytes> Copier::copy_in_service(const Context& context, const ListEntry& entry,
-                                    const std::string& target_key, const SourcePredicate& fits) {
+Task<Copied> Copier::copy_in_service(const Context& context, const ListEntry& entry,
+                                     const std::string& target_key, const SourcePredicate& fits,
+                                     const ObjectInfo* known) {
   Store& source = impl_->stores.source;
-  GODWIT_CO_TRY(const ObjectInfo info, co_await source.head(context, entry.key));
+  Copied copied;
+  ObjectInfo& info = copied.source;
+  if (known != nullptr) {
+    info = *known;
+  } else {
+    GODWIT_CO_TRY(info, co_await source.head(context, entry.key));
+  }
   if (fits && !fits(info)) co_return fail(unexpected_version(source, entry.key));
   if (!impl_->wants_parts(entry)) {
-    co_return co_await impl_->in_service(context, entry, target_key, &info);
+    GODWIT_CO_TRY(copied.etag, co_await impl_->in_service(context, entry, target_key, &info));
+    co_return copied;
   }
   const Precondition unconditional;
   const PartsCopyParams params = impl_->parts_params(unconditional, info.etag);
-  co_return co_await copy_in_parts(context, params, entry.key, target_key);
+  GODWIT_CO_CHECK(co_await copy_in_parts(context, params, entry.key, target_key));
+  co_return copied;
 }
 
 Task<Copied> Copier::copy_if(const Context& context, const ListEntry& entry,

@@ -92,10 +92,12 @@ class Copier {
   [[nodiscard]] Task<Bytes> copy(const Context& context, const ListEntry& entry,
                                  const std::string& target_key, const Precondition& replaced = {});
   /// Sends a HEAD to the source, then copies exactly that version server-side if `fits` accepts it.
+  /// `known`, if set, replaces the HEAD. The result of a copy in parts has no ETag.
   /// Errors: as for `copy`; precondition_failed from the source if `fits` rejects the version.
-  [[nodiscard]] Task<Bytes> copy_in_service(const Context& context, const ListEntry& entry,
-                                            const std::string& target_key,
-                                            const SourcePredicate& fits);
+  [[nodiscard]] Task<Copied> copy_in_service(const Context& context, const ListEntry& entry,
+                                             const std::string& target_key,
+                                             const SourcePredicate& fits,
+                                             const ObjectInfo* known = nullptr);
   /// Copies an object if `guard` allows. A small object takes one GET and one PUT; a multipart copy
   /// adds a HEAD of each side. Errors: as for `copy`; precondition_failed from the source if
   /// `guard.fits` rejects the version or the source changes between two parts, or from the target

@@ -248,6 +248,7 @@ group::GroupOptions Cluster::group_options(const Node& node) const {
                               .detection = options_.detection,
                               .remote = node.links->peers(),
                               .log = &options_.log(node.name)};
+  options.max_kept_bytes = 16 * kKiB;  // a few small bodies, so that some copies still download
   if (options_.topology == Topology::primary_replica) {
     options.primary = options.configured_primary = options_.stores.front();
   } else if (options_.topology == Topology::leaderless) {
