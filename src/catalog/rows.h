@@ -26,6 +26,7 @@
 ///   e KEY          abandoned writes that can still change the key: replica/exposed_keys.h
 ///   v NAME         a copy of the Entry of an older version that has a label: `history_name`
 ///   w KEY POSITION the change feed of the older versions of one key: `history_feed_key`
+///   x              the keys whose objects the store has rejected: replica/rejected_keys.h
 namespace godwit::catalog {
 
 /// The schema version. If this release and the previous one would misread each other's rows,
