@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "replica/bucket_record.h"
+#include "replica/protection_record.h"
 #include "replica/replica_core.h"
 
 namespace godwit::objects {
@@ -269,8 +270,10 @@ Task<ObjectLock> lock_of(const Object& object, const group::ReadResult& read) {
   const std::string key =
       attribute_key(replica::Attribute::lock, object.key, version_of(read).written);
   GODWIT_CO_TRY(const StoredValue changed, co_await read_at_primary(object.bucket, key));
-  if (changed.version.version) co_return replica::parse_lock(changed.value);
-  co_return Label::parse(read.object.info.label).lock;
+  ObjectLock lock = Label::parse(read.object.info.label).lock;
+  if (!changed.version.version) co_return lock;
+  lock.legal_hold = true;  // a damaged record protects the version as a hold does
+  co_return replica::parse_lock_record(changed.value).value_or(lock);
 }
 
 S3Task<void> set_lock(const Object& object, replica::SetLock change) {

@@ -6,7 +6,7 @@ godwit_add_library(replica
           rewritten_keys.cc safety_copies.cc scanner.cc stamp.cc store_trust.cc survey.cc tombstone_collector.cc
           kept_bodies.cc rejected_keys.cc
           integrity.cc scrubber.cc version_attributes.cc versioned_write.cc
-          version_key.cc history.cc history_listing.cc policy_cache.cc versioning.cc
+          version_key.cc history.cc history_listing.cc policy_cache.cc protection_record.cc versioning.cc
           assembler.cc bucket_record.cc upload_state.cc version_merger.cc writer.cc marker.cc
   DEPS base world kv store clock crdt catalog coordination transfer
   LINK nlohmann_json::nlohmann_json

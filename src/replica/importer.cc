@@ -1,12 +1,36 @@
 #include "replica/importer.h"
 
 #include "replica/archive.h"
+#include "replica/protection_record.h"
 
 namespace godwit::replica {
 
 using catalog::CatalogTables;
 using catalog::RowBatch;
 using catalog::StoredObject;
+
+namespace {
+
+/// Returns the intact value that another store has for the write `dot` of a lock or a policy, or
+/// nullopt. Reads the stores, because their catalogs may have been lost too.
+asio::awaitable<std::optional<std::string>> intact_protection(const Context& context,
+                                                              const ReplicaCore& core,
+                                                              const std::string& key,
+                                                              catalog::Dot dot) {
+  const GetOptions whole;
+  const Context bounded = context.with_timeout(core.options.probe_timeout);
+  const std::vector<Peer*> peers = core.peers;
+  for (Peer* const peer : peers) {
+    const auto got = co_await peer->store().get(bounded, key, whole);
+    const auto stamp = got ? core.stamp(got->info, key) : std::nullopt;
+    if (!stamp || stamp->dot != dot) continue;
+    auto value = co_await read_all(*got->body, kMaxSystemRecordSize);
+    if (value && !is_damaged_protection(key, *value)) co_return *std::move(value);
+  }
+  co_return std::nullopt;
+}
+
+}  // namespace
 
 /// A target that accepts external writes competes with the primary's writes by time, in the current
 /// epoch, unless the policy is primary_wins. A seed's existing objects predate every write.
@@ -67,9 +91,15 @@ Task<bool> Importer::take_version(const Context& context, const Held& held,
   catalog::Content content{.etag = object.etag, .is_rebuilt = true, .label = stamp.label};
   if (kind_of(key).has_value_in_catalog) {
     const GetOptions whole;
-    GODWIT_CO_TRY(const GetResult got, co_await core_.store.get(context, object.key, whole));
+    GODWIT_CO_TRY(GetResult got, co_await core_.store.get(context, object.key, whole));
     if (core_.stamp(got.info, key) != stamp) co_return core_.in_doubt_error(key);
     GODWIT_CO_TRY(content.value, co_await read_all(*got.body, kMaxSystemRecordSize));
+    got.body.reset();
+    if (is_damaged_protection(key, content.value)) {
+      // The scrub then finds that the object differs from the catalog, and replaces the object.
+      const auto intact = co_await intact_protection(context, core_, key, stamp.dot);
+      content.value = intact.value_or(content.value);
+    }
     content.region = stamp.version.region;
     content.replaced = stamp.context;
   }

@@ -5,9 +5,11 @@
 
 #include "kv/sim_engine.h"
 #include "replica/archive.h"
+#include "replica/protection_record.h"
 #include "store/memory/memory_store.h"
 #include "support/moved_store.h"
 #include "support/run_task.h"
+#include "support/store_calls.h"
 #include "world/disk.h"
 #include "world/sim/sim_world.h"
 
@@ -90,7 +92,8 @@ class EmptiedStore final : public ForwardingStore {
 struct Region {
   std::string name;
   std::string data_dir;
-  std::uint64_t disk = 1;  ///< identifies the store's disk
+  std::string catalogs = "/catalog-";  ///< the path of the catalog, without the name
+  std::uint64_t disk = 1;              ///< identifies the store's disk
   std::unique_ptr<LastMarkers> markers = {};
   std::unique_ptr<Replica> replica = {};
   std::unique_ptr<SilentPeer> peer = {};
@@ -119,7 +122,7 @@ class ReplicaTest : public testing::Test {
     LastMarkers::Options where{.directory = region.data_dir, .group = "g"};
     region.markers = run(LastMarkers::open(world_, std::move(where))).value();
     ReplicaOptions options{.group = "g", .name = region.name, .region = region.name};
-    options.directory = "/catalog-" + region.name;
+    options.directory = region.catalogs + region.name;
     options.late_write_window = late_write_window_;
     auto disk = std::make_unique<test::MovedStore>(open(region.name), region.disk);
     auto store = std::make_unique<EmptiedStore>(std::move(disk), is_emptied_);
@@ -270,6 +273,30 @@ TEST_F(ReplicaTest, restored_catalogs_do_not_resurrect_a_losing_version_of_a_del
   EXPECT_EQ(bodies("settled"), "not_found|not_found");
   EXPECT_EQ(bodies("open"), "not_found|not_found");
   EXPECT_EQ(archived(b_), 2U);
+}
+
+TEST_F(ReplicaTest, a_rebuilt_catalog_takes_a_damaged_lock_record_from_another_store) {
+  const std::string key = ".godwit/system/locks/k";
+  put_everywhere(key, "hold=1");
+  const auto store = open("a");
+  const PutOptions stamped{.metadata = run(store->head(context_, key))->metadata};
+  ASSERT_TRUE(run(test::put_object(context_, *store, key, std::string(6, '\0'), stamped)));
+  stop(a_);
+  a_.data_dir = "/new";
+  a_.catalogs = "/new-catalog-";
+  start(a_);
+  verify_store(a_);
+  EXPECT_EQ(bodies(key), "hold=1|hold=1");
+}
+
+TEST(Protection, a_damaged_record_still_protects) {
+  for (const std::string& damaged : {std::string(6, '\0'), std::string("mode=2,unt")}) {
+    EXPECT_EQ(parse_lock_record(damaged).error().code(), Code::precondition_failed);
+    EXPECT_TRUE(VersioningPolicy::parse(damaged).has_lock);
+  }
+  EXPECT_FALSE(parse_lock_record(""));
+  EXPECT_EQ(parse_lock_record(lock_record({})).value(), ObjectLock());
+  EXPECT_EQ(parse_lock_record("hold=1,newer_field=2").value().legal_hold, true);
 }
 
 TEST_F(ReplicaTest, a_superseded_feed_entry_copies_the_newer_version) {

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <utility>
+
+#include "replica/protection_record.h"
 #include "replica/version_attributes.h"
 
 namespace godwit::replica {
@@ -131,8 +133,8 @@ Task<std::optional<ObjectLock>> VersionedWrite::find_lock_record(const Label& ve
   GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context_, key));
   const auto record = core_.winner(entry.record.versions);
   if (!record || !record->content) co_return std::nullopt;
-
-  co_return parse_lock(record->content->value);
+  GODWIT_CO_TRY(const ObjectLock lock, parse_lock_record(record->content->value));
+  co_return lock;
 }
 
 /// Saves the current version, and returns the label of its successor, dated `time` or later.
@@ -380,7 +382,7 @@ Task<Written> VersionedWrite::set_lock(const SetLock& request, HybridTime time) 
   GODWIT_CO_TRY(const auto record, co_await find_lock_record(version));
   const WallTime now = core_.world.wall_now();
   GODWIT_CO_TRY(const ObjectLock lock, changed_lock(record.value_or(version.lock), request, now));
-  const catalog::Content content{.value = lock_text(lock), .region = core_.options.region};
+  const catalog::Content content{.value = lock_record(lock), .region = core_.options.region};
   const std::string key = attribute_key(Attribute::lock, key_, version.written());
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context_, key));
   GODWIT_CO_CHECK(co_await put_record(held, content, core_.clock.tick(now)));

@@ -7,6 +7,7 @@
 #include "base/integer.h"
 #include "base/text.h"
 #include "catalog/rows.h"
+#include "replica/protection_record.h"
 #include "replica/version_key.h"
 
 namespace godwit::replica {
@@ -129,6 +130,8 @@ std::string VersioningPolicy::to_text() const {
 }
 
 VersioningPolicy VersioningPolicy::parse(std::string_view text) {
+  // A damaged record may have enabled object lock.
+  if (!has_valid_fields(text)) return {.state = Versioning::enabled, .has_lock = true};
   return {.state = number_in(text, "state", Versioning::suspended),
           .has_lock = flag_in(text, "lock"),
           .retention = {.mode = number_in(text, "mode", RetentionMode::compliance),
