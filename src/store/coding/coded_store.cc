@@ -20,7 +20,7 @@ class CodedStore final : public ForwardingStore {
         listed_(listed),
         identity_(inner().identity()),
         capabilities_(inner().capabilities()),
-        reader_(inner(), keys_ ? &*keys_ : nullptr),
+        reader_(inner(), keys_ ? &*keys_ : nullptr, spec),
         writer_(world, inner(), reader_, spec, keys_ ? &*keys_ : nullptr),
         multipart_(world, inner(), writer_) {
     // Use a distinct service name, so that no server-side copy bypasses compression or encryption.

@@ -44,7 +44,12 @@ const std::vector<OptionInfo>& coding_options() {
        "file can decrypt; a relative path is resolved against "
        "`$CREDENTIALS_DIRECTORY`",
        "no encryption",
-       {}}};
+       {}},
+      {"plain_objects",
+       "whether a store with a key file reads objects that are not encrypted; `accept` lets "
+       "anyone who can write to the store forge objects",
+       "",
+       {"reject", "accept"}}};
   return options;
 }
 
@@ -71,6 +76,9 @@ Result<std::optional<CodingSpec>> take_coding(StoreSpec& spec) {
     coding.min_size = *min_size;
   }
   coding.key_file = reader.text("encryption_key_file").value_or("");
+  auto plain = reader.choice("plain_objects");
+  if (!plain) return fail(std::move(plain).error().with_context("'plain_objects'"));
+  coding.accepts_plain = *plain == "accept";
   return coding;
 }
 

@@ -12,9 +12,10 @@ namespace godwit::coding {
 /// The compression and encryption settings of a store.
 struct CodingSpec {
   Compression compression = Compression::none;
-  int level = 0;              ///< compression level; 0 selects `default_level`
-  Bytes min_size = 4 * kKiB;  ///< smaller bodies are not compressed
-  std::string key_file;       ///< empty disables encryption
+  int level = 0;               ///< compression level; 0 selects `default_level`
+  Bytes min_size = 4 * kKiB;   ///< smaller bodies are not compressed
+  std::string key_file;        ///< empty disables encryption
+  bool accepts_plain = false;  ///< with a key file: objects that are not encrypted are readable
 
   /// Returns true if new bodies are compressed or encrypted.
   [[nodiscard]] bool changes() const {

@@ -294,6 +294,7 @@ TEST_F(CodedTest, keys_rotate_and_a_missing_one_is_named) {
 TEST_F(CodedTest, objects_written_with_other_settings_are_readable) {
   const std::string plain = text_of(100'000);
   CodingSpec off;
+  both_.accepts_plain = true;
   for (const CodingSpec& writer : {off, zstd_, gzip_}) {
     ASSERT_TRUE(put(open(writer), plain));
     for (const CodingSpec& reader : {off, zstd_, gzip_, both_}) {
@@ -301,6 +302,39 @@ TEST_F(CodedTest, objects_written_with_other_settings_are_readable) {
       EXPECT_EQ(get_range(*store_, 50'000, 10).value(), plain.substr(50'000, 10));
     }
   }
+}
+
+TEST_F(CodedTest, an_encrypted_store_rejects_objects_that_are_not_encrypted) {
+  for (const CodingSpec& forger : {CodingSpec(), zstd_}) {
+    for (const std::string& forged : {std::string(), text_of(10'000)}) {
+      ASSERT_TRUE(put(open(forger), forged));
+      Store& store = open(both_);
+      EXPECT_EQ(head(store).error().code(), Code::corrupted);
+      EXPECT_EQ(get(store).error().code(), Code::corrupted);
+      EXPECT_EQ(get_range(store, 0, 1).error().code(), Code::corrupted);
+    }
+  }
+}
+
+TEST_F(CodedTest, a_body_that_has_lost_its_metadata_is_recognized) {
+  for (const CodingSpec& spec : {zstd_, gzip_, sealed_, both_}) {
+    const std::string users_archive = "\x1f\x8b" + noise_of(5000);
+    for (const std::string& plain : {std::string("short"), text_of(100'000), users_archive}) {
+      ASSERT_TRUE(put(open(spec), plain));
+      ASSERT_TRUE(put(*raw(), get(*raw()).value()));
+      EXPECT_EQ(head(*store_).value().size, plain.size());
+      EXPECT_TRUE(get(*store_).value() == plain);
+      EXPECT_EQ(get_range(*store_, 2, 3).value(), plain.substr(2, 3));
+    }
+  }
+}
+
+TEST_F(CodedTest, a_users_copy_of_a_compressed_body_is_not_decompressed) {
+  ASSERT_TRUE(put(open(zstd_), text_of(10'000)));
+  const std::string compressed = get(*raw()).value();
+  ASSERT_TRUE(put(*store_, compressed));
+  EXPECT_TRUE(get(*store_).value() == compressed);
+  EXPECT_EQ(head(*store_)->metadata, Metadata());
 }
 
 TEST_F(CodedTest, an_already_encoded_body_is_rejected) {
@@ -328,6 +362,7 @@ TEST_F(CodedTest, a_listing_reports_plain_sizes_and_omits_deleted_objects) {
 }
 
 TEST_F(CodedTest, a_repeated_listing_heads_only_new_objects) {
+  both_.accepts_plain = true;
   Store& store = open(both_, Listed::often);
   PutOptions of_parts;
   of_parts.content_etag = to_hex(md5(as_bytes(std::string("parts")))) + "-7";

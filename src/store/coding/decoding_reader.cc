@@ -12,7 +12,7 @@ namespace {
 constexpr std::size_t kPiece = 256 * kKiB;
 /// Bytes fetched from the end of a compressed body in one request; usually covers the frame index.
 constexpr Bytes kEnd = 16 * kKiB;
-/// Maximum attempts at a range read when the object is replaced between requests.
+/// Maximum attempts at a read when the object is replaced between requests.
 constexpr std::size_t kTries = 3;
 
 /// Decodes a stored body as it is read.
@@ -81,16 +81,29 @@ std::string etag_from_stored(const std::string& stored_etag) {
 }
 
 Task<DecodedInfo> DecodingReader::head(const Context& context, const std::string& key) {
-  GODWIT_CO_TRY(ObjectInfo stored, co_await inner_.head(context, key));
-  stored.key = key;
-  co_return co_await describe(context, std::move(stored));
+  for (std::size_t tries = 1;; ++tries) {
+    GODWIT_CO_TRY(ObjectInfo stored, co_await inner_.head(context, key));
+    stored.key = key;
+    Result<DecodedInfo> decoded = co_await describe(context, std::move(stored));
+    const bool replaced = !decoded && decoded.error().code() == Code::precondition_failed;
+    if (!replaced || tries == kTries) co_return decoded;
+  }
 }
 
 Task<DecodedInfo> DecodingReader::describe(const Context& context, ObjectInfo stored) {
   DecodedInfo decoded{.info = std::move(stored)};
   decoded.stored_etag = decoded.info.etag;
   decoded.stored_size = decoded.info.size;
+  const bool is_unclear = may_be_encoded(decoded.info);
   GODWIT_CO_TRY(decoded.encoding, extract_encoding(keys_, decoded.info.metadata));
+  if (!decoded.encoding && is_unclear) {
+    GODWIT_CO_TRY(decoded.encoding, co_await recognize(context, decoded));
+  }
+  const bool is_encrypted = decoded.encoding && decoded.encoding->encryption;
+  if (keys_ != nullptr && !is_encrypted && !spec_.accepts_plain) {
+    co_return fail(Error(Code::corrupted, "the store is encrypted, but this object is not")
+                       .with_hint("delete the object from the store, or set plain_objects=accept"));
+  }
   if (!decoded.encoding) co_return decoded;
   decoded.info.parts.reset();
   decoded.info.part_size.reset();
@@ -110,11 +123,47 @@ Task<DecodedInfo> DecodingReader::describe(const Context& context, ObjectInfo st
   co_return decoded;
 }
 
+/// Returns true if only the body can tell the encoding of an object whose metadata names none.
+bool DecodingReader::may_be_encoded(const ObjectInfo& stored) const {
+  if (stored.size < kEndSize) return false;
+  if (keys_ != nullptr && !spec_.accepts_plain) return true;
+  return spec_.changes() && stored.metadata.user.empty();
+}
+
+/// Reads the encoding from the body of an object that has lost its metadata.
+Task<std::optional<EncodingInfo>> DecodingReader::recognize(const Context& context,
+                                                            DecodedInfo decoded) {
+  EncodingInfo& encoding = decoded.encoding.emplace();
+  ByteRange first{0, std::min(decoded.stored_size, kEncryptionHeaderSize)};
+  GODWIT_CO_TRY(std::string beginning, co_await read_coded(context, decoded, first));
+  if (keys_ != nullptr) encoding.encryption = parse_encryption_header(beginning);
+  if (encoding.encryption) {
+    // An unknown key must not fail a listing: the header is not authenticated.
+    if (!keys_->find(encoding.encryption->key_id)) co_return damaged("its key is unknown");
+    GODWIT_CO_TRY(const Bytes size, coded_size(decoded));
+    if (size < kEndSize) co_return encoding;
+    first.size = kEndSize;
+    GODWIT_CO_TRY(beginning, co_await read_coded(context, decoded, first));
+  }
+  encoding.compression = compression_of(beginning);
+  if (encoding.compression != Compression::none) {
+    // Only godwit's index tells its own compression from a user's compressed file.
+    const Result<FrameSummary> summary = co_await summary_of(context, decoded);
+    if (!summary && summary.error().code() != Code::corrupted)
+      co_return std::unexpected(summary.error());
+    if (!summary) encoding.compression = Compression::none;
+    if (!summary && encoding.encryption) GODWIT_CO_CHECK(co_await read_end(context, decoded));
+  }
+  if (!encoding.encryption && encoding.compression == Compression::none) co_return std::nullopt;
+  co_return encoding;
+}
+
 Task<GetResult> DecodingReader::get(const Context& context, const std::string& key,
                                     const GetOptions& options) {
-  if (!options.range) co_return co_await get_whole(context, key, options);
   for (std::size_t tries = 1;; ++tries) {
-    Result<GetResult> got = co_await get_range(context, key, options);
+    auto attempt =
+        options.range ? get_range(context, key, options) : get_whole(context, key, options);
+    Result<GetResult> got = co_await std::move(attempt);
     const bool replaced = !got && got.error().code() == Code::precondition_failed;
     if (!replaced || !options.if_match.empty() || tries == kTries) co_return got;
   }
@@ -128,16 +177,18 @@ Task<GetResult> DecodingReader::get_whole(const Context& context, const std::str
   ObjectInfo stored = got.info;
   GODWIT_CO_TRY(const std::optional<EncodingInfo> encoding,
                 extract_encoding(keys_, got.info.metadata));
-  if (!encoding) {
-    if (!options.if_match.empty() && got.info.etag != options.if_match)
-      co_return version_mismatch();
-    co_return got;
-  }
-  // Close this GET before another GET reads the frame index, or the connection pool may deadlock.
-  if (needs_index(*encoding)) got.body.reset();
+  // Close this GET before another GET reads the body's ends, or the connection pool may deadlock.
+  if (encoding ? needs_index(*encoding) : may_be_encoded(stored)) got.body.reset();
   GODWIT_CO_TRY(DecodedInfo decoded, co_await describe(context, std::move(stored)));
   if (!options.if_match.empty() && decoded.info.etag != options.if_match)
     co_return version_mismatch();
+  if (!decoded.encoding && got.body) co_return got;
+  if (!decoded.encoding) {
+    GODWIT_CO_TRY(got, co_await inner_.get(context, key, all));
+    if (got.info.etag != decoded.stored_etag) co_return version_mismatch();
+    got.info = std::move(decoded.info);
+    co_return got;
+  }
   GODWIT_CO_TRY(const DecodingPlan plan, plan_for(decoded));
   if (got.body) {
     got.body = std::make_unique<DecodedBody>(context, std::move(got.body), plan);
@@ -158,6 +209,7 @@ Task<GetResult> DecodingReader::get_range(const Context& context, const std::str
   const GetOptions stored_range{.range = options.range, .if_match = decoded.stored_etag};
   GODWIT_CO_TRY(GetResult got, co_await inner_.get(context, key, stored_range));
   if (got.info.etag != decoded.stored_etag) co_return version_mismatch();
+  got.info.metadata = std::move(decoded.info.metadata);
   co_return got;
 }
 

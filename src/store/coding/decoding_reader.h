@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "store/coding/coding_spec.h"
 #include "store/coding/decoding.h"
 #include "store/coding/encoding_info.h"
 #include "store/store.h"
@@ -22,7 +23,8 @@ struct DecodedInfo {
 /// must outlive this object; `keys` may be null. README.md lists the request costs.
 class DecodingReader {
  public:
-  DecodingReader(Store& inner, const KeyRing* keys) : inner_(inner), keys_(keys) {}
+  DecodingReader(Store& inner, const KeyRing* keys, CodingSpec spec)
+      : inner_(inner), keys_(keys), spec_(std::move(spec)) {}
 
   [[nodiscard]] Task<DecodedInfo> head(const Context& context, const std::string& key);
   [[nodiscard]] Task<GetResult> get(const Context& context, const std::string& key,
@@ -30,6 +32,9 @@ class DecodingReader {
 
  private:
   [[nodiscard]] Task<DecodedInfo> describe(const Context& context, ObjectInfo stored);
+  [[nodiscard]] bool may_be_encoded(const ObjectInfo& stored) const;
+  [[nodiscard]] Task<std::optional<EncodingInfo>> recognize(const Context& context,
+                                                            DecodedInfo decoded);
   [[nodiscard]] Task<GetResult> get_whole(const Context& context, const std::string& key,
                                           const GetOptions& options);
   [[nodiscard]] Task<GetResult> get_range(const Context& context, const std::string& key,
@@ -48,6 +53,7 @@ class DecodingReader {
 
   Store& inner_;
   const KeyRing* keys_;
+  CodingSpec spec_;
 };
 
 /// Derives an ETag from the stored ETag, for objects whose plaintext ETag is unknown.

@@ -102,6 +102,11 @@ void write_encoding(const EncodingInfo& encoding, const KeyRing* keys, Metadata&
   if (!encoding.etag.empty()) metadata.user[kEtag] = encoding.etag;
 }
 
+void mark_unencoded(std::string_view beginning, Metadata& metadata) {
+  if (metadata.user.empty() && compression_of(beginning) != Compression::none)
+    metadata.user[kSize] = kUnknown;
+}
+
 Result<std::optional<EncodingInfo>> extract_encoding(const KeyRing* keys, Metadata& metadata) {
   const auto coding = take(metadata, kCoding);
   const auto size = take(metadata, kSize);

@@ -24,6 +24,10 @@ struct EncodingInfo {
 /// Adds `encoding` to `metadata`. `keys` must contain the key named by `encoding.encryption`.
 void write_encoding(const EncodingInfo& encoding, const KeyRing* keys, Metadata& metadata);
 
+/// Marks a body that is stored unchanged, if the body begins like a compressed body and `metadata`
+/// has no user fields. A reader would otherwise take it for a body that has lost its metadata.
+void mark_unencoded(std::string_view beginning, Metadata& metadata);
+
 /// Removes the encoding fields from `metadata` and returns them, or nullopt if the body is not
 /// encoded. Errors: unsupported for an unknown encoding; permission_denied without the key;
 /// corrupted if a field is malformed.

@@ -152,8 +152,8 @@ EncodingWriter::Coded EncodingWriter::encode_small(std::string body, const PutOp
     coded.bytes = encode_in_memory(coded.bytes, encryption_only);
     coded.changed = true;
   }
-  if (!coded.changed) return coded;
-  coded.options = with_encoding(options, coding, size, coded.etag);
+  if (coded.changed) coded.options = with_encoding(options, coding, size, coded.etag);
+  if (!coded.changed) mark_unencoded(coded.bytes, coded.options.metadata);
   return coded;
 }
 
@@ -185,7 +185,9 @@ Task<PutResult> EncodingWriter::put_large(const Context& context, const std::str
   ChainedBody body(as_bytes(begun), *upload.body);
   const Upload resumed{&body, upload.size};
   if (!coding.encryption && coding.compression == Compression::none) {
-    co_return co_await inner_.put(context, key, resumed, options);
+    PutOptions marked = options;
+    mark_unencoded(begun, marked.metadata);
+    co_return co_await inner_.put(context, key, resumed, marked);
   }
   if (inner_.multipart() == nullptr) {
     co_return fail(

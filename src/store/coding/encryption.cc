@@ -130,6 +130,14 @@ std::string encryption_header(const EncryptionParams& encryption) {
   return header;
 }
 
+std::optional<EncryptionParams> parse_encryption_header(std::string_view header) {
+  if (header.size() != kEncryptionHeaderSize || !header.starts_with(kMagic)) return std::nullopt;
+  const std::string_view id = header.substr(kMagic.size(), kMaxKeyIdLength);
+  EncryptionParams encryption{.key_id = std::string(id.substr(0, id.find('\0')))};
+  std::ranges::copy(as_bytes(header).last(sizeof(Salt)), encryption.salt.begin());
+  return encryption;
+}
+
 struct ChunkCipher::Impl {
   Cipher cipher;
 };

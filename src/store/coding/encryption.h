@@ -2,6 +2,7 @@
 
 #include <array>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -61,6 +62,8 @@ inline constexpr Bytes kEncryptionHeaderSize = 8 + kMaxKeyIdLength + sizeof(Salt
 [[nodiscard]] Result<Bytes> decrypted_size(Bytes encrypted);
 
 [[nodiscard]] std::string encryption_header(const EncryptionParams& encryption);
+/// Parses the first `kEncryptionHeaderSize` bytes of a body. Returns nullopt for any other bytes.
+[[nodiscard]] std::optional<EncryptionParams> parse_encryption_header(std::string_view header);
 
 /// The position of a chunk in its body.
 struct ChunkPosition {

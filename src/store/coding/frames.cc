@@ -17,6 +17,11 @@ Bytes FrameIndex::size_of(std::uint64_t first, std::uint64_t end) const {
                          begin + static_cast<std::ptrdiff_t>(end), Bytes{0});
 }
 
+Compression compression_of(std::string_view beginning) {
+  if (beginning.starts_with("\x28\xb5\x2f\xfd")) return Compression::zstd;
+  return beginning.starts_with("\x1f\x8b") ? Compression::gzip : Compression::none;
+}
+
 const FrameFormat& format_of(Compression compression) {
   return compression == Compression::gzip ? gzip_frames() : zstd_frames();
 }

@@ -88,6 +88,9 @@ inline constexpr std::size_t kMinPadding = 32;
 /// Length of the tail that holds a compressed body's frame count. No valid body is shorter.
 inline constexpr Bytes kEndSize = 60;
 
+/// Returns the compression whose magic number `beginning` starts with, or `none`.
+[[nodiscard]] Compression compression_of(std::string_view beginning);
+
 /// Returns the format for `compression`, which must not be `none`.
 [[nodiscard]] const FrameFormat& format_of(Compression compression);
 
