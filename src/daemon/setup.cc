@@ -85,9 +85,11 @@ Result<void> check_survivor(const std::string& url, const node::FoundMarker& mar
 Result<void> check_inventory(const std::string& url, const objects::Inventory& inventory,
                              const std::string& cluster_secret) {
   if (inventory.lacks_metadata) {
-    return fail(Error(Code::corrupted,
-                      url + " has lost the metadata that holds its versions, locks and settings")
-                    .with_hint("restore it with extended attributes (tar --xattrs, rsync -X)"));
+    return fail(
+        Error(Code::corrupted,
+              url + " has lost the metadata that holds its versions, locks and settings")
+            .with_hint(
+                "restore it with the files' times and attributes (tar --xattrs, rsync -aX)"));
   }
   if (cluster_secret.empty() || inventory.rejected.empty() || inventory.accepted > 0) return {};
   return fail(Error(Code::permission_denied,

@@ -187,6 +187,7 @@ MUTANTS = [
     ("sidecar_forgotten_at_once", TREE, "tree.options().fsync != Fsync::batch ||", "BUG || tree.options().fsync != Fsync::batch ||"),
     ("time_not_kept", TREE, "if (options.modified) GODWIT_CHECK(staged.file->set_modified(",
      "if (!BUG && options.modified) GODWIT_CHECK(staged.file->set_modified("),
+    ("time_not_kept", TREE, "if (worth_keeping(record) && options.modified)", "if (!BUG && worth_keeping(record) && options.modified)"),
     ("sidecar_of_any_version", RECORDS, "return of_this_version ?", "return BUG || of_this_version ?"),
     ("sidecar_of_any_version", RECORDS, "as_bytes(key))), inode);", "as_bytes(key))), BUG ? 0 : inode);"),
     ("change_not_seen", FILES, "if (now->size <= object_->stat.size) co_return changed();",

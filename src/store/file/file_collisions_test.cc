@@ -84,6 +84,37 @@ TEST_F(Collisions, a_file_of_another_program_replaces_an_escaped_object) {
   EXPECT_EQ(contents(), Contents());
 }
 
+TEST_F(Collisions, an_object_returns_to_its_own_path_when_the_collision_ends) {
+  const PutOptions typed{.metadata = {.content_type = "text/plain"}};
+  for (const bool has_attributes : {true, false}) {
+    const std::string root = has_attributes ? "/with" : "/without";
+    world_.disk().faults(root).attributes = has_attributes;
+    open(root);
+    const std::string key = "a/b/c";
+    ASSERT_TRUE(put("a", "file") && put(key, "1", typed) && put("a/b/d", "2") && put("a/e", "3"));
+    const ObjectInfo before = test::run_task(world_, store_->head(context_, key)).value();
+    ASSERT_TRUE(remove("a"));
+    EXPECT_EQ(read_file(world_.disk(), root + "/a/b/c", kKiB).value(), "1");
+    const ObjectInfo after = test::run_task(world_, store_->head(context_, key)).value();
+    EXPECT_EQ(after.etag, before.etag);
+    EXPECT_EQ(after.metadata, typed.metadata);
+    ASSERT_TRUE(put("a", "escaped") && remove(key) && remove("a/b/d") && remove("a/e"));
+    EXPECT_EQ(read_file(world_.disk(), root + "/a", kKiB).value(), "escaped");
+    EXPECT_FALSE(world_.disk().stat(root + "/.godwit/escaped"));
+  }
+}
+
+TEST_F(Collisions, a_folder_is_a_directory_for_as_long_as_its_key_exists) {
+  ASSERT_TRUE(put("a/b/", ""));
+  EXPECT_TRUE(world_.disk().list("/s/a/b"));
+  for (const char* key : {"a/b/c", "a/b", "a"}) {
+    ASSERT_TRUE(put(key, "1") && remove(key));
+    EXPECT_TRUE(world_.disk().list("/s/a/b")) << key;
+  }
+  ASSERT_TRUE(remove("a/b/"));
+  EXPECT_FALSE(world_.disk().stat("/s/a"));
+}
+
 TEST_F(Collisions, a_power_loss_at_any_step_leaves_the_old_or_the_new_object) {
   // An empty value is a delete.
   const std::vector<std::pair<std::string, std::string>> writes = {

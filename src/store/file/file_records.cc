@@ -19,6 +19,9 @@ Result<std::optional<Record>> Records::read(const std::string& key, const FileSt
   // An escaped file may also have an attribute from the attempt to publish it under its key.
   if (!attribute || may_be_link(key) || escaping::is_escaped_name(key)) {
     GODWIT_TRY(std::optional<Record> record, read_sidecar(key, file));
+    if (!record && (!attribute || has_sidecars())) {
+      GODWIT_TRY(record, copies_.read(key, file));
+    }
     if (record || !attribute) return record;
   }
   return decode(*attribute);
@@ -36,15 +39,17 @@ Result<std::optional<Record>> Records::read_sidecar(const std::string& key,
   return of_this_version ? record : std::nullopt;
 }
 
-Result<void> Records::write(File& file, const std::string& key, const FileStat& stat,
-                            const Record& record, bool durable) const {
+Result<RecordPlace> Records::write(File& file, const std::string& key, const FileStat& stat,
+                                   const Record& record, bool durable) const {
   const std::string text = encode(record);
   if (text.size() > kLargestRecord) {
     return fail(Code::invalid_argument, "the object's metadata exceeds 64 KiB");
   }
   const auto written = file.set_attribute(kAttribute, text);
-  if (written || written.error().code() != Code::unsupported) return written;
-  return write_sidecar(sidecar(key, stat.inode), text, durable);
+  if (written) return RecordPlace::attribute;
+  if (written.error().code() != Code::unsupported) return std::unexpected(written.error());
+  GODWIT_CHECK(write_sidecar(sidecar(key, stat.inode), text, durable));
+  return RecordPlace::sidecar;
 }
 
 Result<void> Records::write_for_link(const std::string& key, const FileStat& stat,

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "store/file/file_metadata.h"
+#include "store/file/file_record_copies.h"
 #include "world/disk.h"
 
 namespace godwit::file {
@@ -18,18 +19,23 @@ namespace godwit::file {
 /// Thread-safe; all calls block.
 class Records {
  public:
-  /// `directory` holds the sidecar metadata files, and is created when the first is written.
-  Records(Disk& disk, std::string directory) : disk_(disk), directory_(std::move(directory)) {}
+  /// `own_directory` is the path of `.godwit/`. Its subdirectories are created when needed.
+  Records(Disk& disk, const std::string& own_directory, MetadataCopies copies)
+      : disk_(disk),
+        directory_(own_directory + "meta"),
+        copies_(disk, own_directory + "attributes", copies) {}
 
-  /// Returns the file's metadata, from the extended attribute `attribute` or from a sidecar file,
-  /// or nullopt if there is none. An unreadable sidecar file is an error.
+  [[nodiscard]] const RecordCopies& copies() const { return copies_; }
+
+  /// Returns the file's metadata, from the extended attribute `attribute`, a sidecar file or a
+  /// copy, or nullopt if there is none. An unreadable sidecar file is an error.
   [[nodiscard]] Result<std::optional<Record>> read(
       const std::string& key, const FileStat& file,
       const std::optional<std::string>& attribute) const;
   /// Stores a file's metadata. With `durable`, fsyncs any sidecar file, but the caller must sync
   /// the sidecar directory. Errors: no_space; invalid_argument if the metadata exceeds 64 KiB.
-  [[nodiscard]] Result<void> write(File& file, const std::string& key, const FileStat& stat,
-                                   const Record& record, bool durable) const;
+  [[nodiscard]] Result<RecordPlace> write(File& file, const std::string& key, const FileStat& stat,
+                                          const Record& record, bool durable) const;
   /// Like a durable `write`, for a hard link: always uses a sidecar, and leaves the file unchanged.
   [[nodiscard]] Result<void> write_for_link(const std::string& key, const FileStat& stat,
                                             const Record& record) const;
@@ -47,6 +53,7 @@ class Records {
 
   Disk& disk_;
   std::string directory_;
+  RecordCopies copies_;
   enum class Sidecars : std::uint8_t { unknown, none, some };
   mutable std::atomic<Sidecars> sidecars_ = Sidecars::unknown;
 };

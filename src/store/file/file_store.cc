@@ -427,6 +427,11 @@ const std::vector<OptionInfo> kOptions = {
      .help = "whether excess writes to an overloaded disk `wait`, or are refused (`shed`)",
      .fallback = "wait (shed in the daemon)",
      .choices = {"wait", "shed"}},
+    {.name = "metadata_copies",
+     .help = "`yes` also keeps each object's metadata in a small file, so that a backup without "
+             "extended attributes is complete",
+     .fallback = "no (yes in a group)",
+     .choices = {"no", "yes"}},
     escaping::escape_keys_option()};
 
 Result<std::unique_ptr<Store>> open(World& world, const StoreSpec& spec) {
@@ -445,6 +450,8 @@ Result<std::unique_ptr<Store>> open(World& world, const StoreSpec& spec) {
                                       : SymlinkPolicy::error;
   tree.odd_names = odd_names == "skip" ? OddNames::skip : OddNames::error;
   tree.missing = missing == "empty" ? MissingRoot::empty : MissingRoot::error;
+  GODWIT_TRY(const std::string copies, options.choice("metadata_copies"));
+  tree.copies = copies == "yes" ? MetadataCopies::all : MetadataCopies::of_sidecars;
   GODWIT_TRY(const std::string escapes, options.choice(escaping::kEscapeKeys));
   tree.collisions = escapes == "yes" ? OnCollision::escape : OnCollision::fail;
   auto store =

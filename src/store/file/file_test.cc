@@ -442,6 +442,15 @@ TEST_F(FileStoreTest, a_mount_below_the_root_is_rejected_with_a_hint) {
   fs::remove_all(other);
 }
 
+TEST_F(FileStoreTest, the_etag_survives_a_time_that_the_file_system_cannot_keep) {
+  PutOptions options;
+  options.content_etag = "c4ca4238a0b923820dcc509a6f75849b";
+  options.modified = WallTime(std::chrono::sys_days(std::chrono::year(1800) / 1 / 1));
+  ASSERT_TRUE(put(*open(), "a", "1", options));
+  const std::string key = "a";
+  EXPECT_EQ(run(open()->head(context_, key))->etag, options.content_etag);
+}
+
 TEST_F(FileStoreTest, oversized_metadata_is_kept_and_deleted_with_the_file) {
   PutOptions large;
   large.metadata.user["long"] = std::string(40'000, 'x');

@@ -183,7 +183,7 @@ Tree::Tree(Disk& disk, const TreeOptions& options)
     : root_(disk.root(options.root, links_of(options.symlinks))),
       disk_(root_->disk()),
       options_(options),
-      records_(disk_, own_path("meta")),
+      records_(disk_, own_path(""), options.copies),
       unflushed_(disk_, own_path("unflushed"),
                  [this] { return sync_names(own_path("unflushed")); }) {}
 
@@ -215,9 +215,11 @@ Result<FileStat> Tree::stat(const std::string& key) const {
 }
 
 Result<ObjectInfo> Tree::info(const std::string& key) const {
+  const std::uint64_t moves = own_names_.moves();
   Result<ObjectInfo> found = read_info(key);
   if (is_missing(found) && may_escape(*this, key)) {
     Result<ObjectInfo> escaped = read_info(escaping::escaped_name(key));
+    if (moves != own_names_.moves()) return info(key);
     if (escaped) {
       escaped->key = key;
       escaping::remove_tail(escaped->metadata);
@@ -244,6 +246,7 @@ Result<ObjectInfo> Tree::read_info(const std::string& key) const {
 }
 
 Result<OpenedFile> Tree::open(const std::string& key) const {
+  const std::uint64_t moves = own_names_.moves();
   Result<OpenedFile> opened = open_path(key);
   if (!may_escape(*this, key)) return opened;
   if (opened) {
@@ -252,6 +255,7 @@ Result<OpenedFile> Tree::open(const std::string& key) const {
   }
   if (!is_missing(opened)) return opened;
   Result<OpenedFile> escaped = open_path(escaping::escaped_name(key));
+  if (moves != own_names_.moves()) return open(key);
   if (is_missing(escaped)) return opened;
   if (escaped && escaped->record) escaping::remove_tail(escaped->record->metadata);
   return escaped;
@@ -537,22 +541,31 @@ Result<void> Tree::describe(StagingFile& staged, const PutOptions& options, Byte
 
 Result<PutResult> Tree::commit(StagingFile& staged, const std::string& key,
                                const PutOptions& options) const {
-  if (!may_escape(*this, key)) return commit_path(staged, key, options);
-  const std::string name = escaping::escaped_name(key);
-  GODWIT_TRY(bool is_escaped, has_file(*this, name));
-  if (is_escaped) {
-    GODWIT_TRY(const bool is_superseded, has_file(*this, key));
-    if (is_superseded) GODWIT_CHECK(remove_path(name));
-    is_escaped = !is_superseded;
+  if (!may_escape(*this, key)) {
+    GODWIT_TRY(PutResult stored, commit_path(staged, key, options));
+    if (options_.collisions == OnCollision::escape)
+      own_names_.place(own_names_.lock(), std::span(&key, 1));
+    return stored;
   }
+  const std::string name = escaping::escaped_name(key);
+  GODWIT_TRY(const bool is_escaped, has_file(*this, name));
   if (!is_escaped) {
+    Result<PutResult> stored = commit_path(staged, key, options);
+    if (stored || !is_collision(stored.error())) return stored;
+  }
+  const OwnNames::Lock lock = own_names_.lock();
+  GODWIT_TRY(const bool is_superseded, has_file(*this, key));
+  if (is_superseded) {
+    GODWIT_CHECK(remove_path(name));
     Result<PutResult> stored = commit_path(staged, key, options);
     if (stored || !is_collision(stored.error())) return stored;
   }
   PutOptions escaped = options;
   escaping::add_tail(key, escaped.metadata);
   staged.described = false;
-  return commit_path(staged, name, escaped);
+  GODWIT_TRY(PutResult stored, commit_path(staged, name, escaped));
+  own_names_.place(lock, std::span(&name, 1));  // the collision may have ended
+  return stored;
 }
 
 Result<PutResult> Tree::commit_path(StagingFile& staged, const std::string& key,
@@ -568,14 +581,22 @@ Result<PutResult> Tree::commit_path(StagingFile& staged, const std::string& key,
   GODWIT_TRY(const Unflushed::Writing writing,
              unflushed_.begin(is_batched ? Synced::by_flush : Synced::by_its_writer, stat.changed));
   stat.modified = options.modified.value_or(stat.modified);
-  const Record record{.metadata = options.metadata,
-                      .content_etag = options.content_etag,
-                      .size = stat.size,
-                      .modified = stat.modified,
-                      .synced = staged.synced};
+  Record record{.metadata = options.metadata,
+                .content_etag = options.content_etag,
+                .size = stat.size,
+                .modified = stat.modified,
+                .synced = staged.synced};
+  if (worth_keeping(record) && options.modified) {
+    // The record must have the time that the file system keeps, which may be less precise.
+    GODWIT_CHECK(staged.file->set_modified(record.modified));
+    GODWIT_TRY(const FileStat kept, staged.file->stat());
+    staged.described = staged.described && kept.modified == record.modified;
+    record.modified = stat.modified = kept.modified;
+  }
+  RecordPlace place = RecordPlace::attribute;
   if (worth_keeping(record) && !staged.described) {
-    GODWIT_CHECK(records_.write(*staged.file, key, stat, record, durable));
-    if (durable && records_.has_sidecars()) GODWIT_CHECK(sync_names(own_path("meta")));
+    GODWIT_TRY(place, records_.write(*staged.file, key, stat, record, durable));
+    if (durable && place == RecordPlace::sidecar) GODWIT_CHECK(sync_names(own_path("meta")));
   }
   if (options.permissions) {
     staged.permissions = without_setuid(*options.permissions);
@@ -592,6 +613,7 @@ Result<PutResult> Tree::commit_path(StagingFile& staged, const std::string& key,
   const auto published = publish(staged, key, exclusive ? OnExisting::fail : OnExisting::replace);
   const bool is_unpublished = !published && published.error().outcome() == Outcome::not_applied;
   if (is_unpublished) records_.forget(key, stat.inode);
+  if (!is_unpublished) records_.copies().replace(key, record, place);
   GODWIT_CHECK(published);
   if (replaced) forget_record(*this, key, replaced->inode);
   return PutResult{etag_of(stat, &record)};
@@ -622,6 +644,7 @@ Result<PutResult> Tree::link(const CopySource& source, const std::string& key,
   const bool is_unpublished = !linked && linked.error().outcome() == Outcome::not_applied;
   if (is_unpublished && !is_linked) records_.forget(key, file.inode);
   GODWIT_CHECK(linked);
+  records_.copies().replace(key, record, RecordPlace::sidecar);
   return PutResult{etag_of(file, &record)};
 }
 
@@ -655,13 +678,17 @@ Result<void> Tree::sync_removal(std::string directory) const {
 Result<void> Tree::remove(const std::string& key) const {
   if (may_escape(*this, key)) {
     const std::string name = escaping::escaped_name(key);
+    OwnNames::Lock lock = own_names_.lock();
     GODWIT_TRY(const bool is_escaped, has_file(*this, name));
+    if (!is_escaped) lock.unlock();
     GODWIT_TRY(const bool is_ordinary, has_file(*this, key));
     // The escaped file goes first, so that a crash cannot uncover a superseded object. If neither
     // file exists, an earlier delete of the escaped file may not be durable yet.
     if (is_escaped || !is_ordinary) GODWIT_CHECK(remove_path(name));
   }
-  return remove_path(key);
+  GODWIT_CHECK(remove_path(key));
+  if (options_.collisions == OnCollision::escape) own_names_.after_removal(key);
+  return {};
 }
 
 Result<void> Tree::remove_path(const std::string& key) const {
@@ -677,14 +704,10 @@ Result<void> Tree::remove_path(const std::string& key) const {
   const std::string path = path_of(key);
   const Result<void> removed = disk_.remove_file(path);
   if (!removed && removed.error().code() != Code::not_found) return removed;
-  std::string directory = parent_of(path);
-  GODWIT_CHECK(sync_removal(directory));
+  GODWIT_CHECK(sync_removal(parent_of(path)));
   forget_record(*this, key, existing->inode);
-  while (directory.size() > options_.root.size()) {
-    forget_durable_dirs(directory);
-    if (!disk_.remove_directory(directory)) break;
-    directory = parent_of(directory);
-  }
+  records_.copies().remove(key);
+  own_names_.prune(path.substr(0, path.rfind('/')));
   return {};
 }
 

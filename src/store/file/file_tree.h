@@ -8,6 +8,7 @@
 #include <string>
 
 #include "store/file/file_metadata.h"
+#include "store/file/file_own_names.h"
 #include "store/file/file_records.h"
 #include "store/file/file_unflushed.h"
 #include "store/store.h"
@@ -36,9 +37,8 @@ enum class OddNames : std::uint8_t { error, skip };
 /// by a name that differs only in case.
 enum class OnCollision : std::uint8_t {
   fail,
-  /// Publishes the file under the key's escaped name, where the object stays until it is deleted.
-  /// Objects never move, so each write remains one atomic step. If another program creates a file
-  /// at the key's own path, that file takes precedence.
+  /// Publishes the file under the key's escaped name, where the object stays until its own path is
+  /// free (file_own_names.h). A file at the key's own path takes precedence.
   escape
 };
 
@@ -49,6 +49,7 @@ struct TreeOptions {
   SymlinkPolicy symlinks = SymlinkPolicy::skip;
   OddNames odd_names = OddNames::error;
   OnCollision collisions = OnCollision::fail;
+  MetadataCopies copies = MetadataCopies::of_sidecars;
 };
 
 class Tree;
@@ -159,6 +160,8 @@ class Tree {
   [[nodiscard]] Result<bool> has_exactly(const std::string& key) const;
 
  private:
+  friend class OwnNames;
+
   // These three functions use the path `key`, and never the escaped name.
   [[nodiscard]] Result<OpenedFile> open_path(const std::string& key) const;
   [[nodiscard]] Result<PutResult> commit_path(StagingFile& staged, const std::string& key,
@@ -195,6 +198,7 @@ class Tree {
   TreeOptions options_;
   Records records_;
   Unflushed unflushed_;
+  OwnNames own_names_{*this};
   enum class Case : std::uint8_t { unknown, kept, folded };
   mutable std::atomic<Case> case_ = Case::unknown;
   mutable std::atomic<bool> has_unnamed_ = true;
