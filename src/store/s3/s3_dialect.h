@@ -20,7 +20,7 @@ enum class Conditions : std::uint8_t {
 };
 
 /// The user metadata that records an object's content ETag in a bucket with opaque ETags.
-inline constexpr std::string_view kRecordedEtag = "x-amz-meta-godwit-etag";
+inline constexpr std::string_view kRecordedEtag = "x-amz-meta-godwit-content-etag";
 /// Precedes an ETag that looks like an MD5 but is none.
 inline constexpr std::string_view kOpaquePrefix = "opaque-";
 

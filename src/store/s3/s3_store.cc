@@ -131,6 +131,7 @@ class S3Store final : public Store {
 
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
+    const bool had_opaque_etags = client_.dialect().has_opaque_etags;
     auto stored = co_await put_once(context, key, upload, options);
     const bool is_refused = !stored && options.condition == Condition::matches &&
                             stored.error().code() == Code::precondition_failed;
@@ -143,6 +144,9 @@ class S3Store final : public Store {
     const bool holds =
         existing && unquote(existing->headers.find("ETag").value_or("")) == options.etag;
     if (!holds || !upload.body->rewind()) co_return stored;
+    // The HEAD may have shown only now that the ETag needs a translation.
+    if (client_.dialect().has_opaque_etags != had_opaque_etags)
+      co_return co_await put_once(context, key, upload, options);
     client_.dialect().conditions = Conditions::refused;
     client_.dialect().is_probed = true;
     PutOptions unconditional = options;
