@@ -75,6 +75,10 @@ Task<StoredValue> read_at_primary(const Bucket& bucket, std::string key) {
   co_return StoredValue{std::move(value), {read->version}};
 }
 
+VersioningPolicy policy_in(const StoredValue& stored) {
+  return stored.version.version ? VersioningPolicy::parse(stored.value) : VersioningPolicy();
+}
+
 /// Changes the bucket's policy by compare-and-swap.
 S3Task<void> edit_versioning(const Bucket& bucket,
                              std::function<S3Result<void>(VersioningPolicy&)> edit) {
@@ -83,7 +87,7 @@ S3Task<void> edit_versioning(const Bucket& bucket,
   const Context context = bucket.operation_context();
   for (int attempt = 1;; ++attempt) {
     GODWIT_CO_TRY(const StoredValue stored, co_await read_at_primary(bucket, key));
-    VersioningPolicy policy = VersioningPolicy::parse(stored.value);
+    VersioningPolicy policy = policy_in(stored);
     GODWIT_CO_CHECK(edit(policy));
     const std::string value = policy.to_text();
     // Write an unchanged value too, to replace any failed change that a former primary holds.
@@ -224,7 +228,7 @@ Task<VersioningPolicy> versioning_of(const Bucket& bucket) {
   if (!check_versioning_support(bucket)) co_return VersioningPolicy();
   GODWIT_CO_TRY(const auto stored,
                 co_await read_at_primary(bucket, replica::policy_key(bucket.prefix)));
-  co_return VersioningPolicy::parse(stored.value);
+  co_return policy_in(stored);
 }
 
 S3Result<void> check_versioning_support(const Bucket& bucket) {

@@ -277,7 +277,8 @@ TEST_F(ReplicaTest, restored_catalogs_do_not_resurrect_a_losing_version_of_a_del
 
 TEST_F(ReplicaTest, a_rebuilt_catalog_takes_a_damaged_lock_record_from_another_store) {
   const std::string key = ".godwit/system/locks/k";
-  put_everywhere(key, "hold=1");
+  const std::string record = with_checksum("hold=1");
+  put_everywhere(key, record);
   const auto store = open("a");
   const PutOptions stamped{.metadata = run(store->head(context_, key))->metadata};
   ASSERT_TRUE(run(test::put_object(context_, *store, key, std::string(6, '\0'), stamped)));
@@ -286,17 +287,19 @@ TEST_F(ReplicaTest, a_rebuilt_catalog_takes_a_damaged_lock_record_from_another_s
   a_.catalogs = "/new-catalog-";
   start(a_);
   verify_store(a_);
-  EXPECT_EQ(bodies(key), "hold=1|hold=1");
+  EXPECT_EQ(bodies(key), record + "|" + record);
 }
 
 TEST(Protection, a_damaged_record_still_protects) {
-  for (const std::string& damaged : {std::string(6, '\0'), std::string("mode=2,unt")}) {
+  const std::string intact = with_checksum("state=1,mode=2,until=1700");
+  for (std::size_t size = 0; size < intact.size(); ++size) {
+    const std::string damaged = intact.substr(0, size);
     EXPECT_EQ(parse_lock_record(damaged).error().code(), Code::precondition_failed);
     EXPECT_TRUE(VersioningPolicy::parse(damaged).has_lock);
   }
-  EXPECT_FALSE(parse_lock_record(""));
+  EXPECT_FALSE(parse_lock_record("state=0" + intact.substr(7)));
   EXPECT_EQ(parse_lock_record(lock_record({})).value(), ObjectLock());
-  EXPECT_EQ(parse_lock_record("hold=1,newer_field=2").value().legal_hold, true);
+  EXPECT_EQ(parse_lock_record(with_checksum("hold=1,newer_field=2")).value().legal_hold, true);
 }
 
 TEST_F(ReplicaTest, a_superseded_feed_entry_copies_the_newer_version) {

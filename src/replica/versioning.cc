@@ -126,12 +126,12 @@ std::string VersioningPolicy::to_text() const {
   add_number(text, "mode", retention.mode);
   add_number(text, "days", retention.days);
   add_number(text, "years", retention.years);
-  return text;
+  return with_checksum(text);
 }
 
 VersioningPolicy VersioningPolicy::parse(std::string_view text) {
   // A damaged record may have enabled object lock.
-  if (!has_valid_fields(text)) return {.state = Versioning::enabled, .has_lock = true};
+  if (!has_valid_checksum(text)) return {.state = Versioning::enabled, .has_lock = true};
   return {.state = number_in(text, "state", Versioning::suspended),
           .has_lock = flag_in(text, "lock"),
           .retention = {.mode = number_in(text, "mode", RetentionMode::compliance),
