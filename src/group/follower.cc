@@ -159,6 +159,8 @@ asio::awaitable<void> Follower::work(Context context) {
       if (!queue_.has_failures()) last_error_.reset();
     } else {
       const Fault fault = co_await classify(context, member_, peer_, *attempt, applied.error());
+      // During an outage, the bodies would only use up the memory of the healthy stores.
+      if (fault == Fault::store) applier_.kept_bodies().expire(MonoTime::max());
       if (fault == Fault::rejected) {
         failures_.report({"record a rejected object", member_.name()},
                          co_await applier_.rejected().add(attempt->offer));

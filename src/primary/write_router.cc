@@ -127,7 +127,7 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
   const CommitGate::Observation observed{.epoch = role_.epoch()};
   const Mode mode = write.options.mode.value_or(node_.group.options().mode);
   GODWIT_CO_CHECK(co_await gate_.admit_write(context, primary, mode));
-  if (write.options.expected)
+  if (write.options.expected || needs_history(write.operation))
     GODWIT_CO_CHECK(co_await primary.replica->applier().rejected().check_known(write.key));
   if (!takeover_.is_done())
     GODWIT_CO_CHECK(co_await takeover_.prepare_write(context, primary, write));

@@ -89,4 +89,12 @@ Task<void> RejectedKeys::check_known(const std::string& key) const {
           .with_hint("fail back, or write the key again"));
 }
 
+Task<void> RejectedKeys::check_known_below(const std::string& prefix) const {
+  const Keys snapshot = keys_;
+  for (const auto& [key, rejection] : snapshot) {
+    if (key.starts_with(prefix)) GODWIT_CO_CHECK(co_await check_known(key));
+  }
+  co_return Result<void>();
+}
+
 }  // namespace godwit::replica

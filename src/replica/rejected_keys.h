@@ -29,6 +29,8 @@ class RejectedKeys {
   /// Checks that this replica, as the primary, knows the state of `key`.
   /// Errors: also unavailable if the replica lacks a version that it rejected in an earlier epoch.
   [[nodiscard]] Task<void> check_known(const std::string& key) const;
+  /// Like `check_known`, for every key that starts with `prefix`.
+  [[nodiscard]] Task<void> check_known_below(const std::string& prefix) const;
 
  private:
   struct Rejection {
