@@ -286,9 +286,8 @@ Task<bool> Applier::adopt_if_equal(const Context& context, const Effect& effect,
   GODWIT_CO_TRY(const bool is_locked,
                 co_await replaces_locked_null(core_, offer.key, *effect.before, *effect.after));
   if (is_locked) co_return false;  // the lock would not apply to the adopted version
-  // The object's metadata would keep the ID of the wrong version, or lack the ID of a version.
-  const bool needs_label = kind_of(offer.key).is_user_data || !effect.after->label().empty();
-  if (needs_label && effect.before->label() != effect.after->label()) co_return false;
+  // The object's metadata would keep the wrong label.
+  if (effect.before->label() != effect.after->label()) co_return false;
   // A saved copy of an old version needs no comparison: its key contains the version's unique ID.
   if (!kind_of(offer.key).is_in_history) {
     if (offer.stored.etag.empty() || offer.stored.size != effect.stored.size) co_return false;
