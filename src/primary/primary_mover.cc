@@ -140,14 +140,25 @@ Task<MoveReport> PrimaryMover::move(const Context& context, const MoveOptions& o
   if (const auto error = lease_.coordinator_error()) {
     co_return fail(Code::unavailable, "the coordinator is unreachable: " + error->to_string());
   }
+  if (!options.automatic) GODWIT_CO_CHECK(co_await await_automatic_move(context));
   if (role_.is_reconfiguring()) {
     co_return fail(Code::precondition_failed, "another switchover or failover is in progress");
   }
   role_.begin_reconfiguration();
+  is_moving_automatically_ = options.automatic;
   auto moved = co_await move_locally(context, options);
+  is_moving_automatically_ = false;
   if (moved) on_moved_(*moved);
   role_.end_reconfiguration();
   co_return moved;
+}
+
+/// Waits for the end of an automatic attempt, which repeats for as long as no target is eligible.
+Task<void> PrimaryMover::await_automatic_move(const Context& context) const {
+  const std::uint32_t epoch = role_.epoch();
+  while (is_moving_automatically_) GODWIT_CO_CHECK(co_await context.sleep(kRecheckInterval));
+  if (epoch != role_.epoch()) co_return already_promoted(role_.primary());
+  co_return Result<void>();
 }
 
 /// Checks that the primary's node is able to perform the switchover or failover itself.
@@ -302,6 +313,7 @@ Task<void> PrimaryMover::drain_to(const Context& context, const MoveOptions& opt
   const Duration extra = std::min<Duration>(options.patience, std::chrono::seconds(5));
   Context limited = context.with_deadline(std::max(deadline, world.mono_now() + extra));
   GODWIT_CO_CHECK(co_await until_caught_up(limited, primary, to));
+  GODWIT_CO_CHECK(co_await until_merged(limited, to));
 
   limited = context.with_timeout(options.patience);
   drained = co_await role_.block_writes(limited);
@@ -310,6 +322,24 @@ Task<void> PrimaryMover::drain_to(const Context& context, const MoveOptions& opt
   }
   if (!drained) co_return still_in_flight(drained.error());
   co_return co_await until_caught_up(limited, primary, to);
+}
+
+/// If `to` is a former primary, waits until its leftovers are accepted or rolled back. Otherwise
+/// its failed writes would take effect. Does not wait for the objects that the primary cannot
+/// store.
+Task<void> PrimaryMover::until_merged(const Context& context, const replica::Peer& to) const {
+  const PrimaryLocation primary = lease_.locate_primary();
+  while (primary.local != nullptr && role_.state().member(to.name()).is_former) {
+    const group::ReplicationQueue& queue = replicas_.follower(*primary.local, to).queue();
+    if (!queue.empty() && queue.size() == queue.dead_letter_count()) break;
+    const Result<void> waited = co_await context.sleep(kRecheckInterval);
+    if (waited) continue;
+    co_return fail(Error(waited.error().code(),
+                         fmt::format("'{}' has not caught up (former primary): nothing was changed",
+                                     to.name()))
+                       .with_hint("try again when `godwit status` shows the store as in sync"));
+  }
+  co_return Result<void>();
 }
 
 /// Adds to `report` the writes that `to` lacks and that no reachable target can supply.

@@ -27,6 +27,7 @@ class PrimaryMover {
 
  private:
   [[nodiscard]] Result<void> check_remote_primary() const;
+  [[nodiscard]] Task<void> await_automatic_move(const Context& context) const;
   [[nodiscard]] Task<MoveReport> move_locally(const Context& context, const MoveOptions& options);
   [[nodiscard]] Result<replica::Peer*> choose_candidate(const MoveOptions& options,
                                                         const StoreNames& unreachable) const;
@@ -35,6 +36,7 @@ class PrimaryMover {
   [[nodiscard]] Duration missing_span(const replica::Peer& target) const;
   [[nodiscard]] Task<void> drain_to(const Context& context, const MoveOptions& options,
                                     const replica::Peer& to);
+  [[nodiscard]] Task<void> until_merged(const Context& context, const replica::Peer& to) const;
   [[nodiscard]] Task<void> find_at_risk(const Context& context, replica::Peer& to,
                                         const StoreNames& unreachable, MoveReport& report) const;
 
@@ -44,6 +46,7 @@ class PrimaryMover {
   PrimaryLease& lease_;
   const Duration max_lag_;
   OnMoved on_moved_;
+  bool is_moving_automatically_ = false;
 };
 
 }  // namespace godwit::primary

@@ -338,6 +338,23 @@ TEST_P(SecondFailover, does_not_undo_the_rollback_of_a_delete) {
   EXPECT_EQ(read(), "good");
 }
 
+TEST_P(SecondFailover, a_switchover_waits_for_the_rollback) {
+  put("good");
+  settle();
+  interrupt({Verb::put, "docs", "k", "", "failed"}, "failed");
+  ASSERT_EQ(read(), "good");
+  const std::string second = cluster_.primary();
+  set_workers(second, 0);
+  reconnect_all();
+  wait(10s);
+  const MoveOptions back{.to = "a"};
+  EXPECT_FALSE(result_of(primary_node().group->move_primary(context_, back)));
+  set_workers(second, 1);
+  EXPECT_TRUE(result_of(primary_node().group->move_primary(context_, back)));
+  bring_back();
+  EXPECT_EQ(read(), "good");
+}
+
 TEST_P(SecondFailover, does_not_finish_a_delete_that_a_crash_left_in_doubt) {
   const std::string id = put("good");
   settle();
