@@ -47,6 +47,7 @@ asio::awaitable<void> MemberChange::advance() {
   if (is_complete_ || now < start_) co_return;
   if (plan_.has_primary() && cluster_.primary() == leaving_) co_return co_await move_primary_away();
   if (!plan_.has_primary() && !move_clients()) co_return;
+  if (holds_writes_at_risk()) co_return;
   for (Node& node : cluster_.nodes()) {
     const auto due = reloads_.find(node.name);
     if (due != reloads_.end() && due->second <= now && !node.world->is_frozen())
@@ -90,6 +91,14 @@ bool MemberChange::move_clients() {
   is_drained_ =
       status.in_doubt == 0 && std::ranges::all_of(status.targets, &TargetStatus::caught_up);
   return is_drained_;
+}
+
+/// Returns true if the leaving store is the former primary of an `async` group. Removing that store
+/// before it has returned declares its unreplicated writes lost.
+bool MemberChange::holds_writes_at_risk() const {
+  if (!plan_.has_primary() || cluster_.options().mode != Mode::async) return false;
+  const Node& node = cluster_.node_of(cluster_.primary());
+  return node.is_up && node.stores().replicas().roster().of(leaving_).is_former;
 }
 
 asio::awaitable<void> MemberChange::move_primary_away() {

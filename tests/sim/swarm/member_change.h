@@ -34,6 +34,7 @@ class MemberChange {
   [[nodiscard]] bool move_clients();
   [[nodiscard]] asio::awaitable<void> move_primary_away();
   [[nodiscard]] asio::awaitable<void> reload(Node& node);
+  [[nodiscard]] bool holds_writes_at_risk() const;
   [[nodiscard]] bool is_dropped_everywhere() const;
 
   World& world_;
