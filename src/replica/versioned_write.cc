@@ -68,6 +68,12 @@ Task<void> VersionedWrite::load() {
 
 Task<void> VersionedWrite::find_current() {
   GODWIT_CO_TRY(catalog::Entry entry, co_await core_.catalog.find_latest(context_, key_));
+  if (core_.catalog.pending().contains(key_)) {
+    // The result of the previous write has just failed to commit, so `entry` may be outdated.
+    GODWIT_CO_CHECK(co_await replica_.intents.until_resolved(context_, held_));
+    GODWIT_CO_TRY(entry, co_await core_.catalog.find_latest(context_, key_));
+    if (core_.catalog.pending().contains(key_)) co_return core_.in_doubt_error(key_);
+  }
   current_ =
       entry.stored.gap == catalog::Gap::none ? core_.winner(entry.record.versions) : std::nullopt;
   current_etag_ = std::move(entry.stored.etag);

@@ -474,6 +474,28 @@ TEST_P(VersionedKey, a_delete_is_finished_or_undone_after_a_crash_at_any_step) {
   }
 }
 
+class FullCatalog : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, FullCatalog, Values(Variant{Mode::async, 2, kOneNode, "Enabled"}),
+                         PrintToStringParamName());
+
+TEST_P(FullCatalog, a_put_keeps_the_marker_of_a_delete_whose_result_failed_to_commit) {
+  double& no_space = primary_node().engine.faults().no_space;
+  for (int round = 0; round < 20; ++round) {
+    const std::string key = fmt::format("k{}", round);
+    must({Verb::put, "docs", key, "", "old"});
+    wait(1s);
+    start({Verb::remove, "docs", key});
+    while (holds("a", "docs/" + key, "old") && until_changed("a")) continue;
+    no_space = 0.5;
+    send({Verb::put, "docs", key, "", "new"});
+    no_space = 0;
+    const Response removed = finish();
+    wait(10s);
+    const auto ids = ids_of(must({Verb::list_versions, "docs", key}));
+    if (removed.status == Status::ok) EXPECT_THAT(ids, Contains(removed.versions.at(0).id));
+  }
+}
+
 // The cost of a versioned write. A round trip takes 100 to 120 ms of simulated time.
 
 class VersionedCommit : public ScriptedTest {
