@@ -75,7 +75,7 @@ struct ReplicaState {
   bool is_complete = false;  ///< the store's pre-existing objects have all been recorded
   /// True once the replica counts toward quorums, having caught up. See replica/newcomer.h.
   bool may_vote = false;
-  bool has_synced = false;    ///< has held a complete copy once; see group/initial_sync.h
+  bool has_synced = false;    ///< has held a complete copy once; see group/catch_up.h
   bool is_seed = false;       ///< the first primary of a new group, until `has_synced`
   std::uint64_t objects = 0;  ///< keys that have a version, except system records
   Bytes bytes = 0;            ///< total size of the objects, as far as their sizes are recorded

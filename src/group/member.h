@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "group/catch_up.h"
 #include "group/health.h"
 #include "group/idle_tracker.h"
 #include "group/metrics.h"
@@ -17,12 +18,13 @@ namespace godwit::group {
 /// A replica that this node serves, with its health and statistics.
 struct Member {
   std::unique_ptr<replica::Replica> replica;
+  std::unique_ptr<CatchUp> catch_up = {};
   Bytes part_size = 0;  ///< see replica::ReplicaOptions
   CopyLimits limits = {};
   bool is_stopping = false;         ///< no new copies to this replica may start
   bool is_removed = false;          ///< removed from the group; in-flight calls may still use it
   bool is_paused_by_group = false;  ///< see MemberState::is_paused
-  /// True while a key that this replica lacks may exist elsewhere. Set by InitialSync.
+  /// True while a key that this replica lacks may exist elsewhere. Set by CatchUp.
   bool lacks_keys = true;
   /// Until this time, `lacks_keys` may be true only because another store has yet to pass or fail
   /// its first health check. Set by InitialSync.

@@ -3,14 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "group/initial_sync.h"
 #include "group/uncopied_reader.h"
 
 namespace godwit::group {
 namespace {
-
-/// Initial backoff (doubling) while a read repair waits for the source's catalog to list a version.
-constexpr Duration kFirstRepairDelay = std::chrono::milliseconds(1);
 
 /// Returns the members of `order` that are in `peers`.
 std::vector<Member*> filter_members(std::vector<Member*> order,
@@ -33,14 +29,13 @@ Task<ReadResult> get_at(const Context& context, const Member& member, const std:
 template <typename T, typename Read, typename Stream>
 Task<T> read_uncopied(const Context& context, const ReplicaSet& replicas, Member& member,
                       const std::string& key, const Read& read, const Stream& stream) {
-  Result<Fetched> fetched =
-      co_await fetch_uncopied(context, replicas, member, key, kMaxCopiedForRead);
+  Result<Fetched> fetched = co_await member.catch_up->ensure_key(context, key, kMaxCopiedForRead);
   // If no complete store is reachable, another incomplete store may still hold a large object.
   if (!fetched || *fetched == Fetched::too_large) {
     const UncopiedReader reader(replicas, member, key);
     GODWIT_CO_TRY(std::optional<T> streamed, co_await stream(reader));
     if (streamed) co_return *std::move(streamed);
-    if (fetched) fetched = co_await fetch_uncopied(context, replicas, member, key);
+    if (fetched) fetched = co_await member.catch_up->ensure_key(context, key);
   }
   if (!fetched) co_return std::unexpected(std::move(fetched).error());
   co_return co_await read(member);
@@ -101,7 +96,7 @@ class FallbackListing final : public Listing {
   Task<std::vector<ListEntry>> next_page(const Context& context, const Member& member) {
     replica::Replica& replica = *member.replica;
     GODWIT_CO_CHECK(co_await replica.until(context, replica::Ready::open));
-    GODWIT_CO_CHECK(co_await until_listable(context, member));
+    GODWIT_CO_CHECK(co_await member.catch_up->ensure_range(context));
     if (!listing_) listing_ = replica.list(range_);
     co_return co_await listing_->next(context);
   }
@@ -151,26 +146,10 @@ Task<std::vector<Member*>> ReadPath::holders(const Context& context, const std::
         Error(Code::unavailable, "no store of this node is reachable").with(Retry::later));
   }
   order.resize(1);
-  GODWIT_CO_CHECK(co_await read_repair(context, key, newest, *order.front()));
-  co_return order;
-}
-
-/// Copies the result of a quorum read to the store `to`.
-Task<void> ReadPath::read_repair(const Context& context, const std::string& key,
-                                 const NewestVersion& newest, const Member& to) const {
   const auto& sources = newest.holders.empty() ? newest.responders : newest.holders;
-  for (Duration pause = kFirstRepairDelay;; pause *= 2) {
-    const std::vector<Follower*> followers = replicas_.followers_of(to);
-    for (Follower* const follower : followers) {
-      if (std::ranges::find(sources, &follower->peer()) == sources.end()) continue;
-      GODWIT_CO_CHECK(co_await follower->replicate_key(context, key));
-    }
-    // A source's store may hold the version before the source's catalog has recorded it.
-    GODWIT_CO_TRY(const auto record,
-                  co_await to.replica->record_of(key, replica::Pending::left_out));
-    if (record.context.covers(newest.version->dot)) co_return Result<void>();
-    GODWIT_CO_CHECK(co_await context.sleep(pause));
-  }
+  CatchUp& catch_up = *order.front()->catch_up;
+  GODWIT_CO_CHECK(co_await catch_up.ensure_version(context, key, newest.version->dot, sources));
+  co_return order;
 }
 
 Task<ReadResult> ReadPath::get(const Context& context, const std::string& key,

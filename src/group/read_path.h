@@ -32,8 +32,6 @@ class ReadPath {
  private:
   [[nodiscard]] Task<std::vector<Member*>> holders(const Context& context, const std::string& key,
                                                    const ReadOptions& options) const;
-  [[nodiscard]] Task<void> read_repair(const Context& context, const std::string& key,
-                                       const NewestVersion& newest, const Member& to) const;
 
   const ReplicaSet& replicas_;
   GroupCounts& counts_;

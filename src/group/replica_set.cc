@@ -101,7 +101,9 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
                           .limits = role_of(store.name).limits,
                           .is_removed = true,
                           .counted_since = world_.wall_now()});
-  co_return &all_members_.back();
+  Member& member = all_members_.back();
+  member.catch_up = std::make_unique<CatchUp>(*this, member);
+  co_return &member;
 }
 
 Task<void> ReplicaSet::close() {

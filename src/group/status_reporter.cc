@@ -6,7 +6,7 @@
 #include <set>
 #include <utility>
 
-#include "group/initial_sync.h"
+#include "group/catch_up.h"
 #include "group/quorum.h"
 
 namespace godwit::group {

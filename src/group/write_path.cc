@@ -6,8 +6,6 @@
 #include <utility>
 
 #include "base/suggest.h"
-#include "group/initial_sync.h"
-#include "replica/upload_state.h"
 
 namespace godwit::group {
 namespace {
@@ -24,14 +22,6 @@ Duration attempt_timeout(Duration health_check_timeout, const ClientWrite& write
   constexpr Bytes kSlowestRate = kMiB;  // bytes per second
   const Bytes size = write.body() == nullptr ? 0 : write.body()->rest.size.value_or(0);
   return 2 * health_check_timeout + std::chrono::seconds(size / kSlowestRate);
-}
-
-/// Returns true if `source` has a change of `key`, possibly still pending, that `target` lacks.
-Task<bool> is_ahead(const Member& source, const Member& target, const std::string& key) {
-  using replica::Pending;
-  GODWIT_CO_TRY(const auto current, co_await target.replica->record_of(key, Pending::left_out));
-  GODWIT_CO_TRY(const auto offer, co_await source.replica->record_of(key, Pending::included));
-  co_return is_news(offer, current);
 }
 
 /// Replicates a write now and ignores errors, because background replication will retry the write.
@@ -56,33 +46,6 @@ std::size_t acks_wanted(const ReplicaSet& replicas, Mode mode) {
 }
 
 Task<Bytes> copied_bytes(const Member& member) { co_return member.replica->status().copied_bytes; }
-
-/// Copies the record and the parts of `upload` that the store `to` lacks, as after a failover.
-/// Errors: not_found if no store has one of them; unavailable if an unavailable store might.
-Task<void> fetch_upload(const Context& context, const ReplicaSet& replicas, const Member& to,
-                        const transfer::Uploaded& upload) {
-  std::vector<std::string> keys{replica::upload_record_key(upload.id)};
-  for (const auto& part : upload.parts) keys.push_back(replica::part_key(upload.id, part));
-  for (const std::string& key : keys) {
-    // The catalog may have failed to record a write that it has acknowledged.
-    if (to.replica->status().pending.contains(key))
-      GODWIT_CO_CHECK(co_await to.replica->read_resolved_key(context, key));
-    GODWIT_CO_TRY(const catalog::Entry own, co_await to.replica->entry_of(context, key));
-    if (!own.record.versions.empty() && own.stored.gap == catalog::Gap::none) continue;
-    Result<void> result = no_such_object();
-    for (replica::Peer* const peer : replicas.peers()) {
-      if (result || peer == to.replica.get()) continue;
-      if (replicas.is_unavailable(*peer)) {
-        result = fail(Code::unavailable, peer->name() + " may hold a part but is unavailable");
-        continue;
-      }
-      auto fetched = co_await to.replica->applier().fetch_if_absent(context, *peer, key);
-      if (!replica::is_not_found(fetched)) result = std::move(fetched);
-    }
-    GODWIT_CO_CHECK(result);
-  }
-  co_return Result<void>();
-}
 
 }  // namespace
 
@@ -135,7 +98,7 @@ Task<Receipt> WritePath::execute(const Context& context, const std::vector<Membe
   const WriteOptions& options = write.options;
   const bool is_put = write.body() != nullptr;
   if (write.upload() != nullptr) {
-    auto fetched = co_await fetch_upload(context, replicas_, *order.front(), *write.upload());
+    auto fetched = co_await order.front()->catch_up->ensure_upload(context, *write.upload());
     if (!fetched) co_return fail(std::move(fetched).error().with(Outcome::not_applied));
   }
   GODWIT_CO_TRY(KeyRwLocks::Held lock, co_await lock_key(context, write));
@@ -250,47 +213,9 @@ replica::Replication WritePath::replication_of(const Member& to, const ClientWri
 /// Tries the write at the store `to`. REQUIRES: the key is locked.
 Task<replica::Written> WritePath::attempt(const Context& context, const Member& to,
                                           const ClientWrite& write) {
-  const WriteOptions& options = write.options;
-  if (to.lacks_keys) {
-    GODWIT_CO_TRY(const bool is_versioned, co_await to.replica->is_versioned(write.key));
-    if (is_versioned) GODWIT_CO_CHECK(co_await fetch_uncopied(context, replicas_, to, write.key));
-    if (needs_history(write.operation)) GODWIT_CO_CHECK(co_await until_listable(context, to));
-  }
-  // A condition, or a delete at a primary, must not take an uncopied object for an absent one.
-  if (to.lacks_keys &&
-      (options.expected || (write.body() == nullptr && replicas_.roles().has_primary))) {
-    GODWIT_CO_CHECK(co_await fetch_uncopied(context, replicas_, to, write.key));
-  }
-  // A primary has every committed write (primary/takeover.h), and must not need its predecessor.
-  if (options.expected && !replicas_.roles().has_primary) {
-    GODWIT_CO_CHECK(co_await catch_up(context, to, write.key));
-  }
+  GODWIT_CO_CHECK(co_await to.catch_up->ensure_write(context, write));
   const replica::Replication replication = replication_of(to, write);
   co_return co_await relay_.apply(context, to, write, replication);
-}
-
-/// Copies the other local stores' changes of `key` to `to`, before a conditional write there. Waits
-/// for their writes of unknown outcome to be resolved. REQUIRES: the key is locked exclusively.
-Task<void> WritePath::catch_up(const Context& context, const Member& to, const std::string& key) {
-  std::vector<Member*> others = replicas_.members();
-  std::erase(others, &to);
-  // Query stores with a pending write last: they may only be copying another store's version.
-  std::ranges::stable_partition(others, [&key](const Member* member) {
-    return !member->replica->status().pending.contains(key);
-  });
-  for (const Member* const from : others) {
-    GODWIT_CO_TRY(const bool has_change, co_await is_ahead(*from, to, key));
-    if (!has_change) continue;
-    world_.mark("a store learns what others know before it checks a condition");
-    if (from->is_paused() || to.is_paused()) {
-      const std::string& paused = (from->is_paused() ? *from : to).name();
-      co_return fail(Error(Code::unavailable, paused + " is paused, and the stores differ")
-                         .with_hint("resume the store before a conditional write"));
-    }
-    GODWIT_CO_TRY(const auto entry, co_await from->replica->read_resolved_key(context, key));
-    GODWIT_CO_CHECK(co_await replicas_.follower(to, *from->replica).replicate_now(context, entry));
-  }
-  co_return Result<void>();
 }
 
 /// Waits until as many stores as the mode requires hold the write that `writer` accepted.

@@ -74,8 +74,6 @@ class WritePath {
                                             const replica::Written& written);
   [[nodiscard]] Task<replica::Written> attempt(const Context& context, const Member& to,
                                                const ClientWrite& write);
-  [[nodiscard]] Task<void> catch_up(const Context& context, const Member& to,
-                                    const std::string& key);
   [[nodiscard]] Task<Receipt> await_acks(const Context& context, const Member& writer,
                                          const std::string& key, replica::Written written,
                                          const WriteOptions& options);

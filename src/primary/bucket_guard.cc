@@ -3,7 +3,6 @@
 #include <utility>
 #include <vector>
 
-#include "group/initial_sync.h"
 #include "primary/write_fence.h"
 #include "replica/bucket_record.h"
 
@@ -161,7 +160,7 @@ Task<void> BucketGuard::check_absent(const Context& context, const Member& prima
                                      const std::string& name) {
   const std::string key = replica::bucket_key(name);
   const std::string folder = name + '/';
-  if (primary.lacks_keys) GODWIT_CO_CHECK(co_await group::until_listable(context, primary));
+  GODWIT_CO_CHECK(co_await primary.catch_up->ensure_range(context));
   // A catalog that is being built knows only the keys that it has looked up in the store.
   const bool is_scanned = primary.replica->readiness().is_scanned;
   if (!is_scanned) {
@@ -213,7 +212,7 @@ Task<Receipt> BucketGuard::remove(const Context& context, Member& primary,
   const std::string key = replica::bucket_key(name);
   const std::string policy_key = replica::policy_key(write.key);
   GODWIT_CO_CHECK(co_await primary.replica->until(context, replica::Ready::known));
-  GODWIT_CO_CHECK(co_await group::until_listable(context, primary));
+  GODWIT_CO_CHECK(co_await primary.catch_up->ensure_range(context));
   if (!write.options.bucket.empty())
     GODWIT_CO_CHECK(co_await check(context, primary, write.options));
   if (std::get<replica::DeleteBucket>(write.operation).must_lack_settings)

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "base/duration.h"
+#include "group/catch_up.h"
 #include "group/follower.h"
-#include "group/initial_sync.h"
 
 namespace godwit::primary {
 namespace {

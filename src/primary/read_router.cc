@@ -122,11 +122,9 @@ Task<T> ReadRouter::read_committed(const Context& context, Member& primary, cons
   const std::uint32_t epoch = node_.role.epoch();
   replica::RejectedKeys& rejected = primary.replica->applier().rejected();
   if (rejected.contains(key)) GODWIT_CO_CHECK(co_await rejected.check_known(key));
-  std::vector<catalog::Version> uncopied;  // large versions, which `local` tries to stream
-  if (!takeover_.is_done()) {
-    GODWIT_CO_TRY(uncopied,
-                  co_await takeover_.fetch(context, primary, key, group::kMaxCopiedForRead));
-  }
+  // `local` tries to stream the large versions that remain uncopied.
+  GODWIT_CO_TRY(const std::vector<catalog::Version> uncopied,
+                co_await takeover_.ensure_key(context, primary, key, group::kMaxCopiedForRead));
   if constexpr (std::is_same_v<T, NewestRecord>) {
     if (!uncopied.empty()) co_return std::nullopt;  // the caller then reads at the primary
   }
@@ -136,7 +134,7 @@ Task<T> ReadRouter::read_committed(const Context& context, Member& primary, cons
     return version_time(result) == version.time;
   };
   if (!std::ranges::all_of(uncopied, was_read)) {
-    GODWIT_CO_CHECK(co_await takeover_.fetch(context, primary, key));
+    GODWIT_CO_CHECK(co_await takeover_.ensure_key(context, primary, key));
     result = co_await local(context, primary);
   }
   if (!gate_.covers(key) || !is_final(result)) co_return result;
@@ -305,7 +303,7 @@ class ReadRouter::RoutedListing final : public Listing {
 
   /// Chooses the local stores that serve the rest of the listing, and returns the next page.
   Task<Entries> start(const Context& context, Member& primary) {
-    GODWIT_CO_CHECK(co_await router_.takeover_.prepare_listing(context, primary, range_));
+    GODWIT_CO_CHECK(co_await router_.takeover_.ensure_range(context, primary, range_));
     replica::Replica& source = *primary.replica;
     // If a mirror tool has deleted the marker, the targets lack that tool's latest changes.
     if (source.readiness().is_refilling) {

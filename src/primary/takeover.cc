@@ -68,6 +68,7 @@ bool Takeover::is_queried(const Source& source) const {
   return is_pending(source) && lease_.node_of(source.peer->name()).is_reachable;
 }
 
+/// Returns true if no other store can have a write that the primary lacks.
 bool Takeover::is_done() {
   return std::ranges::none_of(sources(), [this](const Source& source) {
     // Skip a node that has never responded (ID 0), because none of its changes are queued here.
@@ -96,8 +97,8 @@ bool Takeover::is_forced() {
   if (role_.state().is_forced) return true;
   // A target that was removed or emptied may have held the only other copy of a write.
   const auto is_lost = [this](const Source& source) {
-    return source.was_incomplete ||
-           (source.is_required && is_removed(source) && !source.is_caught_up);
+    return source.is_required &&
+           (source.goal.is_partial || (is_removed(source) && !source.is_caught_up));
   };
   return role_.epoch() > catalog::kFirstEpoch && has_store_behind() &&
          (std::ranges::any_of(sources(), is_lost) || lacks_source_);
@@ -139,10 +140,10 @@ Task<void> Takeover::until_copied(const Context& context, const Member& primary,
     // Without G1, the writes in a failed store stay hidden like those of a former primary.
     if (acknowledges_alone() && !source.is_back && replicas_.is_unavailable(*source.peer))
       return false;
-    if (source.feed == 0) return true;
+    if (source.goal.feed == 0) return true;
     const group::Follower& follower = replicas_.follower(primary, *source.peer);
-    if (follower.has_tried_up_to(source.end)) return false;
-    return !follower.has_read(std::max(source.end, source.peer->self().last)) ||
+    if (follower.has_tried_up_to(source.goal.end)) return false;
+    return !follower.has_read(std::max(source.goal.end, source.peer->self().last)) ||
            follower.queue().awaits(prefix);
   };
   const Context limited = context.with_timeout(kMaxCatchUpTime);
@@ -156,8 +157,8 @@ Task<void> Takeover::until_copied(const Context& context, const Member& primary,
   co_return Result<void>();
 }
 
-Task<void> Takeover::prepare_listing(const Context& context, const Member& primary,
-                                     const ListOptions& range) {
+Task<void> Takeover::ensure_range(const Context& context, const Member& primary,
+                                  const ListOptions& range) {
   const Context limited = context.with_deadline(role_.since() + kMaxCatchUpTime);
   while (!is_done() && limited.check()) {
     // Poll, because nothing signals when a silent node times out and counts as unreachable.
@@ -222,9 +223,11 @@ Task<std::optional<catalog::FeedEntry>> Takeover::query(const Context& context,
   co_return *queued;
 }
 
-Task<std::vector<catalog::Version>> Takeover::fetch(const Context& context, const Member& primary,
-                                                    const std::string& key, Bytes max_size) {
+Task<std::vector<catalog::Version>> Takeover::ensure_key(const Context& context,
+                                                         const Member& primary,
+                                                         const std::string& key, Bytes max_size) {
   std::vector<catalog::Version> skipped;
+  if (is_done()) co_return skipped;
   const std::deque<Source> snapshot = sources();
   for (std::size_t i = 0; i < snapshot.size(); ++i) {
     const Source& source = snapshot[i];
@@ -246,7 +249,7 @@ Task<std::vector<catalog::Version>> Takeover::fetch(const Context& context, cons
   co_return skipped;
 }
 
-/// Implements `fetch` for `entry`, the state of the key at `source`.
+/// Implements `ensure_key` for `entry`, the state of the key at `source`.
 Task<void> Takeover::fetch_from(const Context& context, const Member& primary, const Source& source,
                                 const catalog::FeedEntry& entry, Bytes max_size,
                                 std::vector<catalog::Version>& skipped) {
@@ -284,13 +287,13 @@ Task<void> Takeover::fetch_history(const Context& context, const Member& primary
   if (!write.options.bucket.empty()) settings.push_back(replica::bucket_key(write.options.bucket));
   for (const std::string& setting : settings) {
     if (fetched_settings_.contains(setting)) continue;
-    GODWIT_CO_CHECK(co_await fetch(context, primary, setting));
+    GODWIT_CO_CHECK(co_await ensure_key(context, primary, setting));
     if (fetched_settings_.size() == kMaxRememberedSettings) fetched_settings_.clear();
     if (epoch == role_.epoch()) fetched_settings_.insert(setting);
   }
   GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(key));
   if (!is_versioned && !needs_history(write.operation)) co_return Result<void>();
-  GODWIT_CO_CHECK(co_await fetch(context, primary, key));
+  GODWIT_CO_CHECK(co_await ensure_key(context, primary, key));
   const auto is_awaited = [this](const Source& source) {
     return is_queried(source) && !source.is_back && !source.peer->self().is_paused;
   };
@@ -301,21 +304,22 @@ Task<void> Takeover::fetch_history(const Context& context, const Member& primary
   co_return Result<void>();
 }
 
-Task<void> Takeover::prepare_write(const Context& context, const Member& primary,
-                                   group::ClientWrite& write) {
+Task<void> Takeover::ensure_write(const Context& context, const Member& primary,
+                                  group::ClientWrite& write) {
+  if (is_done()) co_return Result<void>();
   const std::string& key = write.key;
   if (replica::is_any<replica::CreateBucket, replica::DeleteBucket>(write.operation)) {
     const std::string record = replica::bucket_key(key.substr(0, key.find('/')));
-    GODWIT_CO_CHECK(co_await fetch(context, primary, record));
+    GODWIT_CO_CHECK(co_await ensure_key(context, primary, record));
     co_return co_await until_copied(context, primary, key);
   }
   if (write.upload() != nullptr) {
     const std::string record = replica::upload_record_key(write.upload()->id);
-    GODWIT_CO_CHECK(co_await fetch(context, primary, record));
+    GODWIT_CO_CHECK(co_await ensure_key(context, primary, record));
   }
   GODWIT_CO_CHECK(co_await fetch_history(context, primary, write));
   if (write.options.expected) {
-    GODWIT_CO_CHECK(co_await fetch(context, primary, key));
+    GODWIT_CO_CHECK(co_await ensure_key(context, primary, key));
     co_return Result<void>();
   }
   const std::deque<Source> snapshot = sources();
@@ -357,19 +361,17 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
       is_removed(source) || (member != nullptr && member->health.health() == Health::unknown);
   if (is_unusable) co_return Result<void>();
   const Context limited = context.with_timeout(kSourceTimeout);
-  if (source.feed != feed) source.begun.reset();
-  if (source.feed != feed || source.finished < source.begun.value_or(0)) {
+  if (source.goal.feed != feed) source.begun.reset();
+  if (source.goal.feed != feed || !source.has_finished()) {
     // Until a node learns of this epoch, it may still acknowledge writes of the former primary.
     if (!lease_.node_of(peer.name()).knows_epoch) co_return Result<void>();
     GODWIT_CO_TRY(const auto end, co_await peer.read_feed(limited, catalog::kEndOfFeed, 1));
     if (epoch != role_.epoch()) co_return Result<void>();
-    source.feed = feed;
-    source.end = end.end;
-    source.finished = end.clock.of(feed);
-    source.was_incomplete = source.is_required && !peer.self().has_synced;
+    source.goal = {
+        .feed = feed, .end = end.end, .clock = end.clock, .is_partial = !peer.self().has_synced};
   }
   GODWIT_CO_TRY(const Member* const primary, replicas_.find(role_.primary()));
-  const bool has_all = replicas_.follower(*primary, peer).has_all_up_to(source.end);
+  const bool has_all = replicas_.follower(*primary, peer).has_all_up_to(source.goal.end);
   // `sync` writes will wait for a former primary, and its catalog can outlive the store.
   const bool is_former = role_.state().member(peer.name()).is_former;
   if (world_.mono_now() >= source.works_until && replicas_.is_unavailable(peer))
@@ -379,7 +381,7 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
   if (is_former && !co_await is_working(limited, peer)) co_return Result<void>();
   if (epoch != role_.epoch()) co_return Result<void>();
   if (is_former && !source.begun) source.begun = peer.self().counter;
-  source.is_caught_up = has_all && source.finished >= source.begun.value_or(0);
+  source.is_caught_up = has_all && source.has_finished();
   source.is_back = !source.is_caught_up && (may_ask || source.is_back);
   co_return Result<void>();
 }

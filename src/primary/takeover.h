@@ -22,7 +22,8 @@ namespace godwit::primary {
 /// A restarted primary does the same, because its machine may have been restored from a snapshot.
 /// For an unreachable node, only the changes already received are used. A former primary that has
 /// not rejoined (MemberState::is_former) is asked only while it works and may hold acknowledged
-/// writes. Errors of all calls: those of the queried stores. Thread safety: engine executor only.
+/// writes. The `ensure` calls precede those of group::CatchUp, which covers the initial sync.
+/// Errors of all calls: those of the queried stores. Thread safety: engine executor only.
 class Takeover {
  public:
   /// All arguments must outlive this object.
@@ -31,9 +32,7 @@ class Takeover {
 
   /// Tracks which stores the primary has caught up with, until `context` ends.
   [[nodiscard]] asio::awaitable<void> run(Context context);
-  /// Returns true if no other store can have a write that the primary lacks.
-  [[nodiscard]] bool is_done();
-  /// Returns the stores that may hold writes that the primary lacks, but that `fetch` does not ask.
+  /// Returns the stores that may hold writes that the primary lacks, but are not asked.
   [[nodiscard]] std::vector<const replica::Peer*> unqueried();
   /// Returns the stores that the primary has not caught up with in this epoch.
   [[nodiscard]] std::vector<replica::Peer*> unmerged();
@@ -53,37 +52,39 @@ class Takeover {
   /// Before a listing of `range`, waits a few seconds for a new primary to copy its missing writes.
   /// Additional errors: unavailable if the primary is still copying objects then, or has not caught
   /// up with a local store whose catalog was lost.
-  [[nodiscard]] Task<void> prepare_listing(const Context& context, const Member& primary,
-                                           const ListOptions& range);
+  [[nodiscard]] Task<void> ensure_range(const Context& context, const Member& primary,
+                                        const ListOptions& range);
   /// Copies newer versions of `key` from the other stores to the primary. Call before a read.
   /// A primary in initial sync that has no version of `key` skips objects larger than `max_size`.
   /// Returns the skipped versions.
-  [[nodiscard]] Task<std::vector<catalog::Version>> fetch(
+  [[nodiscard]] Task<std::vector<catalog::Version>> ensure_key(
       const Context& context, const Member& primary, const std::string& key,
       Bytes max_size = std::numeric_limits<Bytes>::max());
   /// Fetches the keys that `write` depends on, and makes `write` replace the versions of its key
   /// that only other stores hold. Call before the key is locked.
-  [[nodiscard]] Task<void> prepare_write(const Context& context, const Member& primary,
-                                         group::ClientWrite& write);
+  [[nodiscard]] Task<void> ensure_write(const Context& context, const Member& primary,
+                                        group::ClientWrite& write);
 
  private:
-  /// Another store, whose change feed the primary must apply up to the position `end`.
+  /// Another store, whose change feed the primary must apply up to `goal`.
   struct Source {
     replica::Peer* peer = nullptr;
     const Member* member = nullptr;  ///< null for a store on another node
-    catalog::ReplicaId feed = 0;     ///< the store's replica ID when `end` was read; 0: unknown
-    catalog::FeedPosition end = 0;
-    std::uint64_t finished = 0;  ///< the number of the store's own writes that `end` includes
-    /// The number that `finished` must reach at a former primary, whose in-doubt writes can still
-    /// become leftovers. Absent until that store works.
+    replica::FeedGoal goal = {};
+    /// How many of its own writes a former primary must have finished in `goal`, because in-doubt
+    /// writes can still become leftovers. Absent until that store works.
     std::optional<std::uint64_t> begun = {};
     bool is_caught_up = false;
     bool is_required = false;  ///< the store was in the group and not behind when the epoch began
-    bool was_incomplete = false;  ///< the store was in initial sync when `end` was read
-    bool is_back = false;         ///< a former primary that is asked
-    MonoTime works_until{};       ///< until when a copy from the store outweighs its health checks
+    bool is_back = false;      ///< a former primary that is asked
+    MonoTime works_until{};    ///< until when a copy from the store outweighs its health checks
+
+    [[nodiscard]] bool has_finished() const {
+      return goal.clock.of(goal.feed) >= begun.value_or(0);
+    }
   };
   [[nodiscard]] std::deque<Source>& sources();
+  [[nodiscard]] bool is_done();
   void add_source(replica::Peer* peer);
   [[nodiscard]] Task<void> fetch_from(const Context& context, const Member& primary,
                                       const Source& source, const catalog::FeedEntry& entry,

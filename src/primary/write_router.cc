@@ -129,8 +129,7 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
   GODWIT_CO_CHECK(co_await gate_.admit_write(context, primary, mode));
   if (write.options.expected || needs_history(write.operation))
     GODWIT_CO_CHECK(co_await primary.replica->applier().rejected().check_known(write.key));
-  if (!takeover_.is_done())
-    GODWIT_CO_CHECK(co_await takeover_.prepare_write(context, primary, write));
+  GODWIT_CO_CHECK(co_await takeover_.ensure_write(context, primary, write));
   write.may_miss_versions = takeover_.may_miss_writes();
   const bool is_watched = !write.is_large();
   if (is_watched) node_.detector.client_writes().begin();

@@ -21,10 +21,10 @@ std::string Newcomer::missing(const catalog::ReplicaState& self, const std::vect
     if (!state.is_complete) return peer->name() + " has not compared its store yet";
     if (position_of(self.read_by, state.id) < own_feed_end_)
       return peer->name() + " has not read this store's change feed yet";
-    Goal& goal = goals_[peer];
-    if (goal.peer_id != state.id) goal = {state.id, state.last, state.clock};
+    FeedGoal& goal = goals_[peer];
+    if (goal.feed != state.id) goal = FeedGoal::of(state);
     const bool is_read =
-        position_of(self.read_from, state.id) >= goal.position && self.clock.covers(goal.clock);
+        position_of(self.read_from, state.id) >= goal.end && self.clock.covers(goal.clock);
     if (!is_read)
       return fmt::format("this store has not read the whole change feed of {} yet", peer->name());
   }

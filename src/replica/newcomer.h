@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "replica/feed_goal.h"
 #include "replica/peer.h"
 
 namespace godwit::replica {
@@ -26,15 +27,9 @@ class Newcomer {
                                     const std::vector<Peer*>& peers);
 
  private:
-  /// The position in a peer's change feed that the new replica must reach to count toward quorums.
-  struct Goal {
-    catalog::ReplicaId peer_id = 0;
-    catalog::FeedPosition position = 0;
-    catalog::VersionVector clock;
-  };
   catalog::ReplicaId id_ = 0;               ///< the new replica's ID
   catalog::FeedPosition own_feed_end_ = 0;  ///< end of its change feed after the store comparison
-  std::map<const Peer*, Goal> goals_;
+  std::map<const Peer*, FeedGoal> goals_;
 };
 
 }  // namespace godwit::replica

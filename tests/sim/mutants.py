@@ -26,7 +26,7 @@ RECONCILE, CLASSIFY = "src/replica/reconciler.cc", "src/replica/classify.cc"
 APPLIER, INSTALLER = "src/replica/applier.cc", "src/replica/installer.cc"
 IDENTITY, FETCHER = "src/replica/identity.cc", "src/replica/fetcher.cc"
 STARTUP, WRITES = "src/group/startup_check.cc", "src/group/write_path.cc"
-VERSIONS = "src/replica/history.cc"
+VERSIONS, CATCH_UP = "src/replica/history.cc", "src/group/catch_up.cc"
 QUORUM, VERIFIER = "src/group/quorum.cc", "src/replica/store_trust.cc"
 LEASE, TAKEOVER, ROLE, LOCATOR, WRITE_ROUTER, READS, MOVES = OF_PRIMARY = [f"src/primary/{name}.cc" for name in (
     "multi_node_lease", "takeover", "primary_role", "primary_locator", "write_router", "read_router", "primary_mover")]
@@ -102,8 +102,8 @@ MUTANTS = [
     ("last_report_lost", FOLLOWER, "|| reader != acknowledged_position_", "|| (!BUG && reader != acknowledged_position_)"),
     ("restored_machine_unnoticed", STARTUP, "|| was_restored.value_or(false))",
      "|| (!BUG && was_restored.value_or(false)))"),
-    ("condition_of_one_store", WRITES, "if (options.expected && !replicas_",
-     "if (!BUG && options.expected && !replicas_"),
+    ("condition_of_one_store", CATCH_UP, "if (options.expected && !has_primary)",
+     "if (!BUG && options.expected && !has_primary)"),
     ("conditions_side_by_side", WRITES, "if (!write.options.expected) co_return co_await locks_",
      "if (BUG || !write.options.expected) co_return co_await locks_"),
     ("empty_node_votes", VERIFIER, "if (core_.catalog.self().may_vote) co_return Result<void>();",
@@ -128,8 +128,8 @@ MUTANTS = [
      "return !BUG && primary != nullptr &&"),
     ("others_not_asked_at_start", LEASE, "duplicate.\n    co_await exchange_all(context);",
      "duplicate.\n    if (!BUG) co_await exchange_all(context);"),
-    ("new_primary_reads_alone", READS, "if (!takeover_.is_done())",
-     "if (!BUG && !takeover_.is_done())"),
+    ("new_primary_reads_alone", TAKEOVER, "if (is_done()) co_return skipped;",
+     "if (BUG || is_done()) co_return skipped;"),
     ("reads_return_uncommitted", GATE, "while (!commits_.is_committed(",
      "while (!BUG && !commits_.is_committed("),
     ("condition_fails_on_uncommitted", WRITE_ROUTER, "if (!written && write.options.expected &&",
@@ -158,7 +158,7 @@ MUTANTS = [
      "if (!BUG) report.at_risk.push_back("),
     ("incomplete_target_promoted", MOVES, 'if (!is_complete || !state.is_in_sync()) return "is still syncing";',
      'if (!BUG && (!is_complete || !state.is_in_sync())) return "is still syncing";'),
-    ("unknown_is_absent", "src/group/initial_sync.cc", "if (own.position != 0)", "if (BUG || own.position != 0)"),
+    ("unknown_is_absent", CATCH_UP, "if (own.position != 0)", "if (BUG || own.position != 0)"),
     ("lost_node_called_exact", MOVES, "report.exact = false;",
      "report.exact = BUG;"),
     ("stops_without_handing_over", LEASE, "if (may_switch &&",
