@@ -100,7 +100,8 @@ Result<T> if_valid(bool is_valid, T value) {
 
 std::string encode(const ReplicaState& self, std::uint32_t format) {
   const std::uint64_t flags = (self.is_complete ? kComplete : 0) | (self.may_vote ? 0 : kNewcomer) |
-                              (self.has_synced ? kSynced : 0) | (self.is_seed ? kSeed : 0);
+                              (self.stage == SyncStage::synced ? kSynced : 0) |
+                              (self.stage == SyncStage::seeding ? kSeed : 0);
   return pack(format, self.id, self.counter, self.clock, self.seen_in_records, self.last,
               self.read_from, self.read_by, self.is_paused, flags, self.objects, self.bytes,
               self.scanned_epoch, self.usage);
@@ -161,8 +162,8 @@ Result<ReplicaState> decode_self(std::string_view row) {
                   self.bytes, self.scanned_epoch, self.usage);
   self.is_complete = (flags & kComplete) != 0;
   self.may_vote = (flags & kNewcomer) == 0;
-  self.has_synced = (flags & kSynced) != 0;
-  self.is_seed = (flags & kSeed) != 0;
+  if ((flags & kSeed) != 0) self.stage = SyncStage::seeding;
+  if ((flags & kSynced) != 0) self.stage = SyncStage::synced;
   return if_valid(is_read && fields.is_complete(), std::move(self));
 }
 

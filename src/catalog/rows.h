@@ -63,6 +63,13 @@ inline constexpr FeedPosition kEndOfFeed = ~FeedPosition{0} - 1;
   return found == positions.end() ? 0 : found->second;
 }
 
+/// A replica's stage in its initial sync. See group/catch_up.h.
+enum class SyncStage : std::uint8_t {
+  copying,
+  seeding,  ///< the first primary of a new group, which has nothing to copy but is not scanned yet
+  synced    ///< has held a complete copy once
+};
+
 struct ReplicaState {
   ReplicaId id = 0;
   std::uint64_t counter = 0;  ///< sequence number of the latest write begun at this replica
@@ -75,8 +82,7 @@ struct ReplicaState {
   bool is_complete = false;  ///< the store's pre-existing objects have all been recorded
   /// True once the replica counts toward quorums, having caught up. See replica/newcomer.h.
   bool may_vote = false;
-  bool has_synced = false;    ///< has held a complete copy once; see group/catch_up.h
-  bool is_seed = false;       ///< the first primary of a new group, until `has_synced`
+  SyncStage stage = SyncStage::copying;
   std::uint64_t objects = 0;  ///< keys that have a version, except system records
   Bytes bytes = 0;            ///< total size of the objects, as far as their sizes are recorded
   std::uint32_t scanned_epoch = 0;  ///< the last epoch in which the store was scanned as primary

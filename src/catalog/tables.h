@@ -82,6 +82,7 @@ class CatalogTables {
   void renew(ReplicaId id);
   using Flag = bool ReplicaState::*;
   void set(Flag flag, bool value) { self_.*flag = value; }
+  void set_stage(SyncStage stage) { self_.stage = stage; }
   void set_scanned_epoch(std::uint32_t epoch) { self_.scanned_epoch = epoch; }
   /// Forgets a peer that left the group. If the peer returns, its feed is read from the start.
   void forget(ReplicaId peer);

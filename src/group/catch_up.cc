@@ -11,6 +11,8 @@
 namespace godwit::group {
 namespace {
 
+using catalog::SyncStage;
+
 /// Initial backoff (doubling) while a read repair waits for the source's catalog to list a version.
 constexpr Duration kFirstRepairDelay = std::chrono::milliseconds(1);
 /// Interval at which a listing checks for the end of an initial sync.
@@ -33,8 +35,8 @@ const replica::RemoteReplica* as_remote(const ReplicaSet& replicas, const replic
 
 /// Returns true if the change feed of `peer` lists all objects that the peer is a source of.
 bool has_whole_feed(const ReplicaSet& replicas, const replica::Peer& peer) {
-  if (peer.self().has_synced) return true;
-  if (peer.self().is_seed) return false;  // a seed has synced as soon as its scan is complete
+  // A seed has synced as soon as its scan is complete.
+  if (peer.self().stage != SyncStage::copying) return peer.has_synced();
   if (const auto* const remote = as_remote(replicas, peer)) return remote->report().is_scanned;
   const auto member = replicas.find(peer.name());
   return member && is_scanned(replicas, **member);
@@ -44,24 +46,26 @@ bool has_whole_feed(const ReplicaSet& replicas, const replica::Peer& peer) {
 bool acts_as_seed(const ReplicaSet& replicas, const Member& member) {
   const replica::Roles& roles = replicas.roles();
   const std::vector<replica::Peer*> all = replicas.peers();
-  const auto has_synced = [](const replica::Peer* peer) { return peer->self().has_synced; };
-  const auto is_seed = [](const replica::Peer* peer) { return peer->self().is_seed; };
-  if (std::ranges::any_of(all, has_synced)) return false;
-  if (member.replica->self().is_seed) return true;
+  const auto has_peer_in = [&all](SyncStage stage) {
+    return std::ranges::any_of(all,
+                               [stage](const auto* peer) { return peer->self().stage == stage; });
+  };
+  if (has_peer_in(SyncStage::synced)) return false;
+  if (member.replica->self().stage == SyncStage::seeding) return true;
   if (roles.primary != member.name() || roles.epoch != 1) return false;
   // A primary that has lost its data_dir looks new too, so a silent node may hold a complete copy.
   const auto has_reported = [](const replica::Peer* peer) { return peer->self().id != 0; };
-  return std::ranges::none_of(all, is_seed) &&
+  return !has_peer_in(SyncStage::seeding) &&
          (replicas.is_new_group() || std::ranges::all_of(all, has_reported));
 }
 
 SyncSources sync_sources_of(const ReplicaSet& replicas, const Member& member) {
   if (acts_as_seed(replicas, member)) return {};
   std::vector<Follower*> all = replicas.followers_of(member);
-  for (const auto flag : {&catalog::ReplicaState::has_synced, &catalog::ReplicaState::is_seed}) {
+  for (const SyncStage stage : {SyncStage::synced, SyncStage::seeding}) {
     std::vector<Follower*> complete;
     for (Follower* const follower : all) {
-      if (!(follower->peer().self().*flag)) continue;
+      if (follower->peer().self().stage != stage) continue;
       if (follower->peer().name() == replicas.roles().primary) return {{follower}, true};
       complete.push_back(follower);
     }
@@ -112,7 +116,7 @@ Task<bool> is_ahead(const Member& source, const Member& target, const std::strin
 
 Task<void> CatchUp::advance() {
   replica::Replica& replica = *member_.replica;
-  if (replica.self().has_synced) {
+  if (replica.has_synced()) {
     member_.lacks_keys = false;
     co_return Result<void>();
   }
@@ -125,9 +129,9 @@ Task<void> CatchUp::advance() {
   const std::size_t required = sources.is_one_enough ? 1 : sources.followers.size();
   const bool is_complete = reached >= required && is_scanned(replicas_, member_);
   if (is_complete && !sources.omits_peers) {
-    GODWIT_CO_CHECK(co_await replica.set_sync_stage(replica::SyncStage::synced));
-  } else if (is_seed && !replica.self().is_seed) {
-    GODWIT_CO_CHECK(co_await replica.set_sync_stage(replica::SyncStage::seeding));
+    GODWIT_CO_CHECK(co_await replica.set_sync_stage(SyncStage::synced));
+  } else if (is_seed && replica.self().stage != SyncStage::seeding) {
+    GODWIT_CO_CHECK(co_await replica.set_sync_stage(SyncStage::seeding));
   }
   member_.lacks_keys = !is_complete && !is_seed;
   co_return Result<void>();
@@ -146,7 +150,7 @@ bool CatchUp::has_reached_goal(const Follower& source) {
   if (goal.feed == peer.id && goal.is_partial && goals_.size() + 1 >= replicas_.size() &&
       std::ranges::all_of(goals_, is_reached))
     return true;
-  if (goal.feed != peer.id || goal.is_partial == peer.has_synced)
+  if (goal.feed != peer.id || goal.is_partial == source.peer().has_synced())
     goal = replica::FeedGoal::of(peer);
   return source.has_all_up_to(goal.end);
 }
@@ -154,7 +158,7 @@ bool CatchUp::has_reached_goal(const Follower& source) {
 Task<void> CatchUp::restart() {
   goals_.clear();
   member_.lacks_keys = true;
-  GODWIT_CO_CHECK(co_await member_.replica->set_sync_stage(replica::SyncStage::copying));
+  GODWIT_CO_CHECK(co_await member_.replica->set_sync_stage(SyncStage::copying));
   member_.lacks_keys = true;  // `advance` may have seen the previous stage during the commit
   co_return Result<void>();
 }
@@ -173,7 +177,7 @@ SyncProgress CatchUp::progress() const {
 }
 
 Task<Fetched> CatchUp::ensure_key(const Context& context, const std::string& key, Bytes max_size) {
-  if (member_.replica->self().has_synced) co_return Fetched::nothing;
+  if (member_.replica->has_synced()) co_return Fetched::nothing;
   GODWIT_CO_TRY(const catalog::Entry own, co_await member_.replica->entry_of(context, key));
   if (own.position != 0) co_return Fetched::nothing;
   const SyncSources sources = sync_sources_of(replicas_, member_);

@@ -117,7 +117,7 @@ bool CommitTracker::is_committed(const Member& primary, const std::string& key,
   if (recent != feed.recent.end()) return position <= recent->second.committed;
   Voters synced = voters(primary);
   std::erase_if(synced.targets, [](const replica::Peer* target) {
-    return target->self().id != 0 && !target->self().has_synced;
+    return target->self().id != 0 && !target->has_synced();
   });
   return position <= applied_by(synced, primary);
 }

@@ -40,7 +40,7 @@ Task<void> InitialSync::update() {
 }
 
 asio::awaitable<void> InitialSync::run(Context context) {
-  const auto is_unsynced = [](const Member* member) { return !member->replica->self().has_synced; };
+  const auto is_unsynced = [](const Member* member) { return !member->replica->has_synced(); };
   if (!replicas_.roles().has_primary) {
     // A hung store times out twice: in the startup check, and in its first health check.
     const MonoTime end = world_.mono_now() + 2 * replicas_.options().health_check_timeout;

@@ -14,7 +14,7 @@ bool knows_records(const Member* member) {
   replica::Replica& replica = *member->replica;
   if (replica.readiness().has_records) return !member->lacks_keys;
   const bool is_outdated = replica.readiness().is_rebuilding && !replica.self().may_vote;
-  return replica.self().has_synced && !is_outdated;
+  return replica.has_synced() && !is_outdated;
 }
 
 /// The rows of one catalog below a prefix, and the writes that the catalog had seen before.

@@ -92,8 +92,8 @@ TEST_F(FirstSyncTest, a_peer_that_syncs_later_does_not_make_an_empty_store_compl
   ASSERT_TRUE(run(filled->put(context_, "k", {.body = &body, .size = 1}, {})));
   open({"sgp1", "nyc3", "fra1"});
   wait(10s);
-  EXPECT_TRUE(group_->replicas().find("nyc3").value()->replica->self().has_synced);
-  EXPECT_FALSE(group_->replicas().find("fra1").value()->replica->self().has_synced);
+  EXPECT_TRUE(group_->replicas().find("nyc3").value()->replica->has_synced());
+  EXPECT_FALSE(group_->replicas().find("fra1").value()->replica->has_synced());
 }
 
 }  // namespace

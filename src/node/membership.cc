@@ -123,7 +123,7 @@ bool Membership::count_complete_stores() {
   for (auto& [name, seat] : replicas().roster().seats) {
     if (seat.is_counted || seat.is_leaving) continue;
     const replica::Peer& store = *replicas().peer(name);
-    if (!store.self().has_synced || replicas().is_unavailable(store)) {
+    if (!store.has_synced() || replicas().is_unavailable(store)) {
       have_all_joined = false;
       continue;
     }

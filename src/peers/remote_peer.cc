@@ -129,8 +129,8 @@ void RemotePeer::record_report(ReplicaReport report) {
   self_.is_paused = report.is_paused || is_paused_by_group_;
   self_.is_complete = report.is_complete;
   self_.may_vote = report.may_vote;
-  self_.has_synced = report.has_synced;
-  self_.is_seed = report.is_seed;
+  self_.stage = report.is_seed ? catalog::SyncStage::seeding : catalog::SyncStage::copying;
+  if (report.has_synced) self_.stage = catalog::SyncStage::synced;
   self_.objects = report.objects;
   self_.bytes = report.bytes;
   self_.clock = report.clock;

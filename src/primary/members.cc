@@ -233,7 +233,7 @@ bool Members::is_merged(const std::string& store) const {
 bool Members::has_caught_up(const std::string& store) const {
   const auto goal = progress_.catching_up.find(store);
   if (goal == progress_.catching_up.end() || !holds(store, goal->second)) return false;
-  if (!replicas_.peer(store)->self().has_synced || !is_merged(store)) return false;
+  if (!replicas_.peer(store)->has_synced() || !is_merged(store)) return false;
   if (state_.member(store).is_behind()) return true;
   return std::ranges::all_of(replicas_.options().remote, [&](const replica::RemoteReplica* other) {
     const bool is_exempt =

@@ -37,7 +37,7 @@ Task<void> until_caught_up(const Context& context, PrimaryLocation primary,
                            const replica::Peer& target) {
   replica::Peer& source = primary.peer();
   GODWIT_CO_TRY(const auto feed, co_await source.read_feed(context, catalog::kEndOfFeed, 1));
-  const auto is_complete = [&] { return target.self().has_synced || target.self().is_seed; };
+  const auto is_complete = [&] { return target.self().stage != catalog::SyncStage::copying; };
   while (!is_complete() ||
          catalog::position_of(source.self().read_by, target.self().id) < feed.end) {
     const Result<void> waited = co_await wait_for_progress(context, primary);

@@ -368,7 +368,7 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
     GODWIT_CO_TRY(const auto end, co_await peer.read_feed(limited, catalog::kEndOfFeed, 1));
     if (epoch != role_.epoch()) co_return Result<void>();
     source.goal = {
-        .feed = feed, .end = end.end, .clock = end.clock, .is_partial = !peer.self().has_synced};
+        .feed = feed, .end = end.end, .clock = end.clock, .is_partial = !peer.has_synced()};
   }
   GODWIT_CO_TRY(const Member* const primary, replicas_.find(role_.primary()));
   const bool has_all = replicas_.follower(*primary, peer).has_all_up_to(source.goal.end);

@@ -14,7 +14,7 @@ struct FeedGoal {
 
   /// Returns the goal for the state that a peer has reported.
   [[nodiscard]] static FeedGoal of(const catalog::ReplicaState& peer) {
-    return {peer.id, peer.last, peer.clock, !peer.has_synced};
+    return {peer.id, peer.last, peer.clock, peer.stage != catalog::SyncStage::synced};
   }
 };
 

@@ -11,6 +11,8 @@
 
 namespace godwit::replica {
 
+using catalog::SyncStage;
+
 /// A replica's response to a quorum read.
 struct Vote {
   catalog::Record record;  ///< the key's versions, and all writes that the replica has seen
@@ -53,6 +55,8 @@ class Peer {
   [[nodiscard]] virtual const std::string& region() const = 0;
   /// Returns the peer's last reported state. Its `id` is 0 before the first report.
   [[nodiscard]] virtual const catalog::ReplicaState& self() const = 0;
+  /// Returns true if the peer has completed its initial sync.
+  [[nodiscard]] bool has_synced() const { return self().stage == SyncStage::synced; }
   /// Returns the number of acknowledged writes that are not yet in the peer's change feed.
   [[nodiscard]] virtual std::size_t uncommitted_writes() const = 0;
   /// Returns why the peer is unreachable, or an empty string for a reachable peer.

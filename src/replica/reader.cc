@@ -11,7 +11,7 @@ constexpr Duration kMergeRetryDelay = std::chrono::milliseconds(5);
 
 Task<ReadResult> Reader::get(const Context& context, const std::string& key,
                              const GetOptions& options) {
-  if (!trust_.is_open()) GODWIT_CO_CHECK(co_await trust_.until_open(context));
+  GODWIT_CO_CHECK(co_await trust_.until_open(context));
   if (kind_of(key).has_value_in_catalog)
     co_return co_await get_system_record(context, key, options);
   GODWIT_CO_TRY(const bool merges, co_await needs_merge(key));
@@ -53,7 +53,7 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
 }
 
 Task<Head> Reader::head(const Context& context, const std::string& key) {
-  if (!trust_.is_open()) GODWIT_CO_CHECK(co_await trust_.until_open(context));
+  GODWIT_CO_CHECK(co_await trust_.until_open(context));
   GODWIT_CO_TRY(const bool merges, co_await needs_merge(key));
   if (!merges) co_return co_await head_stored(context, key);
   const GetOptions options;

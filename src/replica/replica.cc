@@ -60,8 +60,7 @@ Task<catalog::FeedEntry> Replica::read_resolved_key(const Context& context,
 
 Task<void> Replica::set_sync_stage(SyncStage stage) {
   auto step = [stage](catalog::CatalogTables& tables, catalog::RowBatch& /*changes*/) {
-    tables.set(&catalog::ReplicaState::is_seed, stage == SyncStage::seeding);
-    tables.set(&catalog::ReplicaState::has_synced, stage == SyncStage::synced);
+    tables.set_stage(stage);
     return Result<void>();
   };
   co_return co_await core_.catalog.write(step, kv::Durability::now);

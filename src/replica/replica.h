@@ -14,9 +14,6 @@
 
 namespace godwit::replica {
 
-/// A replica's stage in its initial sync. See ReplicaState::is_seed and `has_synced`.
-enum class SyncStage : std::uint8_t { copying, seeding, synced };
-
 /// What Replica::until waits for. See the functions of StoreTrust with these names.
 enum class Ready : std::uint8_t { open, known, surveyed };
 

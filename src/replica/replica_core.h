@@ -72,8 +72,8 @@ struct ReplicaCore {
   /// Returns true if the store's existing objects belong to the group, even after a demotion,
   /// because this replica was a new group's first primary and has not scanned them all yet.
   [[nodiscard]] bool is_seeding() const {
-    const auto has_synced = [](const Peer* peer) { return peer->self().has_synced; };
-    return catalog.self().is_seed && std::ranges::none_of(peers, has_synced);
+    return catalog.self().stage == SyncStage::seeding &&
+           std::ranges::none_of(peers, &Peer::has_synced);
   }
   /// Returns true if versions of `key` are retained when they are replaced.
   [[nodiscard]] bool keeps_versions_of(const std::string& key) const {

@@ -116,7 +116,7 @@ class Scanner::ClientListing final : public Listing {
   /// Returns true if the catalog lists every object, even if the store was emptied.
   [[nodiscard]] bool has_complete_catalog() const {
     const bool is_outdated = trust_.is_renewed() && trust_.lacks_objects();
-    return core_.catalog.self().has_synced && trust_.is_known() && !is_outdated &&
+    return core_.catalog.self().stage == SyncStage::synced && trust_.is_known() && !is_outdated &&
            !scanner_.importer_.awaits_import();
   }
 

@@ -32,7 +32,7 @@ bool StoreTrust::is_outdated(Continuity continuity) const {
   // catalog is outdated. `counter` restarts with each replica ID, so check `last` for writes too.
   const ReplicaState& self = core_.catalog.self();
   // A store that rejected its first marker may have received copies since this process opened it.
-  const bool was_new = (is_known_ || is_open_) && !renewed_;
+  const bool was_new = knowledge_ != Knowledge::none && !renewed_;
   const bool has_begun = self.counter > 0 || (self.last > 0 && !was_new) || identity_.has_marker();
   const bool is_copy = continuity == Continuity::unknown && has_begun;
   return continuity == Continuity::ahead || is_copy;
@@ -53,7 +53,7 @@ Task<void> StoreTrust::renew(Outdated outdated) {
     return Result<void>();
   };
   GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::now));
-  is_known_ = is_open_ = false;
+  knowledge_ = Knowledge::none;
   needs_recovery_ = needs_recovery_ || outdated == Outdated::yes;
   renewed_ = core_.world.mono_now();
   co_return Result<void>();
@@ -63,7 +63,7 @@ Task<void> StoreTrust::forget_contents() {
   is_verify_stale_ = true;
   GODWIT_CO_CHECK(
       co_await core_.catalog.set(&ReplicaState::is_complete, false, kv::Durability::now));
-  is_known_ = is_open_ = false;
+  knowledge_ = Knowledge::none;
   co_return Result<void>();
 }
 
@@ -103,18 +103,17 @@ Task<void> StoreTrust::verify(const Context& context) {
   const bool is_same = continuity == Continuity::same && core_.catalog.self().is_complete;
   const bool is_unchanged = is_same && !copy_ && incomplete_.empty();
   const bool is_marked = last == marked_ && identity_.is_confirmed();
-  if (is_unchanged && is_known_ && is_marked) co_return Result<void>();
+  if (is_unchanged && is_known() && is_marked) co_return Result<void>();
   // A restored store can serve requests, because each response is checked against the catalog.
-  is_known_ = is_known_ || is_same || continuity == Continuity::rolled_back;
-  is_open_ = core_.roles.has_primary;
-  readiness_changed_.notify_all();
+  const Knowledge otherwise = core_.roles.has_primary ? Knowledge::per_key : Knowledge::none;
+  raise(is_same || continuity == Continuity::rolled_back ? Knowledge::full : otherwise);
   const MonoTime begun = core_.world.mono_now();
   if (!is_unchanged) {
     GODWIT_CO_TRY(const bool is_complete, co_await compare_store(context, continuity));
     if (!is_complete || is_verify_stale_) co_return Result<void>();
   }
   newcomer_.record_comparison(core_.catalog.self());
-  set_known();
+  raise(Knowledge::full);
   incomplete_.clear();
   // The previous process's writes may still reach the store, and a tool that empties the store may
   // only have paused. Keep comparing until the store has been quiet for `late_write_window`.
@@ -153,12 +152,12 @@ Task<bool> StoreTrust::compare_store(const Context& context, Continuity continui
     const Context probe = context.with_timeout(core_.options.probe_timeout);
     const Result<void> marked = co_await identity_.mark(probe, std::nullopt);
     // One scan is enough until the store accepts a marker, because each listing may be billed.
-    if (is_known_ && core_.catalog.self().is_complete) GODWIT_CO_CHECK(marked);
+    if (is_known() && core_.catalog.self().is_complete) GODWIT_CO_CHECK(marked);
     core_.report("write the first marker", marked);
   }
   GODWIT_CO_TRY(Comparison compared, co_await compare_(context, Remedy::refill));
   if (is_verify_stale_) co_return false;
-  set_known();
+  raise(Knowledge::full);
   if (copy_ && !renewed_ && (is_rolled_back || compared.restored > 0 || !repaired_)) {
     repaired_ = core_.world.mono_now();
   }
@@ -183,7 +182,7 @@ bool StoreTrust::surveys_on_marker_loss() const {
 /// Surveys a store that has lost its marker object. Returns true if the store must be refilled.
 /// Otherwise imports the changes and writes a new marker, or leaves both to the next `verify`.
 Task<bool> StoreTrust::handle_marker_loss(const Context& context) {
-  set_known();
+  raise(Knowledge::full);
   GODWIT_CO_TRY(const std::optional<Remedy> remedy, co_await choose_remedy(context));
   if (!remedy || *remedy == Remedy::refill) co_return remedy.has_value();
   if (*remedy == Remedy::hold_removals) {
@@ -237,12 +236,16 @@ Task<void> StoreTrust::until_surveyed(const Context& context) {
                      .at(location_of(core_.store, "list", "")));
 }
 
-Task<void> StoreTrust::until_known(const Context& context) { return until(context, is_known_); }
+Task<void> StoreTrust::until_known(const Context& context) {
+  return until(context, Knowledge::full);
+}
 
-Task<void> StoreTrust::until_open(const Context& context) { return until(context, is_open_); }
+Task<void> StoreTrust::until_open(const Context& context) {
+  return until(context, Knowledge::per_key);
+}
 
-Task<void> StoreTrust::until(const Context& context, const bool& is_ready) {
-  const auto is_decided = [&] { return is_known_ || is_ready || refusal_; };
+Task<void> StoreTrust::until(const Context& context, Knowledge wanted) {
+  const auto is_decided = [&] { return knowledge_ >= wanted || refusal_; };
   if (!is_decided()) {
     const Context bounded = context.with_timeout(core_.options.probe_timeout);
     if (!co_await readiness_changed_.wait_until(bounded, is_decided)) {
@@ -258,8 +261,8 @@ Task<void> StoreTrust::until(const Context& context, const bool& is_ready) {
   co_return Result<void>();
 }
 
-void StoreTrust::set_known() {
-  is_known_ = true;
+void StoreTrust::raise(Knowledge knowledge) {
+  knowledge_ = std::max(knowledge_, knowledge);
   readiness_changed_.notify_all();
 }
 

@@ -70,12 +70,12 @@ class StoreTrust {
   /// Waits until the catalog knows the store's contents.
   /// Errors: unavailable after `probe_timeout`; the error in `refusal`.
   [[nodiscard]] Task<void> until_known(const Context& context);
-  [[nodiscard]] bool is_known() const { return is_known_; }
+  [[nodiscard]] bool is_known() const { return knowledge_ == Knowledge::full; }
   /// Like `until_known`, but in a group with a primary returns as soon as the comparison has begun,
   /// because comparing a bucket can take hours. Until `is_known`, each operation must first
   /// reconcile its key.
   [[nodiscard]] Task<void> until_open(const Context& context);
-  [[nodiscard]] bool is_open() const { return (is_known_ || is_open_) && !refusal_; }
+  [[nodiscard]] bool is_open() const { return knowledge_ != Knowledge::none && !refusal_; }
   /// Returns true if the store was not emptied or restored, so a missing object implies a delete.
   [[nodiscard]] Task<bool> is_intact(const Context& context);
   /// Reads the store's marker object, and triggers an early `verify` unless it is current.
@@ -115,9 +115,17 @@ class StoreTrust {
   [[nodiscard]] Task<void> stop_voting();
 
  private:
+  /// What the catalog knows about the store's contents. Only `renew` and `forget_contents` lower
+  /// it.
+  enum class Knowledge : std::uint8_t {
+    none,
+    per_key,  ///< requests may be served if they reconcile their keys; see `until_open`
+    full      ///< the catalog knows what the store holds, or held before a restore
+  };
+
   [[nodiscard]] bool is_outdated(Continuity continuity) const;
-  [[nodiscard]] Task<void> until(const Context& context, const bool& is_ready);
-  void set_known();
+  [[nodiscard]] Task<void> until(const Context& context, Knowledge wanted);
+  void raise(Knowledge knowledge);
   [[nodiscard]] Task<bool> compare_store(const Context& context, Continuity continuity);
   [[nodiscard]] Task<bool> handle_marker_loss(const Context& context);
   [[nodiscard]] Task<std::optional<Remedy>> choose_remedy(const Context& context);
@@ -128,10 +136,9 @@ class StoreTrust {
   bool needs_recovery_ = false;
   Identity identity_;
   Newcomer newcomer_;
-  bool is_known_ = false;  ///< the catalog knows what the store holds, or held before a restore
-  bool is_open_ = false;   ///< requests may be served; see `until_open`
+  Knowledge knowledge_ = Knowledge::none;
   std::optional<Error> refusal_;
-  ConditionVariable readiness_changed_;  ///< for `is_known_`, `is_open_`, `refusal_`, `surveys_`
+  ConditionVariable readiness_changed_;  ///< for `knowledge_`, `refusal_`, `surveys_`
   std::uint64_t surveys_ = 0;  ///< how often `verify` has dealt with a missing marker object
   std::optional<LastComparison> last_;
   catalog::FeedPosition marked_ = 0;  ///< change feed position at the last marker object write

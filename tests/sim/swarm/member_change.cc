@@ -80,7 +80,7 @@ asio::awaitable<void> MemberChange::advance() {
 bool MemberChange::move_clients() {
   for (Node& node : cluster_.nodes()) {
     if (node.name == kJoiningStore && node.is_up &&
-        node.stores().replicas().home().replica->self().has_synced)
+        node.stores().replicas().home().replica->has_synced())
       node.takes_clients = true;
   }
   if (leaving_.empty() || is_drained_) return true;
