@@ -14,10 +14,7 @@ constexpr std::size_t kMaxRecentKeys = 100'000;
 
 asio::awaitable<void> find_feed_end(const Context& context, const Member& primary,
                                     Result<catalog::FeedPosition>& end) {
-  const auto step = [](catalog::CatalogTables& tables, catalog::RowBatch& /*changes*/) {
-    return Result<catalog::FeedPosition>(tables.self().last);
-  };
-  end = co_await primary.replica->catalog().write(context, step, kv::Durability::later);
+  end = co_await primary.replica->feed_end(context);
 }
 
 /// Returns the voters that the roster counts, of which a commit needs `wanted`.

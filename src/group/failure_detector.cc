@@ -28,11 +28,6 @@ bool is_silence(const Error& error) {
   return code == Code::timed_out || code == Code::throttled || code == Code::cancelled;
 }
 
-Task<void> commit_nothing(catalog::Catalog& catalog) {
-  const auto step = [](catalog::CatalogTables&, catalog::RowBatch&) { return Result<void>(); };
-  co_return co_await catalog.write(step, kv::Durability::now);
-}
-
 }  // namespace
 
 void FailureDetector::tick(const Context& context, Member& store) {
@@ -61,7 +56,7 @@ void FailureDetector::tick(const Context& context, Member& store) {
   const bool is_stalled = observed_ - write_progress_ >= config_.check_interval;
   const bool are_writes_suspect = may_repeat(kWrite) && (has_failed_write_ || is_stalled);
   if (are_writes_suspect) has_failed_write_ = false;
-  if ((are_writes_suspect || is_unconfirmed(kWrite)) && may_probe_writes(store)) {
+  if ((are_writes_suspect || is_unconfirmed(kWrite)) && store.replica->readiness().may_be_probed) {
     start(context, kWrite);
   }
   // The catalog may be on the store's disk, and a failover must know whether the catalog works.
@@ -166,7 +161,7 @@ asio::awaitable<void> FailureDetector::probe(Context context, Member& store, Kin
   Result<void> result;
   if (kind == kRead) result = co_await ping(context, store, timeout);
   if (kind == kWrite) result = co_await write_probe_object(context, store, timeout);
-  if (kind == kCommit) result = co_await commit_nothing(store.replica->catalog());
+  if (kind == kCommit) result = co_await store.replica->probe_catalog();
   const bool has_succeeded = result.has_value();
   if (number > reset_number_) {
     // A full store still serves reads and deletes.

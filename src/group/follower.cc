@@ -408,13 +408,18 @@ Task<void> Follower::save(const Context& context) {
   co_return Result<void>();
 }
 
+Task<void> Follower::replicate_history(const Context& context, const Context& query,
+                                       const std::string& key,
+                                       std::optional<catalog::FeedPage> page) {
+  GODWIT_CO_TRY(const auto rows,
+                co_await applier_.missing_history(query, peer_, key, std::move(page)));
+  for (const catalog::FeedEntry& row : rows) GODWIT_CO_CHECK(co_await replicate_now(context, row));
+  co_return Result<void>();
+}
+
 Task<replica::Holding> Follower::accept(const Context& context, const replica::Push& push) {
-  if (push.history) {
-    GODWIT_CO_TRY(const auto rows,
-                  co_await applier_.missing_history(context, peer_, push.entry.key, push.history));
-    for (const catalog::FeedEntry& row : rows)
-      GODWIT_CO_CHECK(co_await replicate_now(context, row));
-  }
+  if (push.history)
+    GODWIT_CO_CHECK(co_await replicate_history(context, context, push.entry.key, push.history));
   const replica::PushInbox::Listed listed(applier_.pushes(), push);
   GODWIT_CO_CHECK(co_await replicate_now(context, push.entry, replica::KeyHistory::applied));
   co_return co_await applier_.holding_of(push);

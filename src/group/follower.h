@@ -43,6 +43,10 @@ class Follower {
   [[nodiscard]] Task<replica::Holding> accept(const Context& context, const replica::Push& push);
   /// Like `replicate_now`, but first asks the peer for its current version of `key`.
   [[nodiscard]] Task<void> replicate_key(const Context& context, const std::string& key);
+  /// Calls `replicate_now` for the rows that Applier::missing_history finds within `query`.
+  [[nodiscard]] Task<void> replicate_history(const Context& context, const Context& query,
+                                             const std::string& key,
+                                             std::optional<catalog::FeedPage> page = {});
   [[nodiscard]] const Member& member() const { return member_; }
   [[nodiscard]] replica::Peer& peer() const { return peer_; }
   /// Returns true if the local replica has every write that the peer has.

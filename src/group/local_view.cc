@@ -30,13 +30,13 @@ struct CatalogExcerpt {
   }
 };
 
-Task<CatalogExcerpt> read_excerpt(const Context& context, const catalog::Catalog& catalog,
+Task<CatalogExcerpt> read_excerpt(const Context& context, const replica::Replica& source,
                                   const std::string& prefix) {
   // Read the version vector before the rows, so that a new record never appears deleted.
-  CatalogExcerpt excerpt{.clock = catalog.self().clock};
+  CatalogExcerpt excerpt{.clock = source.self().clock};
   for (std::string after;;) {
     GODWIT_CO_CHECK(context.check());
-    GODWIT_CO_TRY(auto rows, co_await catalog.rows(prefix, after));
+    GODWIT_CO_TRY(auto rows, co_await source.rows(prefix, after));
     if (rows.empty()) co_return excerpt;
     after = rows.back().key;
     for (catalog::CatalogRow& row : rows) excerpt.rows[row.key] = std::move(row.entry.record);
@@ -58,7 +58,7 @@ Task<std::vector<SystemRecord>> LocalView::records(const Context& context,
   std::vector<CatalogExcerpt> excerpts;
   std::map<std::string, catalog::Record> newest;
   for (const Member* const member : members) {
-    GODWIT_CO_TRY(auto excerpt, co_await read_excerpt(context, member->replica->catalog(), prefix));
+    GODWIT_CO_TRY(auto excerpt, co_await read_excerpt(context, *member->replica, prefix));
     for (const auto& row : excerpt.rows) newest.try_emplace(row.first);
     excerpts.push_back(std::move(excerpt));
   }
@@ -74,15 +74,15 @@ Task<std::vector<SystemRecord>> LocalView::records(const Context& context,
 }
 
 Task<replica::VersioningPolicy> LocalView::versioning(const std::string& key) const {
-  replica::PolicyCache& policies = replicas_.home().replica->history().policies();
-  if (policies.is_empty()) co_return replica::VersioningPolicy();
-  GODWIT_CO_TRY(const auto policy, co_await policies.find(key));
+  replica::Replica& home = *replicas_.home().replica;
+  if (!home.may_have_policies()) co_return replica::VersioningPolicy();
+  GODWIT_CO_TRY(const auto policy, co_await home.policy_of(key));
   co_return policy.value_or(replica::VersioningPolicy());
 }
 
 Task<std::vector<ObjectVersion>> LocalView::versions_of(const Context& context,
                                                         const std::string& key) const {
-  return replicas_.home().replica->history().versions_of(context, key);
+  return replicas_.home().replica->versions_of(context, key);
 }
 
 Task<Usage> LocalView::usage(const Context& context, const std::string& prefix) const {
@@ -90,9 +90,9 @@ Task<Usage> LocalView::usage(const Context& context, const std::string& prefix) 
   for (const Member* const member : replicas_.members()) {
     if (source->lacks_keys && !member->lacks_keys) source = member;
   }
-  catalog::Catalog& catalog = source->replica->catalog();
-  if (source->replica->uncommitted_writes() > 0) GODWIT_CO_CHECK(co_await catalog.drain(context));
-  co_return co_await catalog.usage(context, prefix);
+  if (source->replica->uncommitted_writes() > 0)
+    GODWIT_CO_CHECK(co_await source->replica->drain(context));
+  co_return co_await source->replica->usage(context, prefix);
 }
 
 bool LocalView::has_single_writer() const {

@@ -121,9 +121,8 @@ asio::awaitable<void> Maintenance::check_late_writes_until(Member& member, Cance
 }
 
 asio::awaitable<void> Maintenance::check_health(Member& member) {
-  replica::StoreTrust& trust = member.replica->trust();
   const catalog::ReplicaId id = member.replica->self().id;
-  const bool was_ours = trust.is_known() && !trust.refusal();
+  const bool was_ours = member.replica->readiness().is_known && !member.replica->status().refusal;
   const Health before = member.health.health();
   CancelSource verified;
   TaskGroup meanwhile(world_.executor());
@@ -136,10 +135,10 @@ asio::awaitable<void> Maintenance::check_health(Member& member) {
   // An outage explains the failures of all work on the store, and `status` reports the outage.
   if (before != Health::healthy) failures_.forget(member.name());
   if (member.health.health() != before) reporter_.emit_changes();
-  if (was_ours && trust.refusal()) {
-    events_.emit({.type = EventType::taken_over,
-                  .target = member.name(),
-                  .message = trust.refusal()->to_string()});
+  const std::optional<Error> refusal = member.replica->status().refusal;
+  if (was_ours && refusal) {
+    events_.emit(
+        {.type = EventType::taken_over, .target = member.name(), .message = refusal->to_string()});
   }
   // A new replica ID means that this catalog was outdated. All catalogs share data_dir: renew all.
   if (id != member.replica->self().id)
@@ -149,7 +148,8 @@ asio::awaitable<void> Maintenance::check_health(Member& member) {
 /// Checks that an idle store accepts writes, which the periodic health check does not show.
 asio::awaitable<void> Maintenance::probe_if_idle(Member& member) {
   member.idle.record_feed_end(world_.mono_now(), member.replica->self().last);
-  const bool may_probe = member.health.health() == Health::healthy && may_probe_writes(member);
+  const bool may_probe =
+      member.health.health() == Health::healthy && member.replica->readiness().may_be_probed;
   if (!may_probe || !member.idle.is_write_probe_due(world_.mono_now())) co_return;
   const Duration timeout = options_.health_check_timeout;
   Result<void> written = co_await announce_idle(context_, member, timeout);

@@ -72,8 +72,6 @@ bool may_skip_ping(const Member& member, MonoTime now) {
   return member.idle.may_skip_ping(now) && member.health.health() == Health::healthy;
 }
 
-bool may_probe_writes(const Member& member) { return member.replica->readiness().may_be_probed; }
-
 Task<void> write_probe_object(const Context& context, Member& member, Duration timeout) {
   const Context bounded = context.with_timeout(timeout);
   co_return co_await put_text(bounded, member.replica->store(), kProbeKey, kProbeKey);

@@ -13,8 +13,6 @@ namespace godwit::group {
 /// Returns true if the store is idle, appears to work, and was pinged recently.
 [[nodiscard]] bool may_skip_ping(const Member& member, MonoTime now);
 
-/// Returns true if the store is known to belong to this group, so that a probe may write to it.
-[[nodiscard]] bool may_probe_writes(const Member& member);
 /// Writes a small object below `.godwit/`, to check that the store accepts writes.
 [[nodiscard]] Task<void> write_probe_object(const Context& context, Member& member,
                                             Duration timeout);

@@ -21,7 +21,7 @@ asio::awaitable<void> probe_until_healthy(const Context& context, Member& member
   while (has_failed_check(member)) {
     if (!co_await until_verified.context().sleep(kRecoveryProbeInterval)) co_return;
     // The store may be hung, or may belong to another group or process.
-    if (!member.replica->trust().has_checked_marker()) continue;
+    if (!member.replica->readiness().has_checked_marker) continue;
     StoreProbe probe;
     co_await probe_store(context, timeout, member.replica->store(), probe);
     if (verified.cancelled()) co_return;

@@ -143,9 +143,9 @@ Task<Member*> ReplicaSet::add(const Context& context, ReplicaStore store, Target
     }
   }
   // The store may have been changed or replaced while it was outside the group.
-  GODWIT_CO_CHECK(co_await member->replica->trust().forget_contents());
+  GODWIT_CO_CHECK(co_await member->replica->forget_contents());
   // Reject a store whose `.godwit/group` names another group. Unreachable stores are checked later.
-  const auto marker = co_await member->replica->trust().is_outdated(context);
+  const auto marker = co_await member->replica->is_outdated(context);
   if (!marker && marker.error().code() == Code::precondition_failed) {
     co_return std::unexpected(marker.error());
   }

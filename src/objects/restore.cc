@@ -73,11 +73,11 @@ class DeletedScan {
  public:
   /// All arguments must outlive this object.
   DeletedScan(const Context& context, replica::Replica& home, const DeletedQuery& query)
-      : context_(context), catalog_(home.catalog()), history_(home.history()), query_(query) {}
+      : context_(context), home_(home), query_(query) {}
 
   Task<DeletedPage> run() {
     // The lookup waits until the catalog has committed the deletes that were already acknowledged.
-    GODWIT_CO_CHECK(co_await catalog_.find_latest(context_, query_.prefix));
+    GODWIT_CO_CHECK(co_await home_.entry_of(context_, query_.prefix));
     const std::string prefix = std::string(replica::kVersionKeys) + query_.prefix;
     // A cursor that ends with '/' names a folder that has been reported.
     std::string& cursor = page_.next = query_.start_after;
@@ -87,7 +87,7 @@ class DeletedScan {
     for (std::size_t examined = 0;;) {
       GODWIT_CO_CHECK(context_.check());
       const std::string after = position();
-      GODWIT_CO_TRY(const auto rows, co_await catalog_.rows(prefix, after));
+      GODWIT_CO_TRY(const auto rows, co_await home_.rows(prefix, after));
       if (rows.empty()) break;
       for (const catalog::CatalogRow& row : rows) {
         if (row.key <= position()) continue;
@@ -127,16 +127,15 @@ class DeletedScan {
     key_ = std::move(key);
     deleted_.reset();
     if (!check_user_key(key_)) co_return Result<void>();
-    GODWIT_CO_TRY(const catalog::KeyState state, co_await catalog_.find(key_));
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await home_.committed_state(key_));
     if (!state.record.versions.empty()) co_return Result<void>();
-    GODWIT_CO_TRY(const auto all, co_await history_.versions_of(context_, key_));
+    GODWIT_CO_TRY(const auto all, co_await home_.versions_of(context_, key_));
     if (!all.empty() && all.front().replaced) deleted_ = all.front();
     co_return Result<void>();
   }
 
   const Context& context_;
-  catalog::Catalog& catalog_;
-  replica::History& history_;
+  replica::Replica& home_;
   const DeletedQuery& query_;
   DeletedPage page_;
   std::string key_;
@@ -190,11 +189,11 @@ class Restore {
     const std::string& key = options_.key;
     if (!home_.is_target()) GODWIT_CO_CHECK(co_await home_.reconcile(context_, key));
     co_await exchange_feeds();
-    GODWIT_CO_TRY(const auto all, co_await history_.versions_of(context_, key));
+    GODWIT_CO_TRY(const auto all, co_await home_.versions_of(context_, key));
     const auto named = std::ranges::find(all, options_.version, &ObjectVersion::id);
     const ObjectVersion* wanted = named == all.end() ? nullptr : &*named;
     if (options_.at) wanted = version_at(all, *options_.at);
-    GODWIT_CO_TRY(const catalog::Entry entry, co_await catalog_.find_latest(key));
+    GODWIT_CO_TRY(const catalog::Entry entry, co_await home_.entry_of(context_, key));
     if (wanted != nullptr && !wanted->replaced && entry.stored.is_removed()) {
       report_.steps.push_back({key, *wanted});
     }
@@ -209,7 +208,7 @@ class Restore {
   asio::awaitable<void> exchange_feeds() {
     const Context bounded = context_.with_timeout(stores_.options().health_check_timeout);
     // The result is unused: the lookup only waits until earlier imports are committed.
-    (void)co_await catalog_.find_latest(options_.key);
+    (void)co_await home_.entry_of(context_, options_.key);
     const std::vector<replica::Peer*> peers = stores_.replicas().peers();
     for (replica::Peer* const peer : peers) {
       if (peer == &home_ || stores_.replicas().is_unavailable(*peer)) continue;
@@ -245,7 +244,7 @@ class Restore {
         std::string(phase == kKeys ? "" : replica::kVersionKeys) + options_.key;
     std::string after = report_.next.substr(1);
     while (true) {
-      GODWIT_CO_TRY(const auto rows, co_await catalog_.rows(prefix, after));
+      GODWIT_CO_TRY(const auto rows, co_await home_.rows(prefix, after));
       if (rows.empty()) break;
       for (const catalog::CatalogRow& row : rows) {
         if (report_.steps.size() >= options_.most || ++rows_ > kRowsPerStep * options_.most) {
@@ -268,7 +267,7 @@ class Restore {
     if (current == nullptr || !catalog::kind_of(row.key).is_user_data) co_return Result<void>();
     const bool may_be_newer = current->time.wall() > *options_.at;
     if (!may_be_newer && !entry.stored.is_removed()) co_return Result<void>();
-    GODWIT_CO_TRY(const auto all, co_await history_.versions_of(context_, row.key));
+    GODWIT_CO_TRY(const auto all, co_await home_.versions_of(context_, row.key));
     const ObjectVersion* const wanted = version_at(all, *options_.at);
     if (wanted == nullptr) co_return co_await plan_unknown(row.key, entry);
     const bool is_missing = !wanted->replaced && entry.stored.is_removed();
@@ -284,7 +283,7 @@ class Restore {
     // Use the time in the change feed position as the write time: a file's mtime can be wrong.
     if (entry.record.versions.empty() || !is_since(entry.position)) co_return Result<void>();
     // A prefix can span buckets that keep no versions. A delete there could not be undone.
-    GODWIT_CO_TRY(const auto horizon, co_await history_.horizon(key, /*is_prefix=*/false));
+    GODWIT_CO_TRY(const auto horizon, co_await home_.history().horizon(key, /*is_prefix=*/false));
     const bool has_history = horizon && *horizon <= *options_.at;
     if (!is_since(entry.exists_since) || (options_.remove_newer && !has_history)) {
       report_.steps.push_back({key, ObjectVersion{.key = key},
@@ -301,7 +300,7 @@ class Restore {
     const bool was_current = version && version->key.starts_with(options_.key) &&
                              version->written <= at && at < *version->replaced;
     if (!was_current) co_return Result<void>();
-    GODWIT_CO_TRY(const auto all, co_await history_.versions_of(context_, version->key));
+    GODWIT_CO_TRY(const auto all, co_await home_.versions_of(context_, version->key));
     const ObjectVersion* const wanted = version_at(all, at);
     if (wanted == nullptr || wanted->id != version->id) co_return Result<void>();
     co_return co_await plan_step(*wanted, all.front());
@@ -362,7 +361,7 @@ class Restore {
     }
     if (!step.version->replaced) {
       // Another program deleted the object from the local store. Copy it back from another store.
-      GODWIT_CO_TRY(const catalog::Entry entry, co_await catalog_.find_latest(step.key));
+      GODWIT_CO_TRY(const catalog::Entry entry, co_await home_.entry_of(context_, step.key));
       if (!entry.stored.is_removed()) co_return Result<void>();
       co_return co_await home_.resolve_removal(context_, step.key, replica::Removal::undo);
     }
@@ -385,8 +384,6 @@ class Restore {
   GroupInterface& group_;
   group::Group& stores_;
   replica::Replica& home_;
-  catalog::Catalog& catalog_ = home_.catalog();
-  replica::History& history_ = home_.history();
   const Bucket whole_group_{.group = &group_,
                             .context = context_,
                             .reads = {.preference = ReadPreference::primary},

@@ -15,14 +15,13 @@ constexpr Duration kBucketLockTimeout = std::chrono::seconds(2);
 constexpr std::size_t kMaxCachedRows = 100'000;
 
 std::uint64_t settings_generation(const Member& primary) {
-  const catalog::Catalog& catalog = primary.replica->catalog();
-  return catalog.generation(replica::kBucketFolder) + catalog.generation(replica::kPolicyFolder);
+  return primary.replica->generation(replica::kBucketFolder) +
+         primary.replica->generation(replica::kPolicyFolder);
 }
 
 /// Returns true if `folder` has an object, which may be the folder's own empty object.
 Task<bool> has_objects(const Context& context, const Member& primary, const std::string& folder) {
-  GODWIT_CO_TRY(const catalog::Usage usage,
-                co_await primary.replica->catalog().usage(context, folder));
+  GODWIT_CO_TRY(const catalog::Usage usage, co_await primary.replica->usage(context, folder));
   if (usage.objects > 0) co_return true;
   GODWIT_CO_TRY(const catalog::Entry own, co_await primary.replica->entry_of(context, folder));
   co_return !own.record.versions.empty();
@@ -41,7 +40,7 @@ Task<std::string> first_entry(const Member& primary, const std::string& prefix,
     if (exists && owner.starts_with(folder) && owner != folder) found = key;
     return kv::WalkStep{.stops = !found.empty()};
   };
-  GODWIT_CO_CHECK(co_await primary.replica->catalog().walk(prefix, prefix, visit));
+  GODWIT_CO_CHECK(co_await primary.replica->walk(prefix, visit));
   co_return found;
 }
 
@@ -55,7 +54,7 @@ std::unexpected<Error> with_outcome(Result<T> failed, Outcome outcome) {
 /// Returns a bucket's record or a versioning policy, once the outcome of its last write is known.
 Task<BucketGuard::Row> BucketGuard::find(const Context& context, const Member& primary,
                                          const std::string& key) {
-  if (primary.replica->catalog().pending().contains(key)) {
+  if (primary.replica->status().pending.contains(key)) {
     GODWIT_CO_CHECK(co_await primary.replica->read_resolved_key(context, key));
   }
   if (std::exchange(epoch_, node_.role.epoch()) != node_.role.epoch()) rows_.clear();
@@ -114,7 +113,7 @@ Task<void> BucketGuard::check(const Context& context, const Member& primary,
 Task<void> BucketGuard::confirm_settings(const Context& context, const Member& primary,
                                          const group::ClientWrite& write) {
   std::vector<std::string> keys;
-  if (!primary.replica->history().policies().is_empty()) keys = replica::policy_keys_of(write.key);
+  if (primary.replica->may_have_policies()) keys = replica::policy_keys_of(write.key);
   if (!write.options.bucket.empty()) keys.push_back(replica::bucket_key(write.options.bucket));
   for (const std::string& key : keys) GODWIT_CO_CHECK(co_await confirm(context, primary, key));
   co_return Result<void>();
@@ -260,9 +259,10 @@ Task<void> BucketGuard::check_no_settings(const Context& context, const Member& 
 Task<void> BucketGuard::check_empty(const Context& context, const Member& primary,
                                     const std::string& folder) {
   GODWIT_CO_CHECK(co_await primary.replica->applier().rejected().check_known_below(folder));
-  GODWIT_CO_CHECK(co_await primary.replica->catalog().drain(context));
+  GODWIT_CO_CHECK(co_await primary.replica->drain(context));
   std::vector<std::string> in_doubt;
-  for (const auto& [key, pending] : primary.replica->catalog().pending()) {
+  const replica::ReplicaStatus status = primary.replica->status();
+  for (const auto& [key, pending] : status.pending) {
     if (catalog::client_key_of(key).starts_with(folder)) in_doubt.push_back(key);
   }
   for (const std::string& key : in_doubt)

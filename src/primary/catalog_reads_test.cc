@@ -42,9 +42,9 @@ class CatalogReads : public PrimaryReplicaTest {
 TEST_F(CatalogReads, a_record_is_replicated_and_read_without_reading_a_store) {
   keep_versions_ = 1h;
   open();
-  const catalog::Catalog& catalog = stores().replicas().home().replica->catalog();
-  const std::uint64_t keys = catalog.generation("keys");
-  const std::uint64_t buckets = catalog.generation("buckets");
+  const replica::Replica& home = *stores().replicas().home().replica;
+  const std::uint64_t keys = home.generation("keys");
+  const std::uint64_t buckets = home.generation("buckets");
   const std::size_t gets = requests_["sgp1"].gets;
   const Version first = put(record_, "1", {.mode = Mode::sync}).value().version;
   EXPECT_EQ(run(group_->head(context_, record_, {.from = "fra1"})).value().version, first);
@@ -53,8 +53,8 @@ TEST_F(CatalogReads, a_record_is_replicated_and_read_without_reading_a_store) {
   EXPECT_EQ(records(), "2");
   EXPECT_EQ(get(record_), "2");
   EXPECT_EQ(requests_["sgp1"].gets, gets);
-  EXPECT_NE(catalog.generation("keys"), keys);
-  EXPECT_EQ(catalog.generation("buckets"), buckets);
+  EXPECT_NE(home.generation("keys"), keys);
+  EXPECT_EQ(home.generation("buckets"), buckets);
   wait(1s);
   EXPECT_EQ(held(record_), "2|2|2");
   EXPECT_EQ(names({.prefix = folder_}), record_);

@@ -32,7 +32,7 @@ bool saw_pending_write(const catalog::KeyState& state, const CommitGate::Observa
 /// Returns the position of the latest change of `key`, or of its history after `after`.
 Task<catalog::FeedPosition> last_change(const Context& context, replica::Replica& primary,
                                         const std::string& key, catalog::FeedPosition after) {
-  if (primary.uncommitted_writes() > 0) GODWIT_CO_CHECK(co_await primary.catalog().drain(context));
+  if (primary.uncommitted_writes() > 0) GODWIT_CO_CHECK(co_await primary.drain(context));
   GODWIT_CO_TRY(const catalog::KeyState entry, co_await primary.committed_state(key));
   GODWIT_CO_TRY(const bool is_versioned, co_await primary.is_versioned(key));
   catalog::FeedPage page{.end = after, .is_last = !is_versioned};
@@ -143,7 +143,7 @@ Task<void> CommitGate::confirm_below(const Context& context, const Member& prima
                                      const std::string& prefix) const {
   for (std::string after;;) {
     GODWIT_CO_CHECK(context.check());
-    GODWIT_CO_TRY(const auto rows, co_await primary.replica->catalog().rows(prefix, after));
+    GODWIT_CO_TRY(const auto rows, co_await primary.replica->rows(prefix, after));
     if (rows.empty()) co_return Result<void>();
     for (const catalog::CatalogRow& row : rows) {
       if (commits_.is_committed(primary, row.key, row.entry.position)) continue;

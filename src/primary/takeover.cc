@@ -258,10 +258,7 @@ Task<void> Takeover::fetch_from(const Context& context, const Member& primary, c
   GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(key));
   if (is_versioned && is_queried(source) && !primary.lacks_keys) {
     const Context limited = context.with_timeout(kSourceTimeout);
-    GODWIT_CO_TRY(const auto rows,
-                  co_await primary.replica->applier().missing_history(limited, *source.peer, key));
-    for (const catalog::FeedEntry& row : rows)
-      GODWIT_CO_CHECK(co_await follower.replicate_now(context, row));
+    GODWIT_CO_CHECK(co_await follower.replicate_history(context, limited, key));
   }
   GODWIT_CO_TRY(const auto own,
                 co_await primary.replica->record_of(key, replica::Pending::left_out));

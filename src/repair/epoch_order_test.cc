@@ -28,7 +28,7 @@ class EpochOrder : public group::PrimaryReplicaTest {
   }
   bool has_row(const std::string& store) {
     const std::string key = "k";
-    return run(replica_of(store).catalog().find_latest(key))->position != 0;
+    return run(replica_of(store).entry_of(context_, key))->position != 0;
   }
   std::vector<std::string> archived_regions() {
     std::vector<std::string> regions;

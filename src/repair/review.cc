@@ -46,8 +46,7 @@ ReviewItem item_of(ReviewKind kind, const Member& member, const catalog::FeedEnt
 Task<void> add_removals(const Member& member, const ReviewQuery& query, ReviewPage& page) {
   const auto after = resume_point(query, ReviewKind::removal, member.name());
   if (!after) co_return Result<void>();
-  GODWIT_CO_TRY(const auto rows,
-                co_await member.replica->catalog().held_deletes(*after, query.most));
+  GODWIT_CO_TRY(const auto rows, co_await member.replica->held_deletes(*after, query.most));
   for (const catalog::CatalogRow& row : rows) {
     const catalog::Entry& entry = row.entry;
     ReviewItem item =

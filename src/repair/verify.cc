@@ -169,7 +169,7 @@ asio::awaitable<void> VerifyRun::report_progress(Context until) {
 WorkProgress VerifyRun::progress() const {
   const VerifyReport& found = report_.found;
   WorkProgress now{.done = live_->skipped + found.same + found.findings() + found.in_flight};
-  const auto& last = target_.replica->trust().last_comparison();
+  const std::optional<LastComparison> last = target_.replica->status().last_comparison;
   if (live_->listing_done) {
     now.total = live_->total;
   } else if (last && last->prefix == options_.prefix && last->compared > 0) {
@@ -304,13 +304,11 @@ Task<void> VerifyRun::repair_key(const Difference& diff) {
 Task<void> VerifyRun::replace_damaged(const Difference& diff) {
   replica::Replica& target = *target_.replica;
   using replica::Integrity;
-  replica::Scrubber& at_target = target.scrubber();
-  GODWIT_CO_TRY(const Integrity integrity, co_await at_target.check(context_, diff.key));
-  if (integrity == Integrity::damaged) co_return co_await at_target.repair(context_, diff.key);
+  GODWIT_CO_TRY(const Integrity integrity, co_await target.scrub(context_, diff.key));
+  if (integrity == Integrity::damaged) co_return Result<void>();
   if (const auto source = stores_.replicas().find(source_.name())) {
-    replica::Scrubber& at_source = (*source)->replica->scrubber();
-    GODWIT_CO_TRY(const Integrity other, co_await at_source.check(context_, diff.key));
-    if (other == Integrity::damaged) co_return co_await at_source.repair(context_, diff.key);
+    GODWIT_CO_TRY(const Integrity other, co_await (*source)->replica->scrub(context_, diff.key));
+    if (other == Integrity::damaged) co_return Result<void>();
   } else if (integrity == Integrity::intact && diff.kind != FindingKind::metadata_only) {
     co_return fail(Code::corrupted,
                    "the damaged copy is on another node, and awaits a scrub there");

@@ -28,8 +28,6 @@ class History {
   History(ReplicaCore& core, StoreTrust& trust, IntentLog& intents, Fetcher& fetcher)
       : core_(core), trust_(trust), intents_(intents), fetcher_(fetcher) {}
 
-  /// Returns the settings of the buckets with S3 versioning.
-  [[nodiscard]] PolicyCache& policies() { return core_.policies; }
   /// Adds `version`, whose object has `etag`, to the history. `write.time` is when the
   /// version was replaced. For `known`, see Fetcher::copy_own.
   [[nodiscard]] Task<void> keep(const Context& context, const Held& held,

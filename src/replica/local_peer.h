@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "replica/peer.h"
+#include "replica/policy_cache.h"
+#include "replica/types.h"
 
 namespace godwit::replica {
 
@@ -24,8 +26,46 @@ class LocalPeer : public Peer {
   [[nodiscard]] Task<void> wait_for_commit(const Context& context, Duration max_wait) {
     return catalog_->wait_for_commit(context, max_wait);
   }
-  /// Returns the catalog, for reading ranges of rows.
+  /// Returns the versions of `key`, with a causal context that covers all writes that the replica
+  /// has seen.
+  [[nodiscard]] Task<catalog::Record> record_of(const std::string& key, Pending pending) const;
+  /// Returns the end of the change feed after all queued commits.
+  [[nodiscard]] Task<catalog::FeedPosition> feed_end(const Context& context);
+  /// Checks that the catalog can commit durably.
+  [[nodiscard]] Task<void> probe_catalog();
+  /// Durably pauses or resumes replication with all peers.
+  [[nodiscard]] Task<void> set_paused(bool is_paused) {
+    return catalog_->set(&catalog::ReplicaState::is_paused, is_paused, kv::Durability::now);
+  }
+  /// Durably records the stage of the initial sync.
+  [[nodiscard]] Task<void> set_sync_stage(SyncStage stage);
+
+  // Reads of many rows, documented in Catalog.
+
+  [[nodiscard]] Task<void> drain(const Context& context) { return catalog_->drain(context); }
+  [[nodiscard]] auto rows(const std::string& prefix, const std::string& after) const {
+    return catalog_->rows(prefix, after);
+  }
+  [[nodiscard]] auto walk(const std::string& prefix,
+                          const catalog::Catalog::EntryVisitor& visit) const {
+    return catalog_->walk(prefix, prefix, visit);
+  }
+  [[nodiscard]] auto usage(const Context& context, const std::string& prefix) const {
+    return catalog_->usage(context, prefix);
+  }
+  [[nodiscard]] auto held_deletes(const std::string& after, std::size_t limit) const {
+    return catalog_->held_deletes(after, limit);
+  }
+  [[nodiscard]] auto generation(std::string_view folder) const {
+    return catalog_->generation(folder);
+  }
   [[nodiscard]] catalog::Catalog& catalog() { return *catalog_; }
+
+  // The buckets' versioning, documented in PolicyCache.
+
+  [[nodiscard]] bool may_have_policies() const { return !policies_.is_empty(); }
+  [[nodiscard]] auto policy_of(const std::string& key) { return policies_.find(key); }
+  [[nodiscard]] auto is_versioned(const std::string& key) { return policies_.is_versioned(key); }
 
   [[nodiscard]] const std::string& name() const override { return name_; }
   [[nodiscard]] const std::string& region() const override { return region_; }
@@ -63,6 +103,7 @@ class LocalPeer : public Peer {
         region_(std::move(region)),
         store_(std::move(store)),
         catalog_(std::move(catalog)) {}
+  [[nodiscard]] PolicyCache& policies() { return policies_; }
 
  private:
   const std::string name_;
@@ -70,6 +111,7 @@ class LocalPeer : public Peer {
   const std::string no_error_ = {};  ///< a local replica is always reachable
   const std::unique_ptr<Store> store_;
   const std::unique_ptr<catalog::Catalog> catalog_;
+  PolicyCache policies_{*catalog_};
 };
 
 }  // namespace godwit::replica

@@ -155,16 +155,6 @@ Task<bool> Reader::needs_merge(const std::string& key) {
   co_return state.record.versions.size() > 1 || state.pending.has_value();
 }
 
-Task<catalog::Record> Reader::record_of(const std::string& key, Pending pending) const {
-  // Read the version vector before the key's row. A concurrent delete may then be missed, but an
-  // existing version is never reported as deleted.
-  const catalog::VersionVector clock = core_.catalog.self().clock;
-  GODWIT_CO_TRY(catalog::KeyState state, co_await core_.catalog.find(key));
-  state.record.context = seen(state.record, clock);
-  if (state.pending && pending == Pending::included) co_return join(state.record, state.change);
-  co_return std::move(state.record);
-}
-
 Task<Vote> Reader::vote(const Context& context, const std::string& key) {
   const auto is_voter = co_await trust_.until_voting(context);
   const std::string missing = is_voter ? "" : is_voter.error().message();

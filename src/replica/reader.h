@@ -28,9 +28,6 @@ class Reader {
   /// Like `head`, but describes the stored object even if `get` would merge several versions, and
   /// does not wait until the store has been checked for a rollback (StoreTrust).
   [[nodiscard]] Task<Head> head_stored(const Context& context, const std::string& key);
-  /// Returns the versions of `key`, with a causal context that covers all writes that the replica
-  /// has seen. Reads only the catalog.
-  [[nodiscard]] Task<catalog::Record> record_of(const std::string& key, Pending pending) const;
   /// Returns this replica's response to a quorum read: the key's versions, checked at the store.
   [[nodiscard]] Task<Vote> vote(const Context& context, const std::string& key);
   /// Returns the next page of kHistoryKeys, which includes every acknowledged write.

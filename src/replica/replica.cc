@@ -7,8 +7,8 @@ namespace godwit::replica {
 Replica::Replica(World& world, const NodeResources& shared, std::unique_ptr<Store> store,
                  ReplicaOptions options, std::unique_ptr<catalog::Catalog> catalog)
     : LocalPeer(options.name, options.region, std::move(store), std::move(catalog)),
-      core_{world,        LocalPeer::store(), LocalPeer::catalog(), shared.roles,
-            shared.clock, shared.failures,    std::move(options)},
+      core_{world,        LocalPeer::store(), LocalPeer::catalog(), policies(),
+            shared.roles, shared.clock,       shared.failures,      std::move(options)},
       trust_(
           core_, shared.markers,
           [this](const Context& context, Remedy remedy) {
@@ -58,12 +58,10 @@ Task<catalog::FeedEntry> Replica::read_resolved_key(const Context& context,
   co_return co_await core_.catalog.read_key(key);
 }
 
-Task<void> Replica::set_sync_stage(SyncStage stage) {
-  auto step = [stage](catalog::CatalogTables& tables, catalog::RowBatch& /*changes*/) {
-    tables.set_stage(stage);
-    return Result<void>();
-  };
-  co_return co_await core_.catalog.write(step, kv::Durability::now);
+Task<Integrity> Replica::scrub(const Context& context, const std::string& key) {
+  GODWIT_CO_TRY(const Integrity integrity, co_await scrubber_.check(context, key));
+  if (integrity == Integrity::damaged) GODWIT_CO_CHECK(co_await scrubber_.repair(context, key));
+  co_return integrity;
 }
 
 Task<void> Replica::run_maintenance(const Context& context) {
@@ -86,7 +84,9 @@ ReplicaStatus Replica::status() const {
           .archived = fetcher_.archived(),
           .external = importer_.throttle(),
           .lost = core_.lost,
-          .copied_bytes = fetcher_.copied_bytes()};
+          .copied_bytes = fetcher_.copied_bytes(),
+          .refusal = trust_.refusal(),
+          .last_comparison = trust_.last_comparison()};
 }
 
 Readiness Replica::readiness() const {
@@ -101,6 +101,7 @@ Readiness Replica::readiness() const {
           .is_refilling = !trust_.incomplete().empty(),
           .lacks_objects = trust_.lacks_objects(),
           .surveys = trust_.surveys_on_marker_loss(),
+          .has_checked_marker = trust_.has_checked_marker(),
           .may_be_probed = (trust_.is_known() || trust_.has_checked_marker()) && !trust_.refusal(),
           .has_failed = trust_.has_failed().cancelled(),
           .needs_scan = importer_.needs_scan(),

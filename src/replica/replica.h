@@ -26,10 +26,11 @@ struct Readiness {
   bool is_refilling = false;   ///< the store may have been emptied or restored from a backup
   bool lacks_objects = false;  ///< the store's own listing is incomplete for that reason
   bool surveys = false;        ///< see StoreTrust::surveys_on_marker_loss
-  bool may_be_probed = false;  ///< the store is known to belong to this group and process
-  bool has_failed = false;     ///< a request has failed since the last health check began
-  bool needs_scan = false;     ///< see Importer
-  bool knows_unmanaged = false;  ///< see Importer
+  bool has_checked_marker = false;  ///< see StoreTrust
+  bool may_be_probed = false;       ///< the store is known to belong to this group and process
+  bool has_failed = false;          ///< a request has failed since the last health check began
+  bool needs_scan = false;          ///< see Importer
+  bool knows_unmanaged = false;     ///< see Importer
 };
 
 /// What to do about an object that another program has deleted from the store.
@@ -66,7 +67,7 @@ class Replica final : public LocalPeer {
   /// Closes the catalog and the store. REQUIRES: no call is in flight, and none follows.
   [[nodiscard]] Task<void> close();
 
-  // Client operations, documented in Writer and Reader.
+  // Client operations, documented in Writer, Reader and History.
 
   [[nodiscard]] Task<Written> apply(const Context& context, const ClientWrite& write,
                                     const Replication& replication) {
@@ -83,18 +84,19 @@ class Replica final : public LocalPeer {
   [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& range) {
     return scanner_.list(range);
   }
-  [[nodiscard]] Task<bool> is_versioned(const std::string& key) {
-    return core_.policies.is_versioned(key);
-  }
-  [[nodiscard]] Task<catalog::Record> record_of(const std::string& key, Pending pending) const {
-    return reader_.record_of(key, pending);
+  [[nodiscard]] auto versions_of(const Context& context, const std::string& key) {
+    return history_.versions_of(context, key);
   }
   /// Returns the key's versions, once the outcome of any earlier write of the key is known.
   [[nodiscard]] Task<catalog::FeedEntry> read_resolved_key(const Context& context,
                                                            const std::string& key);
 
-  // Making store and catalog agree, documented in Scanner and Reconciler.
+  // Making store and catalog agree, documented in StoreTrust, Scanner and Reconciler.
 
+  [[nodiscard]] Task<bool> is_outdated(const Context& context) {
+    return trust_.is_outdated(context);
+  }
+  [[nodiscard]] Task<void> forget_contents() { return trust_.forget_contents(); }
   [[nodiscard]] Task<ScanReport> scan(const Context& context, ComparedBy by = ComparedBy::scan,
                                       const ScanWatch* watch = nullptr) {
     return scanner_.scan(context, by, watch);
@@ -119,6 +121,8 @@ class Replica final : public LocalPeer {
                                          Peer& source) {
     return reconciler_.repair_object(context, key, source);
   }
+  /// Reads the object `key`, repairs it if it is damaged (Scrubber), and returns what was read.
+  [[nodiscard]] Task<Integrity> scrub(const Context& context, const std::string& key);
 
   // The components that a task of the group drives. They live as long as this replica.
 
@@ -137,12 +141,6 @@ class Replica final : public LocalPeer {
     fetcher_.bandwidth().set(std::move(limit));
   }
   void record_demotion() { importer_.record_demotion(); }
-  /// Durably pauses or resumes replication with all peers.
-  [[nodiscard]] Task<void> set_paused(bool is_paused) {
-    return core_.catalog.set(&catalog::ReplicaState::is_paused, is_paused, kv::Durability::now);
-  }
-  /// Durably records the stage of the initial sync.
-  [[nodiscard]] Task<void> set_sync_stage(SyncStage stage);
   /// Collects the tombstones that no replica needs, and resolves in-doubt writes where possible.
   /// Call every few seconds.
   [[nodiscard]] Task<void> run_maintenance(const Context& context);

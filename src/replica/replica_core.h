@@ -31,6 +31,7 @@ struct ReplicaCore {
   World& world;
   Store& store;
   catalog::Catalog& catalog;
+  PolicyCache& policies;
   const Roles& roles;
   HybridClock& clock;
   FailureLog& failures;
@@ -43,7 +44,6 @@ struct ReplicaCore {
   /// Covers each version that a repair has replaced, since the replica was opened, because no store
   /// held the version. Being a version vector, it also covers all earlier write IDs.
   catalog::VersionVector lost = {};
-  PolicyCache policies{catalog};
   /// The keys whose objects contradict their checksums, until Scrubber has repaired them.
   std::set<std::string> damaged = {};
 

@@ -160,8 +160,10 @@ struct ReplicaStatus {
   std::uint64_t restored = 0;  ///< `put_back`, plus repairs of objects that did not match
   std::uint64_t archived = 0;  ///< objects archived since the replica was opened
   const ExternalChanges& external;
-  const catalog::VersionVector& lost;  ///< see ReplicaCore::lost
-  Bytes copied_bytes = 0;              ///< grows while the replica receives object data
+  const catalog::VersionVector& lost;   ///< see ReplicaCore::lost
+  Bytes copied_bytes = 0;               ///< grows while the replica receives object data
+  const std::optional<Error>& refusal;  ///< see StoreTrust
+  const std::optional<LastComparison>& last_comparison;
 };
 
 }  // namespace godwit::replica
