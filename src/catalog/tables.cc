@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/packing.h"
+#include "base/described.h"
 #include "catalog/migrations.h"
 
 namespace godwit::catalog {
@@ -246,13 +246,17 @@ void CatalogTables::forget(ReplicaId peer) {
   self_.missing.erase(peer);
 }
 
-Result<FeedPosition> CatalogTables::collect(RowBatch& changes, const std::vector<ReplicaId>& peers,
-                                            FeedPosition settled) {
+Result<CatalogTables::Collected> CatalogTables::collect(RowBatch& changes,
+                                                        const std::vector<ReplicaId>& peers,
+                                                        FeedPosition settled, FeedPosition after) {
   FeedPosition read_by_all = self_.last;
   for (const ReplicaId peer : peers)
     read_by_all = std::min(read_by_all, position_of(self_.read_by, peer));
-  const kv::Range range{.first = removed_key(0), .end = removed_key(read_by_all + 1)};
-  FeedPosition waiting = 0;
+  Collected collected;
+  if (after >= read_by_all) return collected;
+  const kv::Range range{.first = removed_key(after + 1),
+                        .end = removed_key(read_by_all + 1),
+                        .max_rows = kMaxCollected};
   const auto collect_row = [&](const kv::Row& row) -> Result<void> {
     const std::string& key = row.value;
     GODWIT_TRY(const Entry entry, find(changes, key));
@@ -260,7 +264,7 @@ Result<FeedPosition> CatalogTables::collect(RowBatch& changes, const std::vector
     const bool is_idle = !intents_.contains(key);
     if (!is_current || !is_idle || !self_.clock.covers(entry.record.context)) return {};
     if (!entry.record.hidden.empty() && entry.position > settled) {
-      waiting = entry.position;
+      collected.waiting = entry.position;
       return {};
     }
     update_gap(changes, key, entry.stored, {});
@@ -269,8 +273,10 @@ Result<FeedPosition> CatalogTables::collect(RowBatch& changes, const std::vector
     changes.single_delete(row.key);
     return {};
   };
-  GODWIT_CHECK(for_each_row(*database_, range, collect_row));
-  return waiting;
+  GODWIT_TRY(const auto rows, database_->scan(range));
+  for (const kv::Row& row : rows) GODWIT_CHECK(collect_row(row));
+  if (rows.size() == kMaxCollected) collected.next = number_of(rows.back().key);
+  return collected;
 }
 
 Result<FeedPage> CatalogTables::page(FeedPosition after, std::size_t limit) const {

@@ -86,11 +86,17 @@ class CatalogTables {
   void set_scanned_epoch(std::uint32_t epoch) { self_.scanned_epoch = epoch; }
   /// Forgets a peer that left the group. If the peer returns, its feed is read from the start.
   void forget(ReplicaId peer);
-  /// Garbage-collects the tombstones that all `peers` have read. A tombstone with hidden writes
-  /// also needs a position up to `settled`, after which no write of an earlier epoch can arrive.
-  /// Returns the last position of a tombstone that waits for `settled`, or 0 if there is none.
-  [[nodiscard]] Result<FeedPosition> collect(RowBatch& changes, const std::vector<ReplicaId>& peers,
-                                             FeedPosition settled);
+  /// Maximum number of tombstones per call of `collect`, because all writes wait for the batch.
+  static constexpr std::size_t kMaxCollected = 500;
+  struct Collected {
+    FeedPosition waiting = 0;  ///< the last tombstone that waits for `settled`, or 0
+    FeedPosition next = 0;     ///< `after` for the next call; 0 after the last tombstone
+  };
+  /// Garbage-collects the next tombstones after position `after` that all `peers` have read. A
+  /// tombstone with hidden writes also needs a position up to `settled`, after which no write of an
+  /// earlier epoch can arrive.
+  [[nodiscard]] Result<Collected> collect(RowBatch& changes, const std::vector<ReplicaId>& peers,
+                                          FeedPosition settled, FeedPosition after = 0);
 
   /// Returns up to `limit` change feed rows after position `after`. Sees only committed rows.
   [[nodiscard]] Result<FeedPage> page(FeedPosition after, std::size_t limit) const;

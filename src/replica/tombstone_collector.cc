@@ -12,14 +12,28 @@ Task<void> TombstoneCollector::collect(const Context& context) {
   const auto is_in_goal = [this](catalog::ReplicaId peer) { return feed_ends_.contains(peer); };
   if (!std::ranges::all_of(peers, is_in_goal)) goal_ = settled_;  // a peer is new or has a new ID
   if (goal_ > settled_ && has_reached_goal()) settled_ = goal_;
-  auto step = [&peers, settled = settled_](catalog::CatalogTables& tables,
-                                           catalog::RowBatch& changes) {
-    return tables.collect(changes, peers, settled);
-  };
-  GODWIT_CO_TRY(const auto waiting, co_await core_.catalog.write(step, kv::Durability::later));
+  GODWIT_CO_TRY(const catalog::FeedPosition waiting, co_await drop(context, peers));
   // Keep an earlier goal until it is reached: under constant writes, the feed ends keep moving.
   if (waiting == 0 || goal_ > settled_) co_return Result<void>();
   co_return co_await set_goal(context, waiting);
+}
+
+/// Returns the last position of a tombstone that waits for `settled_`, or 0.
+Task<catalog::FeedPosition> TombstoneCollector::drop(const Context& context,
+                                                     const std::vector<catalog::ReplicaId>& peers) {
+  constexpr Duration kMaxRound = std::chrono::seconds(4);  // the store's health checks wait
+  const Context round = context.with_timeout(kMaxRound);
+  catalog::FeedPosition waiting = 0;
+  do {
+    auto step = [&peers, settled = settled_, after = next_](catalog::CatalogTables& tables,
+                                                            catalog::RowBatch& changes) {
+      return tables.collect(changes, peers, settled, after);
+    };
+    GODWIT_CO_TRY(const auto collected, co_await core_.catalog.write(step, kv::Durability::later));
+    waiting = std::max(waiting, collected.waiting);
+    next_ = collected.next;
+  } while (next_ != 0 && round.check() && peers == core_.peer_ids());
+  co_return waiting;
 }
 
 /// REQUIRES: `feed_ends_` has an entry for each peer.

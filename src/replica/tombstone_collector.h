@@ -17,15 +17,19 @@ class TombstoneCollector {
  public:
   explicit TombstoneCollector(ReplicaCore& core) : core_(core) {}
 
-  /// Runs one round. Contacts the peers only if a tombstone with an epoch is waiting.
+  /// Runs one round, in small catalog batches. After a few seconds, leaves the rest to the next
+  /// round. Contacts the peers only if a tombstone with an epoch is waiting.
   /// Errors: catalog errors; the errors of Peer::read_feed.
   [[nodiscard]] Task<void> collect(const Context& context);
 
  private:
+  [[nodiscard]] Task<catalog::FeedPosition> drop(const Context& context,
+                                                 const std::vector<catalog::ReplicaId>& peers);
   [[nodiscard]] bool has_reached_goal() const;
   [[nodiscard]] Task<void> set_goal(const Context& context, catalog::FeedPosition position);
 
   ReplicaCore& core_;
+  catalog::FeedPosition next_ = 0;  ///< where the last round has stopped; 0 if it was complete
   /// No write of an earlier epoch can arrive for the tombstones up to this position.
   catalog::FeedPosition settled_ = 0;
   catalog::FeedPosition goal_ = 0;  ///< the next value of `settled_`
