@@ -10,7 +10,8 @@ godwit_add_library(peers
           ${generated}.cc
   DEPS base world kv http store clock catalog coordination transfer replica group primary
   LINK PkgConfig::PROTOBUF
-  TESTS push_batcher_test.cc remote_peer_test.cc wire_test.cc)
+  TESTS push_batcher_test.cc remote_peer_test.cc remote_store_test.cc wire_test.cc
+  TEST_DEPS store_memory)
 add_dependencies(godwit_peers godwit_wire_sources)
 set_source_files_properties(codec.cc ${generated}.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # The generated code does not follow our warning policy.

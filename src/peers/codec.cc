@@ -23,10 +23,11 @@ GODWIT_MAP_PART(ListEntry, ListEntry, (key, size, etag, modified, is_prefix, lab
 GODWIT_MAP_PART(ListOptions, ListOptions, (prefix, start_after, end_before, depth, page_size),
                 /*not sent:*/ (left_out));
 GODWIT_MAP(ByteRange, ByteRange, (offset, size));
-GODWIT_MAP(GetOptions, GetOptions, (range, if_match));
+GODWIT_MAP_PART(GetOptions, GetOptions, (range, if_match), /*not sent:*/ (size_hint));
 GODWIT_MAP(GetRequest, GetRequest, (key, options));
 GODWIT_MAP(KeyRequest, KeyRequest, (key));
 GODWIT_MAP(RemoteObjectInfo, RemoteObjectInfo, (info, etag_is_md5));
+GODWIT_MAP(SmallObject, SmallObject, (head, body));
 
 GODWIT_MAP(catalog::Dot, Dot, (replica, counter));
 GODWIT_MAP(catalog::Content, Content,
@@ -105,6 +106,10 @@ GODWIT_MAP_PART(MoveReport, MoveReport,
 
 template <>
 struct Mapping<std::vector<ListEntry>> : ListMapping<wire::ListPage> {};
+template <>
+struct Mapping<std::vector<KeyRequest>> : ListMapping<wire::KeyRequests> {};
+template <>
+struct Mapping<std::vector<SmallObject>> : ListMapping<wire::SmallObjects> {};
 template <>
 struct Mapping<std::vector<replica::Push>> : ListMapping<wire::Pushes> {};
 template <>
@@ -189,7 +194,9 @@ GODWIT_INSTANTIATE(catalog::FeedPage);
 GODWIT_INSTANTIATE(primary::Heartbeat);
 GODWIT_INSTANTIATE(replica::Vote);
 GODWIT_INSTANTIATE(transfer::Uploaded);
+GODWIT_INSTANTIATE(std::vector<KeyRequest>);
 GODWIT_INSTANTIATE(std::vector<ListEntry>);
+GODWIT_INSTANTIATE(std::vector<SmallObject>);
 GODWIT_INSTANTIATE(std::vector<PushResult>);
 GODWIT_INSTANTIATE(std::vector<replica::Push>);
 

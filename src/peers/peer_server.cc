@@ -188,6 +188,8 @@ Task<std::string> PeerServer::execute(const Context& context, replica::Replica& 
   if (call == "who") co_return encode(options_.known.own);
   if (call == "self") co_return encoded(co_await wait_for_change(context, replica, arguments));
   if (call == "list") co_return encoded(co_await list_page(context, replica, arguments));
+  if (call == "gets")
+    co_return encoded(co_await read_small_objects(context, replica.store(), arguments));
   if (call == "feed") {
     GODWIT_CO_TRY(const auto request, decode<FeedRequest>(arguments));
     const std::size_t max_rows = std::clamp<std::uint64_t>(request.max_rows, 1, kMaxRows);

@@ -1,16 +1,10 @@
 #include "peers/push_batcher.h"
 
-#include <boost/asio/post.hpp>
-#include <boost/asio/use_awaitable.hpp>
 #include <utility>
-
-#include "world/condition.h"
 
 namespace godwit::peers {
 namespace {
 
-/// Maximum total size of the pushes that share a request.
-constexpr Bytes kMaxBatchSize = 256 * kKiB;
 /// Limits the memory that a slow node can pin after other targets have acknowledged the writes.
 constexpr Bytes kMaxPushBytesInFlight = 256 * kMiB;
 /// Timeout of a shared request.
@@ -27,15 +21,17 @@ Bytes size_of(const replica::Push& push) {
   return size;
 }
 
+Task<std::vector<PushResult>> send_pushes_in_time(const PushBatcher::Call& call,
+                                                  const Context& context,
+                                                  const std::vector<replica::Push>& pushes) {
+  const Context bounded = context.with_timeout(kBatchTimeout);
+  co_return co_await call(bounded, pushes);
+}
+
 }  // namespace
 
-struct PushBatcher::Batch {
-  std::vector<replica::Push> pushes;
-  Bytes size = 0;
-  std::vector<PushResult> results;  ///< empty unless the shared request succeeded
-  bool has_ended = false;
-  ConditionVariable ended;
-};
+PushBatcher::PushBatcher(Call call)
+    : call_(std::move(call)), batches_(std::bind_front(send_pushes_in_time, call_)) {}
 
 Task<replica::Holding> PushBatcher::send(const Context& context, const replica::Push& push) {
   const Bytes size = size_of(push);
@@ -43,11 +39,13 @@ Task<replica::Holding> PushBatcher::send(const Context& context, const replica::
     co_return fail(Code::limit_exceeded, "too many writes await the node's acknowledgement");
   }
   in_flight_ += size;
-  std::optional<PushResult> shared;
-  if (!push.may_copy()) shared = co_await send_shared(context, push);
+  Result<std::optional<PushResult>> shared;
+  if (!push.may_copy()) shared = co_await batches_.send(context, push, size);
   Result<PushResult> result;
-  if (shared) {
-    result = *std::move(shared);
+  if (!shared) {
+    result = std::unexpected(shared.error());
+  } else if (*shared) {
+    result = **std::move(shared);
   } else {
     result = co_await send_alone(context, push);
   }
@@ -55,34 +53,6 @@ Task<replica::Holding> PushBatcher::send(const Context& context, const replica::
   GODWIT_CO_CHECK(result);
   if (result->error) co_return fail(*std::move(result->error));
   co_return result->holding;
-}
-
-/// Adds `push` to a batch, whose first caller sends the request. Returns nullopt if the push must
-/// be sent alone, because no other push joined the batch or the request did not succeed.
-asio::awaitable<std::optional<PushResult>> PushBatcher::send_shared(const Context& context,
-                                                                    const replica::Push& push) {
-  if (!open_ || open_->size + size_of(push) > kMaxBatchSize) open_ = std::make_shared<Batch>();
-  const std::shared_ptr<Batch> batch = open_;
-  const std::size_t index = batch->pushes.size();
-  batch->pushes.push_back(push);
-  batch->size += size_of(push);
-  if (index == 0) {
-    // Let the tasks that are ready to run add their pushes.
-    co_await asio::post(context.world().executor(), asio::use_awaitable);
-    if (open_ == batch) open_.reset();
-    if (batch->pushes.size() > 1) {
-      const Context bounded = context.with_timeout(kBatchTimeout);
-      auto results = co_await call_(bounded, batch->pushes);
-      if (results && results->size() == batch->pushes.size()) batch->results = *std::move(results);
-    }
-    batch->has_ended = true;
-    batch->ended.notify_all();
-  }
-  const auto has_ended = [&batch] { return batch->has_ended; };
-  const Result<void> waited = co_await batch->ended.wait_until(context, has_ended);
-  if (!waited) co_return PushResult{.error = waited.error()};
-  if (batch->results.empty()) co_return std::nullopt;
-  co_return batch->results[index];
 }
 
 Task<PushResult> PushBatcher::send_alone(const Context& context, const replica::Push& push) {

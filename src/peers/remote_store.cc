@@ -3,9 +3,31 @@
 #include <utility>
 
 #include "base/checksum.h"
+#include "peers/batcher.h"
+#include "world/signal.h"
 
 namespace godwit::peers {
 namespace {
+
+/// Gets of objects up to this size share a call.
+constexpr Bytes kMaxSmallObject = 16 * kKiB;
+/// A batch leaves out an object that takes longer to read, so that one key cannot delay the others.
+constexpr Duration kSmallReadTimeout = std::chrono::seconds(2);
+
+/// Returns a get's share of a batch. The factor keeps the keys below `kMaxArgumentsSize`.
+Bytes batched_size(const std::string& key, Bytes size) { return kKiB + 8 * key.size() + size; }
+
+/// Leaves `object` empty after an error, which the caller's separate get then reports.
+asio::awaitable<void> read_small_object(const Context& context, Store& store,
+                                        const std::string& key, SmallObject& object) {
+  const GetOptions whole;
+  Result<GetResult> got = co_await store.get(context, key, whole);
+  if (!got || got->info.size > kMaxSmallObject) co_return;
+  Result<std::string> body = co_await read_all(*got->body, kMaxSmallObject);
+  if (!body || body->size() != got->info.size) co_return;
+  object.head = {std::move(got->info), store.capabilities().etag_is_md5};
+  object.body = *std::move(body);
+}
 
 std::unexpected<Error> read_only() {
   return fail(Code::unsupported, "only the node that serves this store can write to it");
@@ -50,7 +72,10 @@ class RemoteStore final : public Store {
         identity_{.scheme = "node",
                   .url = client.url(),
                   .service = client.url(),
-                  .location = client.url()} {
+                  .location = client.url()},
+        gets_([&client](const Context& context, const std::vector<KeyRequest>& keys) {
+          return ask<std::vector<SmallObject>>(context, client, "gets", encode(keys));
+        }) {
     capabilities_.user_metadata = true;
   }
 
@@ -65,6 +90,16 @@ class RemoteStore final : public Store {
   }
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
+    const bool is_small = options.size_hint && *options.size_hint <= kMaxSmallObject;
+    if (is_small && !is_unresponsive_ && !options.range && options.if_match.empty()) {
+      const KeyRequest request{key};
+      auto shared = co_await gets_.send(context, request, batched_size(key, *options.size_hint));
+      if (!shared) co_return read_error(std::move(shared).error(), "get", key);
+      if (std::optional<SmallObject>& object = *shared; object && object->head) {
+        co_return GetResult{.info = learn(*std::move(object->head)),
+                            .body = std::make_unique<MemoryBody>(std::move(object->body))};
+      }
+    }
     if (is_unresponsive_) co_return fail(Code::unavailable, client_.url() + " is not responding");
     const std::string arguments = encode(GetRequest{key, options});
     auto response = co_await client_.begin(context, "get", arguments);
@@ -108,6 +143,7 @@ class RemoteStore final : public Store {
   const bool& is_unresponsive_;
   StoreIdentity identity_;
   Capabilities capabilities_;
+  Batcher<KeyRequest, SmallObject> gets_;
 };
 
 }  // namespace
@@ -115,6 +151,19 @@ class RemoteStore final : public Store {
 std::unique_ptr<Store> make_remote_store(const http::RpcClient& client,
                                          const bool& is_unresponsive) {
   return std::make_unique<RemoteStore>(client, is_unresponsive);
+}
+
+Task<std::vector<SmallObject>> read_small_objects(const Context& context, Store& store,
+                                                  const std::string& arguments) {
+  GODWIT_CO_TRY(const auto keys, decode<std::vector<KeyRequest>>(arguments));
+  if (keys.size() > kMaxRows) co_return fail(Code::invalid_argument, "too many keys in one call");
+  std::vector<SmallObject> objects(keys.size());
+  const Context bounded = context.with_timeout(kSmallReadTimeout);
+  TaskGroup reads(context.world().executor());
+  for (std::size_t i = 0; i < keys.size(); ++i)
+    reads.spawn(read_small_object(bounded, store, keys[i].key, objects[i]));
+  co_await reads.join();
+  co_return objects;
 }
 
 std::string object_head(const http::Response& response) {

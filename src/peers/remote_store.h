@@ -14,6 +14,12 @@ namespace godwit::peers {
 [[nodiscard]] std::unique_ptr<Store> make_remote_store(const http::RpcClient& client,
                                                        const bool& is_unresponsive);
 
+/// Serves the call `gets`: reads the small objects that `arguments` names, concurrently.
+/// Errors: corrupted or invalid_argument for a malformed request.
+[[nodiscard]] Task<std::vector<SmallObject>> read_small_objects(const Context& context,
+                                                                Store& store,
+                                                                const std::string& arguments);
+
 /// Returns the serialized object attributes in `response`, or an empty string if there are none.
 [[nodiscard]] std::string object_head(const http::Response& response);
 /// Responds to a get with the body of `object`, and with `head` in kInfoHeader. `part` is the

@@ -79,6 +79,12 @@ struct RemoteObjectInfo {
   bool etag_is_md5 = false;  ///< see Capabilities
 };
 
+/// One object in the response to `gets`. Without `head`, the caller must use `get` instead.
+struct SmallObject {
+  std::optional<RemoteObjectInfo> head;
+  std::string body;
+};
+
 /// A client call that is forwarded to the primary. Each call uses only its own options.
 struct Forwarded {
   GroupState state;

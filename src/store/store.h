@@ -30,6 +30,8 @@ struct GetOptions {
   std::optional<ByteRange> range;
   /// The required ETag; a mismatch fails with precondition_failed. Ignored without `get_if_match`.
   std::string if_match;
+  /// The probable size of the object. A store may fetch several small objects with one request.
+  std::optional<Bytes> size_hint = {};
 };
 
 struct GetResult {

@@ -120,10 +120,11 @@ struct Copier::Impl {
   }
 
   /// Opens the source's current version, if `guard.fits` accepts that version.
-  Task<GetResult> open(const Context& context, const std::string& key, const CopyGuard& guard) {
+  Task<GetResult> open(const Context& context, const std::string& key, const CopyGuard& guard,
+                       std::optional<Bytes> size_hint = {}) {
     GetResult got = std::exchange(opened, {});
     if (!got.body) {
-      const GetOptions whole;
+      const GetOptions whole{.size_hint = size_hint};
       GODWIT_CO_TRY(got, co_await stores.source.get(context, key, whole));
     }
     if (guard.fits && !guard.fits(got.info)) co_return fail(unexpected_version(stores.source, key));
@@ -144,7 +145,7 @@ struct Copier::Impl {
   Task<Copied> stream(const Context& context, const ListEntry& entry, const std::string& target_key,
                       const CopyGuard& guard) {
     GODWIT_CO_TRY(const std::optional<Bytes> part_size, co_await part_size_of(context, entry));
-    GODWIT_CO_TRY(GetResult got, co_await open(context, entry.key, guard));
+    GODWIT_CO_TRY(GetResult got, co_await open(context, entry.key, guard, entry.size));
     if (got.info.etag == entry.etag && part_size) got.info.part_size = part_size;
     const SourceCheck check = source_check_for(stores, got.info);
     PutOptions put = put_options_for(stores, got.info, resources.annotate);
