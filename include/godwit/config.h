@@ -72,9 +72,9 @@ struct ReplicaTarget {
   std::uint32_t max_retry_attempts = 8;
   Duration retry_delay = std::chrono::seconds(1);  ///< doubles with each attempt
   Duration longest_retry_delay = std::chrono::seconds(60);
-  /// Maximum number of concurrent copies from each other store, 1 to 128. Distant stores need many:
-  /// at 100 ms per copy, 64 workers copy 640 objects per second.
-  std::size_t workers = 64;
+  /// Maximum number of concurrent copies from each other store, 1 to 768. Below this limit, the
+  /// number adapts to the link and the stores.
+  std::size_t workers = 768;
   StoreSecrets secrets;
   std::shared_ptr<ItemStore> store;  ///< see `StoreConfig::store`
   std::string node = {};             ///< see `StoreConfig::node`

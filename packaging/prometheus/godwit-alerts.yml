@@ -159,7 +159,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.group }}: writes arrive faster than {{ $labels.target }} can replicate ({{ $value }} tasks queued)"
-          action: "Raise the target's `workers` (godwit.toml, then reload), or use a faster network link."
+          action: "Use a faster store or network link. If godwit.toml limits the target's `workers`, remove the limit and reload."
       - alert: GodwitDeadLetters
         expr: godwit_dead_letters > 0
         for: 5m

@@ -1,3 +1,5 @@
+#include <sys/resource.h>
+
 #include "cli/app.h"
 
 #ifdef GODWIT_TCMALLOC
@@ -15,9 +17,18 @@ void limit_heaps() {
 #endif
 }
 
+/// Raises the limit of open files, because the usual 1024 allow few connections to a distant store.
+void allow_open_files() {
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
+  limit.rlim_cur = limit.rlim_max;
+  ::setrlimit(RLIMIT_NOFILE, &limit);  // after a failure, the windows stay smaller
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
   limit_heaps();
+  allow_open_files();
   return godwit::cli::run_main({argv + 1, argv + argc}, godwit::cli::run_app);
 }

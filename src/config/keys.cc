@@ -482,7 +482,7 @@ Keys<TargetDraft> target_keys() {
           key("longest_retry_delay", GODWIT_FIELD(target.longest_retry_delay),
               "maximum delay between attempts until the write is a dead letter"),
           key("workers", GODWIT_FIELD(target.workers),
-              "maximum concurrent copies, 1 to 128; can be reloaded"),
+              "limit for the adaptive number of concurrent copies, 1 to 768; can be reloaded"),
           key("bandwidth", GODWIT_FIELD(target.bandwidth),
               "maximum bytes per second copied to this target: `10MiB`, `off`, or a timetable in "
               "UTC such as `08:00,1MiB 19:00,off`; can be reloaded")};

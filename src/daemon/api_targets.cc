@@ -260,7 +260,7 @@ std::vector<Route> target_routes() {
        .placement = at_target,
        .summary = "Sets the maximum number of concurrent copies, until the next restart",
        .input = Input::json,
-       .fields = {{.name = "workers", .type = Type::count, .required = true, .help = "1 to 128"}}}};
+       .fields = {{.name = "workers", .type = Type::count, .required = true, .help = "1 to 768"}}}};
 }
 
 }  // namespace godwit::daemon

@@ -103,7 +103,7 @@ std::optional<Attention> threshold_problem(const TargetStatus& target,
       problem.message += ": " + target.last_error;
       problem.todo = "fix this error; replication then resumes automatically";
     }
-    // More workers (the default advice) cannot speed up a comparison or an unconfirmed write.
+    // A faster link (the default advice) cannot speed up a comparison or an unconfirmed write.
     if (target.state == State::syncing || target.in_doubt > 0) {
       problem.todo = "wait a minute or two for a running comparison or for late writes; ";
       problem.todo += "then run godwit status --queue " + config.name;
@@ -369,8 +369,8 @@ std::string target_remedy(const Attention& attention, const std::string& group) 
     return "fix the reported error, or replace the store: godwit targets replace" + arguments;
   }
   if (kind == "lag" || kind == "queue") {
-    return fmt::format("godwit status --queue {}; raise `workers`, or use a nearer or faster store",
-                       group);
+    return fmt::format(
+        "godwit status --queue {}; use a faster store or link, or lift a `workers` limit", group);
   }
   return "check that the store is running and reachable and that its URL is correct; see the log";
 }

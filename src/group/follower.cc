@@ -9,6 +9,9 @@ namespace {
 
 /// Maximum number of keys per page of a peer's change feed.
 constexpr std::size_t kFeedPageSize = 1000;
+/// Minimum size of the window. Copies share the catalog's commits, and a few slow keys must not
+/// block the others.
+constexpr std::size_t kMinCopyWindow = 64;
 /// Maximum number of concurrent `replicate_now` calls, which copy a key ahead of the queue.
 constexpr std::size_t kMaxUrgent = 1000;
 /// Delay before retrying after a failed request to the peer or the local store.
@@ -95,6 +98,7 @@ Follower::Follower(World& world, Member& member, replica::Peer& peer, Events& ev
       copy_time_(copy_time),
       arbiter_(arbiter),
       queue_(member.part_size, member.limits),
+      window_(world, kMinCopyWindow),
       wakeup_(world.executor()),
       tasks_(world.executor()) {}
 
@@ -153,6 +157,7 @@ asio::awaitable<void> Follower::work(Context context) {
   while (context.check() && !is_paused() && may_start()) {
     const std::optional<ReplicationQueue::Attempt> attempt = queue_.start(world_.mono_now());
     if (!attempt) break;
+    const Window::Slot slot = window_.begin(attempt->offer.stored.size);
     const Result<void> applied = co_await apply(context, *attempt);
     if (applied) {
       queue_.finish(*attempt);
@@ -167,6 +172,7 @@ asio::awaitable<void> Follower::work(Context context) {
       }
       record_failure(*attempt, applied.error(), fault);
     }
+    window_.end(slot, applied);
     wake();
   }
   copy_time_.end(world_.mono_now());
@@ -253,12 +259,14 @@ bool Follower::may_start() const {
   const std::optional<Bytes> limit = applier_.bandwidth().limit();
   const bool is_saturated = limit && member_.replica->is_target() &&
                             queue_.active() >= std::max(kMinCopies, *limit / kMinBytesPerSecond);
-  return !is_saturated && queue_.may_start(world_.mono_now());
+  return !is_saturated && window_.has_room() && queue_.may_start(world_.mono_now());
 }
 
 /// Returns true if the peer's change feed has unread entries and a page should be read now.
 bool Follower::should_read() const {
-  if (read_position_ < peer_.self().last) return queue_.wants_more(world_.mono_now());
+  // A window that has grown would run empty during the round trip for the next page.
+  const std::size_t ahead = window_.size() - kMinCopyWindow;
+  if (read_position_ < peer_.self().last) return queue_.wants_more(world_.mono_now(), ahead);
   return queue_.empty() && !covers_clock_of(member_, peer_);
 }
 
@@ -405,6 +413,7 @@ Task<void> Follower::save(const Context& context) {
   }
   GODWIT_CO_CHECK(co_await peer_.acknowledge_feed(context, reader.first, reader.second));
   acknowledged_position_ = reader;
+  next_save_ = world_.mono_now() + kSaveInterval;  // on a slow link, leave time for reading
   co_return Result<void>();
 }
 

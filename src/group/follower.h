@@ -7,6 +7,7 @@
 #include "group/member.h"
 #include "world/condition.h"
 #include "world/failure_log.h"
+#include "world/window.h"
 
 namespace godwit::group {
 
@@ -121,6 +122,7 @@ class Follower {
   BusyTime& copy_time_;
   const Arbiter& arbiter_;
   ReplicationQueue queue_;
+  Window window_;
   catalog::ReplicaId feed_id_ = 0;           ///< the peer's replica ID when reading began
   std::uint64_t lost_results_ = 0;           ///< `Applier::lost_results` when reading began
   catalog::FeedPosition read_position_ = 0;  ///< how far the peer's change feed was read

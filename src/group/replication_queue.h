@@ -13,12 +13,13 @@
 
 #include "catalog/tables.h"
 #include "world/time.h"
+#include "world/window.h"
 
 namespace godwit::group {
 
 /// Concurrency and retry limits for copies to a store. See ReplicaTarget.
 struct CopyLimits {
-  std::size_t workers = 64;
+  std::size_t workers = Window::kMaxSize;  ///< the operator's limit for the follower's window
   std::uint32_t attempts = 8;
   Duration retry_delay = std::chrono::seconds(1);
   Duration longest_retry_delay = std::chrono::minutes(1);
@@ -57,10 +58,12 @@ class ReplicationQueue {
   ReplicationQueue(Bytes large, const CopyLimits& limits)
       : large_threshold_(large), limits_(limits) {}
 
-  /// Returns true if the queue has room, and either no small object is ready to start or keys are
-  /// failing. Failing keys may never leave the queue, and must not hide the later changes.
-  [[nodiscard]] bool wants_more(MonoTime now) const {
-    return items_.size() < limits_.max_queued && (has_failures() || !small_.is_due(now));
+  /// Returns true if the queue has room, and few small objects are ready to start (none, or fewer
+  /// than `read_ahead`) or keys are failing. Failing keys may never leave the queue, and must not
+  /// hide the later changes.
+  [[nodiscard]] bool wants_more(MonoTime now, std::size_t read_ahead = 0) const {
+    const bool runs_out = !small_.is_due(now) || small_.waiting.size() < read_ahead;
+    return items_.size() < limits_.max_queued && (has_failures() || runs_out);
   }
   /// Returns true if the queue has no room, and its keys are waiting for space in the store.
   [[nodiscard]] bool is_blocked_by_full_store() const {

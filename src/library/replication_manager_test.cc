@@ -392,7 +392,7 @@ TEST_F(ManagerTest, workers_change_under_load_and_no_write_is_lost_or_doubled) {
   EXPECT_EQ(status("b").workers, 3U);
   for (int i = 0; i < kMany; ++i) ASSERT_EQ(body_in_b("k" + std::to_string(i)), "body");
   EXPECT_EQ(manager_->set_workers("b", 0).error().code(), Code::invalid_argument);
-  EXPECT_EQ(manager_->set_workers("b", 129).error().code(), Code::invalid_argument);
+  EXPECT_EQ(manager_->set_workers("b", 769).error().code(), Code::invalid_argument);
   EXPECT_EQ(manager_->set_workers("nobody", 1).error().code(), Code::not_found);
 }
 
@@ -453,7 +453,7 @@ TEST_F(ManagerTest, status_and_kpis_reflect_real_bytes_and_times) {
   EXPECT_EQ(status.secondary_regions, (std::vector<std::string>{"far", "there"}));
   EXPECT_EQ(status.queue_size, 0U);
   EXPECT_EQ(status.active_replications, 0U);
-  EXPECT_EQ(status.workers, 128U);
+  EXPECT_EQ(status.workers, 2 * 768U);
   EXPECT_EQ(status.total_replicated, 6U);
   EXPECT_EQ(status.total_bytes, 18'000'000U);
   EXPECT_GT(status.average_duration, 0s);

@@ -14,6 +14,7 @@
 #include "store/coding/coding_spec.h"
 #include "store/schemes/schemes.h"
 #include "transfer/bandwidth.h"
+#include "world/window.h"
 
 namespace godwit {
 namespace node {
@@ -316,10 +317,9 @@ Result<StoreSpec> parse_url(const std::string& url) {
 }
 
 Result<void> check_workers(const std::string& target, std::size_t workers) {
-  constexpr std::size_t kMaxWorkers = 128;
-  if (workers >= 1 && workers <= kMaxWorkers) return {};
-  return fail(Code::invalid_argument, fmt::format("targets.{}.workers must be at {}", target,
-                                                  workers == 0 ? "least 1" : "most 128"));
+  if (workers >= 1 && workers <= Window::kMaxSize) return {};
+  return fail(Code::invalid_argument,
+              fmt::format("targets.{}.workers must be from 1 to {}", target, Window::kMaxSize));
 }
 
 Result<Member> member_of(const ReplicaTarget& target) {

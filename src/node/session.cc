@@ -10,6 +10,7 @@
 #include "node/settings.h"
 #include "node/witness_opener.h"
 #include "world/disk.h"
+#include "world/window.h"
 
 namespace godwit::node {
 namespace {
@@ -52,6 +53,8 @@ Task<void> Session::open(const ReplicationConfig& config) {
   call_timeout_ = config.call_timeout;
   http::ClientOptions client;
   client.tls.ca_file = config.ca_file;
+  // A full window of background work must leave the usual number of connections to clients.
+  client.connections_per_host += Window::max_size(world());
   client_ = http::make_client(world(), client);
   client.connect_timeout = client.idle_timeout =
       std::max(config.health_check_timeout, kMinNodeTimeout);

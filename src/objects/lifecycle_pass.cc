@@ -5,14 +5,12 @@
 
 #include "replica/bucket_record.h"
 #include "replica/replica_core.h"
-#include "world/for_each.h"
 
 namespace godwit::objects {
 namespace {
 
 using SubjectKind = LifecycleSubject::Kind;
 
-constexpr std::size_t kConcurrentExpirations = 8;
 /// A pass ends after this many failed deletes, which suggest a failure of the whole group.
 constexpr std::size_t kMaxPassFailures = 100;
 
@@ -96,14 +94,14 @@ Task<void> LifecyclePass::expire_page() {
   }
   std::erase_if(candidates, [this](const Candidate& each) { return !due_rule(each.subject); });
   const auto expire_one = [&](std::size_t i) { return try_expire(candidates[i]); };
-  co_return co_await for_each_index(bucket_.context.world(), candidates.size(),
-                                    kConcurrentExpirations, expire_one);
+  co_return co_await window_.for_each(candidates.size(), expire_one);
 }
 
-/// Expires `candidate`, and records a failure in `result_`. Fails only if the pass must end.
+/// Expires `candidate`, and records a failure in `result_`. Fails only if the pass must end, or
+/// repeat the call.
 Task<void> LifecyclePass::try_expire(Candidate& candidate) {
   Result<void> expired = co_await expire(candidate);
-  if (expired) co_return expired;
+  if (expired || window_.is_overload(expired.error())) co_return expired;
   result_ = fail(std::move(expired).error().with_context(candidate.subject.key));
   co_return is_done_ || ++failures_ >= kMaxPassFailures ? result_ : Result<void>();
 }

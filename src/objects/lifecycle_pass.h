@@ -8,6 +8,7 @@
 #include "objects/lifecycle.h"
 #include "objects/uploads.h"
 #include "objects/versions.h"
+#include "world/window.h"
 
 namespace godwit::objects {
 
@@ -65,6 +66,7 @@ class LifecyclePass {
   const Bucket bucket_;
   Uploads& uploads_;
   const Options options_;
+  Window window_{bucket_.context.world()};
   Lifecycle lifecycle_;
   std::vector<std::string> prefixes_;  ///< still to be listed, starting with the last
   KeyCursor cursor_;

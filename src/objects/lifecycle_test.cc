@@ -161,6 +161,21 @@ TEST_F(BucketWithRules, the_sweep_keeps_the_tags_of_a_version_that_a_restore_can
   EXPECT_EQ(records_after_sweep(WallTime::max()), 1U);
 }
 
+TEST_F(BucketWithRules, a_pass_deletes_many_objects_per_round_trip) {
+  set_paused("nyc3", true);
+  set_paused("fra1", true);
+  set_rules(lifecycle_with(kExpireCurrent));
+  for (int i = 0; i < 100; ++i) add(std::to_string(i));
+  wait(2 * kDay);
+  pass_.page_size = kMaxPageSize;
+  outages_["sgp1"] = group::Outage::is_slow;
+  const MonoTime begun = world_.mono_now();
+  EXPECT_TRUE(run(whole_pass()));
+  // Three rounds, with windows of 16, 32 and 64. Eight workers needed 13 rounds.
+  EXPECT_LE((world_.mono_now() - begun) / 200ms, 16);
+  EXPECT_EQ(remaining(), "");
+}
+
 TEST_F(BucketWithRules, expires_by_age_and_by_the_latest_tags) {
   set_rules(lifecycle_with(kExpireCurrent, kTagFilter));
   const WriteOptions tagged{.metadata = {.tags = {{"t", "1"}}}};

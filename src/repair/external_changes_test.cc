@@ -259,7 +259,7 @@ TEST_F(ExternalChanges, stores_that_are_equal_from_the_start_copy_nothing) {
 TEST_F(ExternalChanges, a_populated_primary_serves_calls_during_its_import) {
   // More than one page of a listing.
   for (int i = 0; i < 1100; ++i) scribble("sgp1", "k" + std::to_string(i), "old");
-  outages_["sgp1"] = Outage::is_slow;
+  outages_["sgp1"] = Outage::is_saturated;
   open();
   ASSERT_FALSE(stores().replicas().home().replica->readiness().is_known);
   EXPECT_EQ(get("k999", {.preference = ReadPreference::secondary}), "old");

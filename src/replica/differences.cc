@@ -51,7 +51,8 @@ Task<std::vector<Mismatch>> Differences::next(const Context& context) {
     last_key_ = is_listed ? listed_.front().key : rows_.front().key;
     const catalog::FeedPosition position = has_row ? rows_.front().entry.position : 0;
     const bool is_recent = is_listed && position > options_.changed_after;
-    if (!matches || is_recent) mismatches.push_back({last_key_, is_listed, position});
+    const Bytes size = has_row ? rows_.front().entry.stored.size : 0;
+    if (!matches || is_recent) mismatches.push_back({last_key_, is_listed, position, size});
     if (is_listed || is_expected) ++total_;
     if (is_listed) listed_.pop_front();
     if (has_row) rows_.pop_front();

@@ -16,6 +16,7 @@ struct Mismatch {
   std::string key;
   bool is_listed = false;              ///< the store has an object under the key
   catalog::FeedPosition position = 0;  ///< the key's last change; 0 if the catalog has no row
+  Bytes size = 0;                      ///< of the object that the catalog expects
 };
 
 /// Merges a store's listing with its catalog to find the keys on which they differ.

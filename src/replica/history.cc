@@ -187,29 +187,38 @@ Task<void> History::expire_versions(const Context& context) {
 Task<PurgeReport> History::purge(const Context& context, const PurgeOptions& options) {
   GODWIT_CO_CHECK(co_await trust_.until_known(context));
   const std::string prefix = std::string(kVersionKeys) + options.prefix;
-  GODWIT_CO_TRY(const auto rows, co_await core_.catalog.rows(prefix, options.start_after));
+  GODWIT_CO_TRY(auto rows, co_await core_.catalog.rows(prefix, options.start_after));
   if (core_.is_target()) {
     co_return fail(Code::precondition_failed, "only the primary deletes older versions");
   }
   PurgeReport report{.error = {}, .next = rows.empty() ? "" : rows.back().key};
-  for (const catalog::CatalogRow& row : rows) {
+  std::erase_if(rows, [&options](const catalog::CatalogRow& row) {
     // The prefix "a/" also matches the names of the versions of the key "a".
     const auto name = parse_version_key(row.key);
-    if (!name || !name->key.starts_with(options.prefix)) continue;
-    if (!was_replaced_by(row.entry, options.before)) continue;
-    Result<bool> removed = true;
-    if (!options.dry_run)
-      removed = co_await remove_if_replaced_by(context, row.key, options.before);
-    if (!removed) {
-      if (!affects_only_one_key(removed.error().code())) co_return std::unexpected(removed.error());
-      ++report.failed;
-      if (!report.error) report.error = removed.error();
-    } else if (*removed) {
-      ++report.versions;
-      report.bytes += row.entry.stored.size;
-    }
-  }
+    return !name || !name->key.starts_with(options.prefix) ||
+           !was_replaced_by(row.entry, options.before);
+  });
+  const auto purge_one = [&](std::size_t i) {
+    return purge_row(context, rows[i], options, report);
+  };
+  GODWIT_CO_CHECK(co_await purges_.for_each(rows.size(), purge_one));
   co_return report;
+}
+
+/// Deletes the version in `row`, and adds the result to `report`. Fails only if the purge must end.
+Task<void> History::purge_row(const Context& context, const catalog::CatalogRow& row,
+                              const PurgeOptions& options, PurgeReport& report) {
+  Result<bool> removed = true;
+  if (!options.dry_run) removed = co_await remove_if_replaced_by(context, row.key, options.before);
+  if (!removed) {
+    if (!affects_only_one_key(removed.error().code())) co_return std::unexpected(removed.error());
+    ++report.failed;
+    if (!report.error) report.error = removed.error();
+  } else if (*removed) {
+    ++report.versions;
+    report.bytes += row.entry.stored.size;
+  }
+  co_return Result<void>();
 }
 
 /// Deletes the retained version `key`. Returns false if the version is gone or was retained again.

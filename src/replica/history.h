@@ -3,6 +3,7 @@
 #include "godwit/versions.h"
 #include "replica/fetcher.h"
 #include "replica/intent_log.h"
+#include "world/window.h"
 
 namespace godwit::replica {
 
@@ -65,6 +66,8 @@ class History {
  private:
   [[nodiscard]] Task<catalog::SharedContent> labelled_content(
       const std::string& key, const catalog::Version& version) const;
+  [[nodiscard]] Task<void> purge_row(const Context& context, const catalog::CatalogRow& row,
+                                     const PurgeOptions& options, PurgeReport& report);
   [[nodiscard]] Task<bool> remove_if_replaced_by(const Context& context, const std::string& key,
                                                  WallTime time);
 
@@ -72,6 +75,7 @@ class History {
   StoreTrust& trust_;
   IntentLog& intents_;
   Fetcher& fetcher_;
+  Window purges_{core_.world};
 };
 
 }  // namespace godwit::replica

@@ -7,9 +7,6 @@ namespace {
 
 using Absence = ReconcileOptions::Absence;
 
-/// Number of keys that are reconciled concurrently.
-constexpr std::size_t kScanWorkers = 16;
-
 }  // namespace
 
 /// The state of one running scan.
@@ -61,7 +58,8 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
   const std::string user_keys;
   GODWIT_CO_CHECK(co_await scan_prefix(context, user_keys, scan));
   if (scan.options.absence == Absence::ignore) scan.options.absence = Absence::import;
-  co_await scan_keys(context, scan.removed, scan);
+  for (const std::string& key : scan.removed)
+    GODWIT_CO_CHECK(co_await scan_and_count(context, key, scan));
   const std::string part_keys(kPartKeys);
   GODWIT_CO_CHECK(co_await scan_prefix(context, part_keys, scan));
   if (core_.keeps_versions_of(user_keys) || !core_.policies.is_empty()) {
@@ -69,7 +67,6 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
     GODWIT_CO_CHECK(co_await scan_prefix(context, version_keys, scan));
   }
   const ScanReport& report = scan.result.report;
-  if (report.error) co_return std::unexpected(*report.error);
   if (core_.options.merger) GODWIT_CO_CHECK(co_await merger_.drop_replaced(context));
   scan.result.restored = installer_.restored() - restored;
   const LastComparison comparison{
@@ -155,42 +152,36 @@ Task<void> Scanner::scan_prefix(const Context& context, const std::string& prefi
 
 Task<void> Scanner::scan_batch(const Context& context, Differences& differences, Scan& scan) {
   GODWIT_CO_CHECK(context.check());
-  GODWIT_CO_TRY(std::vector<Mismatch> mismatches, co_await differences.next(context));
-  std::vector<std::string> keys;
-  for (Mismatch& mismatch : mismatches) keys.push_back(std::move(mismatch.key));
-  TaskGroup workers(core_.world.executor());
-  for (std::size_t i = 0; i < kScanWorkers; ++i) workers.spawn(scan_keys(context, keys, scan));
-  co_await workers.join();
-  if (scan.result.report.error) co_return std::unexpected(*scan.result.report.error);
-  co_return Result<void>();
+  GODWIT_CO_TRY(const std::vector<Mismatch> batch, co_await differences.next(context));
+  const auto scan_one = [&](std::size_t i) { return scan_and_count(context, batch[i].key, scan); };
+  const auto size_of = [&](std::size_t i) { return batch[i].size; };  // a repair copies the object
+  co_return co_await window_.for_each(batch.size(), scan_one, size_of);
 }
 
-/// Pops keys from `keys` and reconciles them. Several workers may share `keys`.
-asio::awaitable<void> Scanner::scan_keys(const Context& context, std::vector<std::string>& keys,
-                                         Scan& scan) {
+/// Reconciles `key`, and adds the result to the report. Fails only if the scan must end, or repeat
+/// the call.
+Task<void> Scanner::scan_and_count(const Context& context, const std::string& key, Scan& scan) {
   ScanReport& report = scan.result.report;
-  while (!report.error && !keys.empty()) {
-    const std::string key = std::move(keys.back());
-    keys.pop_back();
-    const auto change = co_await scan_key(context, key, scan);
-    if (change) {
-      report.written += *change == ExternalChange::written ? 1 : 0;
-      report.removed += *change == ExternalChange::removed ? 1 : 0;
-      report.kept += *change == ExternalChange::kept ? 1 : 0;
-      report.held += *change == ExternalChange::held ? 1 : 0;
-      continue;
-    }
-    // One unreadable file does not abort the scan. Only reads of that key fail.
-    ++report.failed;
-    core_.report("scan an object", change);
-    if (affects_only_one_key(change.error().code())) continue;
-    // The key may still hold an unmanaged object, so the new primary must scan again.
-    if (importer_.awaits_import()) importer_.skip_unmanaged();
-    // Find out whether the local store or a peer failed. Only a local failure aborts the scan.
-    const auto probe = co_await head_if_exists(context, core_.store, key);
-    if (probe) scan.result.missing_reason = change.error().to_string();
-    if (!probe) report.error = change.error();
+  const auto change = co_await scan_key(context, key, scan);
+  if (change) {
+    report.written += *change == ExternalChange::written ? 1 : 0;
+    report.removed += *change == ExternalChange::removed ? 1 : 0;
+    report.kept += *change == ExternalChange::kept ? 1 : 0;
+    report.held += *change == ExternalChange::held ? 1 : 0;
+    co_return Result<void>();
   }
+  if (window_.is_overload(change.error())) co_return std::unexpected(change.error());
+  // One unreadable file does not abort the scan. Only reads of that key fail.
+  ++report.failed;
+  core_.report("scan an object", change);
+  if (affects_only_one_key(change.error().code())) co_return Result<void>();
+  // The key may still hold an unmanaged object, so the new primary must scan again.
+  if (importer_.awaits_import()) importer_.skip_unmanaged();
+  // Find out whether the local store or a peer failed. Only a local failure aborts the scan.
+  const auto probe = co_await head_if_exists(context, core_.store, key);
+  if (!probe) co_return std::unexpected(change.error());
+  scan.result.missing_reason = change.error().to_string();
+  co_return Result<void>();
 }
 
 Task<ExternalChange> Scanner::scan_key(const Context& context, const std::string& key, Scan& scan) {

@@ -3,6 +3,7 @@
 #include "replica/checked_listing.h"
 #include "replica/differences.h"
 #include "replica/reader.h"
+#include "world/window.h"
 
 namespace godwit::replica {
 
@@ -48,8 +49,8 @@ class Scanner {
   [[nodiscard]] Task<void> scan_prefix(const Context& context, const std::string& prefix,
                                        Scan& scan);
   [[nodiscard]] Task<void> scan_batch(const Context& context, Differences& differences, Scan& scan);
-  [[nodiscard]] asio::awaitable<void> scan_keys(const Context& context,
-                                                std::vector<std::string>& keys, Scan& scan);
+  [[nodiscard]] Task<void> scan_and_count(const Context& context, const std::string& key,
+                                          Scan& scan);
   [[nodiscard]] Task<ExternalChange> scan_key(const Context& context, const std::string& key,
                                               Scan& scan);
 
@@ -60,6 +61,7 @@ class Scanner {
   const Installer& installer_;
   Reconciler& reconciler_;
   Reader& reader_;
+  Window window_{core_.world};  ///< shared by all scans of the store
   catalog::ReplicaId records_scanned_by_ = 0;
 };
 

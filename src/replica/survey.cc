@@ -6,12 +6,10 @@
 #include "replica/classify.h"
 #include "replica/differences.h"
 #include "store/objects.h"
+#include "world/window.h"
 
 namespace godwit::replica {
 namespace {
-
-/// Number of keys that a survey examines concurrently.
-constexpr std::size_t kSurveyWorkers = 16;
 
 /// One pass over a store.
 class Surveyor {
@@ -22,28 +20,24 @@ class Surveyor {
     Differences differences(core_.store, core_.catalog,
                             {.prefix = "", .changed_after = bounds_.marked});
     std::uint64_t examined = 0;
+    Window window(core_.world);
     while (!differences.has_ended()) {
       GODWIT_CO_CHECK(context.check());
-      GODWIT_CO_TRY(batch_, co_await differences.next(context));
-      examined += batch_.size();
-      TaskGroup workers(core_.world.executor());
-      for (std::size_t i = 0; i < kSurveyWorkers; ++i) workers.spawn(examine_batch(context));
-      co_await workers.join();
-      if (error_) co_return fail(*std::move(error_));
+      GODWIT_CO_TRY(const std::vector<Mismatch> batch, co_await differences.next(context));
+      examined += batch.size();
+      const auto examine_one = [&](std::size_t i) { return try_examine(context, batch[i]); };
+      GODWIT_CO_CHECK(co_await window.for_each(batch.size(), examine_one));
     }
     survey_.present += differences.total() - examined;
     co_return survey_;
   }
 
  private:
-  asio::awaitable<void> examine_batch(const Context& context) {
-    while (!error_ && !batch_.empty()) {
-      const Mismatch mismatch = std::move(batch_.back());
-      batch_.pop_back();
-      const auto examined = co_await examine(context, mismatch);
-      // An unreadable object is no evidence for either side. The scan that follows reports it.
-      if (!examined && !affects_only_one_key(examined.error().code())) error_ = examined.error();
-    }
+  Task<void> try_examine(const Context& context, const Mismatch& mismatch) {
+    const Result<void> examined = co_await examine(context, mismatch);
+    // An unreadable object is no evidence for either side. The scan that follows reports it.
+    if (!examined && affects_only_one_key(examined.error().code())) co_return Result<void>();
+    co_return examined;
   }
 
   Task<void> examine(const Context& context, const Mismatch& mismatch) {
@@ -84,9 +78,7 @@ class Surveyor {
 
   const ReplicaCore& core_;
   const SurveyBounds bounds_;
-  std::vector<Mismatch> batch_;
   Survey survey_;
-  std::optional<Error> error_;
 };
 
 }  // namespace

@@ -50,6 +50,8 @@ class World {
   virtual void post_blocking(std::move_only_function<void()> work) = 0;
   [[nodiscard]] virtual Disk& disk() = 0;
   [[nodiscard]] virtual std::optional<std::string> environment(const std::string& name) = 0;
+  /// Returns how many files and connections the process may have open.
+  [[nodiscard]] virtual std::size_t max_open_files() { return SIZE_MAX; }
   /// Records that the named rare code path was taken. Simulations count these calls as coverage.
   virtual void mark(std::string_view /*path*/) {}
 };

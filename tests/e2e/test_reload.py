@@ -71,7 +71,7 @@ def test_the_first_primary_can_stay_as_a_target(daemon):
     daemon.configure(primary="b")
     daemon.write_config(daemon.config_path.read_text().replace('"a" }', '"a", workers = 3 }'))
     daemon.cli("reload")
-    assert [target["workers"] for target in daemon.status()["targets"]] == [3, 64]
+    assert [target["workers"] for target in daemon.status()["targets"]] == [3, 768]
     eventually(lambda: daemon.cli("status"))
 
 

@@ -1,6 +1,7 @@
 #include "world/real/real_world.h"
 
 #include <sys/random.h>
+#include <sys/resource.h>
 
 #include <array>
 #include <boost/asio/io_context.hpp>
@@ -146,6 +147,11 @@ void RealWorld::post_io(std::move_only_function<void()> work) {
 }
 
 Disk& RealWorld::disk() { return impl_->disk; }
+
+std::size_t RealWorld::max_open_files() {
+  rlimit limit{};
+  return ::getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : 0;
+}
 
 std::optional<std::string> RealWorld::environment(const std::string& name) {
   const char* value = std::getenv(name.c_str());

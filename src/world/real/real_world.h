@@ -48,6 +48,7 @@ class RealWorld final : public World, public DedicatedThreads {
   void post_io(std::move_only_function<void()> work) override;
   [[nodiscard]] Disk& disk() override;
   [[nodiscard]] std::optional<std::string> environment(const std::string& name) override;
+  [[nodiscard]] std::size_t max_open_files() override;
 
  private:
   struct Impl;

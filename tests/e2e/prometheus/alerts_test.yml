@@ -74,7 +74,7 @@ tests:
           - exp_labels: {severity: ticket, group: g, target: b, region: b}
             exp_annotations:
               summary: "g: writes arrive faster than b can replicate (4000 tasks queued)"
-              action: "Raise the target's `workers` (godwit.toml, then reload), or use a faster network link."
+              action: "Use a faster store or network link. If godwit.toml limits the target's `workers`, remove the limit and reload."
   - name: dead letters, and the success rate that they spoil
     interval: 1m
     input_series:
