@@ -18,6 +18,8 @@ namespace {
 constexpr std::size_t kFeedPageSize = 1000;
 /// A report does not list the keys at risk if the candidate's initial sync lacks more than this.
 constexpr std::uint64_t kMaxUncopiedToList = 1000;
+/// Nor does it if the candidate has more unread keys than this, because all writes wait meanwhile.
+constexpr std::size_t kMaxUnreadToList = 5000;
 /// How long a failover waits for the cancelled writes to the old primary to end.
 constexpr Duration kAbandonTimeout = std::chrono::milliseconds(500);
 /// Polling interval while waiting for catalog commits. Some awaited events cause no commit: a write
@@ -97,13 +99,13 @@ Task<void> drain_uploads(const Context& context, PrimaryRole& role, PrimaryLease
 }
 
 /// Returns the keys that `target` has not yet read from the primary's change feed, and the keys
-/// being written, each with the time of its change.
+/// being written, each with the time of its change. Stops after more than kMaxUnreadToList keys.
 Task<std::map<std::string, HybridTime>> unread_by(const Context& context, replica::Replica& primary,
                                                   const replica::Peer& target, HybridTime now) {
   std::map<std::string, HybridTime> keys;
   for (const auto& [key, write] : primary.status().pending) keys[key] = now;
   catalog::FeedPage page{.end = catalog::position_of(primary.self().read_by, target.self().id)};
-  while (!page.is_last) {
+  while (!page.is_last && keys.size() <= kMaxUnreadToList) {
     GODWIT_CO_TRY(page, co_await primary.read_feed(context, page.end, kFeedPageSize));
     for (const auto& entry : page.offers) keys[entry.key] = HybridTime{entry.position};
   }
@@ -352,7 +354,14 @@ Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
   // A single daemon keeps all catalogs in one data_dir, so it gains nothing by not waiting.
   const bool is_catalog_lost =
       !replicas_.options().remote.empty() && detector_.is_catalog_suspect();
-  if (location.remote != nullptr || is_catalog_lost || uncopied > kMaxUncopiedToList) {
+  const bool may_list =
+      location.remote == nullptr && !is_catalog_lost && uncopied <= kMaxUncopiedToList;
+  std::map<std::string, HybridTime> unread;
+  if (may_list) {
+    const HybridTime now = replicas_.clock().last();
+    GODWIT_CO_TRY(unread, co_await unread_by(context, *location.local->replica, to, now));
+  }
+  if (!may_list || unread.size() > kMaxUnreadToList) {
     // Only the failed catalog lists the keys that `to` lacks, or they are too many, so count them.
     report.lacking = std::max(uncopied, to.self().clock.lacks_of(location.peer().self().clock));
     report.exact = false;
@@ -363,8 +372,6 @@ Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
   std::erase_if(others, [&](const replica::Peer* peer) {
     return peer == &primary || peer == &to || unreachable.contains(peer->name());
   });
-  const HybridTime now = replicas_.clock().last();
-  GODWIT_CO_TRY(const auto unread, co_await unread_by(context, primary, to, now));
   const Context limited = context.with_deadline(lease_.query_deadline());
   for (const auto& [key, changed] : unread) {
     if (!catalog::kind_of(key).is_user_data) continue;
