@@ -109,7 +109,7 @@ asio::awaitable<void> Follower::run(Context context) {
       co_await wakeup_.wait();
       continue;
     }
-    if (!is_reading()) begin_feed();
+    if (!is_feed_valid() || (is_provisional_ && !is_in_first_scan())) begin_feed();
     // Each worker dequeues a key before `spawn` returns, so this loop terminates.
     while (may_start()) tasks_.spawn(work(context));
     if (!is_freeing_space_ && should_free_space()) tasks_.spawn(free_space(context));
@@ -119,11 +119,17 @@ asio::awaitable<void> Follower::run(Context context) {
     } else if (should_read()) {
       done = co_await read_page(context);
     } else {
-      const bool is_due_later = queue_.has_failures() && !std::exchange(has_retry_timer_, true);
-      if (is_due_later) tasks_.spawn(wake_for_retry(context));
+      const bool is_due_later = queue_.has_failures() || is_provisional_;
+      if (is_due_later && !std::exchange(has_retry_timer_, true))
+        tasks_.spawn(wake_for_retry(context));
       co_await wakeup_.wait();
     }
     if (done || !context.check()) continue;  // a stop interrupts the work, which is no failure
+    if (!is_provisional_ && is_in_first_scan()) {  // `read_page` has waited for the scan in vain
+      begin_feed();
+      is_provisional_ = true;
+      continue;
+    }
     failures_.report({"follow the changes of " + peer_.name(), member_.name()}, done);
     (void)co_await context.sleep(kFailurePause);
   }
@@ -143,7 +149,7 @@ asio::awaitable<void> Follower::listen(Context context) {
   }
 }
 
-/// Wakes `run` when a failed key may be due for a retry.
+/// Wakes `run` when a failed key may be due for a retry, or the first scan may have ended.
 asio::awaitable<void> Follower::wake_for_retry(Context context) {
   (void)co_await context.sleep(
       std::clamp(member_.limits.retry_delay, kMinPageInterval, kFailurePause));
@@ -267,7 +273,7 @@ bool Follower::should_read() const {
   // A window that has grown would run empty during the round trip for the next page.
   const std::size_t ahead = window_.size() - kMinCopyWindow;
   if (read_position_ < peer_.self().last) return queue_.wants_more(world_.mono_now(), ahead);
-  return queue_.empty() && !covers_clock_of(member_, peer_);
+  return !is_provisional_ && queue_.empty() && !covers_clock_of(member_, peer_);
 }
 
 /// Returns true if only deletes that the queue has no room for can make the queue advance.
@@ -316,8 +322,17 @@ catalog::FeedPosition Follower::position() const {
 }
 
 /// Returns false if the queue and the positions are invalid until the next `begin_feed`.
-bool Follower::is_reading() const {
+bool Follower::is_feed_valid() const {
   return feed_id_ == peer_.self().id && lost_results_ == applier_.lost_results();
+}
+
+/// Returns true while a new target's existing objects are being scanned. A store that was restored,
+/// or whose catalog was lost, is not new.
+bool Follower::is_in_first_scan() const {
+  const replica::StoreTrust& trust = member_.replica->trust();
+  const bool is_new = member_.replica->self().stage == catalog::SyncStage::copying &&
+                      !trust.copy() && !trust.is_renewed();
+  return is_new && member_.replica->is_target() && trust.is_open() && !trust.is_known();
 }
 
 /// Starts reading the peer's change feed, from the beginning if the peer has a new replica ID.
@@ -327,6 +342,7 @@ void Follower::begin_feed() {
   read_position_ = last_end_ = applied_end_ = deletes_end_ = saved_position();
   clear();
   pending_end_.reset();
+  is_provisional_ = false;
   // Resend our change feed position to the peer: the last report before a restart may be lost.
   acknowledged_position_ = {};
 }
@@ -348,14 +364,16 @@ Task<void> Follower::read_page(const Context& context) {
     // The delete of an object that never arrived bypasses the queue, but must end its dead letter.
     if (is_delete(offer) && queue_.failure_of(offer.key) != nullptr) queue_.retry(offer.key);
   }
-  GODWIT_CO_TRY(page.offers,
-                co_await applier_.apply_metadata_only(context, std::move(page.offers)));
+  if (!is_provisional_) {
+    GODWIT_CO_TRY(page.offers,
+                  co_await applier_.apply_metadata_only(context, std::move(page.offers)));
+  }
   if (peer != peer_.self().id || peer != feed_id_) co_return Result<void>();
   for (catalog::FeedEntry& offer : page.offers) queue_.add(std::move(offer));
   read_position_ = page.end;
   if (page.is_last) last_end_ = page.end;
   // Keep an earlier catch-up goal until it is met: under constant writes, the end keeps moving.
-  if (page.is_last && !pending_end_)
+  if (page.is_last && !pending_end_ && !is_provisional_)
     pending_end_ = {.position = page.end, .clock = std::move(page.clock)};
   progressed_.notify_all();
   co_return Result<void>();

@@ -105,7 +105,10 @@ class Follower {
     return is_retired_ || member_.is_stopping || member_.is_paused() || peer_.self().is_paused ||
            !applier_.knows_roles();
   }
-  [[nodiscard]] bool is_reading() const;
+  [[nodiscard]] bool is_feed_valid() const;
+  /// Returns true if the queue and the positions show what the local replica holds.
+  [[nodiscard]] bool is_reading() const { return is_feed_valid() && !is_provisional_; }
+  [[nodiscard]] bool is_in_first_scan() const;
   [[nodiscard]] bool may_start() const;
   [[nodiscard]] bool should_read() const;
   [[nodiscard]] bool should_free_space() const;
@@ -135,6 +138,9 @@ class Follower {
   MonoTime next_page_{};
   std::optional<Error> last_error_;
   std::size_t urgent_calls_ = 0;  ///< `replicate_now` calls in flight
+  /// The follower applies changes during a long first scan of the store, as it would apply pushes.
+  /// That does not count as progress: after the scan, the follower reads the same changes again.
+  bool is_provisional_ = false;
   bool has_retry_timer_ = false;
   bool is_freeing_space_ = false;
   bool is_retired_ = false;

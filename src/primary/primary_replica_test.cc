@@ -79,6 +79,23 @@ TEST_F(PrimaryReplicaTest, a_lost_primary_is_replaced_and_writes_wait_for_the_ne
   }
 }
 
+TEST_F(PrimaryReplicaTest, a_target_receives_writes_during_the_scan_of_its_existing_objects) {
+  names_ = {"sgp1", "nyc3"};
+  for (const char* const key : {"old1", "old2", "slow"}) scribble("nyc3", key, "1");
+  outages_["nyc3"] = Outage::stalls_slow;
+  open();
+  ASSERT_TRUE(put("new", "1"));
+  ASSERT_TRUE(put("old1", "2"));
+  ASSERT_TRUE(put("old2", "2"));
+  ASSERT_TRUE(remove("old2"));
+  wait(5s);
+  EXPECT_EQ(held("nyc3", "new") + held("nyc3", "old1") + held("nyc3", "old2"), "12-");
+  EXPECT_FALSE(status("nyc3").caught_up);
+  wait(1min);
+  EXPECT_TRUE(status("nyc3").caught_up);
+  EXPECT_EQ(held("nyc3", "new") + held("nyc3", "old1") + held("nyc3", "old2"), "12-");
+}
+
 TEST_F(PrimaryReplicaTest, a_failover_lists_writes_at_risk_and_later_recovers_them) {
   options_.failover.automatic = false;
   open();

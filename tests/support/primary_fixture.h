@@ -30,12 +30,13 @@ enum class Outage : std::uint8_t {
   is_slow,
   refuses,
   hangs,
-  denies_bad,  ///< puts of keys that start with "bad" are denied
-  fails_bad,   ///< the same puts fail with a transient error
-  is_busy,     ///< every request takes kBusyLatency
-  hangs_puts,  ///< reads and deletes work
-  fails_puts,  ///< puts fail with an I/O error
-  is_full      ///< puts fail with no_space
+  denies_bad,   ///< puts of keys that start with "bad" are denied
+  fails_bad,    ///< the same puts fail with a transient error
+  is_busy,      ///< every request takes kBusyLatency
+  stalls_slow,  ///< HEADs of the key "slow" take half a minute
+  hangs_puts,   ///< reads and deletes work
+  fails_puts,   ///< puts fail with an I/O error
+  is_full       ///< puts fail with no_space
 };
 
 /// The time after which a transport abandons a stalled request.
@@ -58,6 +59,8 @@ class FailingStore final : public ForwardingStore {
       : ForwardingStore(std::move(inner)), outage_(outage), requests_(requests) {}
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
     GODWIT_CO_CHECK(co_await answer(context));
+    if (outage_ == Outage::stalls_slow && key == "slow")
+      GODWIT_CO_CHECK(co_await context.sleep(30s));
     if (!key.starts_with(kOwnKeys)) ++requests_.heads;
     co_return co_await inner().head(context, key);
   }
