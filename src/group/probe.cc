@@ -34,7 +34,7 @@ Task<Duration> clock_offset(const Context& context, Store& store, const std::str
 /// Writes, HEADs and deletes a test object. The delete is sent even if the put timed out.
 asio::awaitable<void> probe_store(const Context& context, Duration timeout, Store& store,
                                   StoreProbe& probe) {
-  const std::string key = fmt::format("{}probes/{:016x}", kOwnKeys, context.world().random());
+  const std::string key = new_probe_key(context.world());
   const Context writing = context.with_timeout(timeout);
   auto offset = co_await clock_offset(writing, store, key);
   if (offset) {

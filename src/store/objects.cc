@@ -38,6 +38,10 @@ ListEntry row_of(const ObjectInfo& info) {
   return {.key = info.key, .size = info.size, .etag = info.etag, .modified = info.modified};
 }
 
+std::string new_probe_key(World& world) {
+  return fmt::format("{}probes/{:016x}", kOwnKeys, world.random());
+}
+
 bool is_reserved_metadata(std::string_view name) {
   constexpr std::string_view kStem = "godwit";
   return name.size() > kStem.size() && equals_ignoring_case(name.substr(0, kStem.size()), kStem) &&

@@ -18,6 +18,8 @@ inline constexpr std::string_view kPartKeys = ".godwit/parts/";
 /// Returns true if the user metadata name is reserved for godwit. Ignores case and punctuation,
 /// which some services rewrite: Ceph stores "godwit_coding" as "godwit-coding".
 [[nodiscard]] bool is_reserved_metadata(std::string_view name);
+/// Returns a random key for a temporary object that tests a store.
+[[nodiscard]] std::string new_probe_key(World& world);
 /// Returns false if this store can never hold `key`, such as "a/" in a file system store.
 [[nodiscard]] bool can_hold(const Store& store, std::string_view key);
 

@@ -177,13 +177,10 @@ class AzureStore final : public Store {
 
 Result<std::unique_ptr<Store>> open_store(World& world, http::Transport& transport,
                                           StoreSpec spec) {
-  GODWIT_TRY(const std::string escapes,
-             OptionReader(spec, option_table()).choice(escaping::kEscapeKeys));
-  // Groups add this option themselves, so keep it out of the URL that messages show.
-  spec.options.erase(escaping::kEscapeKeys);
+  GODWIT_TRY(const bool escapes, escaping::take_escape_keys(spec));
   GODWIT_TRY(const Config config, read_config(world, spec));
   std::unique_ptr<Store> store = std::make_unique<AzureStore>(world, transport, config, spec);
-  if (escapes == "no") return store;
+  if (!escapes) return store;
   return escaping::with_escaping(std::move(store), [prefix = config.prefix](std::string_view key) {
     return check_name(prefix + std::string(key)) ? escaping::KeyFit::always
                                                  : escaping::KeyFit::never;

@@ -206,6 +206,13 @@ OptionInfo escape_keys_option() {
           .choices = {"no", "yes"}};
 }
 
+Result<bool> take_escape_keys(StoreSpec& spec) {
+  const std::vector<OptionInfo> known = {escape_keys_option()};
+  GODWIT_TRY(const std::string value, OptionReader(spec, known).choice(kEscapeKeys));
+  spec.options.erase(kEscapeKeys);
+  return value == "yes";
+}
+
 std::unique_ptr<Store> with_escaping(std::unique_ptr<Store> backend, KeyRule rule) {
   return std::make_unique<EscapingStore>(std::move(backend), std::move(rule));
 }

@@ -10,6 +10,9 @@ namespace godwit::escaping {
 /// The URL option that makes a store call `with_escaping`. Its values are "no" and "yes".
 inline constexpr const char* kEscapeKeys = "escape_keys";
 [[nodiscard]] OptionInfo escape_keys_option();
+/// Returns true if `spec` asks for escaping. Removes the option, which groups add themselves, so
+/// that messages show the user's URL. Errors: invalid_argument.
+[[nodiscard]] Result<bool> take_escape_keys(StoreSpec& spec);
 
 /// Wraps `backend` so that it holds every valid key. A key that does not fit according to `rule` is
 /// stored under its escaped name. Calls for all other keys are forwarded unchanged. Each write

@@ -4,7 +4,6 @@
 
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "base/checksum.h"
 #include "base/text.h"
@@ -12,6 +11,7 @@
 #include "store/objects.h"
 #include "store/receive.h"
 #include "store/s3/s3_headers.h"
+#include "store/s3/s3_probe_object.h"
 #include "store/s3/s3_xml.h"
 #include "world/io_threads.h"
 
@@ -62,71 +62,20 @@ Task<std::string> service_etag(const Context& context, Client& client, const std
 
 /// Finds out how a service takes conditions, with puts whose If-Match cannot hold. A service that
 /// accepts the bare form needs one request, and stores nothing.
-class ConditionProbe {
- public:
-  ConditionProbe(const Context& context, Client& client)
-      : context_(context),
-        client_(client),
-        key_(fmt::format("{}probe-{:016x}", kOwnKeys, context.world().random())) {}
-
-  /// Updates the dialect. Errors: any error that leaves the question open.
-  Task<void> run() {
-    const Result<Conditions> found = co_await find();
-    Dialect& dialect = client_.dialect();
-    if (found && !std::exchange(dialect.is_probed, true)) dialect.conditions = *found;
-    co_await clean_up();
-    if (!found) co_return fail(Error(found.error()));
-    co_return Result<void>();
+Task<Conditions> find_conditions(ProbeObject& probe) {
+  const std::string bare(32, '0');
+  for (const Conditions form : {Conditions::bare, Conditions::quoted}) {
+    const std::string etag = form == Conditions::bare ? bare : fmt::format("\"{}\"", bare);
+    Result<void> written = co_await probe.put("if-match", etag);
+    // Some services check If-Match only if the object exists.
+    if (written) written = co_await probe.put("if-match", etag);
+    if (written) co_return Conditions::ignored;
+    if (written.error().code() == Code::precondition_failed) co_return form;
+    if (!is_refusal(written.error())) co_return fail(std::move(written).error());
   }
-
- private:
-  Task<Conditions> find() {
-    const std::string bare(32, '0');
-    for (const Conditions form : {Conditions::bare, Conditions::quoted}) {
-      const std::string etag = form == Conditions::bare ? bare : fmt::format("\"{}\"", bare);
-      Result<void> written = co_await put(etag);
-      // Some services check If-Match only if the object exists.
-      if (written) written = co_await put(etag);
-      if (written) co_return Conditions::ignored;
-      if (written.error().code() == Code::precondition_failed) co_return form;
-      if (!is_refusal(written.error())) co_return fail(std::move(written).error());
-    }
-    GODWIT_CO_CHECK(co_await put(std::string()));  // proves that the condition was the cause
-    co_return Conditions::refused;
-  }
-
-  Task<void> put(std::string if_match) {
-    const std::string text = "godwit tests conditional writes with this object.\n";
-    MemoryBody body(text);
-    Call call{.operation = "probe", .method = "PUT", .key = &key_};
-    call.body = &body;
-    call.body_size = text.size();
-    call.body_hash = payload_hash(text);
-    add_metadata(call.headers, PutOptions(), client_.config());
-    call.headers.remove("x-amz-storage-class");
-    call.headers.add("content-md5", to_base64(md5(as_bytes(text))));
-    if (!if_match.empty()) call.headers.add("if-match", std::move(if_match));
-    GODWIT_CO_TRY(const http::Response response, co_await client_.send_as_is(context_, call));
-    versions_.emplace_back(response.headers.find("x-amz-version-id").value_or(""));
-    co_return Result<void>();
-  }
-
-  /// Deletes what the probe has written. A failure only leaves a small object behind.
-  asio::awaitable<void> clean_up() {
-    for (const std::string& version : versions_) {
-      Call call{.operation = "probe", .method = "DELETE", .key = &key_};
-      if (!version.empty()) call.query = "versionId=" + encode_query_value(version);
-      if (co_await client_.send_as_is(context_, call) || version.empty()) continue;
-      call.query.clear();  // the version is locked, so hide it
-      std::ignore = co_await client_.send_as_is(context_, call);
-    }
-  }
-
-  const Context& context_;
-  Client& client_;
-  const std::string key_;
-  std::vector<std::string> versions_;  // one per stored put; "" without versioning
-};
+  GODWIT_CO_CHECK(co_await probe.put());  // proves that the condition was the cause
+  co_return Conditions::refused;
+}
 
 /// One call, with its repetitions.
 class AdaptedCall {
@@ -169,9 +118,14 @@ class AdaptedCall {
     return fail(std::move(error).with(Outcome::not_applied).at(client_.error_location(plain_)));
   }
 
+  /// Updates the dialect's conditions. Errors: any error that leaves the question open.
   Task<void> probe() {
-    ConditionProbe conditions(context_, client_);
-    co_return co_await conditions.run();
+    ProbeObject object(context_, client_);
+    const Result<Conditions> found = co_await find_conditions(object);
+    if (found && !std::exchange(dialect_.is_probed, true)) dialect_.conditions = *found;
+    co_await object.clean_up();
+    GODWIT_CO_CHECK(found);
+    co_return Result<void>();
   }
 
   Task<void> adapt(Call& call) {
@@ -266,6 +220,8 @@ class AdaptedCall {
 
   Task<http::Response> finish(Call& call, http::Response response) {
     if (call.key == nullptr || !call.query.empty()) co_return response;
+    const bool has_version = response.headers.find("x-amz-version-id").value_or("null") != "null";
+    if (has_version && call.key->starts_with(kOwnKeys)) dialect_.versions_own_keys = true;
     if (is_read_ && is_decompressed(response)) {
       // Ask for gzip only now, because some services then compress other objects on the fly.
       response = {};

@@ -187,5 +187,34 @@ TEST_F(DialectTest, an_etag_from_kms_is_the_md5_or_does_not_look_like_one) {
   EXPECT_TRUE(store->capabilities().put_if_match);
 }
 
+TEST_F(DialectTest, a_first_overwrite_in_a_kms_bucket_keeps_the_conditions) {
+  salt = "key";
+  extra = {{"x-amz-server-side-encryption", "aws:kms"}};
+  serve(no_rule);
+  ASSERT_TRUE(put("teaches the dialect"));
+  const std::string etag = put("known", {.content_etag = hex_md5("known")}).value().etag;
+  // After a restart, the store does not know yet that this ETag needs a translation.
+  open("s3://buck/?endpoint=http://h:1", [this](const Asked& asked) {
+    ScriptedResponse response = execute(asked);
+    if (response.status < 300) response.headers.push_back(extra.front());
+    return response;
+  });
+  EXPECT_TRUE(replace(etag, "next"));
+  EXPECT_TRUE(has_condition(transport.asked.back()));
+  EXPECT_TRUE(store->capabilities().put_if_match);
+}
+
+TEST_F(DialectTest, the_recorded_etag_leaves_the_metadata_of_the_coding_layer_alone) {
+  const std::string etag = hex_md5("coded");
+  const PutOptions options{.metadata = {.user = {{"godwit-etag", hex_md5("plain")}}},
+                           .content_etag = etag};
+  for (const char* kind : {"", "&etag=opaque"}) {
+    serve(no_rule, kind);
+    ASSERT_TRUE(put("coded", options));
+    EXPECT_EQ(head()->etag, etag) << kind;
+    EXPECT_EQ(head()->metadata.user, options.metadata.user) << kind;
+  }
+}
+
 }  // namespace
 }  // namespace godwit::s3

@@ -294,7 +294,6 @@ Task<http::Response> Client::send_as_is(const Context& context, Call& call) {
     Signed made = sign(attempt, call, call.body == nullptr ? nullptr : &body);
     Result<http::Response> response = co_await transport_.send(context, made.request);
     if (!response) co_return fail(failed(call, std::move(response).error()));
-    traits_.is_versioned |= response->headers.find("x-amz-version-id").value_or("null") != "null";
     dialect().observe(response->headers);
     if (response->status < 300) co_return response;
     const std::string error_body =

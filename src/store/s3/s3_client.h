@@ -56,13 +56,6 @@ class WatchedBody final : public Body {
   bool touched_ = false;
 };
 
-/// What the responses so far have shown about a bucket. See s3_fit.h.
-struct BucketTraits {
-  std::optional<bool> keeps_tags;  ///< nullopt until the first tagged write
-  bool is_versioned = false;       ///< a response has had a version ID
-  bool refuses_purges = false;     ///< versions cannot be listed or deleted
-};
-
 inline constexpr Bytes kMaxResponseSize = 64 * kMiB;
 
 /// Signs and sends requests for one bucket, and converts error responses to Errors.
@@ -94,7 +87,6 @@ class Client {
   /// Returns the service's listing order, as detected by earlier listings.
   [[nodiscard]] ListOrder list_order() const { return list_order_; }
   void set_list_order(ListOrder order) { list_order_ = order; }
-  [[nodiscard]] BucketTraits& traits() { return traits_; }
   [[nodiscard]] Where error_location(const Call& call) const;
   /// Fails with invalid_argument if the key is invalid or too long with the store's prefix.
   [[nodiscard]] Result<void> check_key(const Call& call) const;
@@ -141,7 +133,6 @@ class Client {
   std::unique_ptr<Snapshot> snapshot_;
   http::Signer signer_;
   Route route_;
-  BucketTraits traits_;
   Duration clock_offset_{};  // server clock minus local clock
   ListOrder list_order_ = ListOrder::unknown;
 };

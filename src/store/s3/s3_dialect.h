@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -32,8 +33,11 @@ struct Dialect {
   bool has_conditional_delete = true;
   bool has_conditional_completion = true;
   bool has_bulk_delete = true;
-  bool needs_checksums = false;   ///< as a bucket with a default retention does
-  bool has_opaque_etags = false;  ///< some or all ETags are not MD5s
+  bool needs_checksums = false;    ///< as a bucket with a default retention does
+  bool has_opaque_etags = false;   ///< some or all ETags are not MD5s
+  std::optional<bool> keeps_tags;  ///< nullopt until the first tagged write
+  bool versions_own_keys = false;  ///< the bucket that holds the internal objects is versioned
+  bool refuses_purges = false;     ///< those versions cannot be listed or deleted
 
   [[nodiscard]] bool has_conditions() const { return conditions <= Conditions::generations; }
   /// Learns from the headers of any response.

@@ -6,11 +6,11 @@
 #include <array>
 #include <utility>
 
-#include "base/checksum.h"
 #include "base/percent.h"
 #include "base/text.h"
 #include "store/objects.h"
 #include "store/s3/s3_headers.h"
+#include "store/s3/s3_probe_object.h"
 #include "store/s3/s3_xml.h"
 
 namespace godwit::s3 {
@@ -38,52 +38,18 @@ bool is_denied(const Error& error) {
          error.code() == Code::permission_denied;
 }
 
-/// Returns false if the service has denied the request. Passes other errors on.
-Result<bool> is_accepted(const Result<http::Response>& response) {
-  if (response || is_denied(response.error())) return response.has_value();
-  return fail(Error(response.error()).with(Outcome::not_applied));
-}
-
-Task<bool> accepts_probe(const Context& context, Client& client, const std::string& key,
-                         const PutOptions& options) {
-  constexpr std::string_view kText = "probe";
-  ViewBody body(as_bytes(kText));
-  Call call{.operation = "test tags", .method = "PUT", .key = &key};
-  call.body = &body;
-  call.body_size = kText.size();
-  call.body_hash = payload_hash(kText);
-  add_metadata(call.headers, options, client.config());
-  call.headers.remove("x-amz-storage-class");
-  call.headers.add("content-md5", to_base64(md5(as_bytes(kText))));
-  co_return is_accepted(co_await client.send(context, call));
-}
-
-/// Sends a request without a body. The caller may hold the open response of a GET.
-Task<http::Response> send_beside_get(const Context& context, Client& client, Call call) {
-  call.lane = http::Lane::second;
-  co_return co_await client.send(context, call);
-}
-
 /// Returns false if the service refuses or drops the tags of an object that it otherwise accepts.
-Task<bool> test_tags(const Context& context, Client& client) {
-  const std::string key = fmt::format("{}probes/tags-{:x}", kOwnKeys, context.world().random());
-  const PutOptions tagged{.metadata = {.tags = {{"godwit", "probe"}}}};
-  GODWIT_CO_TRY(const bool is_tagged, co_await accepts_probe(context, client, key, tagged));
-  Result<bool> keeps_tags = false;
-  if (is_tagged) {
-    const Call head{.operation = "test tags", .method = "HEAD", .key = &key};
-    const auto response = co_await send_beside_get(context, client, head);
-    keeps_tags = is_accepted(response);
-    if (keeps_tags) keeps_tags = !response || tag_count(response->headers) > 0;
-  } else {
-    const PutOptions plain;
-    GODWIT_CO_TRY(const bool is_written, co_await accepts_probe(context, client, key, plain));
-    if (!is_written) co_return true;  // the service has refused the key, not the tag
+Task<bool> find_tag_support(ProbeObject& probe) {
+  const Result<void> tagged = co_await probe.put("x-amz-tagging", "godwit=probe");
+  if (tagged) {
+    const Result<http::Response> head = co_await probe.head();
+    if (!head && !is_denied(head.error())) co_return std::unexpected(head.error());
+    co_return !head || tag_count(head->headers) > 0;
   }
-  const Call remove{.operation = "test tags", .method = "DELETE", .key = &key};
-  const bool is_removed = (co_await send_beside_get(context, client, remove)).has_value();
-  if (is_removed) co_await purge_if_temporary(context, client, key);
-  co_return keeps_tags;
+  if (!is_denied(tagged.error())) co_return std::unexpected(tagged.error());
+  const Result<void> plain = co_await probe.put();
+  if (!plain && !is_denied(plain.error())) co_return std::unexpected(plain.error());
+  co_return !plain;  // the service may have refused the key, not the tag
 }
 
 Task<void> purge_versions(const Context& context, Client& client, const std::string& key) {
@@ -95,11 +61,12 @@ Task<void> purge_versions(const Context& context, Client& client, const std::str
   GODWIT_CO_TRY(const std::vector<std::string> ids, parse_dead_versions(text, name));
   // Stop at the first failure: deleting a delete marker would expose the version that remains.
   for (const std::string& id : ids) {
-    const Call remove{.operation = "remove version",
-                      .method = "DELETE",
-                      .key = &key,
-                      .query = "versionId=" + encode_query_value(id)};
-    GODWIT_CO_CHECK(co_await send_beside_get(context, client, remove));
+    Call remove{.operation = "remove version",
+                .method = "DELETE",
+                .key = &key,
+                .query = "versionId=" + encode_query_value(id),
+                .lane = http::Lane::second};
+    GODWIT_CO_CHECK(co_await client.send(context, remove));
   }
   co_return Result<void>();
 }
@@ -116,9 +83,13 @@ Task<void> fit_to_service(const Context& context, Client& client, Call& call) {
   }
   std::string tags(headers.find("x-amz-tagging").value_or(""));
   if (tags.empty()) co_return Result<void>();
-  std::optional<bool>& keeps_tags = client.traits().keeps_tags;
+  std::optional<bool>& keeps_tags = client.dialect().keeps_tags;
   if (!keeps_tags) {
-    GODWIT_CO_TRY(keeps_tags, co_await test_tags(context, client));
+    ProbeObject probe(context, client);
+    Result<bool> found = co_await find_tag_support(probe);
+    co_await probe.clean_up();
+    if (!found) co_return fail(std::move(found).error().with(Outcome::not_applied));
+    keeps_tags = *found;
   }
   if (*keeps_tags) co_return Result<void>();
   headers.remove("x-amz-tagging");
@@ -139,12 +110,12 @@ void restore_tags(Metadata& metadata) {
 
 asio::awaitable<void> purge_if_temporary(const Context& context, Client& client,
                                          const std::string& key) {
-  BucketTraits& traits = client.traits();
-  if (!traits.is_versioned || traits.refuses_purges) co_return;
+  Dialect& dialect = client.dialect();
+  if (!dialect.versions_own_keys || dialect.refuses_purges) co_return;
   if (!is_own_key_below(key, kTemporaryPrefixes)) co_return;
   const Result<void> purged = co_await purge_versions(context, client, key);
   // The bucket has a retention, or the credentials may not delete versions.
-  if (!purged && is_denied(purged.error())) traits.refuses_purges = true;
+  if (!purged && is_denied(purged.error())) dialect.refuses_purges = true;
 }
 
 }  // namespace godwit::s3

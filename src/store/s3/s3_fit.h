@@ -10,7 +10,7 @@ namespace godwit::s3 {
 
 /// Adjusts the headers that `add_metadata` has added to `call`:
 /// - Moves the tags into the user metadata if the service does not keep tags. The first tagged
-///   write to a bucket tests that with a temporary object.
+///   write to a service tests that with a temporary object.
 /// - Sets S3's default content type, because the defaults of other services differ.
 /// - Removes the storage class from internal objects, which godwit must be able to read back.
 ///

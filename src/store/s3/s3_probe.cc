@@ -37,9 +37,7 @@ Finding describe(Conditions conditions) {
 class StoreProbe {
  public:
   StoreProbe(const Context& context, Store& store)
-      : context_(context),
-        store_(store),
-        stem_(fmt::format("{}doctor-{:016x}-", kOwnKeys, context.world().random())) {}
+      : context_(context), store_(store), stem_(new_probe_key(context.world()) + '-') {}
 
   Task<std::vector<Finding>> run() {
     const auto listing = store_.list({.page_size = 1});

@@ -386,10 +386,7 @@ escaping::KeyFit fit_of(const Config& config, std::string_view key) {
 
 Result<std::unique_ptr<Store>> open_store(World& world, http::Transport& transport,
                                           StoreSpec spec) {
-  GODWIT_TRY(const std::string escapes,
-             OptionReader(spec, option_table()).choice(escaping::kEscapeKeys));
-  // Groups add this option themselves, so keep it out of the URL that messages show.
-  spec.options.erase(escaping::kEscapeKeys);
+  GODWIT_TRY(const bool escapes, escaping::take_escape_keys(spec));
   GODWIT_TRY(const Config config, read_config(world, spec));
   std::unique_ptr<Store> store;
   if (config.bucket == kAllBuckets) {
@@ -408,7 +405,7 @@ Result<std::unique_ptr<Store>> open_store(World& world, http::Transport& transpo
   } else {
     store = std::make_unique<S3Store>(world, transport, config, spec);
   }
-  if (escapes == "no") return store;
+  if (!escapes) return store;
   return escaping::with_escaping(std::move(store), std::bind_front(fit_of, config));
 }
 
