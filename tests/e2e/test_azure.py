@@ -1,4 +1,5 @@
 """Tests a daemon whose group has containers of Azure Blob Storage, emulated by Azurite."""
+from support.commands import summary
 from support.gateway import MIB, etag_of, multipart_etag_of, noise
 
 
@@ -34,3 +35,13 @@ def test_a_container_is_a_primary_and_a_target(gateway, azurite, monkeypatch):
     assert gateway.list_store("azure") == gateway.list_store("dir")
     assert "as-primary" not in gateway.list_store("azure")
     gateway.daemon.cli("jobs", "verify")
+
+
+def test_doctor_probes_a_container_and_leaves_nothing(godwit, azurite, monkeypatch):
+    monkeypatch.setenv("AZURE_STORAGE_KEY", azurite.KEY)
+    container = azurite.new_container()
+    findings = summary(godwit, "doctor", f"azure://{container}?{azurite.options}")["findings"]
+    found = {each["name"]: each["found"] for each in findings}
+    assert found == {"conditions": "If-Match works", "etags": "MD5s", **dict.fromkeys(
+        ("write", "metadata", "overwrite", "tags", "gzip", "delete"), "works")}
+    assert b"<Blob>" not in azurite.request("GET", container, "restype=container&comp=list&")

@@ -71,6 +71,7 @@ class StoreProbe {
       report("copy", co_await store_.copy(context_, copy, source, plain));
     }
     if (store_.capabilities().put_if_match) report("overwrite", co_await overwrite(key, first));
+    if (client_of(&store_) == nullptr) co_await describe_guarantees(key, first);
     const Metadata tagged{.tags = {{"color", "blue"}}};
     if (store_.capabilities().tags) report("tags", co_await round_trip(tagged));
     const Metadata encoded{.content_encoding = "gzip"};
@@ -119,6 +120,27 @@ class StoreProbe {
   Task<PutResult> overwrite(const std::string& key, const PutResult& first) {
     const PutOptions options{.condition = Condition::matches, .etag = first.etag};
     co_return co_await put(key, options);
+  }
+
+  /// Tests a store without a dialect, whose capabilities must hold as declared.
+  asio::awaitable<void> describe_guarantees(const std::string& key, const PutResult& first) {
+    const PutResult other{std::string(32, '0')};
+    const PutOptions absent{.condition = Condition::absent};
+    const Result<PutResult> replaced = co_await overwrite(key, other);
+    const Result<PutResult> created = co_await put(key, absent);
+    const auto is_refused = [](const Result<PutResult>& result) {
+      return !result && result.error().code() == Code::precondition_failed;
+    };
+    if (is_refused(replaced) && is_refused(created)) {
+      findings_.push_back(describe(Conditions::bare));
+    } else if (store_.capabilities().put_if_match) {
+      findings_.push_back(
+          {"conditions", "a write with a false condition is not refused", "", true});
+    } else {
+      findings_.push_back(describe(Conditions::refused));
+    }
+    const bool is_md5 = first.etag == to_hex(md5(as_bytes(kSample)));
+    findings_.push_back({"etags", is_md5 ? "MD5s" : "not MD5s"});
   }
 
   void describe_dialect(const Dialect& dialect) {
