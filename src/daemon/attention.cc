@@ -259,8 +259,8 @@ std::vector<Attention> latent_problems(const GroupStatus& status) {
         {.kind = "damaged",
          .message = fmt::format("{} damaged at {}, and not repaired yet",
                                 count_of(scrub.damaged, "object is", "objects are"), scrub.store),
-         .todo = "check the store's disks; if no store has a good copy, write the objects again "
-                 "(the log names them)"});
+         .todo = "check the store's disks, and who else writes to it; if no repair succeeds, write "
+                 "the objects again (the log names them)"});
   }
   for (const BackgroundFailure& failure : status.background_failures) {
     const std::string place = failure.store.empty() ? "" : " at " + failure.store;

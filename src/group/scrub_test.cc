@@ -8,6 +8,7 @@ namespace {
 struct Rot {
   std::optional<std::string> bytes;  ///< what a GET returns instead
   bool is_unreadable = false;        ///< a GET fails, as on a bad sector
+  bool is_forged = false;  ///< GET and HEAD fail, as for a plain object in an encrypted store
 };
 
 class RottingStore final : public ForwardingStore {
@@ -15,6 +16,10 @@ class RottingStore final : public ForwardingStore {
   RottingStore(std::unique_ptr<Store> inner, Rot& rot)
       : ForwardingStore(std::move(inner)), rot_(rot) {}
 
+  Task<ObjectInfo> head(const Context& context, const std::string& key) override {
+    if (rot_.is_forged) GODWIT_CO_CHECK(check_readable(key));
+    co_return co_await inner().head(context, key);
+  }
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
     GODWIT_CO_CHECK(check_readable(key));
@@ -32,6 +37,7 @@ class RottingStore final : public ForwardingStore {
 
  private:
   Result<void> check_readable(const std::string& key) const {
+    if (key == "k" && rot_.is_forged) return fail(Code::corrupted, "the object is not encrypted");
     if (key != "k" || !rot_.is_unreadable) return {};
     return fail(Error(Code::unavailable, "Input/output error")
                     .with(Retry::never)
@@ -80,6 +86,20 @@ TEST_F(ScrubTest, a_damaged_object_is_never_replaced_by_another_damaged_copy) {
   EXPECT_EQ(read(), "corrupted");
   wait(5s);
   EXPECT_EQ(read(), "good");
+}
+
+TEST_F(ScrubTest, a_forged_object_is_reported_until_it_is_overwritten) {
+  open({"sgp1", "nyc3"});
+  for (const char* state : {"a key that the catalog lacks", "a key that has been written"}) {
+    rot_["sgp1"].is_forged = true;
+    EXPECT_EQ(read(), "corrupted");
+    wait(3min);
+    ASSERT_FALSE(group_->status().scrubs.empty()) << state;
+    EXPECT_EQ(group_->status().scrubs.front().damaged, 1U) << state;
+    put("sgp1", "k", "good");
+    wait(3min);
+    EXPECT_TRUE(group_->status().scrubs.empty()) << state;
+  }
 }
 
 TEST_F(ScrubTest, a_merging_put_does_not_make_damage_permanent) {

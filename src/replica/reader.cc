@@ -18,6 +18,7 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
   const GetOptions without_range{.range = {}, .if_match = options.if_match};
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
     auto response = co_await core_.store.get(context, key, merges ? without_range : options);
+    core_.report_if_damaged(key, response);
     if (!response && !is_not_found(response)) {
       // The store may have checked the range or the ETag against a late write.
       if (attempt > 0 || !core_.exposed.contains(key)) co_return std::unexpected(response.error());
@@ -68,6 +69,7 @@ Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
   }
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
     auto response = co_await core_.store.head(context, key);
+    core_.report_if_damaged(key, response);
     if (!response && !is_not_found(response)) co_return std::unexpected(response.error());
     ObjectInfo* const object = response ? &*response : nullptr;
     GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));

@@ -92,7 +92,9 @@ Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& h
                                            ReconcileOptions options) {
   const std::string& key = held.key();
   GODWIT_CO_CHECK(co_await intents_.resolve(context, held));
-  GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
+  auto head = co_await head_if_exists(context, core_.store, key);
+  core_.report_if_damaged(key, head);
+  GODWIT_CO_TRY(const auto object, std::move(head));
   // The previous write may have finished, with its result still queued for commit.
   const bool is_pending = core_.catalog.pending().contains(key);
   if (is_pending) GODWIT_CO_CHECK(co_await core_.catalog.find_latest(key));

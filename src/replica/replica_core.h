@@ -26,6 +26,11 @@ inline constexpr catalog::Dot kNoObject{};
 /// Proof that the caller holds the lock of the key `held.key()`.
 using Held = KeyLocks::Held;
 
+/// Returns true if a read has failed because the stored object is invalid.
+[[nodiscard]] inline bool is_damage(const Error& error) {
+  return error.code() == Code::corrupted && error.retry() != Retry::later;
+}
+
 /// The resources that all components of one Replica use. The core outlives the components.
 struct ReplicaCore {
   World& world;
@@ -93,6 +98,12 @@ struct ReplicaCore {
   void report_damage(const std::string& key) {
     constexpr std::size_t kMaxDamagedKeys = 1000;
     if (damaged.size() < kMaxDamagedKeys) damaged.insert(key);
+  }
+  /// Reports damage if the store has refused the object `key`, as an encrypted store does with a
+  /// forged object.
+  template <class T>
+  void report_if_damaged(const std::string& key, const Result<T>& read) {
+    if (!read && is_damage(read.error())) report_damage(key);
   }
   /// Returns the peers' replica IDs, with 0 for each peer that has not reported yet.
   [[nodiscard]] std::vector<catalog::ReplicaId> peer_ids() const {

@@ -125,7 +125,13 @@ asio::awaitable<void> Scrubber::repair_damaged(const Context& context) {
   unrepaired_ = 0;
   for (const std::string& key : keys) {
     // The key may have been overwritten, or the store may have recovered.
-    const Result<Integrity> integrity = co_await check(context, key);
+    Result<Integrity> integrity = co_await check(context, key);
+    if (integrity == Integrity::damaged || integrity == Integrity::unread) {
+      // An object that the store refuses, such as a forged one, cannot be archived. It stays
+      // reported until it is overwritten or deleted, even if the catalog lacks its key.
+      const auto head = co_await head_if_exists(context, core_.store, key);
+      if (!head && is_damage(head.error())) integrity = std::unexpected(head.error());
+    }
     Result<void> repaired;
     if (!integrity) repaired = std::unexpected(integrity.error());
     if (integrity == Integrity::damaged) repaired = co_await repair(context, key);
