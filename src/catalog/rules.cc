@@ -9,14 +9,16 @@ namespace godwit::catalog {
 namespace {
 
 /// Orders two descriptions of one version, so that all replicas settle on the same description.
-/// The writer's description wins over a rebuilt one, and then an ETag that looks like an MD5.
+/// The writer's description wins over a rebuilt one, then a description with attributes, and then
+/// an ETag that looks like an MD5.
 bool is_preferred(const SharedContent& one, const SharedContent& other) {
   if (!one || !other) return one != nullptr;
   const auto rank = [](const Content& content) {
     constexpr std::size_t kMd5Length = 32;
     const std::string_view etag = content.etag;
     const bool is_md5 = etag.substr(0, etag.find('-')).size() == kMd5Length;
-    return std::tuple(!etag.empty(), !content.is_rebuilt, is_md5, etag);
+    return std::tuple(!etag.empty(), !content.is_rebuilt, !content.attributes.empty(), is_md5,
+                      etag);
   };
   return rank(*one) > rank(*other);
 }

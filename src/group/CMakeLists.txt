@@ -7,5 +7,5 @@ godwit_add_library(group
   DEPS base world kv store clock crdt catalog coordination transfer replica
   TESTS conditions_test.cc follower_test.cc group_test.cc large_copy_test.cc late_writes_test.cc
         maintenance_test.cc throughput_test.cc
-        push_test.cc scrub_test.cc quorum_test.cc replication_queue_test.cc status_watch_test.cc
+        push_test.cc rebuild_test.cc scrub_test.cc quorum_test.cc replication_queue_test.cc status_watch_test.cc
   TEST_DEPS store_file store_memory store_layers)

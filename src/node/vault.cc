@@ -1,8 +1,6 @@
 #include "node/vault.h"
 
 #include "replica/marker.h"
-#include "store/etag.h"
-#include "store/layers/forwarding.h"
 #include "store/objects.h"
 #include "transfer/verify.h"
 
@@ -11,38 +9,6 @@ namespace {
 
 /// The key of an object that holds the vault's URL while a copy is incomplete.
 const std::string kRestoringKey = ".godwit/restoring";
-
-/// Keeps the ETag of an object whose parts have unequal sizes. The copy tool drops such an ETag,
-/// which it cannot verify, but S3 clients have seen that ETag.
-class ExactTarget final : public ForwardingStore {
- public:
-  ExactTarget(std::unique_ptr<Store> target, Store& vault)
-      : ForwardingStore(std::move(target)), vault_(vault) {}
-
-  Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
-                      const PutOptions& options) override {
-    GODWIT_CO_TRY(const PutOptions exact, co_await exact_options(context, key, options));
-    co_return co_await inner().put(context, key, upload, exact);
-  }
-  Task<PutResult> complete(const Context& context, const UploadId& upload,
-                           std::span<const PartInfo> parts, const PutOptions& options) override {
-    GODWIT_CO_TRY(const PutOptions exact, co_await exact_options(context, upload.key, options));
-    co_return co_await inner().multipart()->complete(context, upload, parts, exact);
-  }
-
- private:
-  Task<PutOptions> exact_options(const Context& context, const std::string& key,
-                                 PutOptions options) {
-    if (options.content_etag.empty() && vault_.capabilities().etag_is_md5) {
-      GODWIT_CO_TRY(const ObjectInfo source, co_await vault_.head(context, key));
-      const auto etag = ContentEtag::parse(source.etag);
-      if (etag && etag->parts > 0) options.content_etag = source.etag;
-    }
-    co_return options;
-  }
-
-  Store& vault_;
-};
 
 /// Keeps the error of the first object that was not copied.
 struct FirstCopyError final : transfer::Observer {
@@ -93,12 +59,10 @@ Task<void> copy_vault(const Context& context, Store& vault,
   for (const auto& store : new_stores) {
     GODWIT_CO_CHECK(co_await check_new_store(context, *store, url));
   }
-  std::unique_ptr<Store>& first = new_stores.front();
+  Store& target = *new_stores.front();
   MemoryBody note(url);
   const PutOptions plain;
-  GODWIT_CO_CHECK(co_await first->put(context, kRestoringKey, {&note, url.size()}, plain));
-  first = std::make_unique<ExactTarget>(std::move(first), vault);
-  Store& target = *first;
+  GODWIT_CO_CHECK(co_await target.put(context, kRestoringKey, {&note, url.size()}, plain));
 
   GODWIT_CO_TRY(const auto marker, transfer::Glob::parse("/" + replica::kMarkerKey));
   transfer::RepairOptions options;

@@ -7,6 +7,7 @@
 
 #include "base/checksum.h"
 #include "replica/archive.h"
+#include "replica/stored_attributes.h"
 #include "store/etag.h"
 #include "transfer/comparison.h"
 #include "transfer/content_check.h"
@@ -85,6 +86,28 @@ Task<void> apply_precondition(const Context& context, Store& store,
   co_return Result<void>();
 }
 
+/// Adds the version's attributes to the metadata of its copy. The original lacks a checksum that
+/// followed its body.
+void add_attributes(const Fetcher::CopyRequest& request, Bytes size, Metadata& metadata) {
+  if (request.version.content)
+    store_attributes(metadata, request.target_key, size, *request.version.content);
+}
+
+/// Gives `metadata`, of a copy of `object`, the stamp and the attributes that `request` calls for.
+void stamp_copy(const ReplicaCore& core, const Fetcher::Source& source,
+                const Fetcher::CopyRequest& request, const ObjectInfo& object, Metadata& metadata) {
+  const Owner owner = core.options.owner_of(request.stamp ? request.target_key : request.key);
+  const auto stamp = core.stamp(object, request.key);
+  if (request.stamp) {
+    put_stamp(metadata, owner, *request.stamp);
+  } else if (!stamp || stamp->dot != request.version.dot) {
+    const Version version = public_version(request.version, origin_of(core, source, object));
+    put_stamp(metadata, owner,
+              {request.version.dot, version, {}, std::string(request.version.label())});
+  }
+  add_attributes(request, object.size, metadata);
+}
+
 /// Writes a pushed object to `store`, with the same checks as a copy from the writer's store.
 Task<catalog::StoredObject> put_pushed(const Context& context, Store& store,
                                        const Fetcher::CopyRequest& request,
@@ -98,6 +121,7 @@ Task<catalog::StoredObject> put_pushed(const Context& context, Store& store,
   PutOptions options{.metadata = object.metadata, .content_etag = object.md5};
   if (store.capabilities().keeps_modified) options.modified = object.modified;
   if (key != request.key) prepare_archive_copy(request.key, options);
+  add_attributes(request, object.body.size(), options.metadata);
   GODWIT_CO_CHECK(co_await apply_precondition(context, store, request, options));
   ViewBody body(as_bytes(object.body));
   const Upload upload{.body = &body, .size = object.body.size()};
@@ -333,16 +357,13 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
     if (request.target_key != request.key && !is_history_copy(request))
       prepare_archive_copy(request.key, copy);
     if (!fits(info)) return;
-    // A bucket keeps a file's time as metadata, which rclone prefers to Last-Modified. Both must
-    // agree.
-    if (copy.modified && !core_.store.capabilities().keeps_modified)
+    // A bucket keeps the time of another program's file as metadata, which rclone prefers to
+    // Last-Modified, so both must agree. A client's object keeps exactly the client's metadata.
+    if (copy.modified && !core_.store.capabilities().keeps_modified) {
       copy.modified = request.version.time.wall();
-    const Owner owner = core_.options.owner_of(request.stamp ? request.target_key : request.key);
-    if (request.stamp) return put_stamp(copy.metadata, owner, *request.stamp);
-    if (is_stamped(info)) return;
-    const Version version = public_version(request.version, origin_of(core_, source, info));
-    put_stamp(copy.metadata, owner,
-              {request.version.dot, version, {}, std::string(request.version.label())});
+      if (is_stamped(info)) copy.modified.reset();
+    }
+    stamp_copy(core_, source, request, info, copy.metadata);
   };
   const transfer::StorePair stores{from, core_.store};
   const bool is_metered = source.replica != &self_ && core_.is_target();

@@ -2,6 +2,7 @@
 
 #include "replica/archive.h"
 #include "replica/protection_record.h"
+#include "replica/stored_attributes.h"
 
 namespace godwit::replica {
 
@@ -89,6 +90,7 @@ Task<bool> Importer::take_version(const Context& context, const Held& held,
                                   const ObjectInfo& object, const Stamp& stamp, IfLosing action) {
   const std::string& key = held.key();
   catalog::Content content{.etag = object.etag, .is_rebuilt = true, .label = stamp.label};
+  restore_attributes(object, content);
   if (kind_of(key).has_value_in_catalog) {
     const GetOptions whole;
     GODWIT_CO_TRY(GetResult got, co_await core_.store.get(context, object.key, whole));

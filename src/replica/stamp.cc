@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/crc.h"
+#include "store/object.h"
 
 namespace godwit::replica {
 namespace {
@@ -62,7 +63,8 @@ void put_stamp(Metadata& metadata, const Owner& owner, const Stamp& stamp) {
       text += fmt::format(",{:x}.{:x}", dot.replica, dot.counter);
     }
   }
-  metadata.user.erase(kPartListMetadata);  // describes an earlier write
+  metadata.user.erase(kPartListMetadata);  // these two describe an earlier write
+  metadata.user.erase(kAttributesMetadata);
   metadata.user[kStampMetadata] = std::move(text);
   metadata.user[kVersionMetadata] = stamp.version.to_text();
   metadata.user.erase(kLabelMetadata);
@@ -74,6 +76,7 @@ Metadata without_stamp(Metadata metadata) {
   metadata.user.erase(kPartListMetadata);
   metadata.user.erase(kVersionMetadata);
   metadata.user.erase(kLabelMetadata);
+  metadata.user.erase(kAttributesMetadata);
   return metadata;
 }
 

@@ -6,6 +6,7 @@
 #include <array>
 #include "replica/archive.h"
 #include "replica/integrity.h"
+#include "replica/stored_attributes.h"
 #include "store/errors.h"
 #include "store/etag.h"
 #include "transfer/attributes.h"
@@ -43,6 +44,12 @@ Task<std::optional<std::uint32_t>> crc_of_parts(const ReplicaCore& core,
     parts.push_back({part.size, *version->content->crc});
   }
   co_return concatenated_crc(parts);
+}
+
+/// Returns nullopt for a streamed body of unknown length.
+std::optional<Bytes> size_of_body(const transfer::PrefetchedBody& body) {
+  if (body.rest.uploaded != nullptr) return body.rest.uploaded->size();
+  return body.is_whole ? body.begun.size() : body.rest.size;
 }
 
 /// Returns the content that is known before the object of the put `request` is written.
@@ -214,6 +221,8 @@ Task<Written> Writer::put(const Context& context, const ClientWrite& request,
   std::string streamed;
   const IntentLog::Send send = [&](const catalog::Intent& intent) {
     put_stamp(options.metadata, core_.options.owner_of(key), intents_.stamp(intent));
+    if (const auto size = size_of_body(body))
+      store_attributes(options.metadata, key, *size, *write.content);
     if (upload != nullptr) return store_upload(context, fetcher_.assembler(), key, body, options);
     return store_body(context, core_, request, options, replication.is_kept ? &streamed : nullptr);
   };

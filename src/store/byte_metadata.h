@@ -6,8 +6,9 @@
 
 namespace godwit {
 
-/// User metadata names whose values become stale when the content changes: the file's mtime, and
-/// `md5chksum`, the MD5 that rclone attaches to multipart uploads.
-inline constexpr std::array kMetadataOfBytes = {kModifiedMetadata, "md5chksum"};
+/// User metadata names whose values become stale when the content changes: the file's mtime,
+/// godwit's checksums, and `md5chksum`, the MD5 that rclone attaches to multipart uploads.
+inline constexpr std::array kMetadataOfBytes = {kModifiedMetadata, kAttributesMetadata,
+                                                "md5chksum"};
 
 }  // namespace godwit

@@ -9,5 +9,7 @@ namespace godwit {
 /// The user metadata name under which S3 clients (rclone, s3fs, godwit) store a file's mtime, in
 /// fractional Unix seconds: "1699999999.123456789".
 inline constexpr const char* kModifiedMetadata = "mtime";
+/// The user metadata name under which a group copies an object's checksums and part sizes.
+inline constexpr const char* kAttributesMetadata = "godwit-attributes";
 
 }  // namespace godwit

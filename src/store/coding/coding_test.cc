@@ -316,6 +316,14 @@ TEST_F(CodedTest, an_encrypted_store_rejects_objects_that_are_not_encrypted) {
   }
 }
 
+TEST_F(CodedTest, the_checksums_of_an_encrypted_object_are_encrypted) {
+  const PutOptions options{.metadata = {.user = {{kAttributesMetadata, "5,,AAAA"}}}};
+  Store& store = open(sealed_);
+  ASSERT_TRUE(run(put_object(context_, store, "k", "plain", options)));
+  EXPECT_EQ(head(store)->metadata.user, options.metadata.user);
+  EXPECT_FALSE(head(*raw())->metadata.user.contains(kAttributesMetadata));
+}
+
 TEST_F(CodedTest, a_body_that_has_lost_its_metadata_is_recognized) {
   for (const CodingSpec& spec : {zstd_, gzip_, sealed_, both_}) {
     const std::string users_archive = "\x1f\x8b" + noise_of(5000);

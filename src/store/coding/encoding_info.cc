@@ -6,6 +6,8 @@
 
 #include "base/checksum.h"
 #include "base/integer.h"
+#include "base/text.h"
+#include "store/object.h"
 
 namespace godwit::coding {
 namespace {
@@ -53,9 +55,10 @@ Result<void> read_names(std::string_view names, EncodingInfo& encoding) {
                   .with_hint("a newer godwit may have written the object"));
 }
 
-/// Parses "KEYID:BASE64", where BASE64 holds the salt and the encrypted "SIZE ETAG".
+/// Parses "KEYID:BASE64", where BASE64 holds the salt and the encrypted "SIZE ETAG[ ATTRIBUTES]".
+/// Adds any attributes to `metadata`.
 Result<void> read_encrypted(const std::optional<std::string>& value, const KeyRing* keys,
-                            EncodingInfo& encoding) {
+                            EncodingInfo& encoding, Metadata& metadata) {
   const std::size_t colon = value ? value->find(':') : std::string::npos;
   if (colon == std::string::npos) return bad_encoding("bad key id");
   EncryptionParams& encryption = *encoding.encryption;
@@ -74,16 +77,20 @@ Result<void> read_encrypted(const std::optional<std::string>& value, const KeyRi
   GODWIT_TRY(const MasterKey* key, keys->find(encryption.key_id));
   GODWIT_TRY(const std::string text,
              decrypt_text(*key, encryption, as_bytes(*bytes).subspan(encryption.salt.size())));
-  const std::size_t space = text.find(' ');
-  if (space == std::string::npos) return bad_encoding("bad size");
-  encoding.etag = text.substr(space + 1);
-  const std::string_view size = std::string_view(text).substr(0, space);
+  if (!text.contains(' ')) return bad_encoding("bad size");
+  std::string_view rest = text;
+  const std::string_view size = take_until(rest, ' ');
+  encoding.etag = take_until(rest, ' ');
+  metadata.user.erase(kAttributesMetadata);
+  if (!rest.empty()) metadata.user[kAttributesMetadata] = rest;
   return size == kUnknown ? Result<void>() : read_size(size, encoding);
 }
 
-std::string encrypted_value(const EncodingInfo& encoding, const MasterKey& key) {
+std::string encrypted_value(const EncodingInfo& encoding, const MasterKey& key,
+                            const std::optional<std::string>& attributes) {
   std::string text = encoding.size ? std::to_string(*encoding.size) : std::string(kUnknown);
   text += " " + encoding.etag;
+  if (attributes) text += " " + *attributes;
   const std::string bytes = std::string(as_text(encoding.encryption->salt)) +
                             encrypt_text(key, *encoding.encryption, text);
   return fmt::format("{}:{}", encoding.encryption->key_id, to_base64(as_bytes(bytes)));
@@ -94,8 +101,10 @@ std::string encrypted_value(const EncodingInfo& encoding, const MasterKey& key) 
 void write_encoding(const EncodingInfo& encoding, const KeyRing* keys, Metadata& metadata) {
   metadata.user[kCoding] = name_of(encoding);
   if (encoding.encryption) {
+    // Like the ETag, the checksums of the plaintext would confirm a guess of the content.
+    const auto attributes = take(metadata, kAttributesMetadata);
     metadata.user[kEncryptedField] =
-        encrypted_value(encoding, *keys->find(encoding.encryption->key_id).value());
+        encrypted_value(encoding, *keys->find(encoding.encryption->key_id).value(), attributes);
     return;
   }
   if (encoding.size) metadata.user[kSize] = std::to_string(*encoding.size);
@@ -116,7 +125,7 @@ Result<std::optional<EncodingInfo>> extract_encoding(const KeyRing* keys, Metada
   EncodingInfo encoding;
   GODWIT_CHECK(read_names(*coding, encoding));
   if (encoding.encryption) {
-    GODWIT_CHECK(read_encrypted(encrypted, keys, encoding));
+    GODWIT_CHECK(read_encrypted(encrypted, keys, encoding, metadata));
     return encoding;
   }
   if (size) GODWIT_CHECK(read_size(*size, encoding));
