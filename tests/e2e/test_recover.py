@@ -1,56 +1,25 @@
 """`godwit recover`, and the commands in docs/guides/backup-and-restore.md."""
-import datetime
 import json
 import re
 import shlex
 import shutil
-import signal
-import subprocess
 
 import pytest
 
 from support.commands import assert_error, run_tool, summary, write_file
-from support.gateway import client_of, raises_s3_error
-from support.ports import reserve_port
-from support.serving import client_for, serving, wait_until_well
+from support.recovery import POLICY, fill, running_recovered, versions_in
+from support.serving import client_for, listen_options, serving, wait_until_well
 
-POLICY = json.dumps({"Version": "2012-10-17", "Statement": [{
-    "Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
-    "Resource": "arn:aws:s3:::site/*"}]})
 SECRET = ("--secret-file", "state/cluster_secret")
 
 
 @pytest.fixture
 def ports():
-    return ("--listen", f"127.0.0.1:{reserve_port()}", "--api-listen", f"127.0.0.1:{reserve_port()}")
+    return listen_options()
 
 
-def versions_in(s3):
-    listed = s3.list_object_versions(Bucket="vault")
-    return [(each["Key"], each["VersionId"], each["IsLatest"])
-            for each in listed.get("Versions", []) + listed.get("DeleteMarkers", [])]
-
-
-def fill(godwit, access):
-    """Creates versions, locks, settings and keys. Returns the usable and the revoked key."""
-    s3, config = client_for(access), ("--config", access["config"])
-    s3.create_bucket(Bucket="vault", ObjectLockEnabledForBucket=True)
-    until = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=1)
-    s3.put_object(Bucket="vault", Key="ledger", Body=b"old", ObjectLockMode="COMPLIANCE",
-                  ObjectLockRetainUntilDate=until)
-    s3.put_object(Bucket="vault", Key="ledger", Body=b"new", Tagging="year=2")
-    s3.put_object_legal_hold(Bucket="vault", Key="ledger", LegalHold={"Status": "ON"})
-    s3.put_object(Bucket="vault", Key="gone", Body=b"x")
-    s3.delete_object(Bucket="vault", Key="gone")
-    s3.create_bucket(Bucket="site")
-    s3.put_bucket_policy(Bucket="site", Policy=POLICY)
-    s3.put_object(Bucket="site", Key="a", Body=b"file")
-    s3.put_object(Bucket="site", Key="a/b", Body=b"escaped")
-    keys = [summary(godwit, "key", "create", name, *config) for name in ("app", "former")]
-    godwit("key", "allow", "app", "vault", "--read", *config)
-    godwit("key", "revoke", "former", *config)
-    wait_until_well(godwit, access)
-    return [client_of(access["endpoint"], key["name"], key["secret"]) for key in keys]
+def version_ids(s3):
+    return [(each["Key"], each["VersionId"], each["IsLatest"]) for each in versions_in(s3, "books")]
 
 
 def run_example(godwit, commands, ports):
@@ -72,34 +41,27 @@ def test_the_guide_restores_everything_from_the_backup_of_a_target(godwit, ports
         # Create the buckets in a later epoch than the first.
         for command in (("switchover", "objects-2"), ("failback",)):
             godwit(*command, "--yes", "--config", access["config"])
-        app, former = fill(godwit, access)
-        versions = versions_in(client_for(access))
+        keys = fill(godwit, access)
+        client_for(access).put_object(Bucket="site", Key="a", Body=b"file")
+        client_for(access).put_object(Bucket="site", Key="a/b", Body=b"escaped")
+        wait_until_well(godwit, access)
+        versions = version_ids(client_for(access))
         run_example(godwit, backup, ports)
     for folder in ("state", "disk1", "disk2"):
         shutil.rmtree(godwit.home / folder)
 
     report = run_example(godwit, check, ports)
-    assert re.search(r"vault +versioning, object_lock", report) and "secret matches" in report
+    assert re.search(r"books +versioning, object_lock", report) and "secret matches" in report
     assert restore.pop() == "godwit run"
     secret_file = re.search(r"cat '(.*)'", run_example(godwit, restore, ports))[1]
     access |= {"config": "godwit.toml", "secret_key_file": secret_file}
-    with godwit.background("run", stderr=subprocess.DEVNULL) as daemon:
-        wait_until_well(godwit, access)
-        s3 = client_for(access)
-        assert versions_in(s3) == versions
-        for version in [id for key, id, _ in versions if key == "ledger"]:
-            with raises_s3_error(403, "AccessDenied"):
-                s3.delete_object(Bucket="vault", Key="ledger", VersionId=version)
-        assert s3.get_object_tagging(Bucket="vault", Key="ledger")["TagSet"][0]["Value"] == "2"
+    with running_recovered(godwit, access, keys) as s3:
+        assert version_ids(s3) == versions
+        assert s3.get_object_tagging(Bucket="books", Key="ledger")["TagSet"][0]["Value"] == "2"
         assert json.loads(s3.get_bucket_policy(Bucket="site")["Policy"]) == json.loads(POLICY)
         assert s3.get_object(Bucket="site", Key="a/b")["Body"].read() == b"escaped"
-        assert app.get_object(Bucket="vault", Key="ledger")["Body"].read() == b"new"
-        with raises_s3_error(403, "InvalidAccessKeyId"):
-            former.list_buckets()
-        assert (godwit.home / "disk4/objects/vault/ledger").read_bytes() == b"new"
+        assert (godwit.home / "disk4/objects/books/ledger").read_bytes() == b"new"
         assert summary(godwit, "status")["epoch"] == 3
-        daemon.send_signal(signal.SIGTERM)
-        assert daemon.wait() == 0
 
 
 def test_recover_checks_the_store_and_the_secret_before_it_writes(godwit, ports):

@@ -6,7 +6,13 @@ import signal
 import subprocess
 
 from support.gateway import client_of
+from support.ports import reserve_port
 from support.wait import eventually
+
+
+def listen_options():
+    """Returns the options that make `serve` or `recover` use free ports."""
+    return ("--listen", f"127.0.0.1:{reserve_port()}", "--api-listen", f"127.0.0.1:{reserve_port()}")
 
 
 def client_for(access):

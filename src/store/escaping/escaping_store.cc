@@ -23,10 +23,10 @@ void restore_key(const std::string& key, ObjectInfo& info) {
 
 class EscapingStore final : public ForwardingStore {
  public:
-  EscapingStore(std::unique_ptr<Store> backend, KeyRule rule)
+  EscapingStore(std::unique_ptr<Store> backend, KeyRule rule, LockTest test_lock)
       : ForwardingStore(std::move(backend)),
         backend_(inner()),
-        mapper_(backend_, std::move(rule)),
+        mapper_(backend_, std::move(rule), std::move(test_lock)),
         identity_(backend_.identity()) {
     // Use a distinct service name, so that no server-side copy bypasses the mapping of its source.
     identity_.service.insert(0, "escaping ");
@@ -213,8 +213,9 @@ Result<bool> take_escape_keys(StoreSpec& spec) {
   return value == "yes";
 }
 
-std::unique_ptr<Store> with_escaping(std::unique_ptr<Store> backend, KeyRule rule) {
-  return std::make_unique<EscapingStore>(std::move(backend), std::move(rule));
+std::unique_ptr<Store> with_escaping(std::unique_ptr<Store> backend, KeyRule rule,
+                                     LockTest test_lock) {
+  return std::make_unique<EscapingStore>(std::move(backend), std::move(rule), std::move(test_lock));
 }
 
 }  // namespace godwit::escaping

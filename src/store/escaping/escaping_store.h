@@ -19,6 +19,7 @@ inline constexpr const char* kEscapeKeys = "escape_keys";
 /// remains a single write of the backend, with the same atomicity and preconditions.
 /// `Multipart::list` returns an upload with a truncated name under that name.
 /// REQUIRES: `backend` supports user metadata.
-[[nodiscard]] std::unique_ptr<Store> with_escaping(std::unique_ptr<Store> backend, KeyRule rule);
+[[nodiscard]] std::unique_ptr<Store> with_escaping(std::unique_ptr<Store> backend, KeyRule rule,
+                                                   LockTest test_lock = {});
 
 }  // namespace godwit::escaping

@@ -17,7 +17,12 @@ Task<std::string> KeyMapper::name_of(const Context& context, const std::string& 
   GODWIT_CO_TRY(const OddPaths paths, co_await detect(context));
   const bool keeps_name =
       fits == KeyFit::if_verbatim ? paths == OddPaths::kept : paths != OddPaths::normalized;
-  co_return keeps_name ? key : escaped_name(key);
+  if (!keeps_name) co_return escaped_name(key);
+  if (paths != OddPaths::rejected || !key.ends_with('/') || !test_lock_) co_return key;
+  if (!has_lock_) {
+    GODWIT_CO_TRY(has_lock_, co_await test_lock_(context));
+  }
+  co_return *has_lock_ ? escaped_name(key) : key;
 }
 
 Task<bool> KeyMapper::is_folder_escaped(const Context& context, const std::string& prefix) {

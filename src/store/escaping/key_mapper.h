@@ -18,20 +18,24 @@ enum class KeyFit : std::uint8_t {
   /// rejects "a//b", and stores "/a" as "a".
   if_verbatim,
   /// Unless the service normalizes paths. SeaweedFS turns a backslash into a slash, and "a/" into a
-  /// directory without a body.
+  /// directory without a body. In a bucket with object lock, MinIO keeps no versions of "a/", and
+  /// refuses to delete that object.
   unless_normalized
 };
 /// Classifies a key. The result for a key must never change, or its object would be lost.
 using KeyRule = std::function<KeyFit(std::string_view key)>;
+/// Returns true if a bucket has object lock. The result must never change.
+using LockTest = std::function<Task<bool>(const Context& context)>;
 
 /// Maps keys to the names of their objects in a backend. Use only on the event loop thread.
 class KeyMapper {
  public:
-  KeyMapper(Store& backend, KeyRule rule) : backend_(backend), rule_(std::move(rule)) {}
+  KeyMapper(Store& backend, KeyRule rule, LockTest test_lock)
+      : backend_(backend), rule_(std::move(rule)), test_lock_(std::move(test_lock)) {}
 
   /// Applies the rule, without I/O. An invalid key always fits, so that the backend rejects it.
   [[nodiscard]] KeyFit fit(std::string_view key) const;
-  /// Returns `key` or its escaped name. The first key that depends on the service costs two HEAD
+  /// Returns `key` or its escaped name. The first key that depends on the service costs up to three
   /// requests. Errors: those of `Store::head`, except not_found.
   [[nodiscard]] Task<std::string> name_of(const Context& context, const std::string& key);
   /// Returns true if all keys in the deepest folder of `prefix` are escaped. The backend must not
@@ -45,7 +49,9 @@ class KeyMapper {
 
   Store& backend_;
   KeyRule rule_;
+  LockTest test_lock_;  ///< may be null
   std::optional<OddPaths> odd_paths_;
+  std::optional<bool> has_lock_;
 };
 
 }  // namespace godwit::escaping

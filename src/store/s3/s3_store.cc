@@ -384,6 +384,20 @@ escaping::KeyFit fit_of(const Config& config, std::string_view key) {
                                                   : escaping::KeyFit::always;
 }
 
+/// Returns false also if the credentials may not read the setting.
+Task<bool> has_object_lock(Client* client, const Context& context) {
+  Call call{.operation = "get object lock", .query = "object-lock=", .lane = http::Lane::second};
+  const Result<std::string> xml = co_await client->send_for_text(context, call);
+  if (xml) co_return find_text(*xml, "ObjectLockEnabled") == "Enabled";
+  const Error& error = xml.error();
+  const bool is_absent = (error.code() == Code::not_found && !is_missing_bucket(error)) ||
+                         error.message().starts_with("AccessDenied") ||
+                         error.code() == Code::unsupported ||
+                         error.code() == Code::invalid_argument;
+  if (is_absent) co_return false;
+  co_return std::unexpected(error);
+}
+
 Result<std::unique_ptr<Store>> open_store(World& world, http::Transport& transport,
                                           StoreSpec spec) {
   GODWIT_TRY(const bool escapes, escaping::take_escape_keys(spec));
@@ -406,7 +420,10 @@ Result<std::unique_ptr<Store>> open_store(World& world, http::Transport& transpo
     store = std::make_unique<S3Store>(world, transport, config, spec);
   }
   if (!escapes) return store;
-  return escaping::with_escaping(std::move(store), std::bind_front(fit_of, config));
+  escaping::LockTest test_lock;
+  if (Client* const client = client_of(store.get()))
+    test_lock = std::bind_front(has_object_lock, client);
+  return escaping::with_escaping(std::move(store), std::bind_front(fit_of, config), test_lock);
 }
 
 }  // namespace
