@@ -287,13 +287,6 @@ TEST_P(FailedPut, never_appears_but_can_be_restored_from_the_review_list) {
 
 class SecondFailover : public ScriptedTest {
  protected:
-  void force_failover(const std::string& to) {
-    const MoveOptions forced{.kind = MoveKind::failover, .to = to};
-    EXPECT_TRUE(until([&] {
-      return cluster_.primary() == to ||
-             result_of(cluster_.node_of(to).group->move_primary(context_, forced));
-    }));
-  }
   void set_workers(const std::string& store, std::size_t workers) {
     ASSERT_TRUE(cluster_.node_of(store).stores().set_workers(store, workers));
   }

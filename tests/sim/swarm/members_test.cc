@@ -36,11 +36,6 @@ class MembersTest : public ScriptedTest {
     EXPECT_TRUE(until([&] { return try_put(site, "attempt " + std::to_string(++attempt)); }));
     return world_.mono_now() - begun;
   }
-  void force_failover(const std::string& to) {
-    const MoveOptions options{.kind = MoveKind::failover, .to = to};
-    const auto moved = result_of(node(to).group->move_primary(context_, options));
-    ASSERT_TRUE(moved) << moved.error().to_string();
-  }
   /// Waits long enough for a failover, and returns why `store` has started none.
   std::string hold_at(const std::string& store) {
     wait(30s);

@@ -146,6 +146,14 @@ void ScriptedTest::fail_over() {
   EXPECT_TRUE(until(has_successor)) << "no failover";
 }
 
+void ScriptedTest::force_failover(const std::string& to) {
+  const MoveOptions forced{.kind = MoveKind::failover, .to = to};
+  EXPECT_TRUE(until([&] {
+    return cluster_.primary() == to ||
+           result_of(cluster_.node_of(to).group->move_primary(context_, forced));
+  }));
+}
+
 Response ScriptedTest::interrupt(Request request, const std::string& content) {
   start(std::move(request));
   bool is_due = false;

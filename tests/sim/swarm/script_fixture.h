@@ -65,6 +65,8 @@ class ScriptedTest : public testing::TestWithParam<Variant> {
   void isolate_only_a();
   /// Isolates "a" and its unreplicated writes, and waits until another store is the primary.
   void fail_over();
+  /// Repeats an operator's failover until `to` is the primary.
+  void force_failover(const std::string& to);
   /// Sends a write that reaches only "a", and fails over. The partition begins with the first
   /// change of that store, or with the change that gives "docs/k" the body `content`.
   Response interrupt(Request request, const std::string& content = {});
