@@ -229,6 +229,7 @@ std::unique_ptr<Store> Cluster::reach(const std::string& store) {
                 .region = stores_.at(store).get()};
   auto reached = with_border(registry_.open(world_, {.scheme = "memory", .name = store}).value(),
                              std::move(border));
+  if (options_.wrap) reached = options_.wrap(store, std::move(reached));
   if (options_.round_trip == 0s) return reached;
   const bool is_local = node_of(store).name == store;
   return with_latency(std::move(reached), is_local ? 0s : options_.round_trip);

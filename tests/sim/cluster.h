@@ -63,6 +63,9 @@ class Cluster {
     Duration round_trip{};
     Duration clock_skew{};  ///< maximum difference between two wall clocks; drawn at each start
     Timeouts timeouts = short_timeouts();
+    /// If set, wraps each store as the nodes see it.
+    std::function<std::unique_ptr<Store>(const std::string& name, std::unique_ptr<Store>)> wrap =
+        {};
   };
 
   struct WitnessRequests {

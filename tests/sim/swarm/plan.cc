@@ -70,6 +70,7 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"lost_messages", 12, kNodes},
     {"late_writes", 12},
     {"clock_skew", 25, kEtcd},
+    {"vendors", 25},
     {"distance", 50},
     {"short_timeouts", 30},
 });

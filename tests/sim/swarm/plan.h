@@ -58,6 +58,7 @@ enum class Ingredient : std::uint8_t {
   lost_messages,
   late_writes,
   clock_skew,
+  vendors,         ///< each store has the limits of a hosted service
   distance,        ///< nodes are 100 ms apart
   short_timeouts,  ///< see `Cluster::short_timeouts`
 };

@@ -9,6 +9,7 @@
 #include "sim/region.h"
 #include "sim/swarm/nemesis.h"
 #include "sim/swarm/workload.h"
+#include "support/vendor_store.h"
 
 namespace godwit::swarm {
 namespace {
@@ -35,6 +36,13 @@ Cluster::Options options_of(const Plan& plan, Story& story) {
   if (plan.has(Ingredient::scrub)) options.scrub_interval = 5s;
   if (plan.has(Ingredient::distance)) options.round_trip = 100ms;
   if (plan.has(Ingredient::clock_skew)) options.clock_skew = 20s;
+  if (plan.has(Ingredient::vendors)) {
+    options.wrap = [seed = plan.seed](const std::string& name, std::unique_ptr<Store> store) {
+      Dice dice{seed, static_cast<std::uint64_t>(name.front())};
+      return std::make_unique<test::VendorStore>(std::move(store),
+                                                 dice.any_of(test::kVendorProfiles));
+    };
+  }
   if (plan.has(Ingredient::lifecycle))
     options.environment = {{"GODWIT_TEST_LIFECYCLE_DAY", format_duration(kShortDay)}};
   return options;
