@@ -9,6 +9,7 @@ import urllib.request
 import pytest
 
 from support.programs import run
+from support.s3_servers import conformance_environment, conformance_filter
 
 
 def run_gtest(program, *arguments, **variables):
@@ -44,6 +45,15 @@ def test_conformance_on_azurite(programs, azurite):
         AZURE_STORAGE_KEY=azurite.KEY,
         no_proxy="127.0.0.1",
     )
+
+
+@pytest.mark.parametrize("profile", ["r2", "b2", "gcs"])
+def test_conformance_on_vendor_profiles(programs, tool, tmp_path, profile):
+    """Runs a subset. tests/vendor_conformance.py runs all tests on all profiles."""
+    tool("minio")
+    subset = "Service/Conditions*:Service/Copy*:Service/*.slashes*"
+    with conformance_environment(profile, tmp_path) as variables:
+        run_gtest(programs / "conformance_test", conformance_filter(profile, subset), **variables)
 
 
 def test_coordinators(programs, etcd):

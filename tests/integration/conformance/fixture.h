@@ -116,4 +116,5 @@ class Conformance : public testing::TestWithParam<Kind> {
   INSTANTIATE_TEST_SUITE_P(Rgw, theme, testing::Values(Kind::s3_a, Kind::s3_b, Kind::s3_signed),  \
                            name_of);                                                              \
   INSTANTIATE_TEST_SUITE_P(Azurite, theme, testing::Values(Kind::azure), name_of);                \
+  INSTANTIATE_TEST_SUITE_P(Service, theme, testing::Values(Kind::service), name_of);              \
   INSTANTIATE_TEST_SUITE_P(Databases, theme, testing::Values(Kind::postgres, Kind::redis), name_of)

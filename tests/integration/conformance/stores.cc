@@ -12,6 +12,7 @@
 #include "store/file/file_store.h"
 #include "store/layers/layers.h"
 #include "store/memory/memory_store.h"
+#include "store/objects.h"
 #include "store/postgres/postgres_store.h"
 #include "store/redis/redis_store.h"
 #include "store/rocksdb/rocks_store.h"
@@ -105,6 +106,28 @@ Task<Opened> open_s3(Context context, http::Transport& transport, Kind kind) {
   co_return opened;
 }
 
+Task<Opened> open_service(Context context, http::Transport& transport) {
+  const char* const endpoint = std::getenv("GODWIT_TEST_ENDPOINT");
+  if (endpoint == nullptr) {
+    co_return fail(Code::invalid_argument, "run this through tests/vendor_conformance.py");
+  }
+  const std::string url = "s3://conformance/" + std::to_string(context.world().random()) +
+                          "/?escape_keys=yes&endpoint=" + endpoint;
+  GODWIT_CO_TRY(const StoreSpec spec, parse_store_url(url, "/"));
+  Opened opened;
+  GODWIT_CO_TRY(opened.store, s3::s3_scheme(transport).open(context.world(), spec));
+  // A group's marker teaches the store the dialect, and how the service treats odd paths.
+  const std::string marker = ".godwit/group";
+  const std::string odd_path = "a//b";
+  const PutOptions absent{.condition = Condition::absent};
+  MemoryBody body("m");
+  const Upload upload{&body, 1};
+  GODWIT_CO_CHECK(co_await opened.store->put(context, marker, upload, absent));
+  GODWIT_CO_CHECK(co_await head_if_exists(context, *opened.store, odd_path));
+  GODWIT_CO_CHECK(co_await remove_one(context, *opened.store, marker));
+  co_return opened;
+}
+
 Result<Opened> open_database(World& world, const char* variable) {
   const char* const server = std::getenv(variable);
   if (server == nullptr) {
@@ -156,6 +179,7 @@ std::string to_string(Kind kind) {
     case Kind::postgres: return "postgres";
     case Kind::redis: return "redis";
     case Kind::azure: return "azure";
+    case Kind::service: return "service";
   }
   return "none";
 }
@@ -190,6 +214,7 @@ Task<Opened> open_store(Context context, http::Transport& transport, Kind kind) 
     case Kind::postgres: co_return open_database(context.world(), "GODWIT_TEST_POSTGRES");
     case Kind::redis: co_return open_database(context.world(), "GODWIT_TEST_REDIS");
     case Kind::azure: co_return co_await open_azure(context, transport);
+    case Kind::service: co_return co_await open_service(context, transport);
   }
   co_return opened;
 }

@@ -30,7 +30,9 @@ enum class Kind {
   postgres,   ///< the servers of GODWIT_TEST_POSTGRES and GODWIT_TEST_REDIS
               ///< (tests/integration/test_servers.py)
   redis,
-  azure  ///< Azurite at GODWIT_TEST_AZURE, holding every key as in a group
+  azure,  ///< Azurite at GODWIT_TEST_AZURE, holding every key as in a group
+  /// The bucket "conformance" at GODWIT_TEST_ENDPOINT (tests/vendor_conformance.py).
+  service
 };
 
 [[nodiscard]] std::string to_string(Kind kind);
