@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "group/replica_set.h"
@@ -15,8 +16,12 @@ using catalog::SyncStage;
 
 /// Initial backoff (doubling) while a read repair waits for the source's catalog to list a version.
 constexpr Duration kFirstRepairDelay = std::chrono::milliseconds(1);
-/// Interval at which a listing checks for the end of an initial sync.
-constexpr Duration kListingSyncInterval = std::chrono::milliseconds(5);
+/// A sync also advances without a local commit, when a peer reports progress. The interval between
+/// checks for such progress doubles from the first to the second value.
+constexpr Duration kMinSyncInterval = std::chrono::milliseconds(5);
+constexpr Duration kMaxSyncInterval = std::chrono::milliseconds(250);
+/// Interval between measurements while no replica lacks keys. A store may then still be refilled.
+constexpr Duration kIdleSyncInterval = std::chrono::seconds(1);
 /// How long a listing waits for the end of an initial sync.
 constexpr Duration kListingSyncTimeout = std::chrono::seconds(2);
 
@@ -80,6 +85,20 @@ SyncSources sync_sources_of(const ReplicaSet& replicas, const Member& member) {
     return follower->peer().self().id == 0 || replicas.is_unavailable(follower->peer());
   });
   return {.followers = std::move(all), .omits_peers = omitted > 0};
+}
+
+/// Extrapolates the copy rate since `first`. Uses objects or bytes, whichever takes longer.
+std::optional<Duration> estimate_time_left(const SyncProgress& first, const SyncProgress& now,
+                                           Duration elapsed) {
+  if (!now.is_total_known || now.objects <= first.objects) return std::nullopt;
+  const auto ratio = [](std::uint64_t begun, std::uint64_t done, std::uint64_t total) {
+    return done > begun ? static_cast<double>(total - done) / static_cast<double>(done - begun) : 0;
+  };
+  const double factor = std::max(ratio(first.objects, now.objects, now.total_objects),
+                                 ratio(first.bytes, now.bytes, now.total_bytes));
+  constexpr std::chrono::duration<double> kMaxEstimate = std::chrono::years(10);
+  const std::chrono::duration<double> left = elapsed * factor;
+  return std::chrono::ceil<std::chrono::seconds>(std::min(left, kMaxEstimate));
 }
 
 /// Copies `key` from `source`, unless the object is larger than `max_size`.
@@ -157,23 +176,40 @@ bool CatchUp::has_reached_goal(const Follower& source) {
 
 Task<void> CatchUp::restart() {
   goals_.clear();
+  baseline_ = {};
   member_.lacks_keys = true;
   GODWIT_CO_CHECK(co_await member_.replica->set_sync_stage(SyncStage::copying));
   member_.lacks_keys = true;  // `advance` may have seen the previous stage during the commit
   co_return Result<void>();
 }
 
-SyncProgress CatchUp::progress() const {
+void CatchUp::measure() {
   const catalog::ReplicaState& self = member_.replica->self();
-  SyncProgress now{.total_objects = self.objects, .total_bytes = self.bytes};
-  now.objects = self.objects;
-  now.bytes = self.bytes;
-  for (const Follower* const source : sync_sources_of(replicas_, member_).followers) {
-    now.total_objects = std::max(now.total_objects, source->peer().self().objects);
-    now.total_bytes = std::max(now.total_bytes, source->peer().self().bytes);
-    now.is_total_known = now.is_total_known && has_whole_feed(replicas_, source->peer());
+  const std::uint64_t put_back = member_.replica->status().put_back;
+  SyncProgress& now = member_.sync_progress;
+  now = {.total_objects = self.objects, .total_bytes = self.bytes};
+  if (member_.lacks_keys) {
+    now.objects = self.objects;
+    now.bytes = self.bytes;
+    for (const Follower* const source : sync_sources_of(replicas_, member_).followers) {
+      now.total_objects = std::max(now.total_objects, source->peer().self().objects);
+      now.total_bytes = std::max(now.total_bytes, source->peer().self().bytes);
+      now.is_total_known = now.is_total_known && has_whole_feed(replicas_, source->peer());
+    }
+  } else if (member_.replica->readiness().is_refilling) {
+    // The catalog lists every object, so count the restored ones, and assume their average size.
+    now.objects = std::min(put_back - baseline_.put_back, self.objects);
+    now.bytes = self.objects == 0 ? 0 : self.bytes / self.objects * now.objects;
+  } else {
+    baseline_ = {.put_back = put_back};
+    return;
   }
-  return now;
+  // Move the baseline until the first object arrives, so that the wait does not lower the rate.
+  if (!baseline_.time || now.objects <= baseline_.progress.objects) {
+    baseline_.time = world_.mono_now();
+    baseline_.progress = now;
+  }
+  now.time_left = estimate_time_left(baseline_.progress, now, world_.mono_now() - *baseline_.time);
 }
 
 Task<Fetched> CatchUp::ensure_key(const Context& context, const std::string& key, Bytes max_size) {
@@ -203,7 +239,7 @@ Task<void> CatchUp::ensure_range(const Context& context) {
   const MonoTime earliest = std::max(context.world().mono_now(), member_.first_checks_end);
   const Context limited = context.with_deadline(earliest + kListingSyncTimeout);
   while (member_.lacks_keys) {
-    if (co_await member_.replica->wait_for_commit(limited, kListingSyncInterval)) continue;
+    if (co_await member_.replica->wait_for_commit(limited, kMinSyncInterval)) continue;
     co_return fail(Code::unavailable,
                    member_.name() + " is in initial sync and cannot be listed yet");
   }
@@ -290,6 +326,39 @@ Task<void> CatchUp::ensure_version(const Context& context, const std::string& ke
                   co_await member_.replica->record_of(key, replica::Pending::left_out));
     if (record.context.covers(version)) co_return Result<void>();
     GODWIT_CO_CHECK(co_await context.sleep(pause));
+  }
+}
+
+Task<void> advance_syncs(const ReplicaSet& replicas) {
+  const std::vector<Member*> members = replicas.members();
+  for (Member* const member : members) {
+    GODWIT_CO_CHECK(co_await member->catch_up->advance());
+    member->catch_up->measure();
+  }
+  co_return Result<void>();
+}
+
+asio::awaitable<void> run_syncs(Context context, const ReplicaSet& replicas,
+                                ConditionVariable& restarted) {
+  const auto is_unsynced = [](const Member* member) { return !member->replica->has_synced(); };
+  if (!replicas.roles().has_primary) {
+    // A hung store times out twice: in the startup check, and in its first health check.
+    const MonoTime end = context.world().mono_now() + 2 * replicas.options().health_check_timeout;
+    for (Member* const member : replicas.members()) member->first_checks_end = end;
+  }
+  Duration interval = kMinSyncInterval;
+  while (context.check()) {
+    // After a catalog error the replica stays `syncing`, and its health check reports the error.
+    const Result<void> updated = co_await advance_syncs(replicas);
+    const auto unsynced = std::ranges::find_if(replicas.members(), is_unsynced);
+    if (!updated || unsynced == replicas.members().end()) {
+      std::ignore =
+          co_await restarted.wait(context, context.world().mono_now() + kIdleSyncInterval);
+      interval = kMinSyncInterval;
+    } else {
+      std::ignore = co_await (*unsynced)->replica->wait_for_commit(context, interval);
+      interval = std::min(2 * interval, kMaxSyncInterval);
+    }
   }
 }
 

@@ -34,15 +34,16 @@ enum class Fetched : std::uint8_t { nothing, object, too_large };
 /// Thread safety: engine executor only.
 class CatchUp {
  public:
-  /// Both arguments must outlive this object.
-  CatchUp(ReplicaSet& replicas, Member& member) : replicas_(replicas), member_(member) {}
+  /// All arguments must outlive this object.
+  CatchUp(World& world, ReplicaSet& replicas, Member& member)
+      : world_(world), replicas_(replicas), member_(member) {}
 
   /// Checks the goals, updates Member::lacks_keys, and records a completed sync durably.
   [[nodiscard]] Task<void> advance();
   /// Forgets the goals, and starts a new initial sync.
   [[nodiscard]] Task<void> restart();
-  /// Returns how much of the sources' data the member has, without an estimate of the time left.
-  [[nodiscard]] SyncProgress progress() const;
+  /// Sets Member::sync_progress.
+  void measure();
 
   /// Copies `key` ahead of the initial sync, unless the catalog knows the key already or the object
   /// is larger than `max_size`. After any result but `too_large`, a missing key does not exist.
@@ -63,13 +64,29 @@ class CatchUp {
                                           const std::vector<replica::Peer*>& sources);
 
  private:
+  /// The measurement from which the copy rate is computed.
+  struct Baseline {
+    std::optional<MonoTime> time = {};  ///< absent: not syncing
+    SyncProgress progress = {};
+    std::uint64_t put_back = 0;  ///< ReplicaStatus::put_back before the store was emptied
+  };
+
   [[nodiscard]] bool has_reached_goal(const Follower& source);
   [[nodiscard]] Task<void> copy_local_changes(const Context& context, const std::string& key);
 
+  World& world_;
   ReplicaSet& replicas_;
   Member& member_;
   std::map<const Follower*, replica::FeedGoal> goals_;
+  Baseline baseline_;
 };
+
+/// Advances and measures the initial sync of each local replica. Errors: those of the catalogs.
+[[nodiscard]] Task<void> advance_syncs(const ReplicaSet& replicas);
+/// Calls `advance_syncs` whenever a sync may have advanced, until `context` is cancelled. Notify
+/// `restarted` after CatchUp::restart. Both references must outlive the call.
+[[nodiscard]] asio::awaitable<void> run_syncs(Context context, const ReplicaSet& replicas,
+                                              ConditionVariable& restarted);
 
 /// Returns true if the catalog of `member` lists every existing object that its store contributes.
 [[nodiscard]] bool is_scanned(const ReplicaSet& replicas, const Member& member);

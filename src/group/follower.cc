@@ -244,7 +244,7 @@ Task<void> Follower::retry(const Context& context, const std::string& key) {
 }
 
 void Follower::set_retired(bool is_retired) {
-  is_retired_ = is_retired;
+  if (std::exchange(is_retired_, is_retired) == is_retired) return;
   feed_id_ = 0;
   clear();
   wake();
@@ -356,7 +356,7 @@ Task<void> Follower::read_page(const Context& context) {
   GODWIT_CO_TRY(catalog::FeedPage page,
                 co_await peer_.read_feed(context, read_position_, kFeedPageSize));
   if (page.is_last) next_page_ = begun + kMinPageInterval;
-  if (page.is_last && applier_.pushes().has_traffic(world_.mono_now())) {
+  if (page.is_last && member_.replica->has_push_traffic(world_.mono_now())) {
     GODWIT_CO_CHECK(co_await context.sleep(kPushGrace));
   }
   for (catalog::FeedEntry& offer : page.offers) {

@@ -71,7 +71,6 @@ class Follower {
   /// Stops (retires) the follower when either of its two replicas leaves the group, or restarts it
   /// when both are back. Replication then resumes from the change feed position in the catalog.
   void set_retired(bool is_retired);
-  [[nodiscard]] bool is_retired() const { return is_retired_; }
   /// Makes the follower and the waiters of `progressed` check their state again.
   void wake();
   /// Notified when `queue`, `has_read`, `has_all_up_to` or `has_tried_up_to` may have changed.

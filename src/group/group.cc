@@ -54,10 +54,10 @@ Task<void> Group::start(const Context& context, std::vector<ReplicaStore> stores
   GODWIT_CO_CHECK(co_await replicas_.open(std::move(stores)));
   GODWIT_CO_CHECK(co_await startup_.claim_stores(context));
   GODWIT_CO_CHECK(co_await replicas_.forget_former_peers());
-  GODWIT_CO_CHECK(co_await initial_sync_.update());
+  GODWIT_CO_CHECK(co_await advance_syncs(replicas_));
   replicas_.start_followers(tasks_, background_);
   maintenance_.start(startup_);
-  tasks_.spawn(initial_sync_.run(background_));
+  tasks_.spawn(run_syncs(background_, replicas_, sync_restarted_));
   co_return Result<void>();
 }
 
@@ -99,7 +99,8 @@ Task<void> Group::add_store(const Context& context, ReplicaStore store, TargetRo
   GODWIT_CO_TRY(Member* const member, co_await replicas_.add(context, std::move(store), role));
   replicas_.start_followers(tasks_, background_);
   maintenance_.add(*member);
-  Result<void> started = co_await initial_sync_.restart(*member);
+  Result<void> started = co_await member->catch_up->restart();
+  if (started) sync_restarted_.notify_all();
   if (!started) std::ignore = co_await replicas_.remove(member->name());  // report the first error
   co_return started;
 }
@@ -107,7 +108,8 @@ Task<void> Group::add_store(const Context& context, ReplicaStore store, TargetRo
 Task<void> Group::replace_store(Member& member) {
   // Accept the new disk last, so that it never passes for a complete copy, even after a crash.
   GODWIT_CO_CHECK(co_await member.replica->forget_contents());
-  GODWIT_CO_CHECK(co_await initial_sync_.restart(member));
+  GODWIT_CO_CHECK(co_await member.catch_up->restart());
+  sync_restarted_.notify_all();
   GODWIT_CO_CHECK(co_await replicas_.forget_disk(member));
   member.health = {};
   member.replica->report_failure();
@@ -182,7 +184,7 @@ Task<replica::Holding> Group::apply_pushed(const Context& context, const std::st
                                            const replica::Push& push) {
   GODWIT_CO_TRY(const Member* const member, replicas_.find(store));
   if (member->is_paused()) co_return fail(Code::unavailable, store + " is paused");
-  member->replica->applier().pushes().record_traffic(context.world().mono_now());
+  member->replica->record_push_traffic(context.world().mono_now());
   for (Follower* const follower : replicas_.followers()) {
     const bool matches = &follower->member() == member && follower->peer().name() == push.from;
     if (matches) co_return co_await follower->accept(context, push);

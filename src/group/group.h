@@ -1,6 +1,5 @@
 #pragma once
 
-#include "group/initial_sync.h"
 #include "group/maintenance.h"
 #include "group/read_path.h"
 #include "group/write_path.h"
@@ -105,7 +104,7 @@ class Group final : public GroupInterface {
   LocalView local_view_{replicas_};
   StatusReporter reporter_{background_.world(), replicas_, events_, counts_};
   StartupCheck startup_{replicas_};
-  InitialSync initial_sync_{background_.world(), replicas_};
+  ConditionVariable sync_restarted_;
   Maintenance maintenance_{replicas_, reporter_, events_, tasks_, background_};
 };
 

@@ -27,7 +27,7 @@ struct Member {
   /// True while a key that this replica lacks may exist elsewhere. Set by CatchUp.
   bool lacks_keys = true;
   /// Until this time, `lacks_keys` may be true only because another store has yet to pass or fail
-  /// its first health check. Set by InitialSync.
+  /// its first health check. Set by `run_syncs`.
   MonoTime first_checks_end{};
   SyncProgress sync_progress = {};  ///< read this through `sync_progress_of`
   HealthTracker health = {};

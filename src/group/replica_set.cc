@@ -102,7 +102,7 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
                           .is_removed = true,
                           .counted_since = world_.wall_now()});
   Member& member = all_members_.back();
-  member.catch_up = std::make_unique<CatchUp>(*this, member);
+  member.catch_up = std::make_unique<CatchUp>(world_, *this, member);
   co_return &member;
 }
 
@@ -229,7 +229,7 @@ void ReplicaSet::connect_members() {
   }
   for (Follower& follower : all_followers_) {
     const bool is_retired = std::ranges::find(followers_, &follower) == followers_.end();
-    if (is_retired != follower.is_retired()) follower.set_retired(is_retired);
+    follower.set_retired(is_retired);
   }
 }
 

@@ -385,7 +385,7 @@ Task<std::vector<AckCollector::Request>> WritePath::ack_requests(const Context& 
   for (replica::RemoteReplica* const remote : options_.remote) {
     if (remote->self().is_paused) continue;
 
-    writer.replica->applier().pushes().record_traffic(world_.mono_now());
+    writer.replica->record_push_traffic(world_.mono_now());
     add(
         remote->name(), !remote->last_error().empty(),
         [remote, &writer, change](const Context& call) {

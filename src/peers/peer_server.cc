@@ -250,7 +250,7 @@ Task<ReplicaReport> PeerServer::wait_for_change(const Context& context, replica:
                                                 const std::string& arguments) const {
   GODWIT_CO_TRY(const auto request, decode<ReportRequest>(arguments));
   const MonoTime until = world_.mono_now() + kLongPollTimeout;
-  if (replica.applier().pushes().has_traffic(world_.mono_now())) {
+  if (replica.has_push_traffic(world_.mono_now())) {
     GODWIT_CO_CHECK(co_await context.sleep(kPollPaceWithPushes));
   }
   ReplicaReport report = current_report(replica);

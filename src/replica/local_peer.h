@@ -40,6 +40,12 @@ class LocalPeer : public Peer {
   /// Durably records the stage of the initial sync.
   [[nodiscard]] Task<void> set_sync_stage(SyncStage stage);
 
+  /// Records that the replica sent a push to another node, or received one from another node.
+  void record_push_traffic(MonoTime now) { traffic_until_ = now + std::chrono::milliseconds(200); }
+  /// Returns true if pushes have crossed the network recently. The change feeds then mostly repeat
+  /// what was pushed, and can be read less often.
+  [[nodiscard]] bool has_push_traffic(MonoTime now) const { return now < traffic_until_; }
+
   // Reads of many rows, documented in Catalog.
 
   [[nodiscard]] Task<void> drain(const Context& context) { return catalog_->drain(context); }
@@ -112,6 +118,7 @@ class LocalPeer : public Peer {
   const std::unique_ptr<Store> store_;
   const std::unique_ptr<catalog::Catalog> catalog_;
   PolicyCache policies_{*catalog_};
+  MonoTime traffic_until_ = MonoTime::min();
 };
 
 }  // namespace godwit::replica

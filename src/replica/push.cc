@@ -6,13 +6,6 @@
 #include <utility>
 
 namespace godwit::replica {
-namespace {
-
-/// How long `has_traffic` stays true after a push.
-constexpr Duration kPushTrafficWindow = std::chrono::milliseconds(200);
-
-}  // namespace
-
 Result<void> check_not_repaired(Holding holding, const catalog::Dot& write,
                                 const catalog::VersionVector& lost, const std::string& store) {
   if (holding == Holding::version || !may_be_lost(write, lost)) return {};
@@ -64,7 +57,5 @@ std::optional<catalog::FeedEntry> PushInbox::successor_of(const catalog::FeedEnt
   }
   return newest;
 }
-
-void PushInbox::record_traffic(MonoTime now) { traffic_until_ = now + kPushTrafficWindow; }
 
 }  // namespace godwit::replica

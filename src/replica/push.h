@@ -91,16 +91,9 @@ class PushInbox {
   [[nodiscard]] std::optional<catalog::FeedEntry> successor_of(
       const catalog::FeedEntry& offer) const;
 
-  /// Records that the replica sent a push to another node, or received one from another node.
-  void record_traffic(MonoTime now);
-  /// Returns true if pushes have crossed the network recently. The change feeds then mostly repeat
-  /// what was pushed, and can be read less often.
-  [[nodiscard]] bool has_traffic(MonoTime now) const { return now < traffic_until_; }
-
  private:
   /// The self-contained pushes of each key, in order of arrival.
   std::unordered_map<std::string, std::vector<const Push*>> pushes_;
-  MonoTime traffic_until_ = MonoTime::min();
 };
 
 }  // namespace godwit::replica
