@@ -39,6 +39,11 @@ bool covers_clock_of(const Member& member, const replica::Peer& peer) {
   return member.replica->self().clock.covers(peer.self().clock);
 }
 
+/// Returns the position in the change feed of `peer` that is saved in the catalog of `member`.
+catalog::FeedPosition saved_position(const Member& member, const replica::Peer& peer) {
+  return catalog::position_of(member.replica->self().read_from, peer.self().id);
+}
+
 Duration age_of(catalog::FeedPosition position, WallTime now) {
   return std::max(now - HybridTime{position}.wall(), Duration::zero());
 }
@@ -109,7 +114,8 @@ asio::awaitable<void> Follower::run(Context context) {
       co_await wakeup_.wait();
       continue;
     }
-    if (!is_feed_valid() || (is_provisional_ && !is_in_first_scan())) begin_feed();
+    if (!is_feed_valid() || (is_provisional_ && !member_.replica->readiness().is_in_first_scan))
+      begin_feed();
     // Each worker dequeues a key before `spawn` returns, so this loop terminates.
     while (may_start()) tasks_.spawn(work(context));
     if (!is_freeing_space_ && should_free_space()) tasks_.spawn(free_space(context));
@@ -125,7 +131,8 @@ asio::awaitable<void> Follower::run(Context context) {
       co_await wakeup_.wait();
     }
     if (done || !context.check()) continue;  // a stop interrupts the work, which is no failure
-    if (!is_provisional_ && is_in_first_scan()) {  // `read_page` has waited for the scan in vain
+    if (!is_provisional_ && member_.replica->readiness()
+                                .is_in_first_scan) {  // `read_page` has waited for the scan in vain
       begin_feed();
       is_provisional_ = true;
       continue;
@@ -218,16 +225,16 @@ bool Follower::has_all() const {
 }
 
 bool Follower::has_all_up_to(catalog::FeedPosition end) const {
-  if (!is_reading()) return saved_position() >= end;
+  if (!is_reading()) return saved_position(member_, peer_) >= end;
   return (queue_.empty() ? last_end_ : applied_end_) >= end;
 }
 
 bool Follower::has_read(catalog::FeedPosition position) const {
-  return (is_reading() ? read_position_ : saved_position()) >= position;
+  return (is_reading() ? read_position_ : saved_position(member_, peer_)) >= position;
 }
 
 bool Follower::has_tried_up_to(catalog::FeedPosition end) const {
-  if (!is_reading()) return saved_position() >= end;
+  if (!is_reading()) return saved_position(member_, peer_) >= end;
   return last_end_ >= end && queue_.has_tried_up_to(end);
 }
 
@@ -287,8 +294,8 @@ bool Follower::should_save() const {
   const bool is_end = pending_end_ && position() >= pending_end_->position;
   const ReaderPosition reader{member_.replica->self().id, position()};
   const bool is_due = queue_.empty() || world_.mono_now() >= next_save_;
-  return is_end ||
-         (is_due && (reader.second > saved_position() || reader != acknowledged_position_));
+  const catalog::FeedPosition saved = saved_position(member_, peer_);
+  return is_end || (is_due && (reader.second > saved || reader != acknowledged_position_));
 }
 
 Duration Follower::lag(WallTime now, Rejected rejected) const {
@@ -309,14 +316,9 @@ std::uint64_t Follower::backlog() const {
   return std::max<std::uint64_t>(missing, queue_.size());
 }
 
-/// Returns the position in the peer's change feed that is saved in the local catalog.
-catalog::FeedPosition Follower::saved_position() const {
-  return catalog::position_of(member_.replica->self().read_from, peer_.self().id);
-}
-
 /// Returns the position in the peer's change feed up to which all changes are applied.
 catalog::FeedPosition Follower::position() const {
-  if (!is_reading()) return saved_position();
+  if (!is_reading()) return saved_position(member_, peer_);
   const auto oldest = queue_.oldest();
   return oldest ? *oldest - 1 : read_position_;
 }
@@ -326,20 +328,11 @@ bool Follower::is_feed_valid() const {
   return feed_id_ == peer_.self().id && lost_results_ == applier_.lost_results();
 }
 
-/// Returns true while a new target's existing objects are being scanned. A store that was restored,
-/// or whose catalog was lost, is not new.
-bool Follower::is_in_first_scan() const {
-  const replica::StoreTrust& trust = member_.replica->trust();
-  const bool is_new = member_.replica->self().stage == catalog::SyncStage::copying &&
-                      !trust.copy() && !trust.is_renewed();
-  return is_new && member_.replica->is_target() && trust.is_open() && !trust.is_known();
-}
-
 /// Starts reading the peer's change feed, from the beginning if the peer has a new replica ID.
 void Follower::begin_feed() {
   feed_id_ = peer_.self().id;
   lost_results_ = applier_.lost_results();
-  read_position_ = last_end_ = applied_end_ = deletes_end_ = saved_position();
+  read_position_ = last_end_ = applied_end_ = deletes_end_ = saved_position(member_, peer_);
   clear();
   pending_end_.reset();
   is_provisional_ = false;
@@ -417,7 +410,7 @@ Task<void> Follower::save(const Context& context) {
   const ReaderPosition reader{member_.replica->self().id, position()};
   const bool is_end = pending_end_ && reader.second >= pending_end_->position;
   next_save_ = world_.mono_now() + kSaveInterval;
-  if (is_end || reader.second > saved_position()) {
+  if (is_end || reader.second > saved_position(member_, peer_)) {
     const catalog::VersionVector* const clock = is_end ? &pending_end_->clock : nullptr;
     const replica::FeedProgress progress{.reader = reader.first,
                                          .feed = peer,

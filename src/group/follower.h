@@ -107,12 +107,10 @@ class Follower {
   [[nodiscard]] bool is_feed_valid() const;
   /// Returns true if the queue and the positions show what the local replica holds.
   [[nodiscard]] bool is_reading() const { return is_feed_valid() && !is_provisional_; }
-  [[nodiscard]] bool is_in_first_scan() const;
   [[nodiscard]] bool may_start() const;
   [[nodiscard]] bool should_read() const;
   [[nodiscard]] bool should_free_space() const;
   [[nodiscard]] bool should_save() const;
-  [[nodiscard]] catalog::FeedPosition saved_position() const;
   [[nodiscard]] catalog::FeedPosition position() const;
 
   World& world_;

@@ -93,9 +93,11 @@ Readiness Replica::readiness() const {
   // A store that was scanned as a target has only counted the objects of other programs. A store
   // that loses its marker object is served as known, even if its first scan never ended.
   const bool has_ended_a_scan = self().is_complete || trust_.last_comparison();
+  const bool is_new = self().stage == SyncStage::copying && !trust_.copy() && !trust_.is_renewed();
   return {.is_known = trust_.is_known(),
           .is_scanned = has_ended_a_scan && trust_.is_known() && !trust_.lacks_objects() &&
                         !importer_.awaits_import(),
+          .is_in_first_scan = is_new && is_target() && trust_.is_open() && !trust_.is_known(),
           .has_records = scanner_.has_scanned_system_records(),
           .is_rebuilding = trust_.is_renewed(),
           .is_refilling = !trust_.incomplete().empty(),

@@ -19,8 +19,11 @@ enum class Ready : std::uint8_t { open, known, surveyed };
 
 /// How far a replica's store and catalog are known to agree.
 struct Readiness {
-  bool is_known = false;       ///< the catalog knows the store's contents
-  bool is_scanned = false;     ///< the change feed lists every object that the store contributes
+  bool is_known = false;    ///< the catalog knows the store's contents
+  bool is_scanned = false;  ///< the change feed lists every object that the store contributes
+  /// A new target's existing objects are being scanned. A store that was restored, or whose
+  /// catalog was lost, is not new.
+  bool is_in_first_scan = false;
   bool has_records = false;    ///< this process has scanned the store's system records
   bool is_rebuilding = false;  ///< the catalog was lost or outdated, and is compared with the store
   bool is_refilling = false;   ///< the store may have been emptied or restored from a backup
