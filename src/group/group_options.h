@@ -47,7 +47,8 @@ struct GroupOptions {
   Duration health_check_interval = std::chrono::seconds(30);
   Duration health_check_timeout = std::chrono::seconds(5);
   Bytes part_size = 16 * kMiB;  ///< part size for copying large objects between stores
-  Bytes max_kept_bytes = 0;     ///< memory for the bodies that await their copies; see BodyRelay
+  /// Memory for the bodies that await their copies; see BodyRelay.
+  Bytes max_kept_bytes = 128 * kMiB;
   AlertLimits alerts = {};
   Duration max_replication_lag = std::chrono::seconds(5);  ///< default for `alerts.lag`
   Duration archive_retention = std::chrono::days(30);      ///< keeps conflict losers; 0: forever

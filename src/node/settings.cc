@@ -99,7 +99,6 @@ Result<group::GroupOptions> group_options_of(const ReplicationConfig& config, co
                               .scrub_interval = config.scrub_interval,
                               .detection = config.detection,
                               .remote = std::move(remote)};
-  options.max_kept_bytes = 128 * kMiB;
   for (const ReplicaTarget& target : config.targets) options.roles[target.name] = role_of(target);
   if (config.topology == Topology::primary_replica) {
     options.configured_primary = config.primary.name;
