@@ -14,6 +14,8 @@ class IdleTracker {
   static constexpr Duration kIdleAfter = std::chrono::minutes(1);
   static constexpr Duration kWriteProbeInterval = std::chrono::minutes(5);
   static constexpr Duration kPingInterval = std::chrono::seconds(30);
+  /// The factor by which `health_check_interval` grows while `is_watched_by_pings`.
+  static constexpr int kCheckSlowdown = 5;
 
   /// Records that a client request is using the store.
   void record_use(MonoTime now) {
@@ -39,6 +41,10 @@ class IdleTracker {
   /// Returns true if the store is idle and was pinged within `kPingInterval`.
   [[nodiscard]] bool may_skip_ping(MonoTime now) const {
     return last_write_probe_ && is_announced_ && now < last_ping_ + kPingInterval;
+  }
+  /// Returns true if the store is idle, and regular pings would reveal an outage.
+  [[nodiscard]] bool is_watched_by_pings(MonoTime now) const {
+    return may_skip_ping(now - kPingInterval);
   }
 
  private:

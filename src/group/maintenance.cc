@@ -31,6 +31,15 @@ constexpr Duration kConflictExpiryInterval = std::chrono::days(1);
 constexpr Duration kMinVersionExpiryInterval = std::chrono::seconds(1);
 constexpr Duration kMaxVersionExpiryInterval = std::chrono::hours(1);
 
+/// Returns how long a due health check may wait, because a service may bill it and nothing is
+/// using the store.
+Duration idle_check_delay(const Member& member, const GroupOptions& options, MonoTime now) {
+  const bool is_embedded = member.replica->store().capabilities().no_late_writes;
+  const bool is_healthy = member.health.health() == Health::healthy;
+  if (is_embedded || !is_healthy || !member.idle.is_watched_by_pings(now)) return {};
+  return (IdleTracker::kCheckSlowdown - 1) * options.health_check_interval;
+}
+
 }  // namespace
 
 void Maintenance::start(StartupCheck& startup) {
@@ -60,7 +69,8 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
   TaskGroup scans(world_.executor());
   TaskGroup scrubs(world_.executor());
   while (context_.check() && !member.is_removed) {
-    const bool is_due = world_.mono_now() >= next_check || trust.has_failed().cancelled();
+    const Duration delay = idle_check_delay(member, options_, world_.mono_now());
+    const bool is_due = world_.mono_now() >= next_check + delay || trust.has_failed().cancelled();
     if (is_due) co_await check_health(member);
     co_await probe_if_idle(member);
     const bool is_healthy = member.health.health() == Health::healthy;

@@ -12,6 +12,7 @@ struct Bill {
   std::size_t downloads = 0;  ///< of client objects
   std::size_t heads = 0;      ///< of client objects and their older versions
   std::size_t listings = 0;
+  std::size_t marker_reads = 0;
   std::size_t rejections = 0;
   std::string rejected_key = {};
   bool is_down = false;
@@ -28,6 +29,7 @@ class BilledStore final : public Around {
     ++bill_.all;
     if (call.operation == Operation::get && is_object) ++bill_.downloads;
     if (call.operation == Operation::head && is_object) ++bill_.heads;
+    if (call.operation == Operation::get && call.key == ".godwit/group") ++bill_.marker_reads;
     if (call.operation == Operation::list) ++bill_.listings;
     if (call.operation != Operation::put || call.key != bill_.rejected_key) co_return context;
     ++bill_.rejections;
@@ -142,7 +144,18 @@ TEST_F(CostTest, listings_do_not_keep_the_primary_from_becoming_idle) {
     list();
     wait(1s);
   }
-  EXPECT_LE(bills_["sgp1"].all, 22U);
+  EXPECT_LE(bills_["sgp1"].all, 14U) << "10 pings, 2 marker checks and a write in five minutes";
+}
+
+TEST_F(CostTest, a_request_after_an_idle_period_has_the_marker_checked_at_once) {
+  start();
+  wait(2min);
+  bills_["sgp1"] = {};
+  wait(40s);
+  ASSERT_EQ(bills_["sgp1"].marker_reads, 0U);
+  EXPECT_EQ(get("k"), "not_found");
+  wait(6s);
+  EXPECT_GT(bills_["sgp1"].marker_reads, 0U);
 }
 
 TEST_F(CostTest, a_store_that_rejects_its_marker_is_listed_once) {
